@@ -110,6 +110,14 @@ export class Drill {
     await this.#remove();
   }
 
+  /** Loses the majority for good and recovers, again and again. */
+  async repeatRecovery(times: number): Promise<void> {
+    for (let left = times; left > 0; left--) {
+      await this.#recover();
+      for (const member of this.#members) member.order("go on");
+    }
+  }
+
   async #freeze(): Promise<void> {
     const frozen = await this.#follower();
     const sinceMs = Date.now();

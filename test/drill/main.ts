@@ -2,6 +2,7 @@
  * Some ten minutes with a live group of five: what an operator sees of each fault, and whether the advice mends it.
  *
  *   npm run drill
+ *   npm run drill -- --recoveries 20     only the recovery, so many times
  *
  * A voter is killed, another one frozen, and the disk of a third one is full. Then the group loses its majority for a while, and then for good, and at last two
  * voters for good. Each time `mosaik status`, the page and the log have to say the same in time, and the alerts of `observability/` have to come after the wait
@@ -12,12 +13,15 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parseArgs } from "node:util";
 import { MissingPeer } from "../../bench/harness.ts";
 import { isRoot } from "../torture/tools.ts";
 import { Drill } from "./drill.ts";
 
 // An orderly exit ends all that was started, and unmounts the disk.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
+
+const { recoveries } = parseArgs({ options: { recoveries: { type: "string" } } }).values;
 
 async function run(): Promise<number> {
   if (!isRoot()) {
@@ -28,7 +32,7 @@ async function run(): Promise<number> {
   const drill = new Drill(folder, console.log);
   try {
     await drill.begin();
-    await drill.run();
+    await (recoveries === undefined ? drill.run() : drill.repeatRecovery(Number(recoveries)));
     for (const line of drill.late) console.error(line);
     return drill.late.length === 0 ? 0 : 1;
   } catch (error) {

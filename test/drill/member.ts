@@ -1,5 +1,5 @@
 import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { program } from "../program.ts";
 import type { NodeOptions, Told } from "./node.ts";
 
@@ -70,9 +70,10 @@ export class Member {
 
   async #told<T extends Told["type"]>(type: T): Promise<Told & { readonly type: T }> {
     const signal = AbortSignal.timeout(START_MS);
-    for (;;) {
-      const [told] = (await once(this.#process as ChildProcess, "message", { signal })) as [Told];
+    // Messages that arrive together are emitted in one turn. A loop of `once` would miss all but the first of them.
+    for await (const [told] of on(this.#process as ChildProcess, "message", { signal }) as AsyncIterable<[Told]>) {
       if (told.type === type) return told as Told & { readonly type: T };
     }
+    throw new Error(`${this.name} never told ${type}`);
   }
 }
