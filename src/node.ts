@@ -197,6 +197,7 @@ export class Node {
       tickets,
       onFailure: onBug,
     });
+    this.#discovery.directory.onChange(({ type, entry }) => type === "changed" && this.#endpoint.onAlive(entry.id));
     world.onTickets?.(this.#discovery.changeTickets);
     this.#streams = new StreamRegistry({
       env,

@@ -85,6 +85,8 @@ export interface CountingEndpoint extends Endpoint {
   readonly counters: Readonly<EndpointCounters>;
   /** Bytes of all links, open and closed. */
   readonly traffic: Traffic;
+  /** Notes a sign of life of a peer that others have passed on. Only a living peer is reported as `unreachable`. */
+  onAlive(id: PeerId): void;
 }
 
 interface Traffic {
@@ -173,6 +175,10 @@ class LinkEndpoint implements CountingEndpoint {
     this.#isListening = true;
     const protocols = [...this.#handlers.keys()];
     await this.#options.transport.listen(protocols, (connection) => void this.#onConnection(connection));
+  }
+
+  onAlive(id: PeerId): void {
+    this.#unreached.onAlive(id);
   }
 
   refreshAddresses(): void {

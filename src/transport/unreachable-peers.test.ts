@@ -15,8 +15,9 @@ test("a peer that others hear and nobody reaches is told with its address, until
   const fail = (times: number, everyMs: number, cause: unknown = new DialError("unreachable", "refused")): void => {
     for (let i = 0; i < times; i++, nowMs += everyMs) unreached.onFailed(ada, cause);
   };
-  fail(6, 5_000);
-  deepEqual(messages(), [], "it may be dead, and forgotten soon");
+  fail(12, 5_000);
+  deepEqual(messages(), [], "it may be dead");
+  unreached.onAlive(ada.id);
   fail(1, 0);
   match(messages().join(), /172\.17\.0\.2:7000; if it runs, set `advertise` there/);
   unreached.onLinked(ada.id);
@@ -25,6 +26,8 @@ test("a peer that others hear and nobody reaches is told with its address, until
   fail(20, 5_000, new DialError("alpn-refused", "it is there, and wants no such link"));
   deepEqual(messages(), []);
   // If all hosts use the same port, the peer's loopback address leads to this node.
+  fail(1, 0);
+  unreached.onAlive(ada.id);
   fail(7, 5_000, new DialError("self", "this is ourselves; refused"));
   deepEqual(messages().length, 1);
 });

@@ -3,8 +3,8 @@ import { type PeerId, UniqueId } from "../identity/index.ts";
 import { DialError, type DialFailure, type PeerAddress } from "./types.ts";
 
 /**
- * A peer that dials fail to reach for this long is reported. Discovery forgets a dead peer sooner, so other members
- * must still hear this one.
+ * A peer that dials fail to reach for this long is reported, if it has shown a sign of life meanwhile. A dead peer stays
+ * in the catalog for minutes at nodes that never had a link with it.
  */
 const ALIVE_US = 30_000_000;
 /** Failures further apart than this count as separate. A node that needs the peer dials again sooner. */
@@ -23,7 +23,7 @@ const NOT_THERE: readonly DialFailure[] = ["unreachable", "self", "wrong-peer"];
 export class UnreachablePeers {
   readonly #clock: Clock;
   readonly #problems: ProblemReporter;
-  readonly #failing = new Map<PeerId, { readonly sinceUs: number; readonly lastUs: number }>();
+  readonly #failing = new Map<PeerId, { readonly sinceUs: number; readonly lastUs: number; isAlive: boolean }>();
 
   constructor(clock: Clock, problems: ProblemReporter) {
     this.#clock = clock;
@@ -34,15 +34,22 @@ export class UnreachablePeers {
     if (id === undefined || !(cause instanceof DialError) || !NOT_THERE.includes(cause.failure)) return;
     const nowUs = this.#clock.monotonicUs();
     const known = this.#failing.get(id);
-    const sinceUs = known === undefined || nowUs - known.lastUs > GAP_US ? nowUs : known.sinceUs;
+    const isFirst = known === undefined || nowUs - known.lastUs > GAP_US;
+    const { sinceUs, isAlive } = isFirst ? { sinceUs: nowUs, isAlive: false } : known;
     this.#failing.delete(id);
-    this.#failing.set(id, { sinceUs, lastUs: nowUs });
+    this.#failing.set(id, { sinceUs, lastUs: nowUs, isAlive });
     if (this.#failing.size > PEERS_MAX) this.#failing.delete(this.#failing.keys().next().value as PeerId);
-    if (nowUs - sinceUs < ALIVE_US) return;
+    if (!isAlive || nowUs - sinceUs < ALIVE_US) return;
     const where = addresses.length === 0 ? "announces no address" : `does not answer at ${addresses.join(" or ")}`;
     const mend = "if it runs, set `advertise` there to an address that this node reaches, or open the port";
     const text = `peer ${UniqueId.short(id)} is in the network, and ${where}; ${mend}`;
     this.#problems.begin("unreachable", id, text, { lastsMs: GAP_US / 1_000 });
+  }
+
+  /** Called when the peer has signed a newer entry. */
+  onAlive(id: PeerId): void {
+    const known = this.#failing.get(id);
+    if (known !== undefined) known.isAlive = true;
   }
 
   onLinked(id: PeerId): void {

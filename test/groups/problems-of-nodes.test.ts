@@ -138,3 +138,22 @@ scenario(
   },
   SEEDS,
 );
+
+scenario(
+  "unreachable is not told of a dead peer that a newcomer has only heard of",
+  async (nodes) => {
+    for (const name of ["ada", "bob"]) await nodes.start(name);
+    await nodes.network("ada").discovery.when.found({ minimumOf: 1 });
+    const { peerId: dead } = nodes.network("bob");
+    nodes.kill("bob");
+    // Its successor has the same address and an empty disk. It comes after ada has told of its loss, and before ada has given the dead peer up.
+    await nodes.sleep(6_000);
+    const bob = await nodes.start("bob");
+    await bob.discovery.when.found({ where: ({ id }) => id === dead });
+    for (let seconds = 0; seconds < 120; seconds += 5) {
+      await nodes.sleep(5_000);
+      deepEqual(bob.status().problems, []);
+    }
+  },
+  SEEDS,
+);
