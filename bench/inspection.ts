@@ -65,7 +65,9 @@ async function startNodes(hosts: Hosts): Promise<readonly Part[]> {
 
 async function statusMs(program: string, addresses: readonly string[]): Promise<number> {
   const beganMs = performance.now();
-  const env = { ...process.env, MOSAIK_NETWORK: "bench", MOSAIK_BOOTSTRAP: addresses.join() };
+  // Node 20 reads the certificates of this variable at its start. That takes 200 ms for a system's list, on both sides, and is no work of the command.
+  const { NODE_EXTRA_CA_CERTS: _, ...inherited } = process.env;
+  const env = { ...inherited, MOSAIK_NETWORK: "bench", MOSAIK_BOOTSTRAP: addresses.join() };
   await promisify(execFile)(process.execPath, [program, "status", "--json"], { env });
   return performance.now() - beganMs;
 }

@@ -85,15 +85,9 @@ function entryPoints(field) {
 /** @returns the packages whose code was bundled */
 async function writeCode() {
   const sources = Object.entries({ ...libraries, ...programs });
-  const bundle = await rollup({
-    input: Object.fromEntries(sources.map(([name, path]) => [name, join(ROOT, "src", `${path}.ts`)])),
-    // Modules of this package only define what they export, as package.json says.
-    treeshake: { moduleSideEffects: false, propertyReadSideEffects: false },
-    plugins: [
-      { name: "packages", resolveId: packageFile, load: builtin },
-      { name: "esbuild", transform: withoutTypes, renderChunk: compact },
-    ],
-  });
+  const bundle = await bundleOf(
+    Object.fromEntries(sources.map(([name, path]) => [name, join(ROOT, "src", `${path}.ts`)])),
+  );
   const shared = await sharedFiles(bundle);
   for (const [format, ending] of [
     ["es", "js"],
@@ -128,9 +122,23 @@ async function writeCode() {
   return [...new Set(packages.filter(Boolean))];
 }
 
+/** @param input - paths of sources, by the name of their entry point */
+function bundleOf(input, ...plugins) {
+  return rollup({
+    input,
+    // Modules of this package only define what they export, as package.json says.
+    treeshake: { moduleSideEffects: false, propertyReadSideEffects: false },
+    plugins: [
+      ...plugins,
+      { name: "packages", resolveId: packageFile, load: builtin },
+      { name: "esbuild", transform: withoutTypes, renderChunk: compact },
+    ],
+  });
+}
+
 /**
- * Sorts the modules that several entry points use into two files: `library` has all that `import "mosaik"` loads, and `node` what a first network needs
- * besides. Left to itself, the bundler would make a small file for each set of entry points.
+ * Sorts the modules that several entry points use into three files. `library` has all that `import "mosaik"` loads. `visitor` has what `mosaik status`
+ * needs besides, and `node` the rest of a first network. Left to itself, the bundler would make a small file for each set of entry points.
  *
  * @returns the file of each module, by its path
  */
@@ -139,12 +147,27 @@ async function sharedFiles(bundle) {
   const chunks = new Map(output.filter(({ type }) => type === "chunk").map((chunk) => [chunk.fileName, chunk]));
   const loaded = new Set(["index.js"]);
   for (const name of loaded) for (const next of chunks.get(name)?.imports ?? []) loaded.add(next);
+  const visitor = await visitorModules();
   const files = new Map();
   for (const { fileName, isEntry, modules } of chunks.values()) {
     if (isEntry) continue;
-    for (const path of Object.keys(modules)) files.set(path, loaded.has(fileName) ? "library" : "node");
+    for (const path of Object.keys(modules)) {
+      files.set(path, loaded.has(fileName) ? "library" : visitor.has(path) ? "visitor" : "node");
+    }
   }
   return files;
+}
+
+/** The paths of the modules whose code a visitor runs. A bundle of its own finds them, since an `index.ts` also leads to modules that it never uses. */
+async function visitorModules() {
+  const entry = join(ROOT, "src", "visitor.js");
+  const source = `export { openSurvey, pictureOf, storedValue } from "./inspection/index.ts";
+export { VERSION } from "./env/index.ts";`;
+  const only = (result) => (id) => (id === entry ? result : null);
+  const bundle = await bundleOf(entry, { name: "visitor", resolveId: only(entry), load: only(source) });
+  const { output } = await bundle.generate({ format: "es" });
+  await bundle.close();
+  return new Set([join(ROOT, "src", "inspection", "index.ts"), ...Object.keys(output[0].modules)]);
 }
 
 function packageFile(name, importer) {

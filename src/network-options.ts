@@ -22,8 +22,7 @@ import {
   type Options,
   silentLogger,
 } from "./env/index.ts";
-import { secretsOf } from "./groups/index.ts";
-import { ID_BYTES, type Secret } from "./identity/index.ts";
+import { ID_BYTES, type Secret, secretsOf } from "./identity/index.ts";
 import { parseAddress } from "./transport/index.ts";
 
 /** The options of `Network.create`. Each may be `undefined`, so `process.env.NAME` can be given as it is. */

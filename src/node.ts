@@ -40,7 +40,7 @@ import {
   type WaitingBackups,
 } from "./groups/index.ts";
 import { Identity, type PeerId, UniqueId } from "./identity/index.ts";
-import { offerInspection } from "./inspection/index.ts";
+import { offerInspection } from "./inspection/server/index.ts";
 import { NetworkMetrics } from "./network-metrics.ts";
 import { type CheckedOptions, checkNetworkOptions, type NetworkOptions } from "./network-options.ts";
 import { OperatorDesk, performTask, RestoreFolder } from "./operate/index.ts";

@@ -8,7 +8,7 @@ import {
   type Problems,
   SharedTimers,
 } from "../env/index.ts";
-import { hash, type PeerId, type Secret, UniqueId } from "../identity/index.ts";
+import { type PeerId, type Secret, secretsOf, type UniqueId } from "../identity/index.ts";
 import { memoryStorageFactory, type StorageFactory } from "../storage/index.ts";
 import type { ProtocolHandler } from "../transport/index.ts";
 import { CLOSE, type Hello, type Link } from "../wire/index.ts";
@@ -17,6 +17,7 @@ import { CheckedGroup } from "./checked-group.ts";
 import { checkTimeout } from "./client-calls.ts";
 import type { MemberOptions } from "./context.ts";
 import { LOG_FORMAT } from "./entries/index.ts";
+import { groupIdOf } from "./group-id.ts";
 import { GroupMember, type JoinOptions } from "./group-member.ts";
 import { inspectMember } from "./inspect.ts";
 import {
@@ -24,7 +25,6 @@ import {
   discardOf,
   expectOf,
   maxVotersOf,
-  secretsOf,
   snapshotEveryOf,
   sourceOf,
   timingOf,
@@ -276,11 +276,6 @@ export class GroupRegistry implements Groups {
       },
     };
   }
-}
-
-/** The id of a group, which all members make from its name. */
-export function groupIdOf(network: UniqueId, name: string): UniqueId {
-  return UniqueId.derive(network, UniqueId.toBytes(hash(name)));
 }
 
 function describe({ member, options }: Joined): JoinedMember {

@@ -31,15 +31,14 @@ export {
   votersOf,
 } from "./entries/index.ts";
 export { checkExport } from "./founding/index.ts";
+export { groupIdOf } from "./group-id.ts";
 export {
   type GroupCode,
   GroupRegistry,
   type GroupsContext,
-  groupIdOf,
   type JoinedMember,
   THIS_CODE,
 } from "./groups.ts";
-export { secretsOf } from "./join-options.ts";
 export { KnownVoters } from "./known-voters.ts";
 export { timeOf } from "./leading/index.ts";
 export * from "./machine/index.ts";

@@ -1,14 +1,5 @@
-import {
-  badOption,
-  checkFields,
-  checkSpelling,
-  kindOf,
-  LIMITS,
-  nearestName,
-  type OneOrMore,
-  parseNumber,
-} from "../env/index.ts";
-import { Secret, UniqueId } from "../identity/index.ts";
+import { badOption, checkFields, checkSpelling, kindOf, LIMITS, nearestName, parseNumber } from "../env/index.ts";
+import { UniqueId } from "../identity/index.ts";
 import type { IncarnationId } from "../storage/index.ts";
 import type { Timing } from "./driver/index.ts";
 import type { GroupTuning, OpenOptions, RoleOptions } from "./types.ts";
@@ -125,19 +116,4 @@ function factorOf(options: object): number {
     "leadership",
     `must be \`normal\`, \`reluctant\`, \`{ reluctant: 1 to 100 }\`, \`never\` or \`observer\`${advice}`,
   );
-}
-
-/** @throws `bad-option` */
-export function secretsOf(secret: OneOrMore<string> | undefined): readonly Secret[] {
-  if (secret === undefined) return [];
-  const texts: readonly unknown[] = Array.isArray(secret) ? secret : [secret];
-  if (texts.length === 0) throw badOption("secret", "is an empty array; leave it out for a network without a secret");
-  const given = texts.map((text) => {
-    const characters = typeof text === "string" ? [...text].length : 0;
-    if (typeof text === "string" && characters >= LIMITS.secretCharactersMin) return text;
-    const found = characters > 0 ? `has ${characters}` : `is ${kindOf(text)}`;
-    const reason = text === "" ? ", perhaps from a variable that is set to nothing" : "";
-    throw badOption("secret", `must have at least ${LIMITS.secretCharactersMin} characters, and ${found}${reason}`);
-  });
-  return [...new Set(given)].map((text) => new Secret(text));
 }

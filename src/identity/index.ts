@@ -7,5 +7,5 @@
  */
 export { hash, hashBytes, ID_BYTES, type PeerId, UniqueId } from "./ids.ts";
 export { Identity, SIGNATURE_BYTES, verifySignature } from "./keys.ts";
-export { Secret } from "./secret.ts";
+export { Secret, secretsOf } from "./secret.ts";
 export { SecretProofs } from "./secret-proofs.ts";

@@ -2,6 +2,7 @@ import { timingSafeEqual } from "node:crypto";
 import { inspect } from "node:util";
 import { blake3 } from "@noble/hashes/blake3.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";
+import { badOption, kindOf, LIMITS, type OneOrMore } from "../env/index.ts";
 import { type PeerId, UniqueId } from "./ids.ts";
 
 /**
@@ -61,4 +62,19 @@ export class Secret {
   [inspect.custom](): string {
     return this.toString();
   }
+}
+
+/** Checks the option `secret`. @throws `bad-option` */
+export function secretsOf(secret: OneOrMore<string> | undefined): readonly Secret[] {
+  if (secret === undefined) return [];
+  const texts: readonly unknown[] = Array.isArray(secret) ? secret : [secret];
+  if (texts.length === 0) throw badOption("secret", "is an empty array; leave it out for a network without a secret");
+  const given = texts.map((text) => {
+    const characters = typeof text === "string" ? [...text].length : 0;
+    if (typeof text === "string" && characters >= LIMITS.secretCharactersMin) return text;
+    const found = characters > 0 ? `has ${characters}` : `is ${kindOf(text)}`;
+    const reason = text === "" ? ", perhaps from a variable that is set to nothing" : "";
+    throw badOption("secret", `must have at least ${LIMITS.secretCharactersMin} characters, and ${found}${reason}`);
+  });
+  return [...new Set(given)].map((text) => new Secret(text));
 }

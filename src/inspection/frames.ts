@@ -1,6 +1,6 @@
 import { LIMITS } from "../env/index.ts";
-import type { UniqueId } from "../identity/index.ts";
-import { ByteReader, ByteWriter, cutText, DecodeError } from "../wire/index.ts";
+import { UniqueId } from "../identity/index.ts";
+import { ByteReader, ByteWriter, cutText, DecodeError, type Link } from "../wire/index.ts";
 
 /** The protocol of visitors, who look at a node from outside. */
 export const INSPECTION_PROTOCOL = "mosaik/inspect/1";
@@ -146,4 +146,9 @@ export function parseAnswer(pieces: readonly Uint8Array[]): unknown {
   } catch (cause) {
     throw new DecodeError("an answer that is not JSON", { cause });
   }
+}
+
+/** The key material that a visitor's proof of a group's secret is made from. */
+export function exportedFor(link: Pick<Link, "exportKey">, group: UniqueId): Uint8Array {
+  return link.exportKey("mosaik inspect group", UniqueId.toBytes(group), 32);
 }

@@ -2,10 +2,9 @@
  * Looking at a network from outside: the protocol by which a node answers visitors, and the picture that a visitor makes of all answers.
  *
  * A visitor proves the network's secret on a link of its own. It is no peer: no node counts it, finds it or waits for it. It can only read. What it gets has no
- * payloads and no secrets, and keys and values only if it asks for a collection. `InspectionServer` answers on the side of the node with `reportOf` and
- * `readFor`, and `Visitor` asks. `docs/internals/inspection.md` has the frames and their limits.
+ * payloads and no secrets, and keys and values only if it asks for a collection. `Visitor` asks, and `server/` answers on the side of the
+ * node. `docs/internals/inspection.md` has the frames and their limits.
  */
-export { type InspectedNode, offerInspection } from "./answers.ts";
 export { CollectionReader, ReadError, type ReadFailure } from "./collection-reader.ts";
 export { INSPECTION_PROTOCOL, TOPIC } from "./frames.ts";
 export { type GroupReport, type NodeReport, type PeerReport, type ReportedProblem, readReport } from "./node-report.ts";

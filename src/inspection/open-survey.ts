@@ -1,7 +1,7 @@
 import { checkBootstrap } from "../discovery/index.ts";
 import { type OneOrMore, realEnv } from "../env/index.ts";
-import { groupIdOf, secretsOf } from "../groups/index.ts";
-import { Identity, UniqueId } from "../identity/index.ts";
+import { groupIdOf } from "../groups/index.ts";
+import { Identity, secretsOf, UniqueId } from "../identity/index.ts";
 import { tlsTransport } from "../transport/index.ts";
 import { CollectionReader } from "./collection-reader.ts";
 import { Surveyor } from "./survey.ts";

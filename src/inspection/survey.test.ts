@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { type Env, Scope, silentLogger, VirtualWorld } from "../env/index.ts";
 import { hashBytes, Identity, Secret, UniqueId } from "../identity/index.ts";
 import { createEndpoint, MemoryNetwork } from "../transport/index.ts";
-import { InspectionServer } from "./inspection-server.ts";
+import { InspectionServer } from "./server/inspection-server.ts";
 import { type Survey, Surveyor } from "./survey.ts";
 import { Visitor } from "./visit.ts";
 

@@ -6,13 +6,13 @@ import {
   decodeAnswer,
   decodeRefused,
   encodeQuestion,
+  exportedFor,
   INSPECTION_FRAME,
   INSPECTION_PROTOCOL,
   parseAnswer,
   type ReadRequest,
   TOPIC,
 } from "./frames.ts";
-import { exportedFor } from "./read-answer.ts";
 import { type ReadCollection, readCollection } from "./read-collection.ts";
 
 export interface VisitorOptions {

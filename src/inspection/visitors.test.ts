@@ -5,9 +5,16 @@ import { hashBytes, Identity, Secret, UniqueId } from "../identity/index.ts";
 import { createEndpoint, type Endpoint, MemoryNetwork, type Transport } from "../transport/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../wire/index.ts";
 import { CollectionReader } from "./collection-reader.ts";
-import { decodeAnswer, encodeQuestion, INSPECTION_FRAME, INSPECTION_PROTOCOL, REFUSAL, TOPIC } from "./frames.ts";
-import { InspectionServer, type InspectionServerOptions } from "./inspection-server.ts";
-import { exportedFor } from "./read-answer.ts";
+import {
+  decodeAnswer,
+  encodeQuestion,
+  exportedFor,
+  INSPECTION_FRAME,
+  INSPECTION_PROTOCOL,
+  REFUSAL,
+  TOPIC,
+} from "./frames.ts";
+import { InspectionServer, type InspectionServerOptions } from "./server/inspection-server.ts";
 import type { Surveyor } from "./survey.ts";
 import { VisitError, Visitor } from "./visit.ts";
 

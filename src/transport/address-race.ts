@@ -1,6 +1,4 @@
-import { isIPv6 } from "node:net";
 import { type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
-import { parseAddress } from "./address.ts";
 import { combineFailures } from "./dialing.ts";
 import { type Address, DialError } from "./types.ts";
 
@@ -165,7 +163,7 @@ class AddressRace<T> {
  * 4). The order within each family stays.
  */
 function familiesInTurn(addresses: readonly Address[]): readonly Address[] {
-  const isSix = (address: Address): boolean => isIPv6(parseAddress(address)?.host ?? "");
+  const isSix = (address: Address): boolean => address.startsWith("[");
   const [first] = addresses;
   if (first === undefined) return [];
   const same = addresses.filter((address) => isSix(address) === isSix(first));

@@ -180,6 +180,17 @@ describe("the package", () => {
     );
   });
 
+  test("has a command that asks nodes without loading the code of a node", () => {
+    const importsOf = (file: string): string[] =>
+      [...readFileSync(join(packaged, "dist", file), "utf8").matchAll(/from\s*"\.\/([\w-]+\.js)"/g)].map(
+        (found) => `${found[1]}`,
+      );
+    const loaded = new Set(["cli.js", "shared-visitor.js"]);
+    for (const file of loaded) for (const next of importsOf(file)) loaded.add(next);
+    ok(loaded.has("shared-library.js"));
+    ok(!loaded.has("shared-node.js"));
+  });
+
   test("has every file that its exports name", () => {
     const { exports } = JSON.parse(readFileSync(join(packaged, "package.json"), "utf8"));
     const paths = Object.values<string | Record<string, string>>(exports).flatMap((target) =>

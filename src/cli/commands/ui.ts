@@ -23,8 +23,8 @@ has the address can read the page until this command is stopped.`,
   async run({ settings, values, output, signals }) {
     const { network, networkOptions: statusOptions, secret, knownBootstrap: addresses, timeoutMs } = settings;
     const port = values.port === undefined ? 0 : countOf("port", values.port, PORT_MAX);
-    const [{ openSurvey }, { PageServer }, { readPage }, { WatchedNetwork }] = await Promise.all([
-      import("../../inspection/index.ts"),
+    const { openSurvey } = await import("../../inspection/index.ts");
+    const [{ PageServer }, { readPage }, { WatchedNetwork }] = await Promise.all([
       import("../ui/page-server.ts"),
       import("../ui/page-file.ts"),
       import("../ui/watched-network.ts"),

@@ -1,13 +1,13 @@
-import { type EventLog, LIMITS, type LoggedEvent, type Logger, type Scope } from "../env/index.ts";
-import { groupIdOf, type JoinedMember } from "../groups/index.ts";
-import { UniqueId } from "../identity/index.ts";
-import type { Endpoint } from "../transport/index.ts";
-import { TOPIC } from "./frames.ts";
-import { History } from "./history.ts";
+import { type EventLog, LIMITS, type LoggedEvent, type Logger, type Scope } from "../../env/index.ts";
+import { groupIdOf, type JoinedMember } from "../../groups/index.ts";
+import { UniqueId } from "../../identity/index.ts";
+import type { Endpoint } from "../../transport/index.ts";
+import { TOPIC } from "../frames.ts";
+import { History } from "../history.ts";
+import { flatPoints, type ReportedHistory } from "../reported-history.ts";
 import { InspectionServer, type InspectionServerOptions } from "./inspection-server.ts";
 import { type ReadableNode, readFor } from "./read-answer.ts";
 import { type ReportedNode, reportGroup, reportOf } from "./report.ts";
-import { flatPoints, type ReportedHistory } from "./reported-history.ts";
 import { StreamHistory } from "./stream-history.ts";
 
 /** A node that visitors may ask. */

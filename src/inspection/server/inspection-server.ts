@@ -1,8 +1,8 @@
 import { Buffer } from "node:buffer";
 import { isIPv4 } from "node:net";
-import { type Clock, LIMITS, orAborted, type Scope, type Timer } from "../env/index.ts";
-import { type Endpoint, parseAddress } from "../transport/index.ts";
-import { CLOSE, DecodeError, type Link } from "../wire/index.ts";
+import { type Clock, LIMITS, orAborted, type Scope, type Timer } from "../../env/index.ts";
+import { type Endpoint, parseAddress } from "../../transport/index.ts";
+import { CLOSE, DecodeError, type Link } from "../../wire/index.ts";
 import {
   decodeQuestion,
   encodeAnswer,
@@ -11,7 +11,7 @@ import {
   INSPECTION_PROTOCOL,
   REFUSAL,
   type ReadRequest,
-} from "./frames.ts";
+} from "../frames.ts";
 import { ReadRefusal, type VisitorLink } from "./read-answer.ts";
 
 export interface InspectionServerOptions {

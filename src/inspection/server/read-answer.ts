@@ -1,9 +1,9 @@
 import { Buffer } from "node:buffer";
-import { LIMITS, MosaikError } from "../env/index.ts";
-import type { GroupRegistry } from "../groups/index.ts";
-import { UniqueId } from "../identity/index.ts";
-import type { Link } from "../wire/index.ts";
-import { REFUSAL, type ReadRequest } from "./frames.ts";
+import { LIMITS, MosaikError } from "../../env/index.ts";
+import type { GroupRegistry } from "../../groups/index.ts";
+import type { UniqueId } from "../../identity/index.ts";
+import type { Link } from "../../wire/index.ts";
+import { exportedFor, REFUSAL, type ReadRequest } from "../frames.ts";
 
 /** Why a node does not say what a collection holds. */
 export class ReadRefusal extends Error {
@@ -76,11 +76,6 @@ export async function readFor(
     throw new ReadRefusal(REFUSAL.notCurrent, error.message);
   }
   throw new ReadRefusal(REFUSAL.noCollections, "the group has a machine of its own, and no collections");
-}
-
-/** The key material that a visitor's proof of a group's secret is made from. */
-export function exportedFor(link: Pick<Link, "exportKey">, group: UniqueId): Uint8Array {
-  return link.exportKey("mosaik inspect group", UniqueId.toBytes(group), 32);
 }
 
 /** Items that do not fit are left out. The reader knows them by `size`. */

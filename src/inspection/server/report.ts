@@ -1,9 +1,9 @@
-import type { Discovery, PeerDirectory, PeerEntry } from "../discovery/index.ts";
-import { type Clock, type KeyedProblem, type Problems, VERSION } from "../env/index.ts";
-import { type GroupRegistry, groupIdOf, type JoinedMember, type KnownVoters, peerOf } from "../groups/index.ts";
-import { type PeerId, UniqueId } from "../identity/index.ts";
-import type { History } from "./history.ts";
-import type { CollectionsReport, GroupReport, NodeReport, PeerReport, ReportedProblem } from "./node-report.ts";
+import type { Discovery, PeerDirectory, PeerEntry } from "../../discovery/index.ts";
+import { type Clock, type KeyedProblem, type Problems, VERSION } from "../../env/index.ts";
+import { type GroupRegistry, groupIdOf, type JoinedMember, type KnownVoters, peerOf } from "../../groups/index.ts";
+import { type PeerId, UniqueId } from "../../identity/index.ts";
+import type { History } from "../history.ts";
+import type { CollectionsReport, GroupReport, NodeReport, PeerReport, ReportedProblem } from "../node-report.ts";
 import type { ReportedStreams, StreamHistory } from "./stream-history.ts";
 
 const REPORT_VERSION = 1;

@@ -1,5 +1,5 @@
-import type { PeerId } from "../identity/index.ts";
-import type { StreamPeerReport, StreamReport } from "./node-report.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { StreamPeerReport, StreamReport } from "../node-report.ts";
 
 /** The streams of a node, as `StreamRegistry` has them. */
 export interface ReportedStreams {

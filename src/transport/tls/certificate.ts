@@ -36,6 +36,8 @@ export interface Credentials {
 export function makeSecureContext(credentials: Credentials): SecureContext {
   return createSecureContext({
     ...credentials,
+    // A peer is known by its key, so no CA is trusted. Without this list Node parses all its root certificates, which takes 100 ms.
+    ca: [],
     minVersion: "TLSv1.3",
     maxVersion: "TLSv1.3",
     sigalgs: "ed25519",

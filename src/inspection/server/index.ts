@@ -1,0 +1,2 @@
+/** The node's side of inspection: `InspectionServer` answers visitors with `reportOf` and `readFor`. The command `mosaik` never loads it. */
+export { type InspectedNode, offerInspection } from "./answers.ts";
