@@ -51,6 +51,7 @@ export type {
   PeerRule,
   Ticket,
   TicketRule,
+  TicketSource,
   TicketValidator,
 } from "./discovery/index.ts";
 export {

@@ -7,7 +7,6 @@ import {
   checkTicketSources,
   isNodeName,
   splitAddresses,
-  type Ticket,
   type TicketSource,
 } from "./discovery/index.ts";
 import {
@@ -75,7 +74,7 @@ export type NetworkOptions = Options<{
    * Tickets that this node shows to others, whose validators judge them. At most 16, of 8 KiB each; all that a node
    * tells of itself has at most 16 KiB. A function is called once, at the start.
    */
-  tickets: OneOrMore<Ticket | (() => Ticket | Promise<Ticket>)>;
+  tickets: OneOrMore<TicketSource>;
   /**
    * The logger, such as `console` or pino. Default: warnings and errors to stderr, and more with `MOSAIK_LOG=debug`.
    * `false` is silence.

@@ -128,7 +128,7 @@ export async function createNode(name: string, options: NetworkOptions, world: W
 
 async function startNode(name: string, options: CheckedOptions, world: World): Promise<Node> {
   try {
-    const node = new Node(name, options, await issueTickets(options.tickets), world);
+    const node = new Node(name, options, await issueTickets(options.tickets, world.identity.peerId), world);
     await node.start();
     return node;
   } catch (error) {

@@ -79,7 +79,7 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     onFailure,
   });
   const directory = new Directory({ local, roundTrips, driver: () => driver });
-  const driver = new DiscoveryDriver({
+  const driver: DiscoveryDriver = new DiscoveryDriver({
     env,
     logger,
     problems: options.problems ?? new Problems(env.clock, logger),
@@ -91,9 +91,13 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     settings: makeSettings(options.settings),
     onChange: (change) => {
       roundTrips.onChange(change);
+      driver.watches.onEntry(change.entry.id);
       directory.tell(change);
     },
-    onSelfChange: () => directory.tellSelf(),
+    onSelfChange: () => {
+      driver.watches.onEntry(identity.peerId);
+      directory.tellSelf();
+    },
     onFailure,
   });
   const discovery = new PublicDiscovery({ local, driver, directory });

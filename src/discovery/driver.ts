@@ -2,6 +2,7 @@ import { type Env, LIMITS, type Logger, MosaikError, type ProblemReporter, Scope
 import type { Identity, PeerId, UniqueId } from "../identity/index.ts";
 import { DialError, type Endpoint, type PeerAddress } from "../transport/index.ts";
 import { CLOSE, DecodeError, type Link, type LinkClose } from "../wire/index.ts";
+import { RuleWatches } from "./admission/index.ts";
 import {
   Catalog,
   type DirectoryChange,
@@ -65,6 +66,7 @@ export class DiscoveryDriver implements LinkTableOwner {
   readonly links: LinkTable;
   readonly bootstrap: BootstrapAddresses;
   readonly dialer: Dialer;
+  readonly watches: RuleWatches;
   readonly counters = newCounters();
   readonly #init: DiscoveryDriverInit;
   readonly #scope: Scope;
@@ -129,6 +131,13 @@ export class DiscoveryDriver implements LinkTableOwner {
       linkCount: () => this.links.size,
       onSuspect: (id) => this.#gossipRunner.suspect(id),
       onUnreachable: (id) => this.#onUnreachable(id),
+    });
+    this.watches = new RuleWatches({
+      env,
+      scope,
+      logger,
+      entryOf: (id) => (id === selfId ? init.local.entry : this.catalog.get(id)),
+      isLinked: (id) => [...init.endpoint.links].some(({ remoteId }) => remoteId === id),
     });
     this.#reachability = this.#makeReachability();
     this.#dialBacks = this.#makeDialBacks();
@@ -299,6 +308,7 @@ export class DiscoveryDriver implements LinkTableOwner {
   #sweep(): void {
     this.#gossipRunner.sweep();
     this.#clocks.sweep();
+    this.watches.sweep();
     this.#linkLimit.sweep();
     this.bootstrap.dialDue();
     this.dialer.dialMissing();

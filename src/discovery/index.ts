@@ -10,14 +10,16 @@
  * - `catalog/`: signed entries, the catalog of all peers, and the digest that compares two catalogs. Pure.
  * - `options/`: what users pass and see: peers, rules that choose them, tickets, bootstrap addresses.
  * - `gossip/`: messages between neighbours, the links that carry them, and the decision what to pass on.
+ * - `admission/`: which peers fit a rule, the entrance that new links pass, and the renewal of our own tickets.
  * - `dialling/`: which peers this node dials, and when.
  * - `reachability/`: whether others reach this node at its addresses.
  * - `round-trips/`: how long a round trip to a peer takes.
  *
- * `driver.ts` joins these parts and runs their timers. `directory.ts` shows the catalog to the layers above, `discovery.ts` shows it to users.
- * `service.ts` creates all of them.
+ * `driver.ts` joins these parts and runs their timers. `peer-directory.ts` shows the catalog to the layers above, `discovery.ts` shows it to users.
+ * `create-discovery.ts` creates all of them.
  */
 
+export type { Credentials, RuleWatch, RuleWatchOptions, Standing } from "./admission/index.ts";
 export {
   Catalog,
   type CatalogRecord,
@@ -60,16 +62,20 @@ export {
   adviceOnAddress,
   asList,
   type BootstrapFunction,
+  checkAdmissionRule,
   checkAttributes,
   checkBootstrap,
+  checkRule,
   checkTags,
   checkTicketSources,
   describePeer,
   fits,
+  isRestrictive,
   issueTickets,
   type Peer,
   type PeerRule,
   splitAddresses,
+  TicketObjection,
   type TicketRule,
   type TicketSource,
   type TicketValidator,

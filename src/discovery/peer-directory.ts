@@ -1,5 +1,6 @@
 import { LIMITS, mosaikError } from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
+import type { RuleWatch, RuleWatchOptions } from "./admission/index.ts";
 import type { DirectoryChange, LocalEntry, PeerEntry } from "./catalog/index.ts";
 import type { DiscoveryDriver } from "./driver.ts";
 import { makePeer, type Peer, unmeasuredPeer } from "./options/index.ts";
@@ -49,6 +50,10 @@ export interface PeerDirectory {
    * @param wants - called at each change of an entry; must not throw
    */
   measure(wants: (entry: PeerEntry) => boolean): () => void;
+  /** Judges peers by a rule for as long as the watch is open: again when their entries change, when their tickets end, and at `network.update`. */
+  watch(options: RuleWatchOptions): RuleWatch;
+  /** Calls the listener at each `network.update`, after which rules may say something else of the same peers. The returned function unsubscribes. */
+  onRejudge(listener: () => void): () => void;
   /** Whether a bootstrap address has answered, or none is configured. A node founds a group alone only after that. */
   readonly isBootstrapped: boolean;
   /** The peers that answered last at the bootstrap addresses. They are in the network to which the operator wants this node to belong. */
@@ -141,6 +146,14 @@ export class Directory implements PeerDirectory {
 
   measure(wants: (entry: PeerEntry) => boolean): () => void {
     return this.#roundTrips.measure(wants);
+  }
+
+  watch(options: RuleWatchOptions): RuleWatch {
+    return this.#driver().watches.open(options);
+  }
+
+  onRejudge(listener: () => void): () => void {
+    return this.#driver().watches.onRejudge(listener);
   }
 
   /** Calls all listeners. One that is added or removed meanwhile is not called. */

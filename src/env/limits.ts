@@ -94,6 +94,14 @@ export const LIMITS = {
   entryStreamsMax: 256,
   ticketsMax: 16,
   ticketBytesMax: 8 * KiB,
+  /** An admitted peer stays for this time after the end of its ticket. Its next ticket may be on its way, and clocks differ. */
+  ticketGraceMs: 30_000,
+  /** A newcomer is judged within this time, or told to come again. A member of 988204b founds a group of its own after two seconds of silence. */
+  judgeMsMax: 500,
+  /** Peers on which one rule keeps a verdict. It is above `catalogEntriesMax`, and the rest is for strangers. */
+  standingsMax: 16_384,
+  /** Links of peers that are not admitted yet. The oldest one gives way. */
+  entrantsMax: 256,
   catalogEntriesMax: 10_000,
   /** Entries of departed or forgotten peers that are remembered, so that old gossip cannot bring them back. */
   tombstonesMax: 10_000,

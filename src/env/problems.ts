@@ -16,6 +16,7 @@ export type ProblemCode =
   | "restore-failed"
   | "ended"
   | "refused"
+  | "ticket"
   | "unreachable"
   | "no-bootstrap"
   | "clock"

@@ -1,4 +1,4 @@
-import { type AdmissionRule, asList, type Peer, type PeerCount } from "../discovery/index.ts";
+import { type AdmissionRule, checkRule, type Peer, type PeerCount } from "../discovery/index.ts";
 import { badOption, checkFields, checkSynchronous, LIMITS, parseNumber } from "../env/index.ts";
 import type { ConsumerOptions, Lagging, ProducerOptions } from "./types.ts";
 
@@ -95,33 +95,6 @@ function checkCount(option: string, given: unknown, otherwise: number, max: numb
 
 function checkFunction(option: string, value: unknown): void {
   if (value !== undefined) checkSynchronous(option, value);
-}
-
-function checkRule<Rule extends AdmissionRule>(option: string, rule: Rule | undefined, known: readonly string[]): Rule {
-  const given = rule ?? ({} as Rule);
-  if (typeof given === "function") throw badOption(option, "must be an object; a function goes into it: `{ where }`");
-  checkFields(given, option, known);
-  const { tags, maxRttMs, where, ticket } = given;
-  if (asList<unknown>(tags).some((tag) => typeof tag !== "string")) {
-    throw badOption(`${option}.tags`, "must be a text, or a list of texts");
-  }
-  if (asList<unknown>(ticket).some((validator) => !isValidator(validator))) {
-    throw badOption(`${option}.ticket`, "must be a ticket validator, or a list of them: `{ class, validate }`");
-  }
-  if (maxRttMs !== undefined && !(typeof maxRttMs === "number" && maxRttMs > 0)) {
-    throw badOption(`${option}.maxRttMs`, "must be a positive number of milliseconds");
-  }
-  checkFunction(`${option}.where`, where);
-  return given;
-}
-
-function isValidator(value: unknown): boolean {
-  return (
-    typeof value === "object" &&
-    value !== null &&
-    "class" in value &&
-    typeof Reflect.get(value, "validate") === "function"
-  );
 }
 
 /** @throws `bad-option` */

@@ -126,7 +126,7 @@ function sortedSet<T extends string>(items: readonly T[]): readonly T[] {
 }
 
 function sortedTickets(tickets: readonly Ticket[]): readonly Ticket[] {
-  const sorted = [...tickets].sort(compareTickets);
+  const sorted = tickets.map((ticket) => ({ class: ticket.class, data: ticket.data })).sort(compareTickets);
   return sorted.filter((ticket, index) => {
     const previous = sorted[index - 1];
     return previous === undefined || compareTickets(previous, ticket) !== 0;

@@ -14,6 +14,8 @@ export interface Ticket {
   readonly class: UniqueId;
   /** At most `LIMITS.ticketBytesMax`. */
   readonly data: Uint8Array;
+  /** When the ticket ends. The node that shows it gets the next one in time. Peers are not told: their validators read it from `data`. */
+  readonly expires?: Date | undefined;
 }
 
 /** What a peer tells the network about itself. */

@@ -15,9 +15,14 @@ export {
 export { type Attributes, describePeer, fits, makePeer, type Peer, type PeerRule, unmeasuredPeer } from "./peer.ts";
 export {
   type AdmissionRule,
+  checkAdmissionRule,
+  checkRule,
   checkTicketSources,
   checkTickets,
+  isRestrictive,
+  issueTicket,
   issueTickets,
+  TicketObjection,
   type TicketRule,
   type TicketSource,
   type TicketValidator,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LIMITS, MosaikError } from "../../env/index.ts";
-import { UniqueId } from "../../identity/index.ts";
+import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { entryOf, identityOf } from "../testing.ts";
 import { checkAdvertisement, checkAttributes, checkBootstrap, checkPeerRule, checkTags } from "./options.ts";
 import { fits, makePeer } from "./peer.ts";
@@ -108,6 +108,7 @@ test("a rule holds when all its parts hold; an unmeasured peer fails a limit on 
   for (const [candidate, rule, expected] of rows) assert.equal(fits(candidate, rule), expected, JSON.stringify(rule));
 });
 
+const SELF = UniqueId.from("self") as PeerId;
 const CLASS = UniqueId.from("tickets of tests");
 
 test("tickets: one or more, or functions that make them; checked before any is called", () => {
@@ -144,7 +145,7 @@ test("a function that makes a ticket is called once; one that throws is a wrong 
       return { class: CLASS, data: Uint8Array.of(2) };
     },
   ];
-  assert.deepEqual(await issueTickets(sources), [ticket, ticket, { class: CLASS, data: Uint8Array.of(2) }]);
+  assert.deepEqual(await issueTickets(sources, SELF), [ticket, ticket, { class: CLASS, data: Uint8Array.of(2) }]);
   assert.equal(calls, 1);
   const cause = new Error("the secret is 1234");
   const failing = [
@@ -155,9 +156,9 @@ test("a function that makes a ticket is called once; one that throws is a wrong 
   ];
   for (const source of failing) {
     await assert.rejects(
-      issueTickets([ticket, source]),
+      issueTickets([ticket, source], SELF),
       (error) => MosaikError.is(error, "bad-option") && error.cause === cause && !error.message.includes("1234"),
     );
   }
-  await assert.rejects(issueTickets([() => ({ class: CLASS, data: "text" }) as never]), { code: "bad-option" });
+  await assert.rejects(issueTickets([() => ({ class: CLASS, data: "text" }) as never], SELF), { code: "bad-option" });
 });

@@ -44,7 +44,10 @@ export function unmeasuredPeer(entry: PeerEntry): Peer {
   return peer;
 }
 
-export function makePeer(entry: PeerEntry, rttMs: number | undefined): Peer {
+export function makePeer(
+  entry: Pick<PeerEntry, "id" | "addresses" | "tags" | "attributes">,
+  rttMs: number | undefined,
+): Peer {
   return Object.freeze({
     id: entry.id,
     addresses: Object.freeze([...entry.addresses]),

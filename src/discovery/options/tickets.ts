@@ -1,5 +1,6 @@
-import { badOption, LIMITS, mosaikError, type OneOrMore } from "../../env/index.ts";
-import { UniqueId } from "../../identity/index.ts";
+import { types } from "node:util";
+import { badOption, checkFields, checkSynchronous, LIMITS, mosaikError, type OneOrMore } from "../../env/index.ts";
+import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Ticket } from "../catalog/index.ts";
 import { asList } from "./options.ts";
 import type { Peer, PeerRule } from "./peer.ts";
@@ -9,11 +10,42 @@ export interface TicketValidator {
   readonly class: UniqueId;
   /**
    * Returns when the ticket ends, or `undefined` if it never does. Throws to refuse the ticket. It is called again when
-   * the ticket ends, and when the peer changes what it tells of itself.
+   * the ticket ends, when the peer changes what it tells of itself, and at `network.update`. While it does not answer, a
+   * peer of the network or of a group stays until its former ticket ends, and newcomers wait.
    *
    * @param ticket - as the peer shows it. Its bytes may be anything
    */
   validate(ticket: Ticket, peer: Peer): Date | undefined | Promise<Date | undefined>;
+  /**
+   * Gets what `validate` needs, such as keys. It is called when a network or a group takes the rule, and again each
+   * second until it succeeds. Newcomers wait meanwhile.
+   */
+  prepare?(): Promise<void>;
+  /** Says in a few words whom an accepted ticket stands for. `mosaik status` shows it. */
+  describe?(ticket: Ticket): string;
+}
+
+const OBJECTION = Symbol.for("mosaik.ticket-objection");
+
+/**
+ * Thrown by the validators of `mosaik/tickets`. Its message has no secret, so logs and problems show it. The errors of
+ * other validators may hold anything, and are not shown.
+ */
+export class TicketObjection extends Error {
+  override readonly name = "TicketObjection";
+  readonly [OBJECTION] = true;
+  /** True if the validator cannot judge now, as while its key server is away. False if it refuses the ticket. */
+  readonly isUndecided: boolean;
+
+  constructor(message: string, { isUndecided = false, ...options }: { isUndecided?: boolean; cause?: unknown } = {}) {
+    super(message, options);
+    this.isUndecided = isUndecided;
+  }
+
+  /** Also true for the objections of another copy of the package. */
+  static is(value: unknown): value is TicketObjection {
+    return typeof value === "object" && value !== null && OBJECTION in value;
+  }
 }
 
 /** Which tickets a peer must show. */
@@ -22,11 +54,72 @@ export interface TicketRule {
   readonly ticket?: OneOrMore<TicketValidator> | undefined;
 }
 
-/** Which peers a producer or a consumer deals with: a `PeerRule` with tickets. */
+/** Which peers a network, a group, a producer or a consumer deals with: a `PeerRule` with tickets. */
 export type AdmissionRule = PeerRule & TicketRule;
 
-/** A ticket, or a function that makes one. */
-export type TicketSource = Ticket | (() => Ticket | Promise<Ticket>);
+/** A ticket, or a function that makes one for this node's id. The function is called again before its ticket `expires`. */
+export type TicketSource = Ticket | ((self: PeerId) => Ticket | Promise<Ticket>);
+
+/**
+ * Checks a rule that peers must fit.
+ *
+ * @param known - the fields that it may have
+ * @throws `bad-option`
+ */
+export function checkRule<Rule extends AdmissionRule>(
+  option: string,
+  rule: Rule | undefined,
+  known: readonly string[],
+): Rule {
+  const given = rule ?? ({} as Rule);
+  if (typeof given === "function") throw badOption(option, "must be an object; a function goes into it: `{ where }`");
+  checkFields(given, option, known);
+  const { tags, maxRttMs, where, ticket } = given;
+  if (asList<unknown>(tags).some((tag) => typeof tag !== "string")) {
+    throw badOption(`${option}.tags`, "must be a text, or a list of texts");
+  }
+  if (asList<unknown>(ticket).some((validator) => !isValidator(validator))) {
+    throw badOption(`${option}.ticket`, "must be a ticket validator, or a list of them: `{ class, validate }`");
+  }
+  if (maxRttMs !== undefined && !(typeof maxRttMs === "number" && maxRttMs > 0)) {
+    throw badOption(`${option}.maxRttMs`, "must be a positive number of milliseconds");
+  }
+  if (where !== undefined) checkSynchronous(`${option}.where`, where);
+  return given;
+}
+
+function isValidator(value: unknown): boolean {
+  return (
+    typeof value === "object" &&
+    value !== null &&
+    "class" in value &&
+    typeof Reflect.get(value, "validate") === "function"
+  );
+}
+
+/**
+ * Checks the rule of a network or a group, and copies it.
+ *
+ * @param more - further fields that it may have, which the caller checks
+ * @throws `bad-option`
+ */
+export function checkAdmissionRule(
+  option: string,
+  rule: AdmissionRule | undefined,
+  more: readonly string[] = [],
+): AdmissionRule {
+  if (isValidator(rule)) throw badOption(option, "must be a rule; a validator goes into it: `{ ticket: validator }`");
+  const { tags, where, ticket, maxRttMs } = checkRule(option, rule, ["tags", "where", "ticket", "maxRttMs", ...more]);
+  if (maxRttMs !== undefined) {
+    throw badOption(`${option}.maxRttMs`, "is for streams: a round trip changes, and is unknown until a peer is in");
+  }
+  return { tags: [...asList(tags)], where, ticket: [...asList(ticket)] };
+}
+
+/** Whether a rule keeps anybody out. */
+export function isRestrictive({ tags, where, ticket }: AdmissionRule): boolean {
+  return asList(tags).length > 0 || where !== undefined || asList(ticket).length > 0;
+}
 
 /**
  * Checks tickets, and copies them. Functions are not called yet.
@@ -36,7 +129,7 @@ export function checkTicketSources(value: unknown, option = "tickets"): readonly
   const sources: readonly unknown[] = asList(value);
   if (sources.length > LIMITS.ticketsMax) throw badOption(option, `has more than ${LIMITS.ticketsMax} tickets`);
   return sources.map((source) =>
-    typeof source === "function" ? (source as () => Ticket | Promise<Ticket>) : checkTicket(source, option),
+    typeof source === "function" ? (source as TicketSource) : checkTicket(source, option),
   );
 }
 
@@ -49,30 +142,37 @@ export function checkTickets(value: readonly Ticket[] | undefined, option = "tic
  * Gets all tickets. Calls each function once, and all of them at the same time.
  * @throws `bad-option` if a function threw (see `cause`), or returned something else than a ticket
  */
-export function issueTickets(sources: readonly TicketSource[], option = "tickets"): Promise<readonly Ticket[]> {
-  return Promise.all(
-    sources.map(async (source) =>
-      typeof source === "function" ? checkTicket(await issue(source, option), option) : source,
-    ),
-  );
+export function issueTickets(sources: readonly TicketSource[], self: PeerId): Promise<readonly Ticket[]> {
+  return Promise.all(sources.map((source) => issueTicket(source, self)));
 }
 
-async function issue(source: () => Ticket | Promise<Ticket>, option: string): Promise<Ticket> {
+/** As `issueTickets`, for one source. */
+export async function issueTicket(source: TicketSource, self: PeerId): Promise<Ticket> {
+  if (typeof source !== "function") return source;
+  const option = "tickets";
+  let made: unknown;
   try {
-    return await source();
+    made = await source(self);
   } catch (cause) {
-    // The error may contain the secret that signs the ticket, so the message does not quote it.
-    throw mosaikError("bad-option", `option \`${option}\` has a function that threw`, { details: { option }, cause });
+    // The error may contain the secret that signs the ticket, so the message quotes only those of `mosaik/tickets`.
+    const reason = TicketObjection.is(cause) ? `: ${cause.message}` : "";
+    throw mosaikError("bad-option", `option \`${option}\` has a function that threw${reason}`, {
+      details: { option },
+      cause,
+    });
   }
+  return checkTicket(made, option);
 }
 
 /** @throws `bad-option` */
 function checkTicket(value: unknown, option: string): Ticket {
-  const { class: ticketClass, data } = Object(value) as Partial<Record<keyof Ticket, unknown>>;
+  const { class: ticketClass, data, expires } = Object(value) as Partial<Record<keyof Ticket, unknown>>;
   if (!UniqueId.is(ticketClass)) throw badOption(option, "has a ticket whose `class` is no `UniqueId`");
   if (!(data instanceof Uint8Array)) throw badOption(option, "has a ticket whose `data` is no `Uint8Array`");
   if (data.length > LIMITS.ticketBytesMax) {
     throw badOption(option, `has a ticket of more than ${LIMITS.ticketBytesMax} bytes`);
   }
-  return Object.freeze({ class: ticketClass, data: Uint8Array.from(data) });
+  const ticket = { class: ticketClass, data: Uint8Array.from(data) };
+  // Programs for 988204b may have a field of this name with another meaning, so anything but a date is left out.
+  return Object.freeze(types.isDate(expires) && !Number.isNaN(expires.getTime()) ? { ...ticket, expires } : ticket);
 }

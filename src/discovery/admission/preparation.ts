@@ -1,0 +1,75 @@
+import type { Logger, ProblemReporter, Scope, Timer } from "../../env/index.ts";
+import { TicketObjection, type TicketValidator } from "../options/index.ts";
+import { shortLine } from "./verdict.ts";
+
+const RETRY_MS = 1_000;
+/** A `prepare` that takes longer has failed, and is called again. */
+const PREPARE_MS_MAX = 5_000;
+
+export interface PreparationInit {
+  readonly scope: Scope;
+  readonly logger: Logger;
+  readonly problems: ProblemReporter;
+  /** Names the rule in problems. */
+  readonly subject: string;
+  readonly validators: readonly TicketValidator[];
+}
+
+/** Calls `prepare` of the validators of one rule until each has succeeded once. */
+export class Preparation {
+  /** Resolves once each validator has succeeded or failed for the first time. Never rejects. */
+  readonly tried: Promise<void>;
+  readonly #init: PreparationInit;
+  readonly #unready: Set<TicketValidator>;
+  readonly #timers = new Map<TicketValidator, Timer>();
+  #isClosed = false;
+
+  constructor(init: PreparationInit) {
+    this.#init = init;
+    this.#unready = new Set(init.validators.filter((validator) => typeof validator.prepare === "function"));
+    this.tried = Promise.all([...this.#unready].map((validator) => this.#prepare(validator))).then(() => {});
+  }
+
+  get isReady(): boolean {
+    return this.#unready.size === 0;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const timer of this.#timers.values()) timer.cancel();
+    this.#init.problems.end("ticket", this.#key);
+  }
+
+  get #key(): string {
+    return `prepare/${this.#init.subject}`;
+  }
+
+  async #prepare(validator: TicketValidator): Promise<void> {
+    const { scope, problems, logger, subject } = this.#init;
+    const limit = new AbortController();
+    const late = scope.sleep(PREPARE_MS_MAX, limit.signal).then(() => {
+      throw new TicketObjection(`\`prepare\` has not ended within ${PREPARE_MS_MAX / 1_000} s`);
+    });
+    try {
+      await Promise.race([late, (async () => validator.prepare?.())()]);
+      this.#unready.delete(validator);
+      if (this.isReady && !this.#isClosed) problems.end("ticket", this.#key);
+    } catch (cause) {
+      if (this.#isClosed || scope.isClosed) return;
+      logger.debug({ cause }, "a validator is not prepared");
+      const reason = TicketObjection.is(cause) ? shortLine(cause.message) : "`prepare` of a validator threw";
+      problems.begin("ticket", this.#key, cannotJudge(subject, reason));
+      this.#timers.set(
+        validator,
+        scope.after(RETRY_MS, () => void this.#prepare(validator)),
+      );
+    } finally {
+      limit.abort();
+    }
+  }
+}
+
+/** The sentence of the problem. */
+export function cannotJudge(subject: string, reason: string): string {
+  return `${subject} cannot judge tickets (${reason}): admitted peers stay and newcomers wait; bring back what the validator asks, such as its key server`;
+}

@@ -1,0 +1,122 @@
+import type { Env, Logger, ProblemReporter, Scope } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { PeerEntry } from "../catalog/index.ts";
+import { type AdmissionRule, isRestrictive } from "../options/index.ts";
+import { Standings } from "./standings.ts";
+import { ADMITTED, type Credentials, type Standing } from "./verdict.ts";
+
+export interface RuleWatchOptions {
+  /** As `checkAdmissionRule` returns it. */
+  readonly rule: AdmissionRule;
+  /** Names the rule in problems, as in "`require.write` of this group". */
+  readonly subject: string;
+  readonly problems: ProblemReporter;
+  /**
+   * Called when the standing of a peer has changed its type, if `standingOf` was asked about that peer. It is never called within `standingOf` for
+   * the peer that is asked about.
+   */
+  readonly onChange: (id: PeerId, standing: Standing) => void;
+}
+
+/** What one rule of a group says of peers. `Standings` has the guarantees. */
+export interface RuleWatch {
+  /** The standing of a peer, or of this node. Undecided while its entry is not known. Cheap enough for each command. */
+  standingOf(id: PeerId): Standing;
+  /** The standing of a visitor, which has no entry. Resolves within `LIMITS.judgeMsMax`. */
+  decide(shown: Credentials): Standing | Promise<Standing>;
+  /**
+   * Takes another rule. A peer that was admitted stays so until the new rule has answered.
+   *
+   * @param present - peers that count as admitted so far if the former rule kept nobody out
+   */
+  replace(rule: AdmissionRule, present: readonly PeerId[]): Promise<void>;
+  close(): void;
+}
+
+export interface RuleWatchesInit {
+  readonly env: Env;
+  readonly scope: Scope;
+  readonly logger: Logger;
+  /** The entry of a peer, or of this node. */
+  readonly entryOf: (id: PeerId) => PeerEntry | undefined;
+  /** Whether the peer has a link of any protocol. */
+  readonly isLinked: (id: PeerId) => boolean;
+}
+
+const UNKNOWN: Standing = { type: "undecided", reason: "its entry is not known here" };
+
+/** The rules of the layers above. It tells them of new entries, of the time, and of `network.update`. */
+export class RuleWatches {
+  readonly #init: RuleWatchesInit;
+  readonly #open = new Map<Standings, (id: PeerId) => void>();
+  readonly #listeners = new Set<() => void>();
+
+  constructor(init: RuleWatchesInit) {
+    this.#init = init;
+  }
+
+  open({ onChange, ...options }: RuleWatchOptions): RuleWatch {
+    const { entryOf, isLinked } = this.#init;
+    let asked: PeerId | undefined;
+    /** Peers that were asked about before their entry was known. Their links bound them. */
+    const awaited = new Set<PeerId>();
+    const standings = new Standings({
+      ...this.#init,
+      ...options,
+      isNeeded: (id) => entryOf(id) !== undefined || isLinked(id),
+      onChange: (id, standing) => id !== asked && onChange(id, standing),
+    });
+    this.#open.set(standings, (id) => {
+      const entry = entryOf(id);
+      if (entry !== undefined && (awaited.delete(id) || standings.get(id) !== undefined)) standings.show(entry);
+    });
+    return {
+      standingOf: (id) => {
+        if (!isRestrictive(standings.rule)) return ADMITTED;
+        const entry = entryOf(id);
+        asked = id;
+        const standing = entry === undefined ? standings.get(id) : standings.show(entry);
+        asked = undefined;
+        if (standing !== undefined) return standing;
+        for (const other of awaited) if (!isLinked(other)) awaited.delete(other);
+        awaited.add(id);
+        return UNKNOWN;
+      },
+      decide: (shown) => (isRestrictive(standings.rule) ? standings.decide(shown) : ADMITTED),
+      replace: (rule, present) => {
+        const entries = isRestrictive(standings.rule) ? [] : present.flatMap((id) => entryOf(id) ?? []);
+        for (const entry of entries) standings.assume(entry);
+        return standings.replace(rule);
+      },
+      close: () => {
+        this.#open.delete(standings);
+        standings.close();
+      },
+    };
+  }
+
+  /** As `PeerDirectory.onRejudge`. */
+  onRejudge(listener: () => void): () => void {
+    const own = (): void => listener();
+    this.#listeners.add(own);
+    return () => {
+      this.#listeners.delete(own);
+    };
+  }
+
+  /** Called when the entry of a peer, or of this node, has changed. */
+  onEntry(id: PeerId): void {
+    for (const onEntry of [...this.#open.values()]) onEntry(id);
+  }
+
+  /** Asks all rules again. Resolves within `LIMITS.judgeMsMax`. */
+  async rejudge(): Promise<void> {
+    for (const listener of [...this.#listeners]) listener();
+    await Promise.all([...this.#open.keys()].map((standings) => standings.replace()));
+  }
+
+  /** Called about once a second. */
+  sweep(): void {
+    for (const standings of [...this.#open.keys()]) standings.sweep();
+  }
+}

@@ -1,0 +1,245 @@
+import { type Env, LIMITS, type Logger, type ProblemReporter, type Scope } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import { type AdmissionRule, asList, isRestrictive } from "../options/index.ts";
+import { cannotJudge, Preparation } from "./preparation.ts";
+import { ADMITTED, areSameCredentials, type Credentials, isThenable, judge, type Standing } from "./verdict.ts";
+
+/** A validator that has not answered in this time counts as undecided, and is asked again. */
+const QUESTION_MS_MAX = 10_000;
+const UNDECIDED_AGAIN_MS = 1_000;
+/** A refused ticket may not have been valid yet, so it is judged again after this time. */
+const REFUSED_AGAIN_MS = 30_000;
+/** The verdict on a peer that nobody needs is kept for this time. A validator may answer after the peer was sent away, and the peer comes again. */
+const KEPT_MS = 60_000;
+/** The problem of an undecided validator ends if it was not confirmed for this time. */
+const UNDECIDED_LASTS_MS = 3_000;
+const NOT_ANSWERED: Standing = { type: "undecided", reason: "a validator has not answered" };
+
+export interface StandingsInit {
+  readonly env: Env;
+  readonly scope: Scope;
+  readonly logger: Logger;
+  readonly problems: ProblemReporter;
+  /** Names the rule in problems, as in "the network's `require`". */
+  readonly subject: string;
+  readonly rule: AdmissionRule;
+  /** Whether the peer is in the catalog, or has a link. Other peers are not judged again, and are forgotten after a while. */
+  readonly isNeeded: (id: PeerId) => boolean;
+  /** Called after the type of a peer's standing has changed, also within `show`. A peer begins as undecided. */
+  readonly onChange: (id: PeerId, standing: Standing) => void;
+}
+
+/** A peer before the rule. */
+interface Case {
+  shown: Credentials;
+  standing: Standing;
+  /** The open question. A peer has one at a time, however often it changes its entry. */
+  question: { readonly askedMs: number } | undefined;
+  /** What the latest question was about. */
+  asked: Credentials;
+  askedMs: number;
+  /** When to ask again, by the monotonic clock. */
+  againMs: number;
+  /** The `untilMs` at which the validators were asked again. They are asked once for each end. */
+  askedAtEndMs: number | undefined;
+  neededMs: number;
+  /** Called at the next answer. */
+  readonly waiters: Set<() => void>;
+}
+
+/**
+ * Keeps what one rule says of peers, while their entries change and their tickets end.
+ *
+ * 1. A peer is admitted only by a verdict, or by `assume`.
+ * 2. An admission holds while a validator is asked again or cannot judge. So a renewal and a key server that is away cut nobody off.
+ * 3. An admission ends `LIMITS.ticketGraceMs` after its tickets at the latest. A refusal before their end ends it at once, and so does any refusal
+ *    in `replace`.
+ */
+export class Standings {
+  readonly #init: StandingsInit;
+  /** The peer that showed something longest ago comes first. */
+  readonly #cases = new Map<PeerId, Case>();
+  #rule: AdmissionRule;
+  #preparation: Preparation;
+  #isClosed = false;
+
+  constructor(init: StandingsInit) {
+    this.#init = init;
+    this.#rule = init.rule;
+    this.#preparation = this.#prepare();
+  }
+
+  get rule(): AdmissionRule {
+    return this.#rule;
+  }
+
+  /** False while a validator lacks its keys. */
+  get isReady(): boolean {
+    return this.#preparation.isReady;
+  }
+
+  /** Resolves once each validator has its keys, or has failed to get them. */
+  get prepared(): Promise<void> {
+    return this.#preparation.tried;
+  }
+
+  /** Undefined for a peer that has shown nothing. */
+  get(id: PeerId): Standing | undefined {
+    return this.#cases.get(id)?.standing;
+  }
+
+  /** Takes what a peer shows now, and asks the rule if that is new. Returns the standing, which a later answer may change. */
+  show(shown: Credentials): Standing {
+    const known = this.#cases.get(shown.id);
+    if (known?.shown === shown) return known.standing;
+    const held = known ?? this.#open(shown, NOT_ANSWERED);
+    held.shown = shown;
+    held.neededMs = this.#nowMs;
+    if (held.question === undefined && (known === undefined || !areSameCredentials(held.asked, shown))) this.#ask(held);
+    return held.standing;
+  }
+
+  /** As `show`, for a peer that waits at the entrance. An old refusal is judged again. Resolves within `LIMITS.judgeMsMax`. */
+  decide(shown: Credentials): Standing | Promise<Standing> {
+    this.show(shown);
+    const held = this.#cases.get(shown.id);
+    if (held === undefined) return NOT_ANSWERED;
+    if (held.standing.type === "admitted") return held.standing;
+    if (held.question === undefined && this.#nowMs - held.askedMs >= UNDECIDED_AGAIN_MS) this.#ask(held);
+    if (held.question === undefined) return held.standing;
+    return this.#answerOf(held).then(() =>
+      held.question === undefined || held.standing.type === "admitted" ? held.standing : NOT_ANSWERED,
+    );
+  }
+
+  /** Counts a peer as admitted until the rule is asked about it. For peers that were in before there was a rule. */
+  assume(shown: Credentials): void {
+    this.#open(shown, ADMITTED);
+  }
+
+  /** Asks about all peers again, by another rule or the same one. Resolves when all answers are in, or after `LIMITS.judgeMsMax`. */
+  async replace(rule: AdmissionRule = this.#rule): Promise<void> {
+    if (rule !== this.#rule) {
+      this.#rule = rule;
+      this.#preparation.close();
+      this.#preparation = this.#prepare();
+    }
+    const cases = [...this.#cases.values()];
+    for (const held of cases) this.#ask(held, { hasGrace: false });
+    await Promise.all(cases.filter(({ question }) => question !== undefined).map((held) => this.#answerOf(held)));
+  }
+
+  /** Called about once a second. It looks at the wall clock each time, since a machine may sleep through a timer. */
+  sweep(): void {
+    const nowMs = this.#nowMs;
+    for (const held of [...this.#cases.values()]) {
+      const isNeeded = this.#init.isNeeded(held.shown.id);
+      if (isNeeded) held.neededMs = nowMs;
+      if (held.question !== undefined && nowMs - held.question.askedMs >= QUESTION_MS_MAX)
+        this.#settle(held, NOT_ANSWERED, true);
+      if (isNeeded && held.question === undefined && this.#isDue(held)) this.#ask(held);
+      if (this.#isOver(held.standing)) this.#set(held, { type: "refused", reason: "its ticket has ended" });
+      if (nowMs - held.neededMs >= KEPT_MS) this.#cases.delete(held.shown.id);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#preparation.close();
+    this.#cases.clear();
+  }
+
+  get #nowMs(): number {
+    return this.#init.env.clock.monotonicUs() / 1_000;
+  }
+
+  #prepare(): Preparation {
+    return new Preparation({ ...this.#init, validators: asList(this.#rule.ticket) });
+  }
+
+  #open(shown: Credentials, standing: Standing): Case {
+    if (this.#cases.size >= LIMITS.standingsMax) this.#forgetOne();
+    const nowMs = this.#nowMs;
+    const held: Case = {
+      ...{ shown, asked: shown, standing, question: undefined, waiters: new Set() },
+      ...{ askedMs: nowMs, neededMs: nowMs, againMs: Number.POSITIVE_INFINITY, askedAtEndMs: undefined },
+    };
+    this.#cases.set(shown.id, held);
+    return held;
+  }
+
+  /** Strangers can make new ids for ever. The catalog and the links have bounds of their own, so their peers stay. */
+  #forgetOne(): void {
+    for (const [id, held] of this.#cases) {
+      this.#cases.delete(id);
+      if (!this.#init.isNeeded(id)) return;
+      this.#cases.set(id, held);
+      if (held.neededMs === this.#nowMs) return;
+      held.neededMs = this.#nowMs;
+    }
+  }
+
+  #isDue(held: Case): boolean {
+    const { standing } = held;
+    if (this.#nowMs >= held.againMs) return true;
+    if (standing.type !== "admitted" || held.askedAtEndMs === standing.untilMs) return false;
+    return this.#init.env.clock.wallMs() >= standing.untilMs;
+  }
+
+  #isOver(standing: Standing): boolean {
+    return standing.type === "admitted" && this.#init.env.clock.wallMs() >= standing.untilMs + LIMITS.ticketGraceMs;
+  }
+
+  /** A question that is still open does not count any more. */
+  #ask(held: Case, { hasGrace } = { hasGrace: true }): void {
+    const { env, logger, scope } = this.#init;
+    const { standing, shown } = held;
+    if (standing.type === "admitted" && env.clock.wallMs() >= standing.untilMs) held.askedAtEndMs = standing.untilMs;
+    const question = { askedMs: this.#nowMs };
+    Object.assign(held, { question, asked: shown, askedMs: question.askedMs });
+    const verdict = isRestrictive(this.#rule) ? judge(this.#rule, shown, { clock: env.clock, logger }) : ADMITTED;
+    if (!isThenable(verdict)) return this.#settle(held, verdict, hasGrace);
+    // Not a task of the scope, since a scope waits for its tasks, and a validator may never answer.
+    void Promise.resolve(verdict).then((answer) =>
+      scope.after(0, () => {
+        if (held.question === question && !this.#isClosed) this.#settle(held, answer, hasGrace);
+      }),
+    );
+  }
+
+  #settle(held: Case, verdict: Standing, hasGrace: boolean): void {
+    const { env, problems, subject } = this.#init;
+    const { standing } = held;
+    held.question = undefined;
+    const waitsMs = { admitted: Number.POSITIVE_INFINITY, undecided: UNDECIDED_AGAIN_MS, refused: REFUSED_AGAIN_MS };
+    held.againMs = this.#nowMs + waitsMs[verdict.type];
+    if (verdict.type === "undecided" && this.isReady) {
+      const lastsMs = UNDECIDED_LASTS_MS + (verdict === NOT_ANSWERED ? QUESTION_MS_MAX : 0);
+      problems.begin("ticket", `undecided/${subject}`, cannotJudge(subject, verdict.reason), { lastsMs });
+    }
+    const hasEnded = standing.type === "admitted" && env.clock.wallMs() >= standing.untilMs;
+    const isHeld =
+      standing.type === "admitted" &&
+      (verdict.type === "undecided" || (verdict.type === "refused" && hasEnded && hasGrace));
+    if (!isHeld || this.#isOver(standing)) this.#set(held, verdict);
+    if (held.question === undefined && held.asked !== held.shown && !areSameCredentials(held.asked, held.shown))
+      this.#ask(held);
+    if (held.question === undefined) for (const wake of [...held.waiters]) wake();
+  }
+
+  #set(held: Case, standing: Standing): void {
+    const before = held.standing;
+    held.standing = standing;
+    if (standing.type !== before.type && this.#cases.get(held.shown.id) === held)
+      this.#init.onChange(held.shown.id, standing);
+  }
+
+  /** Resolves when the open question is answered, or after `LIMITS.judgeMsMax`. */
+  async #answerOf({ waiters }: Case): Promise<void> {
+    const answered = new AbortController();
+    const wake = (): void => answered.abort();
+    waiters.add(wake);
+    await this.#init.scope.sleep(LIMITS.judgeMsMax, answered.signal).catch(() => {});
+    waiters.delete(wake);
+  }
+}

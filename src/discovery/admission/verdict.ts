@@ -1,0 +1,149 @@
+import { Buffer } from "node:buffer";
+import { isDeepStrictEqual, types } from "node:util";
+import type { Clock, Logger } from "../../env/index.ts";
+import { UniqueId } from "../../identity/index.ts";
+import { cutText } from "../../wire/index.ts";
+import type { PeerEntry, Ticket } from "../catalog/index.ts";
+import {
+  type AdmissionRule,
+  asList,
+  fits,
+  makePeer,
+  type Peer,
+  TicketObjection,
+  type TicketValidator,
+} from "../options/index.ts";
+
+/** All that a rule looks at. The entry of a peer is one. */
+export type Credentials = Pick<PeerEntry, "id" | "addresses" | "tags" | "attributes" | "tickets">;
+
+/** What a rule says of a peer. A `reason` is one line without secrets. It is for the people of this node, and is never sent to a stranger. */
+export type Standing =
+  /** `untilMs` is the end of the tickets, by the wall clock, or `Infinity`. `by` has what the validators say of them. */
+  | { readonly type: "admitted"; readonly untilMs: number; readonly by: readonly string[] }
+  /** A validator has not answered yet, or cannot judge now. */
+  | { readonly type: "undecided"; readonly reason: string }
+  | { readonly type: "refused"; readonly reason: string };
+
+export interface JudgeContext {
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** The standing of a peer under a rule that asks for no ticket. */
+export const ADMITTED: Standing = Object.freeze({ type: "admitted", untilMs: Number.POSITIVE_INFINITY, by: [] });
+const TEXT_BYTES_MAX = 240;
+
+/** Asks a rule about a peer once. It answers at once if all validators do. Never throws, and never rejects. */
+export function judge(rule: AdmissionRule, shown: Credentials, context: JudgeContext): Standing | Promise<Standing> {
+  const peer = makePeer(shown, undefined);
+  const misfit = misfitOf(rule, peer, context.logger);
+  if (misfit !== undefined) return refused(misfit);
+  const answers = asList(rule.ticket).map((validator) => {
+    const tickets = shown.tickets.filter((ticket) => ticket.class === validator.class);
+    return combine(
+      tickets.map((ticket) => ask(validator, ticket, peer, context)),
+      bestOf,
+    );
+  });
+  return combine(answers, allOf);
+}
+
+/** Why the tags or `where` of a rule keep a peer out. Undefined if they do not. */
+export function misfitOf({ tags, where }: AdmissionRule, peer: Peer, logger: Logger): string | undefined {
+  const missing = asList(tags).find((tag) => !peer.tags.has(tag));
+  if (missing !== undefined) return `it lacks the tag \`${missing}\``;
+  try {
+    return fits(peer, { where }) ? undefined : "`where` does not take it";
+  } catch (cause) {
+    logger.debug({ peer: UniqueId.short(peer.id), cause }, "`where` of a rule threw");
+    return "`where` threw for it";
+  }
+}
+
+/** Whether a rule cannot tell the two apart. */
+export function areSameCredentials(a: Credentials, b: Credentials): boolean {
+  const isSameTicket = (ticket: Ticket, at: number): boolean =>
+    ticket.class === b.tickets[at]?.class && Buffer.compare(ticket.data, b.tickets[at].data) === 0;
+  return (
+    a.tickets.length === b.tickets.length &&
+    a.tickets.every(isSameTicket) &&
+    isDeepStrictEqual([a.addresses, a.tags, a.attributes], [b.addresses, b.tags, b.attributes])
+  );
+}
+
+/** Makes one short line of a text that may quote a peer. */
+export function shortLine(text: string): string {
+  return cutText(text.slice(0, 2 * TEXT_BYTES_MAX).replace(/[\p{Cc}\p{Cs}]/gu, " "), TEXT_BYTES_MAX);
+}
+
+function ask(
+  validator: TicketValidator,
+  ticket: Ticket,
+  peer: Peer,
+  context: JudgeContext,
+): Standing | Promise<Standing> {
+  // A copy, since the catalog keeps the original.
+  const shown = { class: ticket.class, data: ticket.data.slice() };
+  const onThrow = (cause: unknown): Standing => {
+    if (TicketObjection.is(cause))
+      return { type: cause.isUndecided ? "undecided" : "refused", reason: shortLine(cause.message) };
+    context.logger.debug({ peer: UniqueId.short(peer.id), cause }, "a ticket was refused");
+    return refused("a validator refused its ticket");
+  };
+  const onEnd = (end: unknown): Standing => {
+    // A validator may be plain JavaScript, so all but a date and `undefined` is a refusal.
+    if (end !== undefined && !types.isDate(end)) return refused("a validator answered with no date");
+    const untilMs = end?.getTime() ?? Number.POSITIVE_INFINITY;
+    // Negated, so that an invalid date counts as ended.
+    if (!(untilMs > context.clock.wallMs())) return refused("its ticket has ended");
+    return { type: "admitted", untilMs, by: [shortLine(String(validator.describe?.(shown) ?? "a ticket"))] };
+  };
+  try {
+    const answer = validator.validate(shown, peer);
+    return isThenable(answer) ? Promise.resolve(answer).then(onEnd).catch(onThrow) : onEnd(answer);
+  } catch (cause) {
+    return onThrow(cause);
+  }
+}
+
+/** One validator needs one valid ticket. The one that lasts longest counts. */
+function bestOf(answers: readonly Standing[]): Standing {
+  const [longest] = answers
+    .filter((answer) => answer.type === "admitted")
+    .sort((a, b) => Number(b.untilMs > a.untilMs) - Number(b.untilMs < a.untilMs));
+  return (
+    longest ??
+    answers.find(({ type }) => type === "undecided") ??
+    answers[0] ??
+    refused("it shows no ticket of the required kind")
+  );
+}
+
+/** Every validator must accept. The admission ends with the first of their tickets. */
+function allOf(answers: readonly Standing[]): Standing {
+  const objection = answers.find(({ type }) => type === "refused") ?? answers.find(({ type }) => type === "undecided");
+  if (objection !== undefined) return objection;
+  const admitted = answers.filter((answer) => answer.type === "admitted");
+  return {
+    type: "admitted",
+    untilMs: Math.min(...admitted.map(({ untilMs }) => untilMs)),
+    by: admitted.flatMap(({ by }) => by),
+  };
+}
+
+function combine(
+  answers: readonly (Standing | Promise<Standing>)[],
+  merge: (answers: readonly Standing[]) => Standing,
+): Standing | Promise<Standing> {
+  return answers.some(isThenable) ? Promise.all(answers).then(merge) : merge(answers as readonly Standing[]);
+}
+
+/** Also true for the promises of another realm, as a test runner has them. */
+export function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === "function";
+}
+
+function refused(reason: string): Standing {
+  return { type: "refused", reason };
+}
