@@ -14,6 +14,8 @@ export const LIMITS = {
   helloBytesMax: 16 * KiB,
   /** The proof in a hello that its sender knows the network's secret. */
   helloProofBytesMax: 256,
+  /** Secrets that a node proves on an open link, during a rotation. */
+  secretProofsMax: 8,
   /** The text of a close reason, in UTF-8. A longer one is cut. */
   closeReasonBytesMax: 256,
   /** Levels of nesting in one value. */

@@ -8,4 +8,4 @@
 export { hash, hashBytes, ID_BYTES, type PeerId, UniqueId } from "./ids.ts";
 export { Identity, SIGNATURE_BYTES, verifySignature } from "./keys.ts";
 export { Secret, secretsOf } from "./secret.ts";
-export { SecretProofs } from "./secret-proofs.ts";
+export { HeldProofs, SecretProofs } from "./secret-proofs.ts";

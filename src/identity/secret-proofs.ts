@@ -1,15 +1,22 @@
+import { LIMITS } from "../env/index.ts";
 import type { PeerId } from "./ids.ts";
-import type { Secret } from "./secret.ts";
+import { PROOF_BYTES, type Secret } from "./secret.ts";
 
-/** Peers whose form is remembered. The form of a forgotten peer is found again by trying. */
+/** Peers whose choice is remembered. The choice for a forgotten peer is found again by trying. */
 const PEERS_MAX = 4_096;
 const NOTHING = new Uint8Array(0);
 
-interface Memory {
-  /** The form that the next proof for this peer uses. */
+/** One form of one secret. */
+interface Choice {
+  readonly secret: Secret;
   readonly form: number;
-  /** Forms that the peer refused since it last accepted one. */
-  readonly refused: readonly number[];
+}
+
+interface Memory {
+  /** What the next proof for this peer uses. */
+  readonly choice: Choice;
+  /** What the peer refused since it last proved a secret. */
+  readonly refused: readonly Choice[];
 }
 
 /** The connection that a proof belongs to. */
@@ -18,33 +25,55 @@ interface Stream {
 }
 
 /**
- * Makes and checks the proofs of a shared secret, and chooses the form of the secret for each peer (see `Secret`).
+ * Makes and checks the proofs of shared secrets, and chooses secret and form (see `Secret`) for each peer.
  *
- * A node proves the form as it was typed, until the peer has proved another one. It accepts every form of every secret
- * in its list. A peer of 988204b accepts one form alone, so after a refusal the next dial proves the next form.
+ * A node accepts every form of every secret in its list. It proves its first secret as it was typed, until the peer has
+ * proved something else. After a refusal the next dial proves the next choice. So two nodes link as long as they have
+ * one secret in common, and a peer of 988204b gets the one form that it accepts.
  */
 export class SecretProofs {
   readonly #selfId: PeerId;
-  readonly #secrets: readonly Secret[];
   readonly #memory = new Map<PeerId, Memory>();
-  readonly #shownOn = new WeakMap<Stream, number>();
+  readonly #shownOn = new WeakMap<Stream, Choice>();
+  #secrets: readonly Secret[] = [];
+  /** In the order in which they are tried. */
+  #choices: readonly Choice[] = [];
 
-  /**
-   * @param secrets - the first secret is the one that this node proves. A proof of any of them is accepted. Without
-   * secrets, proofs are empty and only empty proofs are accepted
-   */
+  /** @param secrets - without secrets, proofs are empty and only empty proofs are accepted */
   constructor(selfId: PeerId, secrets: readonly Secret[]) {
     this.#selfId = selfId;
+    this.replace(secrets);
+  }
+
+  get secrets(): readonly Secret[] {
+    return this.#secrets;
+  }
+
+  /** The number of different proofs that this node can show. */
+  get choiceCount(): number {
+    return this.#choices.length;
+  }
+
+  replace(secrets: readonly Secret[]): void {
     this.#secrets = secrets;
+    this.#choices = secrets
+      .flatMap((secret) => Array.from({ length: secret.formCount }, (_, form) => ({ secret, form })))
+      .sort((a, b) => a.form - b.form);
+    this.#memory.clear();
   }
 
   /** @param exported - gives the key material for `Secret.prove`. Not called if there is no secret */
   prove(stream: Stream, exported: () => Uint8Array): Uint8Array {
-    const [ours] = this.#secrets;
-    if (ours === undefined) return NOTHING;
-    const form = this.#formFor(stream.remoteId);
-    this.#shownOn.set(stream, form);
-    return ours.prove(this.#selfId, exported(), form);
+    const choice = this.#choiceFor(stream.remoteId);
+    if (choice === undefined) return NOTHING;
+    this.#shownOn.set(stream, choice);
+    return choice.secret.prove(this.#selfId, exported(), choice.form);
+  }
+
+  /** The proofs of the first `LIMITS.secretProofsMax` secrets, one after the other, for `HeldProofs.take` at the peer. */
+  proveAll(exported: Uint8Array): Uint8Array {
+    const shown = this.#secrets.slice(0, LIMITS.secretProofsMax);
+    return Buffer.concat(shown.map((secret) => secret.prove(this.#selfId, exported)));
   }
 
   /**
@@ -52,41 +81,81 @@ export class SecretProofs {
    * directions. Otherwise strangers could enter the network through a node that lacks the secret.
    */
   verify({ remoteId }: Stream, exported: () => Uint8Array, proof: Uint8Array): boolean {
-    const [ours, ...others] = this.#secrets;
-    if (ours === undefined) return proof.length === 0;
+    if (this.#secrets.length === 0) return proof.length === 0;
     const material = exported();
-    const form = ours.formOf(remoteId, material, proof);
-    if (form === undefined) return others.some((secret) => secret.verify(remoteId, material, proof));
-    this.#remember(remoteId, { form, refused: [] });
-    return true;
+    for (const secret of this.#secrets) {
+      const form = secret.formOf(remoteId, material, proof);
+      const choice = this.#choices.find((one) => one.secret === secret && one.form === form);
+      if (choice === undefined) continue;
+      this.#remember(remoteId, { choice, refused: [] });
+      return true;
+    }
+    return false;
   }
 
   /**
    * Called when the peer refused the proof of this connection.
    *
-   * @returns true if another form is left to try, so that the caller should dial again
+   * @returns true if another choice is left to try, so that the caller should dial again
    */
   onRefused(stream: Stream): boolean {
-    const [ours] = this.#secrets;
     const { remoteId } = stream;
     const shown = this.#shownOn.get(stream);
-    if (ours === undefined || shown === undefined) return false;
-    // Another dial has changed the form for this peer since.
-    if (shown !== this.#formFor(remoteId)) return true;
+    if (shown === undefined) return false;
+    // Another dial has changed the choice for this peer since, or the secrets were replaced.
+    if (shown !== this.#choiceFor(remoteId)) return true;
     const refused = [...(this.#memory.get(remoteId)?.refused ?? []), shown];
-    const form = Array.from({ length: ours.formCount }, (_, index) => index).find((index) => !refused.includes(index));
-    if (form === undefined) this.#memory.delete(remoteId);
-    else this.#remember(remoteId, { form, refused });
-    return form !== undefined;
+    const choice = this.#choices.find((one) => !refused.includes(one));
+    if (choice === undefined) this.#memory.delete(remoteId);
+    else this.#remember(remoteId, { choice, refused });
+    return choice !== undefined;
   }
 
-  #formFor(peer: PeerId): number {
-    return this.#memory.get(peer)?.form ?? 0;
+  #choiceFor(peer: PeerId): Choice | undefined {
+    return this.#memory.get(peer)?.choice ?? this.#choices[0];
   }
 
   #remember(peer: PeerId, memory: Memory): void {
     this.#memory.delete(peer);
     this.#memory.set(peer, memory);
     if (this.#memory.size > PEERS_MAX) this.#memory.delete(this.#memory.keys().next().value as PeerId);
+  }
+}
+
+/**
+ * The proofs that a peer has shown on one open link: that of its hello, and its latest `SecretProofs.proveAll`. They are
+ * kept, since this node may learn a secret after the peer has proved it.
+ */
+export class HeldProofs {
+  readonly #peer: PeerId;
+  readonly #exported: () => Uint8Array;
+  readonly #hello: Uint8Array;
+  #later: readonly Uint8Array[] = [];
+  #results = new WeakMap<Secret, boolean>();
+
+  /** @param exported - gives the key material with which the peer makes its proofs on this link */
+  constructor(peer: PeerId, exported: () => Uint8Array, hello: Uint8Array) {
+    this.#peer = peer;
+    this.#exported = exported;
+    this.#hello = hello;
+  }
+
+  /** Takes the bytes of `proveAll`, and checks nothing yet. Bytes beyond `LIMITS.secretProofsMax` proofs are skipped. */
+  take(bytes: Uint8Array): void {
+    const length = Math.min(LIMITS.secretProofsMax, Math.floor(bytes.length / PROOF_BYTES));
+    this.#later = Array.from({ length }, (_, at) =>
+      Uint8Array.from(bytes.subarray(at * PROOF_BYTES, (at + 1) * PROOF_BYTES)),
+    );
+    this.#results = new WeakMap();
+  }
+
+  /** Must be called only while the link is open. */
+  proves(secret: Secret): boolean {
+    const known = this.#results.get(secret);
+    if (known !== undefined) return known;
+    const exported = this.#exported();
+    const result = [this.#hello, ...this.#later].some((proof) => secret.verify(this.#peer, exported, proof));
+    this.#results.set(secret, result);
+    return result;
   }
 }

@@ -5,6 +5,9 @@ import { utf8ToBytes } from "@noble/hashes/utils.js";
 import { badOption, kindOf, LIMITS, type OneOrMore } from "../env/index.ts";
 import { type PeerId, UniqueId } from "./ids.ts";
 
+/** The length of each proof. */
+export const PROOF_BYTES = 32;
+
 /**
  * A secret that nodes share. Each node proves that it knows the secret without sending it. A secret prints as stars.
  *
@@ -42,7 +45,7 @@ export class Secret {
    * The number of the form that the proof belongs to, or undefined if the proof is wrong. Compares in constant time.
    */
   formOf(prover: PeerId, exported: Uint8Array, proof: Uint8Array): number | undefined {
-    if (proof.length !== 32) return undefined;
+    if (proof.length !== PROOF_BYTES) return undefined;
     const form = this.#keys.findIndex((_key, index) => timingSafeEqual(proof, this.prove(prover, exported, index)));
     return form < 0 ? undefined : form;
   }

@@ -14,6 +14,8 @@ export interface ProtocolHandler {
    * has a connection of its own.
    */
   readonly carriedFeature?: number;
+  /** True if the protocol takes links of peers that the `Gate` does not admit, and judges them before it tells them anything. */
+  readonly judgesItself?: boolean;
   /**
    * Accepts or refuses an incoming link, after network and secret were checked. Returns the payload and sections of our
    * own hello, or a refusal. May throw `DecodeError` for a payload that cannot be decoded (`protocolViolation`).
@@ -21,6 +23,13 @@ export interface ProtocolHandler {
   accept(hello: ReceivedHello, stream: Pick<Link, "remoteId" | "remoteAddress" | "exportKey">): AcceptDecision;
   /** Called with each accepted link. It must call `link.start` before it returns. */
   onLink(link: Link): void;
+}
+
+/** Says which peers are in the network. It is asked for each link, whichever side dials, and for all protocols but those that judge by themselves. */
+export interface Gate {
+  /** False if the secret alone decides. */
+  readonly isRequired: boolean;
+  admits(peer: Link["remoteId"]): boolean;
 }
 
 /** One of the two peers refused the other during the exchange of hellos. */
@@ -52,6 +61,12 @@ export interface Endpoint {
   ): Promise<readonly string[]>;
   /** Registers the handler of a protocol. Must be called before `listen`, once for each protocol. */
   handle(protocol: Protocol, handler: ProtocolHandler): void;
+  /** Sets the gate. Must be called before `listen`. Default: the secret alone decides. */
+  guard(gate: Gate): void;
+  /** Closes all links with a peer. No frame of them is delivered after this call. @param closeOf - the code and reason for each link */
+  cut(peer: Link["remoteId"], closeOf: (link: Link) => Pick<LinkClose, "code" | "reason">): void;
+  /** Whether there is a link of any protocol with this peer. */
+  isLinked(peer: Link["remoteId"]): boolean;
   listen(): Promise<void>;
   /**
    * Opens a link to a peer. It resolves when the peer has answered with its hello. The caller must call `link.start` in

@@ -8,10 +8,9 @@ import {
   type ProblemReporter,
   Problems,
 } from "../env/index.ts";
-import { type PeerId, type Secret, SecretProofs, UniqueId } from "../identity/index.ts";
+import { type PeerId, type Secret, UniqueId } from "../identity/index.ts";
 import {
   acceptLink,
-  type ByteStream,
   CLOSE,
   HandshakeError,
   initiateLink,
@@ -27,7 +26,8 @@ import { CARRIER_PROTOCOL } from "./carrier/frames.ts";
 import { provesIdAt } from "./dial-back.ts";
 import { type DialRequest, DialTurns } from "./dial-turns.ts";
 import { withDeadline } from "./dialing.ts";
-import { type Endpoint, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
+import { type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
+import { LinkSecrets } from "./link-secrets.ts";
 import { RefusedPeers } from "./refused-peers.ts";
 import { type Address, type Connection, DialError, type PeerAddress, type Protocol, type Transport } from "./types.ts";
 import { UnreachablePeers } from "./unreachable-peers.ts";
@@ -39,8 +39,8 @@ export interface EndpointOptions {
   readonly transport: Transport;
   readonly network: UniqueId;
   /**
-   * Secrets of the network. This node proves the first one and accepts all of them, so that secrets can be changed one
-   * node at a time. If empty, no proof is sent and none is accepted.
+   * Secrets of the network. This node accepts all of them, so that secrets can be changed one node at a time.
+   * If empty, no proof is sent and none is accepted.
    */
   readonly secrets: readonly Secret[];
   /** Addresses to tell peers, instead of those on which the transport listens. */
@@ -57,13 +57,10 @@ type AttemptOptions = DialOptions & { readonly onAnswer: () => void };
 /** Opens the connection of one attempt. */
 type Connect = (options: Parameters<Transport["dial"]>[2]) => Promise<Connection>;
 
-const EXPORT_LABEL = "mosaik network";
 const NOTHING = new Uint8Array(0);
-/**
- * Proofs that one dial may try, each with another form of the secret (see `SecretProofs`). Other dials may change the
- * form for this peer meanwhile, so the number is limited.
- */
-const FORMS_SHOWN_MAX = 4;
+const OPEN_GATE: Gate = { isRequired: false, admits: () => true };
+/** A peer that is cut gets this long to read the reason. */
+const CUT_TIMEOUT_MS = 500;
 
 /** Close codes that are counted separately. A peer may send any code, so the number is limited. */
 const COUNTED_CODES_MAX = 64;
@@ -87,6 +84,13 @@ export interface CountingEndpoint extends Endpoint {
   readonly traffic: Traffic;
   /** Notes a sign of life of a peer that others have passed on. Only a living peer is reported as `unreachable`. */
   onAlive(id: PeerId): void;
+  readonly secrets: readonly Secret[];
+  /** Takes other secrets. Peers that have proved none of them are cut within 30 s. */
+  replaceSecrets(secrets: readonly Secret[]): void;
+  /** Linked peers that have not proved the first secret. */
+  readonly peersWithoutFirstSecret: readonly PeerId[];
+  /** Changes `EndpointOptions.advertise`. */
+  advertise(addresses: readonly Address[] | undefined): void;
 }
 
 interface Traffic {
@@ -101,9 +105,9 @@ export function createEndpoint(options: EndpointOptions): CountingEndpoint {
 class LinkEndpoint implements CountingEndpoint {
   readonly counters: EndpointCounters = { linksOpened: 0, linksClosed: 0, refused: new Map(), closed: new Map() };
   readonly #options: EndpointOptions;
-  readonly #networkBytes: Uint8Array;
   readonly #handlers = new Map<Protocol, ProtocolHandler>();
   readonly #links = new Set<Link>();
+  readonly #linksByPeer = new Map<PeerId, Set<Link>>();
   /** Links with a connection of their own. The bytes of the others are those of their carriers. */
   readonly #ownConnections = new Set<Link>();
   #closedTraffic: Traffic = { sentBytes: 0, receivedBytes: 0 };
@@ -117,16 +121,23 @@ class LinkEndpoint implements CountingEndpoint {
   readonly #turns: DialTurns;
   readonly #carriers: Carriers;
   readonly #carriedHandshakes = new CarriedHandshakes();
-  readonly #proofs: SecretProofs;
+  readonly #secrets: LinkSecrets;
   readonly #refusals: RefusedPeers;
   readonly #unreached: UnreachablePeers;
+  #gate = OPEN_GATE;
+  #advertised: readonly Address[] | undefined;
   #isListening = false;
   #closing: Promise<void> | undefined;
 
   constructor(options: EndpointOptions) {
     this.#options = options;
-    this.#networkBytes = UniqueId.toBytes(options.network);
-    this.#proofs = new SecretProofs(options.selfId, options.secrets);
+    this.#advertised = options.advertise;
+    this.#secrets = new LinkSecrets({
+      ...options,
+      network: UniqueId.toBytes(options.network),
+      linksOf: (peer) => this.#linksByPeer.get(peer) ?? [],
+      cut: (peer, code, reason) => this.cut(peer, () => ({ code, reason })),
+    });
     this.#turns = new DialTurns(options.env);
     this.#carriers = new Carriers({
       env: options.env,
@@ -140,7 +151,7 @@ class LinkEndpoint implements CountingEndpoint {
   }
 
   get addresses(): readonly Address[] {
-    return this.#options.advertise ?? this.#options.transport.localAddresses;
+    return this.#advertised ?? this.#options.transport.localAddresses;
   }
 
   get links(): ReadonlySet<Link> {
@@ -149,6 +160,40 @@ class LinkEndpoint implements CountingEndpoint {
 
   get traffic(): Traffic {
     return [...this.#ownConnections].reduce(withTrafficOf, this.#closedTraffic);
+  }
+
+  get secrets(): readonly Secret[] {
+    return this.#secrets.proofs.secrets;
+  }
+
+  get peersWithoutFirstSecret(): readonly PeerId[] {
+    return this.#secrets.peersWithoutFirst;
+  }
+
+  replaceSecrets(secrets: readonly Secret[]): void {
+    this.#secrets.replace(secrets);
+  }
+
+  advertise(addresses: readonly Address[] | undefined): void {
+    this.#advertised = addresses;
+  }
+
+  guard(gate: Gate): void {
+    assert(!this.#isListening, "the gate is set before the endpoint listens");
+    this.#gate = gate;
+  }
+
+  isLinked(peer: PeerId): boolean {
+    return this.#linksByPeer.has(peer);
+  }
+
+  cut(peer: PeerId, closeOf: (link: Link) => Pick<LinkClose, "code" | "reason">): void {
+    const isCarrier = ({ protocol }: Link): number => Number(protocol === CARRIER_PROTOCOL);
+    // Carriers close last, since the close frames of the other links travel over them.
+    for (const link of [...(this.#linksByPeer.get(peer) ?? [])].sort((a, b) => isCarrier(a) - isCarrier(b))) {
+      const { code, reason } = closeOf(link);
+      void link.close(code, reason, CUT_TIMEOUT_MS);
+    }
   }
 
   handle(protocol: Protocol, handler: ProtocolHandler): void {
@@ -229,8 +274,8 @@ class LinkEndpoint implements CountingEndpoint {
 
   async #close(): Promise<void> {
     this.#handshakes.endAll(endpointClosed());
-    const peers = new Set([...this.#links].map(({ remoteId }) => remoteId));
-    await Promise.all([...peers].map((peer) => this.#closeAllOf(peer)));
+    this.#secrets.close();
+    await Promise.all([...this.#linksByPeer.keys()].map((peer) => this.#closeAllOf(peer)));
     await this.#options.transport.close();
   }
 
@@ -354,11 +399,11 @@ class LinkEndpoint implements CountingEndpoint {
   }
 
   /**
-   * Dials again with another form of the secret after a refusal. A peer of 988204b accepts only the form that it has
-   * itself: with or without a line end.
+   * Dials again with another secret, or another form of it, after a refusal (see `SecretProofs`). Other dials may change
+   * the choice for this peer meanwhile, so the attempts are counted.
    */
   async #dialInEachForm(protocol: Protocol, options: AttemptOptions, connect: Connect): Promise<Link> {
-    for (let left = FORMS_SHOWN_MAX; ; left--) {
+    for (let left = this.#secrets.proofs.choiceCount; ; left--) {
       let connection: Connection | undefined;
       try {
         return await this.#dialOnce(protocol, options, async (either) => {
@@ -369,7 +414,7 @@ class LinkEndpoint implements CountingEndpoint {
         if (!(cause instanceof LinkRefused) || connection === undefined) throw cause;
         const { code, by } = cause.close;
         const isSecret = code === CLOSE.invalidProof && by === "peer";
-        if (isSecret && this.#proofs.onRefused(connection) && left > 1) continue;
+        if (isSecret && this.#secrets.proofs.onRefused(connection) && left > 1) continue;
         this.#refusals.onDialled(connection, cause.close);
         throw cause;
       }
@@ -384,6 +429,7 @@ class LinkEndpoint implements CountingEndpoint {
     onAnswer();
     const leftMs = Math.max(1, (deadlineUs - env.clock.monotonicUs()) / 1000);
     try {
+      this.#requireAdmitted(connection);
       const link = await initiateLink(connection, {
         ...this.#linkOptions(protocol, signal),
         handshakeTimeoutMs: leftMs,
@@ -391,11 +437,19 @@ class LinkEndpoint implements CountingEndpoint {
         sections: sections?.(connection),
       });
       if (this.#closing !== undefined) throw endpointClosed();
+      // The peer may have lost its admission during the hellos.
+      this.#requireAdmitted(connection);
       this.#adopt(link, connection);
       return link;
     } catch (cause) {
       throw this.#refusal(cause, connection);
     }
+  }
+
+  /** @throws DialError */
+  #requireAdmitted(connection: Connection): void {
+    if (!this.#mayLink(connection))
+      throw new DialError("handshake-failed", `the peer at ${connection.remoteAddress} is not admitted`);
   }
 
   async #connect(
@@ -464,11 +518,14 @@ class LinkEndpoint implements CountingEndpoint {
     const link = await this.#handshakes.run(undefined, (signal) =>
       acceptLink(connection, {
         ...this.#linkOptions(connection.protocol, signal),
-        accept: (hello) => handler.accept(hello, connection),
+        accept: (hello) =>
+          this.#mayLink(connection)
+            ? handler.accept(hello, connection)
+            : { refuse: CLOSE.unknownPeer, reason: "this peer is not known here" },
       }),
     );
     connection.endHandshake();
-    if (this.#closing === undefined) {
+    if (this.#closing === undefined && this.#mayLink(connection)) {
       this.#adopt(link, connection);
       handler.onLink(link);
     } else {
@@ -489,10 +546,8 @@ class LinkEndpoint implements CountingEndpoint {
       frameBytesMax,
       highWaterBytes,
       hello: { versionMin, versionMax, network, features },
-      proofs: {
-        prove: (stream) => this.#proofs.prove(stream, () => this.#exported(stream)),
-        verify: (stream, proof) => this.#proofs.verify(stream, () => this.#exported(stream), proof),
-      },
+      proofs: this.#secrets.forHandshake,
+      isDiscreet: this.#gate.isRequired && this.secrets.length > 0,
       signal,
       onBug,
     };
@@ -503,18 +558,24 @@ class LinkEndpoint implements CountingEndpoint {
     return this.#handlers.get(protocol)?.carriedFeature ?? 0;
   }
 
-  #exported(stream: ByteStream): Uint8Array {
-    return stream.exportKey(EXPORT_LABEL, this.#networkBytes, 32);
+  #mayLink({ protocol, remoteId }: Connection): boolean {
+    return this.#handlers.get(protocol)?.judgesItself === true || this.#gate.admits(remoteId);
   }
 
   #adopt(link: Link, connection: Connection): void {
     this.counters.linksOpened++;
     this.#links.add(link);
+    const ofPeer = this.#linksByPeer.get(link.remoteId) ?? new Set();
+    this.#linksByPeer.set(link.remoteId, ofPeer.add(link));
+    this.#secrets.add(link, connection);
     if (!(connection instanceof CarriedStream)) this.#ownConnections.add(link);
     this.#refusals.onLinked(link.remoteId);
     this.#unreached.onLinked(link.remoteId);
     void link.closed.then(({ code }) => {
       this.#links.delete(link);
+      ofPeer.delete(link);
+      if (ofPeer.size === 0) this.#linksByPeer.delete(link.remoteId);
+      this.#secrets.remove(link);
       if (this.#ownConnections.delete(link)) this.#closedTraffic = withTrafficOf(this.#closedTraffic, link);
       this.counters.linksClosed++;
       countCode(this.counters.closed, code);

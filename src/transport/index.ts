@@ -12,9 +12,10 @@
 export { formatAddress, type HostAndPort, parseAddress, parsePeerAddress } from "./address.ts";
 export type { TransportLimits } from "./admission.ts";
 export { type CountingEndpoint, createEndpoint, type EndpointOptions } from "./endpoint.ts";
-export { type Endpoint, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
+export { type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
 export { MemoryNetwork, type MemoryTransportOptions } from "./memory/network.ts";
 export type { NetworkConditions } from "./memory/network-conditions.ts";
+export { RefusedPeers } from "./refused-peers.ts";
 export { type TlsTransportOptions, tlsTransport } from "./tls/transport.ts";
 export {
   type Address,

@@ -1,6 +1,6 @@
 import type { Clock, ProblemReporter } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
-import { CLOSE, type LinkClose } from "../wire/index.ts";
+import { CLOSE, type LinkClose, NAME_OR_SECRET } from "../wire/index.ts";
 
 /** A problem ends if it was not reported again for this time. A refused peer that still tries comes back sooner. */
 const LASTS_MS = 90_000;
@@ -21,10 +21,13 @@ interface Ends {
 export class RefusedPeers {
   readonly #clock: Clock;
   readonly #problems: ProblemReporter;
+  readonly #prefix: string;
   readonly #peers = new Set<PeerId>();
   #newcomerUs = Number.NEGATIVE_INFINITY;
 
-  constructor(clock: Clock, problems: ProblemReporter) {
+  /** @param prefix - keeps the keys of its problems apart from those of another instance */
+  constructor(clock: Clock, problems: ProblemReporter, prefix = "") {
+    this.#prefix = prefix;
     this.#clock = clock;
     this.#problems = problems;
   }
@@ -35,9 +38,9 @@ export class RefusedPeers {
     const refused = close.by === "us" ? "was refused by us" : "refused us";
     if (close.code === CLOSE.differentNetwork) {
       const mend = "give both the same name in `Network.create`, or take the address out of `bootstrap`";
-      this.#report(ends, close, `the node at ${address} is in another network: ${mend}`);
+      this.report(ends, close, `the node at ${address} is in another network: ${mend}`);
     } else if (close.code === CLOSE.invalidProof) {
-      this.#report(ends, close, `the node at ${address} ${refused}, because its \`secret\` differs: ${SAME_SECRET}`);
+      this.report(ends, close, `the node at ${address} ${refused}, because ${differenceOf(close)}`);
     } else this.#onOther(ends, close, refused);
   }
 
@@ -47,21 +50,22 @@ export class RefusedPeers {
     const address = ends.remoteAddress.replace(/:\d+$/, "");
     const refused = close.by === "us" ? "was refused" : "refused us";
     if (close.code === CLOSE.invalidProof) {
-      this.#report(ends, close, `a node from ${address} ${refused}, because its \`secret\` differs: ${SAME_SECRET}`);
+      this.report(ends, close, `a node from ${address} ${refused}, because ${differenceOf(close)}`);
     } else this.#onOther({ remoteId: ends.remoteId, remoteAddress: address }, close, refused);
   }
 
   onLinked(peer: PeerId): void {
-    if (this.#peers.delete(peer)) this.#problems.end("refused", peer);
+    if (this.#peers.delete(peer)) this.#problems.end("refused", this.#prefix + peer);
   }
 
   #onOther(ends: Ends, close: LinkClose, refused: string): void {
     if (close.code !== CLOSE.versionMismatch) return;
     const reason = `the node at ${ends.remoteAddress} ${refused}, because its version of mosaik cannot talk to ours`;
-    this.#report(ends, close, `${reason}: upgrade the older one`);
+    this.report(ends, close, `${reason}: upgrade the older one`);
   }
 
-  #report({ remoteId: peer, remoteAddress: address }: Ends, { code, reason, by }: LinkClose, message: string): void {
+  /** @param message - the sentence of the problem */
+  report({ remoteId: peer, remoteAddress: address }: Ends, { code, reason, by }: LinkClose, message: string): void {
     const nowUs = this.#clock.monotonicUs();
     if (!this.#peers.has(peer)) {
       if (nowUs - this.#newcomerUs < NEWCOMER_EVERY_US) return;
@@ -70,8 +74,11 @@ export class RefusedPeers {
       this.#peers.add(peer);
     }
     const fields = { peer: UniqueId.short(peer), address, code, reason, by };
-    this.#problems.begin("refused", peer, message, { fields, lastsMs: LASTS_MS });
+    this.#problems.begin("refused", this.#prefix + peer, message, { fields, lastsMs: LASTS_MS });
   }
 }
 
-const SAME_SECRET = "give both nodes the same one";
+function differenceOf({ reason }: LinkClose): string {
+  const what = reason === NAME_OR_SECRET ? "its `secret` or its name of the network" : "its `secret`";
+  return `${what} differs: give both nodes the same one`;
+}

@@ -13,7 +13,7 @@ const EMPTY = new Uint8Array(0);
  * Receives the frames and the end of a channel. The handshake is the first receiver, and the link takes over from it.
  */
 export interface ChannelSink {
-  /** Called for hellos and for frames of the protocol. May throw `DecodeError`. Any other error is a bug. */
+  /** Called for hellos, proofs and for frames of the protocol. May throw `DecodeError`. Any other error is a bug. */
   onFrame(kind: number, payload: Uint8Array): void;
   onDrain(): void;
   /** Called exactly once, after all other calls, in a microtask of its own. */
@@ -242,7 +242,8 @@ export class FrameChannel {
       const frame = this.#decoder.next();
       if (frame === undefined) return;
       if (++this.#handled >= LIMITS.framesBeforeRestMax) this.#takeRest();
-      if (frame.kind >= KIND.first || frame.kind === KIND.hello) this.#sink.onFrame(frame.kind, frame.payload);
+      if (frame.kind >= KIND.first || frame.kind === KIND.hello || frame.kind === KIND.proofs)
+        this.#sink.onFrame(frame.kind, frame.payload);
       else this.#onOwnFrame(frame);
     }
   }

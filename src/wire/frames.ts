@@ -14,7 +14,7 @@ export const FRAME_HEADER_BYTES = 6;
 const COUNTED_BYTES = 2;
 
 /** Frame kinds of the link itself. Kinds of protocols begin at `first`. */
-export const KIND = { hello: 0, close: 1, ping: 2, pong: 3, first: 16 } as const;
+export const KIND = { hello: 0, close: 1, ping: 2, pong: 3, proofs: 4, first: 16 } as const;
 
 export interface Frame {
   readonly kind: number;

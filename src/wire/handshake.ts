@@ -28,6 +28,8 @@ export interface LinkProofs {
   /** Returns at most `LIMITS.helloProofBytesMax` bytes. Empty if the network has no secret. */
   prove(stream: ByteStream): Uint8Array;
   verify(stream: ByteStream, proof: Uint8Array): boolean;
+  /** Takes what the peer sends by `Link.sendProofs`. Default: the hello tells the peer that it must not send any. */
+  readonly onLater?: (stream: ByteStream, proofs: Uint8Array) => void;
 }
 
 export interface LinkOptions {
@@ -39,6 +41,8 @@ export interface LinkOptions {
   readonly highWaterBytes?: number | undefined;
   readonly hello: Pick<Hello, "versionMin" | "versionMax" | "network" | "features">;
   readonly proofs: LinkProofs;
+  /** A peer without the right proof learns nothing else, such as whether its name of the network was right. */
+  readonly isDiscreet?: boolean;
   /** Longest wait for the peer's hello. Default: `LIMITS.handshakeTimeoutMs`. */
   readonly handshakeTimeoutMs?: number;
   /** Aborts the handshake. Has no effect once the link exists. */
@@ -121,6 +125,10 @@ function begin(stream: ByteStream, options: LinkOptions, role: (handshake: Hands
   });
 }
 
+/** The bit of `Hello.features` by which a peer says that it takes frames of proofs. */
+const LATER_PROOFS = 0x8000_0000;
+/** The only reason that a discreet node gives. */
+export const NAME_OR_SECRET = "the name of the network or the secret differs";
 const NO_SECTIONS: HelloSections = new Map();
 
 /** One handshake. It resolves its promise with a link that takes the channel over, or ends the channel and rejects. */
@@ -168,7 +176,9 @@ class Handshake implements ChannelSink {
 
   sendHello({ payload, sections = NO_SECTIONS }: HelloContent): void {
     const proof = this.#options.proofs.prove(this.#channel.stream);
-    this.#channel.send(KIND.hello, encodeHello({ ...this.#options.hello, proof, payload, sections }));
+    const { hello, proofs } = this.#options;
+    const features = (hello.features | (proofs.onLater === undefined ? 0 : LATER_PROOFS)) >>> 0;
+    this.#channel.send(KIND.hello, encodeHello({ ...hello, features, proof, payload, sections }));
     // The hello leaves now. Even if this side destroys the link later in the turn, the peer learns whom it reached.
     this.#channel.flush();
   }
@@ -179,11 +189,15 @@ class Handshake implements ChannelSink {
 
   complete(hello: ReceivedHello, version: number, isInitiator: boolean): void {
     this.#settle();
+    const { onLater } = this.#options.proofs;
+    const hasLaterProofs = onLater !== undefined && (hello.features & LATER_PROOFS) !== 0;
+    const { stream } = this.#channel;
     const link = new FramedLink(this.#channel, {
       protocol: this.#options.protocol,
       isInitiator,
       version,
       features: (hello.features & this.#options.hello.features) >>> 0,
+      onProofs: hasLaterProofs ? (proofs) => onLater(stream, proofs) : undefined,
       remotePayload: hello.payload,
       remoteSections: hello.sections,
       frameBytesMax: this.#options.frameBytesMax,
@@ -208,7 +222,11 @@ class Handshake implements ChannelSink {
   }
 
   #judge(hello: Hello): { readonly version: number } | Refusal {
-    const { hello: ours, proofs } = this.#options;
+    const { hello: ours, proofs, isDiscreet } = this.#options;
+    const isProved = proofs.verify(this.#channel.stream, hello.proof);
+    if (isDiscreet === true && (!isProved || hello.network !== ours.network)) {
+      return { refuse: CLOSE.invalidProof, reason: NAME_OR_SECRET };
+    }
     if (hello.network !== ours.network)
       return { refuse: CLOSE.differentNetwork, reason: "another network: the names given to `Network.create` differ" };
 
@@ -217,7 +235,7 @@ class Handshake implements ChannelSink {
       const reason = `versions ${ours.versionMin} to ${ours.versionMax} are spoken here`;
       return { refuse: CLOSE.versionMismatch, reason };
     }
-    if (!proofs.verify(this.#channel.stream, hello.proof)) {
+    if (!isProved) {
       return { refuse: CLOSE.invalidProof, reason: "the secret was not proved: both nodes need the same `secret`" };
     }
     return { version };

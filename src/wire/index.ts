@@ -81,6 +81,7 @@ export {
   initiateLink,
   type LinkOptions,
   type LinkProofs,
+  NAME_OR_SECRET,
 } from "./handshake.ts";
 export { parseWithSchema, type Schema, type Validated, validate } from "./schema.ts";
 export {

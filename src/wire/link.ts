@@ -15,6 +15,8 @@ export interface Agreement {
   readonly remoteSections: HelloSections;
   readonly frameBytesMax: number;
   readonly highWaterBytes: number;
+  /** Takes the peer's frames of proofs. Undefined if one side does not know them. */
+  readonly onProofs: ((proofs: Uint8Array) => void) | undefined;
 }
 
 /**
@@ -33,6 +35,7 @@ export class FramedLink implements Link, ChannelSink {
   readonly closed: Promise<LinkClose>;
   readonly #channel: FrameChannel;
   readonly #frameBytesMax: number;
+  readonly #onProofs: Agreement["onProofs"];
   #handlers: LinkHandlers | undefined;
   /** The end of the link, if it ended before `start`. */
   #untold: LinkClose | undefined;
@@ -49,6 +52,7 @@ export class FramedLink implements Link, ChannelSink {
     this.closed = channel.closed;
     this.#channel = channel;
     this.#frameBytesMax = agreement.frameBytesMax;
+    this.#onProofs = agreement.onProofs;
     channel.pause();
     channel.beginLink(this, agreement);
   }
@@ -98,6 +102,10 @@ export class FramedLink implements Link, ChannelSink {
     return this.#channel.sendEncoded(frame, tail);
   }
 
+  sendProofs(proofs: Uint8Array): void {
+    if (this.#onProofs !== undefined) this.#channel.send(KIND.proofs, proofs);
+  }
+
   pause(): void {
     assert(this.#handlers !== undefined, "a link is started before it is paused");
     this.#channel.pause();
@@ -122,7 +130,9 @@ export class FramedLink implements Link, ChannelSink {
   /** @internal */
   onFrame(kind: number, payload: Uint8Array): void {
     if (kind === KIND.hello) throw new DecodeError("a second hello");
-    this.#handlers?.onFrame(kind, payload);
+    if (kind !== KIND.proofs) this.#handlers?.onFrame(kind, payload);
+    else if (this.#onProofs === undefined) throw new DecodeError(`a frame of kind ${kind}`);
+    else this.#onProofs(payload);
   }
 
   /** @internal */

@@ -10,10 +10,14 @@ export const CLOSE = {
   gracefulShutdown: 204,
   protocolViolation: 400,
   unknownPeer: 401,
+  /** The peer does not fit the network's `require`. A peer of 988204b gets `overloaded` instead. */
+  notAdmitted: 403,
   invalidProof: 405,
   handshakeTimeout: 408,
   /** The peer reads too slowly for what it asked for. */
   tooSlow: 413,
+  /** The peer's tickets cannot be judged now, so it should come again soon. A peer of 988204b gets `overloaded` instead. */
+  undecided: 425,
   versionMismatch: 426,
   overloaded: 429,
   /** The peer was silent for too long. */
@@ -62,7 +66,7 @@ export interface Hello {
   readonly versionMin: number;
   readonly versionMax: number;
   readonly network: UniqueId;
-  /** One bit for each optional feature of the protocol. Unknown bits are ignored. */
+  /** One bit for each optional feature of the protocol. Unknown bits are ignored. The highest bit belongs to the link. */
   readonly features: number;
   /** Proof of the network's secret, or empty. */
   readonly proof: Uint8Array;
@@ -115,6 +119,8 @@ export interface Link {
    * @param tail - the end of the payload, if it lies in another buffer. The length in the frame's header includes it
    */
   sendEncoded(frame: Uint8Array, tail?: Uint8Array): boolean;
+  /** Sends further proofs of secrets, which the peer gets in `LinkProofs.onLater`. Does nothing for a peer of 988204b. */
+  sendProofs(proofs: Uint8Array): void;
   /** Bytes of all frames sent since the link began, headers included. */
   readonly sentBytes: number;
   /** The part of `sentBytes` that has not left yet. 0 once the link is closed. */

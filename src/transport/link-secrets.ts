@@ -1,0 +1,115 @@
+import type { Env, Timer } from "../env/index.ts";
+import { HeldProofs, type PeerId, type Secret, SecretProofs } from "../identity/index.ts";
+import { type ByteStream, CLOSE, type Link, type LinkProofs } from "../wire/index.ts";
+
+const EXPORT_LABEL = "mosaik network";
+/** Peers that have proved only a forgotten secret are cut one after the other, so that they do not all dial again at once. */
+const CUTS = { firstMs: 500, everyMs: 100, lastMs: 30_000 };
+
+export interface LinkSecretsInit {
+  readonly env: Env;
+  readonly selfId: PeerId;
+  /** The id of the network. */
+  readonly network: Uint8Array;
+  readonly secrets: readonly Secret[];
+  readonly linksOf: (peer: PeerId) => Iterable<Link>;
+  readonly cut: (peer: PeerId, code: number, reason: string) => void;
+}
+
+/**
+ * The network's secrets on the links of one endpoint.
+ *
+ * A hello proves one secret. A node with several, or with new ones, proves all of them in a frame on each open link. So
+ * no link has to be replaced in a rotation. A peer counts as having a secret if one of its links has proved it: a stream
+ * that is not being read does not deliver that frame.
+ */
+export class LinkSecrets {
+  readonly proofs: SecretProofs;
+  readonly #init: LinkSecretsInit;
+  readonly #ofStreams = new WeakMap<ByteStream, HeldProofs>();
+  readonly #ofLinks = new Map<Link, HeldProofs | undefined>();
+  readonly #cuts = new Map<PeerId, Timer>();
+  #wereReplaced = false;
+
+  constructor(init: LinkSecretsInit) {
+    this.#init = init;
+    this.proofs = new SecretProofs(init.selfId, init.secrets);
+  }
+
+  /** The proofs for one handshake. */
+  get forHandshake(): LinkProofs {
+    return {
+      prove: (stream) => this.proofs.prove(stream, () => this.#exported(stream)),
+      verify: (stream, proof) => {
+        const exported = (): Uint8Array => this.#exported(stream);
+        this.#ofStreams.set(stream, new HeldProofs(stream.remoteId, exported, proof));
+        return this.proofs.verify(stream, exported, proof);
+      },
+      onLater: (stream, proofs) => this.#ofStreams.get(stream)?.take(proofs),
+    };
+  }
+
+  add(link: Link, stream: ByteStream): void {
+    this.#ofLinks.set(link, this.#ofStreams.get(stream));
+    // The secrets may have changed during the handshake.
+    if (this.proofs.secrets.length > 1 || this.#wereReplaced) this.#proveOn(link);
+    if (this.#wereReplaced && !this.#hasAny(link.remoteId)) this.#cutLater(link.remoteId, CUTS.firstMs);
+  }
+
+  remove(link: Link): void {
+    this.#ofLinks.delete(link);
+  }
+
+  replace(secrets: readonly Secret[]): void {
+    this.proofs.replace(secrets);
+    this.#wereReplaced = true;
+    for (const link of this.#ofLinks.keys()) this.#proveOn(link);
+    const left = this.#peers().filter((peer) => !this.#hasAny(peer));
+    const everyMs = Math.min(CUTS.everyMs, (CUTS.lastMs - CUTS.firstMs) / left.length);
+    for (const [at, peer] of left.entries()) this.#cutLater(peer, CUTS.firstMs + Math.floor(at * everyMs));
+  }
+
+  /** Linked peers that have not proved the first secret. They would be cut if the other secrets were forgotten now. */
+  get peersWithoutFirst(): readonly PeerId[] {
+    const [first, ...others] = this.proofs.secrets;
+    if (first === undefined || (others.length === 0 && this.#cuts.size === 0)) return [];
+    return this.#peers().filter((peer) => !this.#has(peer, first));
+  }
+
+  close(): void {
+    for (const timer of this.#cuts.values()) timer.cancel();
+    this.#cuts.clear();
+  }
+
+  #peers(): readonly PeerId[] {
+    return [...new Set([...this.#ofLinks.keys()].filter(({ isOpen }) => isOpen).map(({ remoteId }) => remoteId))];
+  }
+
+  #proveOn(link: Link): void {
+    if (link.isOpen) link.sendProofs(this.proofs.proveAll(this.#exported(link)));
+  }
+
+  #has(peer: PeerId, secret: Secret): boolean {
+    return [...this.#init.linksOf(peer)].some(
+      (link) => link.isOpen && this.#ofLinks.get(link)?.proves(secret) === true,
+    );
+  }
+
+  #hasAny(peer: PeerId): boolean {
+    return this.proofs.secrets.some((secret) => this.#has(peer, secret));
+  }
+
+  #cutLater(peer: PeerId, delayMs: number): void {
+    if (this.#cuts.has(peer)) return;
+    const timer = this.#init.env.after(delayMs, () => {
+      this.#cuts.delete(peer);
+      if (!this.#hasAny(peer))
+        this.#init.cut(peer, CLOSE.invalidProof, "the secret that was proved is not accepted any more");
+    });
+    this.#cuts.set(peer, timer);
+  }
+
+  #exported(stream: Pick<ByteStream, "exportKey">): Uint8Array {
+    return stream.exportKey(EXPORT_LABEL, this.#init.network, 32);
+  }
+}
