@@ -15,6 +15,7 @@ const ENTRIES = {
   "mosaik/http": "src/http/index.ts",
   "mosaik/sim": "src/sim/index.ts",
   "mosaik/testing": "src/testing/index.ts",
+  "mosaik/tickets": "src/tickets/index.ts",
 };
 const WIDTH = 120;
 

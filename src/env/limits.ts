@@ -96,6 +96,12 @@ export const LIMITS = {
   entryStreamsMax: 256,
   ticketsMax: 16,
   ticketBytesMax: 8 * KiB,
+  /** Keys of one validator. A token that names no key is tried with each. */
+  ticketKeysMax: 64,
+  /** Certificates in one ticket: the leaf and its intermediates. */
+  ticketCertificatesMax: 5,
+  /** A file of certificates or keys, and an answer of a key server. */
+  ticketSourceBytesMax: 1024 * KiB,
   /** An admitted peer stays for this time after the end of its ticket. Its next ticket may be on its way, and clocks differ. */
   ticketGraceMs: 30_000,
   /** A newcomer is judged within this time, or told to come again. A member of 988204b founds a group of its own after two seconds of silence. */

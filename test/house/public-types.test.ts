@@ -13,6 +13,7 @@ const ENTRIES: Readonly<Record<string, string>> = {
   "mosaik/http": "src/http/index.ts",
   "mosaik/sim": "src/sim/index.ts",
   "mosaik/testing": "src/testing/index.ts",
+  "mosaik/tickets": "src/tickets/index.ts",
 };
 const SNAPSHOT = join(ROOT, "test/house/public-types.txt");
 

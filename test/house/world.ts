@@ -43,6 +43,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
     path: /^src\/env\/real\/real-env\.ts$/,
     names: names("Date node:crypto node:os node:perf_hooks node:process node:timers"),
   },
+  { path: /^src\/env\/real\/running-env\.ts$/, names: names("node:timers") },
   { path: /^src\/env\/logging\/stderr-logger\.ts$/, names: names("Date process") },
   // While a command runs, this file replaces them by the group's time and random numbers.
   { path: /^src\/groups\/machine\/determinism\.ts$/, names: names("globalThis Date Math") },
@@ -76,6 +77,14 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/http\/handler\.ts$/, names: names("node:http") },
   // Packages that use a store say by dates when something ends.
   { path: /^src\/adapters\//, names: names("Date") },
+  // Tickets say by dates when they end. Their time comes from `runningEnv`.
+  { path: /^src\/tickets\//, names: names("Date") },
+  // Keys and certificates are parsed, and RSA needs the constants of its paddings.
+  { path: /^src\/tickets\/(jwt\/algorithms|certificates\/certificate)\.ts$/, names: names("node:crypto") },
+  // Key servers, the files of certificates, and the pod of this process.
+  { path: /^src\/tickets\/host\/https\.ts$/, names: names("node:http node:https") },
+  { path: /^src\/tickets\/host\/files\.ts$/, names: names("node:fs") },
+  { path: /^src\/tickets\/host\/pod\.ts$/, names: names("process") },
   // A command line is not part of the library that it runs.
   {
     path: /^(src\/cli\/.*|test\/random\/(main|processes))\.ts$/,

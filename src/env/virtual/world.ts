@@ -1,6 +1,7 @@
 import { setImmediate } from "node:timers";
 import { assert } from "../assert.ts";
 import type { Env, Timer } from "../env.ts";
+import { setSimulatedEnv } from "../real/running-env.ts";
 import { EventQueue } from "./event-queue.ts";
 import { type NodeEvent as Event, type NodeJob as Job, type NodeHost, VirtualNode } from "./node.ts";
 import { SeededRandom } from "./seeded-random.ts";
@@ -198,6 +199,7 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
     this.#isInEvent = true;
     this.#events++;
     this.#nowUs = event.timeUs;
+    setSimulatedEnv(event.node.env);
     if (this.#isTooLong()) return;
     try {
       this.#options.onEvent?.(event.timeUs, event.node.name, event.label);
@@ -239,6 +241,7 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
   #endBatch(): void {
     this.#finishEvent();
     leaveWindow();
+    setSimulatedEnv(undefined);
     if (this.#end !== undefined) this.#onEnd?.();
     else if (this.#jobs.length > 0) this.#runJobs();
     else this.#nextBatch();

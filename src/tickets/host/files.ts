@@ -1,0 +1,29 @@
+import { Buffer } from "node:buffer";
+import { closeSync, constants, fstatSync, openSync, readSync } from "node:fs";
+import { TicketObjection } from "../../discovery/index.ts";
+import { LIMITS } from "../../env/index.ts";
+import { fieldAt } from "../values.ts";
+
+/**
+ * Reads a small file anew. The read is synchronous, so that a validator answers in the turn in which it is asked.
+ *
+ * @throws TicketObjection, undecided
+ */
+export function readSmallFile(path: string): string {
+  const failure = (why: string, cause?: unknown): TicketObjection =>
+    new TicketObjection(`${path} cannot be read (${why})`, { isUndecided: true, cause });
+  let file: number | undefined;
+  try {
+    // Without the second flag, opening a named pipe would stop the process until somebody writes to it.
+    file = openSync(path, constants.O_RDONLY | (constants.O_NONBLOCK ?? 0));
+    const stats = fstatSync(file);
+    if (!stats.isFile()) throw failure("it is no file");
+    if (stats.size > LIMITS.ticketSourceBytesMax) throw failure("it is too large");
+    const bytes = Buffer.alloc(stats.size);
+    return bytes.toString("utf8", 0, readSync(file, bytes, 0, bytes.length, 0));
+  } catch (cause) {
+    throw TicketObjection.is(cause) ? cause : failure(`${fieldAt(cause, "code")}`, cause);
+  } finally {
+    if (file !== undefined) closeSync(file);
+  }
+}

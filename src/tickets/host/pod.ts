@@ -1,0 +1,48 @@
+import { Buffer } from "node:buffer";
+import { TicketObjection } from "../../discovery/index.ts";
+import { type JsonObject, parseJsonObject } from "../values.ts";
+import { readSmallFile } from "./files.ts";
+import { type JsonAnswer, type JsonRequest, requestJson } from "./https.ts";
+
+const ACCOUNT_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount";
+
+/** The Kubernetes pod of this process. Its token opens the API server, so the token never leaves this file but in a request to that server. */
+export interface Pod {
+  /** The claims of the pod's token. */
+  readonly claims: JsonObject;
+  /** The origin of the API server. */
+  readonly server: string;
+  /** Asks the API server with the pod's token, and trusts the pod's CA alone. @throws TicketObjection, undecided */
+  ask(path: `/${string}`, request: Pick<JsonRequest, "signal" | "body" | "holdsProcess">): Promise<JsonAnswer>;
+}
+
+/**
+ * Reads the pod's files anew, since Kubernetes replaces the token about once an hour.
+ *
+ * @throws TicketObjection, undecided, outside a pod
+ */
+export function readPod(): Pod {
+  const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = "443" } = process.env;
+  const server = `https://${host?.includes(":") ? `[${host}]` : host}:${port}`;
+  if (!host || !URL.canParse(server)) {
+    throw new TicketObjection("this process is in no Kubernetes pod: KUBERNETES_SERVICE_HOST names no API server", {
+      isUndecided: true,
+    });
+  }
+  const [bearer, ca] = [readAccountFile("token").trim(), readAccountFile("ca.crt")];
+  const claims = parseJsonObject(Buffer.from(bearer.split(".")[1] ?? "", "base64url").toString()) ?? {};
+  return { claims, server, ask: (path, request) => requestJson(`${server}${path}`, { ...request, ca, bearer }) };
+}
+
+function readAccountFile(name: string): string {
+  const path = `${ACCOUNT_FOLDER}/${name}`;
+  try {
+    const text = readSmallFile(path);
+    // With an empty `ca`, Node would trust the public authorities.
+    if (text.trim() === "") throw new TicketObjection(`${path} is empty`);
+    return text;
+  } catch (cause) {
+    const advice = "the pod needs `automountServiceAccountToken: true`";
+    throw new TicketObjection(`${(cause as TicketObjection).message}; ${advice}`, { isUndecided: true, cause });
+  }
+}

@@ -1,0 +1,11 @@
+/**
+ * JSON Web Tokens as tickets (RFC 7515, 7517, 7519), with keys that are given or that an OpenID issuer publishes.
+ *
+ * Beside the public functions, this file exports what tests and the simulator's random runs need.
+ */
+export { audienceOf, JWT_CLASS } from "./claims.ts";
+export { issueJwt, jwtTicket } from "./issue.ts";
+export type { JwtKey } from "./keys.ts";
+export type { GetJson } from "./openid.ts";
+export { type DecodedJwt, decodeJwt } from "./token.ts";
+export { jwtValidator, jwtValidatorWith } from "./validator.ts";

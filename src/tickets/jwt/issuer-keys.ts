@@ -1,0 +1,121 @@
+import { TicketObjection } from "../../discovery/index.ts";
+import type { RunningEnv } from "../../env/index.ts";
+import { KEYS_SUPPORTED, type SignatureKey } from "./algorithms.ts";
+import { fetchKeys, findKeysUrl, type GetJson } from "./openid.ts";
+
+/** Both requests of a fetch end within this time. So a newcomer is in within five seconds after a silent server has returned. */
+const FETCH_MS_MAX = 2_500;
+/** Tokens cause one fetch in this time, whatever keys they name. */
+const FETCH_INTERVAL_MS = 1_000;
+/** Older keys are fetched again at their next use, since the issuer may have withdrawn one. */
+const KEYS_AGE_MS_MAX = 5 * 60_000;
+
+/**
+ * The keys that one issuer publishes.
+ *
+ * At most one fetch runs, and at most one waits. Only an answer of the issuer replaces the keys, so they outlast a server that is away.
+ * Nothing happens between calls, so there is nothing to close.
+ */
+export class IssuerKeys {
+  readonly #issuer: string;
+  readonly #get: GetJson;
+  #keys: readonly SignatureKey[] = [];
+  #keysUrl: string | undefined;
+  #fetchedMs = Number.NEGATIVE_INFINITY;
+  /** When a token last caused a fetch. */
+  #demandedMs = Number.NEGATIVE_INFINITY;
+  #running: Promise<void> | undefined;
+  #waiting: Promise<void> | undefined;
+
+  constructor(issuer: string, get: GetJson) {
+    this.#issuer = issuer;
+    this.#get = get;
+  }
+
+  get keys(): readonly SignatureKey[] {
+    return this.#keys;
+  }
+
+  /** Resolves once there are keys. @throws TicketObjection, undecided */
+  async prepare(env: RunningEnv): Promise<void> {
+    if (this.#keys.length === 0) await this.#fetch(env);
+    else this.refreshIfOld(env);
+  }
+
+  /** Begins a fetch in the background if the keys are old. */
+  refreshIfOld(env: RunningEnv): void {
+    const isDue = nowMs(env) - this.#fetchedMs >= KEYS_AGE_MS_MAX && this.#pauseMs(env) <= 0;
+    if (!isDue || this.#running !== undefined || this.#waiting !== undefined) return;
+    this.#demandedMs = nowMs(env);
+    this.#keysUrl = undefined;
+    // A failure leaves the old keys, and a later token tries again.
+    this.#fetch(env).catch(() => {});
+  }
+
+  /**
+   * Fetches the keys until they satisfy `isEnough`. False means that a fetch which began after this call did not bring the key either.
+   *
+   * @throws TicketObjection, undecided
+   */
+  async fetchUntil(env: RunningEnv, isEnough: (keys: readonly SignatureKey[]) => boolean): Promise<boolean> {
+    if (this.#running !== undefined) {
+      await this.#running;
+      if (isEnough(this.#keys)) return true;
+    }
+    // A fetch that runs now began after the one above had ended.
+    await (this.#running ?? this.#fetchInTurn(env));
+    return isEnough(this.#keys);
+  }
+
+  #pauseMs(env: RunningEnv): number {
+    return Math.min(this.#demandedMs + FETCH_INTERVAL_MS - nowMs(env), FETCH_INTERVAL_MS);
+  }
+
+  #fetchInTurn(env: RunningEnv): Promise<void> {
+    if (this.#waiting !== undefined) return this.#waiting;
+    const begin = (): Promise<void> => {
+      this.#waiting = undefined;
+      this.#demandedMs = nowMs(env);
+      return this.#fetch(env);
+    };
+    const pauseMs = this.#pauseMs(env);
+    if (pauseMs <= 0) return begin();
+    this.#waiting = new Promise<void>((resolve) => env.after(pauseMs, resolve)).then(begin);
+    return this.#waiting;
+  }
+
+  #fetch(env: RunningEnv): Promise<void> {
+    this.#running ??= this.#replaceKeys(env).finally(() => {
+      this.#running = undefined;
+    });
+    return this.#running;
+  }
+
+  async #replaceKeys(env: RunningEnv): Promise<void> {
+    const limit = new AbortController();
+    const late = new Promise<never>((_, reject) => {
+      limit.signal.addEventListener("abort", () =>
+        reject(new TicketObjection(`${this.#issuer} does not answer in time`)),
+      );
+    });
+    const timer = env.after(FETCH_MS_MAX, () => limit.abort());
+    try {
+      this.#keysUrl ??= await Promise.race([late, findKeysUrl(this.#issuer, this.#get, limit.signal)]);
+      this.#keys = await Promise.race([late, fetchKeys(this.#keysUrl, this.#get, limit.signal)]);
+      this.#fetchedMs = nowMs(env);
+      if (this.#keys.length === 0)
+        throw new TicketObjection(`${this.#issuer} publishes no key that is ${KEYS_SUPPORTED}`);
+    } catch (cause) {
+      // The keys may have moved. A server that is only slow keeps its URL, so the next fetch needs one request.
+      if (!limit.signal.aborted) this.#keysUrl = undefined;
+      const reason = TicketObjection.is(cause) ? cause.message : `the keys of ${this.#issuer} cannot be fetched`;
+      throw new TicketObjection(reason, { isUndecided: true, cause });
+    } finally {
+      timer.cancel();
+    }
+  }
+}
+
+function nowMs(env: RunningEnv): number {
+  return env.clock.monotonicUs() / 1_000;
+}

@@ -1,0 +1,88 @@
+// Where an issuer publishes its keys: OpenID Connect Discovery 1.0, section 4.
+import { isIPv4 } from "node:net";
+import { TicketObjection } from "../../discovery/index.ts";
+import { badOption } from "../../env/index.ts";
+import { bodyOf, requestJson } from "../host/https.ts";
+import { type Pod, readPod } from "../host/pod.ts";
+import { fieldAt } from "../values.ts";
+import type { SignatureKey } from "./algorithms.ts";
+import { readPublishedKeys } from "./keys.ts";
+
+/** Fetches and parses the JSON at a URL. `signal` aborts once the caller has given up. The simulator has a function of its own. */
+export type GetJson = (url: string, signal: AbortSignal) => Promise<unknown>;
+
+const CONFIGURATION_PATH = "/.well-known/openid-configuration";
+const CLUSTER_KEYS_PATH = "/openid/v1/jwks";
+const CLUSTER_ISSUERS = ["https://kubernetes.default.svc", "https://kubernetes.default.svc.cluster.local"];
+
+/** @throws `bad-option` */
+export function checkIssuerUrl(issuer: string): void {
+  if (isSafeUrl(issuer, true) && !/[?#]/.test(issuer)) return;
+  const advice = "must be an https URL without a password or a query (http on loopback only)";
+  throw badOption("issuer", `${advice}, since its keys are fetched from there; or pass \`keys\``);
+}
+
+/** Returns the URL of the issuer's keys. @throws TicketObjection, or what `get` throws */
+export async function findKeysUrl(issuer: string, get: GetJson, signal: AbortSignal): Promise<string> {
+  const configuration = await get(configurationUrl(issuer), signal);
+  const [named, url] = [fieldAt(configuration, "issuer"), fieldAt(configuration, "jwks_uri")];
+  if (typeof named !== "string" || typeof url !== "string") {
+    throw new TicketObjection(`${issuer} has no OpenID configuration with \`issuer\` and \`jwks_uri\``);
+  }
+  if (named !== issuer)
+    throw new TicketObjection(`the issuer calls itself ${named.slice(0, 120)}, and the rule says ${issuer}`);
+  if (!isSafeUrl(url, isLoopback(new URL(issuer))))
+    throw new TicketObjection(`the \`jwks_uri\` of ${issuer} is no https URL`);
+  return url;
+}
+
+/** @throws TicketObjection, or what `get` throws */
+export async function fetchKeys(url: string, get: GetJson, signal: AbortSignal): Promise<readonly SignatureKey[]> {
+  const keys = fieldAt(await get(url, signal), "keys");
+  if (!Array.isArray(keys)) throw new TicketObjection(`${url} is no JWKS`);
+  return readPublishedKeys(keys);
+}
+
+/**
+ * Fetches over the real network. The documents of the cluster's own issuer come from two fixed paths of the API server, whatever `jwks_uri` says.
+ * So no document can lead the pod's token elsewhere.
+ */
+export function realGet(issuer: string): GetJson {
+  return async (url, signal) => {
+    const pod = podOf(issuer);
+    if (pod === undefined) return bodyOf(url, await requestJson(url, { signal }));
+    const path = url === configurationUrl(issuer) ? CONFIGURATION_PATH : CLUSTER_KEYS_PATH;
+    const answer = await pod.ask(path, { signal });
+    if (answer.status !== 403) return bodyOf(`${pod.server}${path}`, answer);
+    const role = "system:service-account-issuer-discovery";
+    throw new TicketObjection(
+      `Kubernetes does not show its keys to this pod; bind the ClusterRole ${role} to its account`,
+    );
+  };
+}
+
+/** Returns this process's pod if `issuer` is that of its cluster. @throws TicketObjection if only a pod can reach the issuer */
+function podOf(issuer: string): Pod | undefined {
+  if (CLUSTER_ISSUERS.includes(issuer)) return readPod();
+  try {
+    const pod = readPod();
+    return pod.claims["iss"] === issuer ? pod : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function configurationUrl(issuer: string): string {
+  return `${issuer.replace(/\/$/, "")}${CONFIGURATION_PATH}`;
+}
+
+function isSafeUrl(text: string, allowsLoopback: boolean): boolean {
+  if (!URL.canParse(text)) return false;
+  const url = new URL(text);
+  if (url.username !== "" || url.password !== "") return false;
+  return url.protocol === "https:" || (url.protocol === "http:" && allowsLoopback && isLoopback(url));
+}
+
+function isLoopback({ hostname }: URL): boolean {
+  return hostname === "localhost" || hostname === "[::1]" || (isIPv4(hostname) && hostname.startsWith("127."));
+}

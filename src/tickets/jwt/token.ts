@@ -1,0 +1,66 @@
+import { Buffer } from "node:buffer";
+import { TicketObjection } from "../../discovery/index.ts";
+import { LIMITS } from "../../env/index.ts";
+import { type JsonObject, parseJsonObject } from "../values.ts";
+import { isKnownAlgorithm, type SignatureKey, signWith, verifyWith } from "./algorithms.ts";
+
+/** A JWS in its compact form, split. Nothing in it is verified. */
+export interface DecodedJws {
+  readonly algorithm: string;
+  readonly keyId: string | undefined;
+  readonly payload: Buffer;
+  /** The bytes that the signature covers. */
+  readonly signed: Uint8Array;
+  readonly signature: Uint8Array;
+}
+
+export interface DecodedJwt extends DecodedJws {
+  readonly claims: JsonObject;
+}
+
+const NO_JWT = "its token is no JWT";
+
+/** @throws TicketObjection */
+export function decodeJws(bytes: Uint8Array): DecodedJws {
+  if (bytes.length > LIMITS.ticketBytesMax) throw new TicketObjection("its token is too large");
+  const text = Buffer.from(bytes).toString("latin1");
+  const [head, payload, signature, more] = text.split(".", 4).map(decodePart);
+  if (head === undefined || payload === undefined || signature === undefined || more !== undefined) {
+    throw new TicketObjection(NO_JWT);
+  }
+  // Keys that a header brings or points to (`jwk`, `jku`, `x5c`, `x5u`) are never looked at.
+  const { alg, kid, crit, b64 } = parseJsonObject(head.toString()) ?? {};
+  if (typeof alg !== "string" || (kid !== undefined && typeof kid !== "string")) throw new TicketObjection(NO_JWT);
+  if (alg === "none" || signature.length === 0) throw new TicketObjection("its token is not signed");
+  if (!isKnownAlgorithm(alg)) throw new TicketObjection("its token is signed with an algorithm that is not supported");
+  if (crit !== undefined || b64 !== undefined) throw new TicketObjection("its token has critical headers");
+  return { algorithm: alg, keyId: kid, payload, signed: bytes.subarray(0, text.lastIndexOf(".")), signature };
+}
+
+/** @throws TicketObjection */
+export function decodeJwt(bytes: Uint8Array): DecodedJwt {
+  const jws = decodeJws(bytes);
+  const claims = parseJsonObject(jws.payload.toString());
+  if (claims === undefined) throw new TicketObjection(NO_JWT);
+  return { ...jws, claims };
+}
+
+export function encodeJwt(key: SignatureKey, claims: JsonObject): string {
+  const parts = [{ alg: key.algorithms[0], typ: "JWT", kid: key.id }, claims];
+  const signed = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+  return `${signed}.${signWith(key, Buffer.from(signed)).toString("base64url")}`;
+}
+
+/** Tries the keys that the token may mean. A key or a token without an id means any. */
+export function isSignedByOneOf(keys: readonly SignatureKey[], jws: DecodedJws): boolean {
+  const { keyId, algorithm, signed, signature } = jws;
+  const isMeant = ({ id }: SignatureKey): boolean => id === undefined || keyId === undefined || id === keyId;
+  return keys.some((key) => isMeant(key) && verifyWith(key, algorithm, signed, signature));
+}
+
+/** Node skips characters that are no base64, so a part counts only if it is the one encoding of its bytes. */
+function decodePart(part: string): Buffer {
+  const bytes = Buffer.from(part, "base64url");
+  if (bytes.toString("base64url") !== part) throw new TicketObjection(NO_JWT);
+  return bytes;
+}
