@@ -1,6 +1,9 @@
 import {
+  type AdmissionRule,
   adviceOnAddress,
+  asList,
   type BootstrapFunction,
+  checkAdmissionRule,
   checkAttributes,
   checkBootstrap,
   checkTags,
@@ -28,16 +31,17 @@ import { parseAddress } from "./transport/index.ts";
 export type NetworkOptions = Options<{
   /**
    * The secret of the network: at least 16 characters, the same on all nodes. It keeps strangers out. Both ends of a
-   * link prove it, and neither sends it. Of an array, the node shows the first and accepts all, so that a secret can be
-   * changed one node at a time.
+   * link prove it, and neither sends it. `mosaik secret` prints a good one: whoever this node dials can try to guess a
+   * weak one offline. Of an array, the node prefers the first and accepts all, so that a secret can be changed one node
+   * at a time.
    */
   secret: OneOrMore<string>;
   /**
    * The address where this node listens, as `host:port`. Port 0 takes a free port. Default: a free port, on all
-   * interfaces with a `secret`, and on loopback without one.
+   * interfaces with a `secret` or with a `require` that has `ticket` or `where`, and else on loopback.
    */
   listen: string;
-  /** Allows a `listen` beyond loopback without a `secret`. Without this option that is refused (`insecure-listen`). */
+  /** Allows a `listen` beyond loopback with neither `secret` nor `require`. Without this option that is refused (`insecure-listen`). */
   insecure: boolean;
   /**
    * The address that other nodes dial, as `host:port`, if it is not `listen`. For NAT, port forwarding and the
@@ -72,9 +76,15 @@ export type NetworkOptions = Options<{
   attributes: Readonly<Record<string, string>>;
   /**
    * Tickets that this node shows to others, whose validators judge them. At most 16, of 8 KiB each; all that a node
-   * tells of itself has at most 16 KiB. A function is called once, at the start.
+   * tells of itself has at most 16 KiB. A function gets this node's id. It is called at the start, and again after two
+   * thirds of the time until its ticket `expires`.
    */
   tickets: OneOrMore<TicketSource>;
+  /**
+   * Who may be in the network. Other peers learn only that they are refused. Give all nodes the same rule. It has no
+   * `maxRttMs`. Default: whoever has the `secret`.
+   */
+  require: AdmissionRule;
   /**
    * The logger, such as `console` or pino. Default: warnings and errors to stderr, and more with `MOSAIK_LOG=debug`.
    * `false` is silence.
@@ -88,10 +98,15 @@ export type NetworkOptions = Options<{
   inspection: boolean;
 }>;
 
+/** The options that `network.update` changes. One that is missing or `undefined` stays as it is. */
+export type NetworkUpdate = Pick<NetworkOptions, "secret" | "require" | "tickets" | "advertise" | "bootstrap">;
+
 /** The checked options with their defaults. */
 export interface CheckedOptions {
   readonly secrets: readonly Secret[];
+  readonly require: AdmissionRule;
   readonly listen: string;
+  readonly insecure: boolean;
   readonly advertise: readonly string[] | undefined;
   readonly bootstrap: readonly (string | BootstrapFunction)[];
   readonly dataDir: string | undefined;
@@ -109,7 +124,7 @@ export interface CheckedOptions {
 const ELSEWHERE: Readonly<Record<string, string>> = {
   name: "the name comes first: `Network.create(name, options)`",
   ...at("expect machine leadership timeoutMs maxVoters storage tuning", "`network.groups.join(name, options)` has it"),
-  ...at("require lagging criteria maxQueued", "`network.streams.produce` and `consume` have it"),
+  ...at("lagging criteria maxQueued", "`network.streams.produce` and `consume` have it"),
   ...at("host hostname port address bind", "`listen` has host and port, as in `0.0.0.0:7000`"),
   ...at("peers nodes seeds servers join", "`bootstrap` has the addresses of other nodes"),
 };
@@ -125,6 +140,7 @@ const KNOWN = [
   "tags",
   "attributes",
   "tickets",
+  "require",
   "logger",
   "inspection",
 ];
@@ -144,24 +160,18 @@ export function checkNetworkOptions(name: string, options: NetworkOptions, defau
   // An unknown option is refused. If it were ignored, a typing error would show only in production.
   checkFields(options, "options", KNOWN, ELSEWHERE);
   const secrets = secretsOf(options.secret);
-  const listen = asTyped(options.listen) ?? (secrets.length > 0 ? "[::]:0" : "127.0.0.1:0");
-  const { host } = checkAddress("listen", listen);
-  if (secrets.length === 0 && options.insecure !== true && !isLoopback(host)) {
-    const insecure = options.insecure === undefined ? "" : `, which is ${kindOf(options.insecure)} here`;
-    const message = `\`${listen}\` is reachable from outside; give a \`secret\`, or \`insecure: true\`${insecure}`;
-    throw mosaikError("insecure-listen", message, { details: { address: listen } });
-  }
-  const typed = splitAddresses(options.advertise ?? "", "advertise");
-  for (const address of typed) checkAddress("advertise", address);
-  const advertise = [...new Set(typed.map((address) => address.toLowerCase()))];
+  const require = checkAdmissionRule("require", options.require);
+  const listen = asTyped(options.listen) ?? (keepsStrangersOut({ secrets, require }) ? "[::]:0" : "127.0.0.1:0");
+  checkListen({ secrets, require, listen }, options.insecure);
+  const advertise = checkAdvertise(options.advertise);
   const dataDir = checkDataDir(options.dataDir);
   return {
     secrets,
     listen,
-    // An empty string comes from an empty environment variable, and counts as a missing option. An empty array counts
-    // as given.
-    advertise: advertise.length > 0 || Array.isArray(options.advertise) ? advertise : undefined,
-    bootstrap: checkBootstrap(options.bootstrap).map((item) => (typeof item === "function" ? item : item.text)),
+    require,
+    insecure: options.insecure === true,
+    advertise,
+    bootstrap: checkBootstrapItems(options.bootstrap),
     dataDir,
     identity: checkIdentity(options.identity, dataDir),
     nodeName: checkNodeName(options.nodeName),
@@ -173,17 +183,67 @@ export function checkNetworkOptions(name: string, options: NetworkOptions, defau
   };
 }
 
+/** The part of the checked options that an update names. */
+export type CheckedUpdate = Options<
+  Pick<CheckedOptions, "secrets" | "require" | "tickets" | "advertise" | "bootstrap">
+>;
+
+/** Checks the argument of `network.update` by itself. @throws `bad-option` */
+export function checkNetworkUpdate(change: NetworkUpdate): CheckedUpdate {
+  const changeable = ["secret", "require", "tickets", "advertise", "bootstrap"];
+  const fixed = KNOWN.filter((name) => !changeable.includes(name)).join(" ");
+  checkFields(change, "change", changeable, {
+    ...at(fixed, "it changes only with a restart"),
+    ...at("tags attributes", "`network.discovery.advertise` changes it"),
+  });
+  const { secret, require, tickets, advertise, bootstrap } = change;
+  return {
+    secrets: secret === undefined ? undefined : secretsOf(secret),
+    require: require === undefined ? undefined : checkAdmissionRule("require", require),
+    tickets: tickets === undefined ? undefined : checkTicketSources(tickets),
+    advertise: checkAdvertise(advertise),
+    bootstrap: bootstrap === undefined ? undefined : checkBootstrapItems(bootstrap),
+  };
+}
+
+/** @throws `bad-option`; `insecure-listen` if anybody could come in from another machine */
+export function checkListen(options: Pick<CheckedOptions, "secrets" | "require" | "listen">, insecure: unknown): void {
+  const { listen } = options;
+  const { host } = checkAddress("listen", listen);
+  if (keepsStrangersOut(options) || insecure === true || isLoopback(host)) return;
+  const given = insecure === undefined ? "" : `, which is ${kindOf(insecure)} here`;
+  const message = `\`${listen}\` is reachable from outside; give a \`secret\`, or \`insecure: true\`${given}`;
+  throw mosaikError("insecure-listen", message, { details: { address: listen } });
+}
+
+/** Tags keep nobody out, since each node chooses its own. */
+function keepsStrangersOut({ secrets, require }: Pick<CheckedOptions, "secrets" | "require">): boolean {
+  return secrets.length > 0 || asList(require.ticket).length > 0 || require.where !== undefined;
+}
+
+/** An empty string comes from an empty environment variable, and counts as a missing option. An empty array counts as given. */
+function checkAdvertise(given: NetworkOptions["advertise"]): readonly string[] | undefined {
+  const typed = splitAddresses(given ?? "", "advertise");
+  for (const address of typed) checkAddress("advertise", address);
+  const advertise = [...new Set(typed.map((address) => address.toLowerCase()))];
+  return advertise.length > 0 || Array.isArray(given) ? advertise : undefined;
+}
+
+function checkBootstrapItems(given: NetworkOptions["bootstrap"]): CheckedOptions["bootstrap"] {
+  return checkBootstrap(given).map((item) => (typeof item === "function" ? item : item.text));
+}
+
 /** Warns of options that are valid but seldom intended. */
 export function warnOfOptions(
   { listen }: NetworkOptions,
-  { secrets, bootstrap, dataDir, logger }: CheckedOptions,
+  { secrets, require, bootstrap, dataDir, logger }: CheckedOptions,
 ): void {
   const elsewhere = bootstrap.filter((text) => {
     if (typeof text === "function") return true;
     const address = parseAddress(text.slice(text.indexOf("@") + 1));
     return address !== undefined && !isLoopback(address.host);
   });
-  if (secrets.length === 0 && listen === undefined && elsewhere.length > 0) {
+  if (!keepsStrangersOut({ secrets, require }) && listen === undefined && elsewhere.length > 0) {
     const reason =
       "without a `secret` and a `listen` this node listens on loopback alone: other machines cannot reach it";
     logger.warn({ bootstrap: elsewhere }, reason);

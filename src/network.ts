@@ -11,7 +11,7 @@ import {
 } from "./env/index.ts";
 import type { GroupStatus, Groups } from "./groups/index.ts";
 import type { PeerId, UniqueId } from "./identity/index.ts";
-import { checkNetworkOptions, type NetworkOptions, warnOfOptions } from "./network-options.ts";
+import { checkNetworkOptions, type NetworkOptions, type NetworkUpdate, warnOfOptions } from "./network-options.ts";
 import type { Node } from "./node.ts";
 import type { Streams } from "./streams/index.ts";
 
@@ -52,6 +52,8 @@ export interface Network extends Handle {
    */
   inspect(): Readonly<{
     version: number;
+    /** `peersWithoutFirst` has the linked peers that would be cut if all secrets but the first were forgotten. */
+    secrets: Readonly<{ count: number; peersWithoutFirst: readonly PeerId[] }>;
     discovery: object;
     links: readonly object[];
     streams: object;
@@ -59,6 +61,14 @@ export interface Network extends Handle {
   }>;
   /** The metrics of this network, as Prometheus reads them. */
   metrics(): string;
+  /**
+   * Changes options while the node runs, one node at a time and in any order. What is not named stays. All rules of the
+   * network, its groups and its streams then judge their peers again, and peers that no longer fit are cut. So
+   * `update({})` is for a `where` or a validator that looks at a list.
+   *
+   * @throws `bad-option`, `insecure-listen`, `too-large`, `closed`. Nothing has changed then
+   */
+  update(change: NetworkUpdate): Promise<void>;
 }
 
 /** Each network of this process, for `instanceof Network`: the class of nodes is not loaded before the first one. */
@@ -74,7 +84,7 @@ export function asNetwork(node: Node): Network {
 export const Network: {
   /**
    * Joins a network: with a `dataDir` or an `identity` as the peer that it was before, else as a new one. Resolves once
-   * the node listens, before it has found any peer.
+   * the node listens, before it has found any peer. Validators of `require` get up to 5 seconds for their keys first.
    *
    * @param name - the name of the network. Nodes with the same name and the same secret are in one network
    * @throws `bad-option`, `insecure-listen`, `address-in-use`
@@ -121,6 +131,7 @@ function tellingOfAwait(network: Promise<Network>): Promise<Network> {
     "status",
     "inspect",
     "metrics",
+    "update",
     "close",
   ];
   return Object.defineProperties(network, Object.fromEntries(fields.map((field) => [field, { get }])));

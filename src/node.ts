@@ -42,7 +42,13 @@ import {
 import { Identity, type PeerId, UniqueId } from "./identity/index.ts";
 import { offerInspection } from "./inspection/server/index.ts";
 import { NetworkMetrics } from "./network-metrics.ts";
-import { type CheckedOptions, checkNetworkOptions, type NetworkOptions } from "./network-options.ts";
+import {
+  type CheckedOptions,
+  checkNetworkOptions,
+  type NetworkOptions,
+  type NetworkUpdate,
+} from "./network-options.ts";
+import { NetworkUpdates } from "./network-updates.ts";
 import { OperatorDesk, performTask, RestoreFolder } from "./operate/index.ts";
 import { RememberedVoters, type SmallFile } from "./remembered-voters.ts";
 import {
@@ -149,6 +155,7 @@ export class Node {
   readonly #streams: StreamRegistry;
   readonly #groups: GroupRegistry;
   readonly #collections: CollectionsRegistry;
+  readonly #updates: NetworkUpdates;
   readonly #metrics: NetworkMetrics;
   readonly #scope: Scope;
   readonly #events: EventLog;
@@ -185,19 +192,9 @@ export class Node {
       ...(options.advertise === undefined ? {} : { advertise: options.advertise }),
       onBug,
     });
-    this.#discovery = createDiscovery({
-      ...common,
-      identity,
-      endpoint: this.#endpoint,
-      network: this.id,
-      name: options.nodeName ?? world.hostName ?? "",
-      bootstrap: options.bootstrap,
-      tags: options.tags,
-      attributes: options.attributes,
-      tickets,
-      onFailure: onBug,
-    });
-    this.#discovery.directory.onChange(({ type, entry }) => type === "changed" && this.#endpoint.onAlive(entry.id));
+    this.#discovery = this.#makeDiscovery(options, tickets);
+    const parts = { endpoint: this.#endpoint, discovery: this.#discovery, selfId: identity.peerId, onFailure: onBug };
+    this.#updates = new NetworkUpdates({ ...common, ...parts, options, tickets });
     world.onTickets?.(this.#discovery.changeTickets);
     this.#streams = new StreamRegistry({
       env,
@@ -228,6 +225,22 @@ export class Node {
     if (options.inspection) this.#offerInspection(options);
     for (const part of [this, this.#streams, this.#groups, this.#collections]) bindMethods(part);
     showAs(this, () => ({ id: this.id, peerId: this.peerId, ...this.status() }));
+  }
+
+  #makeDiscovery(options: CheckedOptions, tickets: readonly Ticket[]): DiscoveryService {
+    const { env, identity, hostName: host } = this.#world;
+    const { logger, bootstrap, tags, attributes, require } = options;
+    const discovery = createDiscovery({
+      ...{ env, identity, logger, bootstrap, tags, attributes, require, tickets },
+      problems: this.#problems,
+      endpoint: this.#endpoint,
+      network: this.id,
+      name: options.nodeName ?? host ?? "",
+      hasSecret: () => this.#endpoint.secrets.length > 0,
+      onFailure: (cause) => this.#fail(cause),
+    });
+    discovery.directory.onChange(({ type, entry }) => type === "changed" && this.#endpoint.onAlive(entry.id));
+    return discovery;
   }
 
   #makeMetrics(network: string, { nodeName }: CheckedOptions): NetworkMetrics {
@@ -290,12 +303,13 @@ export class Node {
   }
 
   async start(): Promise<void> {
-    await this.#rememberedVoters.load();
+    await Promise.all([this.#rememberedVoters.load(), this.#discovery.prepared]);
     try {
       await this.#endpoint.listen();
     } catch (error) {
+      // Otherwise their timers would keep the process alive.
+      await Promise.all([this.#updates.close(), this.#discovery.close()]);
       await this.#endpoint.close();
-      // Otherwise its timers would keep the process alive.
       await this.#scope.close(mosaikError("closed", "the network could not start"));
       throw error;
     }
@@ -345,6 +359,7 @@ export class Node {
 
   inspect(): {
     version: number;
+    secrets: { count: number; peersWithoutFirst: readonly PeerId[] };
     discovery: object;
     links: readonly object[];
     streams: object;
@@ -360,6 +375,7 @@ export class Node {
     }));
     return {
       version: 1,
+      secrets: { count: this.#endpoint.secrets.length, peersWithoutFirst: this.#endpoint.peersWithoutFirstSecret },
       discovery: this.#discovery.inspect(),
       links,
       streams: this.#streams.inspect(),
@@ -369,6 +385,12 @@ export class Node {
 
   metrics(): string {
     return this.#metrics.text();
+  }
+
+  /** See `Network.update`. */
+  async update(change: NetworkUpdate): Promise<void> {
+    if (this.#closing !== undefined) throw mosaikError("closed", "the network is closed");
+    await this.#updates.update(change);
   }
 
   /** Hands leadership over, announces the departure, and flushes all links. */
@@ -406,7 +428,7 @@ export class Node {
   async #close(cause: MosaikError | undefined): Promise<void> {
     this.#operatorDesk?.close();
     await Promise.all([this.#streams.close(), this.#collections.close().then(() => this.#groups.close())]);
-    await this.#discovery.close();
+    await Promise.all([this.#updates.close(), this.#discovery.close()]);
     await this.#endpoint.close();
     await this.#scope.close(mosaikError("closed", "the network is closed"));
     await this.#rememberedVoters.write();

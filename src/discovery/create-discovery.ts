@@ -1,11 +1,19 @@
-import { type Env, type Logger, type ProblemReporter, Problems } from "../env/index.ts";
+import { type Env, type Logger, type Options, type ProblemReporter, Problems } from "../env/index.ts";
 import type { Identity, UniqueId } from "../identity/index.ts";
 import type { Endpoint } from "../transport/index.ts";
+import type { NetworkGate, Standing } from "./admission/index.ts";
 import { LocalEntry, type Ticket } from "./catalog/index.ts";
 import { type Discovery, PublicDiscovery } from "./discovery.ts";
 import { DiscoveryDriver } from "./driver.ts";
 import type { DiscoveryCounters } from "./gossip/index.ts";
-import { type BootstrapFunction, checkAttributes, checkBootstrap, checkTags, checkTickets } from "./options/index.ts";
+import {
+  type AdmissionRule,
+  type BootstrapFunction,
+  checkAttributes,
+  checkBootstrap,
+  checkTags,
+  checkTickets,
+} from "./options/index.ts";
 import { Directory, type PeerDirectory } from "./peer-directory.ts";
 import { RoundTrips } from "./round-trips/index.ts";
 import { type DiscoverySettings, makeSettings } from "./settings.ts";
@@ -25,6 +33,10 @@ export interface DiscoveryOptions {
   readonly attributes: Readonly<Record<string, string | undefined>>;
   /** Default: none. */
   readonly tickets?: readonly Ticket[];
+  /** Who may be in the network. Default: everybody who proves the secret. */
+  readonly require?: AdmissionRule;
+  /** Whether each link has proved a secret. Default: no. */
+  readonly hasSecret?: () => boolean;
   readonly logger: Logger;
   /** Default: problems appear in the log only. */
   readonly problems?: ProblemReporter;
@@ -50,6 +62,14 @@ export interface DiscoveryService {
   readonly clockOffsetMs: number;
   /** Replaces the tickets of this node by one signed update. @throws `bad-option`, `too-large`. The tickets are unchanged then. */
   changeTickets(tickets: readonly Ticket[]): void;
+  readonly admission: NetworkGate;
+  /** Resolves once the validators of `require` have their keys, or have failed to get them. */
+  readonly prepared: Promise<void>;
+  /**
+   * Applies `network.update`, after the endpoint has its new secrets and addresses. All rules judge all peers again. Resolves when their validators
+   * have answered, or have had their time.
+   */
+  update(change: Options<Pick<DiscoveryOptions, "require" | "bootstrap">>): Promise<void>;
   /** Announces the departure, closes all links, and ends all waits. Resolves within a second. Idempotent. */
   close(): Promise<void>;
   /** The state as plain JSON, for people and tests. */
@@ -73,8 +93,8 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     env,
     logger,
     endpoint,
-    entries: () => driver.catalog.entries(),
-    entryOf: (id) => driver.catalog.get(id),
+    entries: () => driver.admission.entries(),
+    entryOf: (id) => driver.admission.get(id),
     onMeasured: (entry) => directory.tell({ type: "changed", entry }),
     onFailure,
   });
@@ -88,6 +108,8 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     network,
     local,
     bootstrap,
+    rule: options.require ?? {},
+    hasSecret: options.hasSecret ?? (() => false),
     settings: makeSettings(options.settings),
     onChange: (change) => {
       roundTrips.onChange(change);
@@ -113,6 +135,9 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
       return driver.clockOffsetMs;
     },
     changeTickets: (tickets) => driver.changeLocal({ tickets: checkTickets(tickets) }),
+    admission: driver.admission,
+    prepared: driver.admission.prepared,
+    update: (change) => update(driver, change),
     close: async () => {
       const closing = Promise.all([driver.close(), roundTrips.close()]);
       discovery.close();
@@ -122,16 +147,25 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
   };
 }
 
+async function update(driver: DiscoveryDriver, change: Parameters<DiscoveryService["update"]>[0]): Promise<void> {
+  if (change.bootstrap !== undefined) driver.bootstrap.replace(checkBootstrap(change.bootstrap));
+  driver.checkOwnAddresses();
+  driver.retryRefused();
+  await Promise.all([driver.admission.replace(change.require), driver.watches.rejudge()]);
+}
+
 function inspect(driver: DiscoveryDriver, local: LocalEntry, roundTrips: RoundTrips): object {
   const { tickets, ...self } = local.entry;
   return {
     version: 1,
     self: { ...self, tickets: tickets.length },
-    peers: driver.catalog.entries().map(({ tickets, ...entry }) => ({
+    peers: driver.admission.entries().map(({ tickets, ...entry }) => ({
       ...entry,
       tickets: tickets.length,
+      admission: admissionOf(driver.admission.standingOf(entry.id)),
       rttMs: roundTrips.of(entry.id) ?? null,
     })),
+    notAdmitted: driver.admission.hidden.map(({ id, name }) => ({ id, name, ...driver.admission.standingOf(id) })),
     keyConflict: driver.keyConflict ?? null,
     tombstones: driver.catalog.tombstones,
     neighbours: driver.links.all().map((neighbour) => ({
@@ -146,4 +180,9 @@ function inspect(driver: DiscoveryDriver, local: LocalEntry, roundTrips: RoundTr
     roundTrips: roundTrips.inspect(),
     counters: { ...driver.counters },
   };
+}
+
+function admissionOf(standing: Standing | undefined): object | null {
+  if (standing?.type !== "admitted") return null;
+  return { by: standing.by, untilMs: Number.isFinite(standing.untilMs) ? standing.untilMs : null };
 }

@@ -1,8 +1,8 @@
 import { type Env, LIMITS, type Logger, MosaikError, type ProblemReporter, Scope, whenAborted } from "../env/index.ts";
 import type { Identity, PeerId, UniqueId } from "../identity/index.ts";
 import { DialError, type Endpoint, type PeerAddress } from "../transport/index.ts";
-import { CLOSE, DecodeError, type Link, type LinkClose } from "../wire/index.ts";
-import { RuleWatches } from "./admission/index.ts";
+import { CLOSE, DecodeError, type Link, type LinkClose, type LinkHandlers } from "../wire/index.ts";
+import { NetworkAdmission, RuleWatches } from "./admission/index.ts";
 import {
   Catalog,
   type DirectoryChange,
@@ -10,7 +10,6 @@ import {
   type LocalContent,
   type LocalEntry,
   type Now,
-  type PeerEntry,
   signDeparture,
   verifiedEntriesOf,
 } from "./catalog/index.ts";
@@ -34,7 +33,7 @@ import {
   type News,
   newCounters,
 } from "./gossip/index.ts";
-import type { BootstrapAddress, BootstrapFunction } from "./options/index.ts";
+import type { AdmissionRule, BootstrapAddress, BootstrapFunction } from "./options/index.ts";
 import { DialBackServer, Reachability } from "./reachability/index.ts";
 import { announceMsOf, antiEntropyMsOf, type DiscoverySettings } from "./settings.ts";
 
@@ -52,6 +51,9 @@ export interface DiscoveryDriverInit {
   readonly network: UniqueId;
   readonly local: LocalEntry;
   readonly bootstrap: readonly (BootstrapAddress | BootstrapFunction)[];
+  readonly rule: AdmissionRule;
+  /** True if each link has proved a secret. */
+  readonly hasSecret: () => boolean;
   readonly settings: DiscoverySettings;
   readonly onChange: (change: DirectoryChange) => void;
   /** Called when the content of our own entry has changed. */
@@ -63,6 +65,8 @@ export interface DiscoveryDriverInit {
 /** Runs discovery: connects the catalog, gossip and dials with each other and with the endpoint, and has their timers. */
 export class DiscoveryDriver implements LinkTableOwner {
   readonly catalog: Catalog;
+  /** Has the peers of the catalog that are admitted. */
+  readonly admission: NetworkAdmission;
   readonly links: LinkTable;
   readonly bootstrap: BootstrapAddresses;
   readonly dialer: Dialer;
@@ -93,6 +97,10 @@ export class DiscoveryDriver implements LinkTableOwner {
     const selfId = init.identity.peerId;
     const nowMs = (): number => this.#now().monotonicMs;
     this.catalog = new Catalog({ network: init.network, selfId, expireAfterMs: settings.expireAfterMs });
+    this.admission = new NetworkAdmission({
+      ...{ ...init, scope, catalog: this.catalog, verifiedEntries: verifiedEntriesOf(env) },
+      onChange: (change) => this.#onPeer(change),
+    });
     this.links = new LinkTable({ selfId, scope, owner: this, nowMs });
     const { neighboursMax, linksMax } = settings;
     this.#linkLimit = new LinkLimit({ links: this.links, random: env.random, nowMs, neighboursMax, linksMax });
@@ -104,7 +112,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       dial: (address: PeerAddress) => this.dial(address, scope.signal),
       adopt: (link: Link) => this.adopt(link),
       isLinked: (id: PeerId) => this.links.get(id) !== undefined,
-      entryOf: (id: PeerId) => this.catalog.get(id),
+      entryOf: (id: PeerId) => this.admission.get(id),
     };
     this.bootstrap = new BootstrapAddresses({
       ...shared,
@@ -115,30 +123,12 @@ export class DiscoveryDriver implements LinkTableOwner {
       adopt: (link, isLook) => this.#adoptSource(link, isLook),
       peersByAddress: () => this.#told(),
       peerCount: () => this.catalog.size,
-      isKnown: (id) => this.links.get(id) !== undefined || this.catalog.get(id) !== undefined,
+      isKnown: (id) => this.links.get(id) !== undefined || this.admission.get(id) !== undefined,
       hasNeighbours: () => this.links.size > 0,
     });
     this.#introductions = new Introductions(shared);
-    this.dialer = new Dialer({
-      ...shared,
-      selfId,
-      nowMs,
-      dial: (address, isWanted) => this.dial(address, scope.signal, isWanted),
-      neighboursMax,
-      unreachableAfterMs: settings.unreachableAfterMs,
-      entries: () => this.catalog.entries(),
-      peerCount: () => this.catalog.size,
-      linkCount: () => this.links.size,
-      onSuspect: (id) => this.#gossipRunner.suspect(id),
-      onUnreachable: (id) => this.#onUnreachable(id),
-    });
-    this.watches = new RuleWatches({
-      env,
-      scope,
-      logger,
-      entryOf: (id) => (id === selfId ? init.local.entry : this.catalog.get(id)),
-      isLinked: (id) => [...init.endpoint.links].some(({ remoteId }) => remoteId === id),
-    });
+    this.dialer = this.#makeDialer();
+    this.watches = this.#makeWatches();
     this.#reachability = this.#makeReachability();
     this.#dialBacks = this.#makeDialBacks();
     this.#clocks = this.#makeClocks();
@@ -167,7 +157,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     whenAborted(this.signal, this.#gate.open(addresses));
     this.#scope.every(OWN_ADDRESSES_MS, () => {
       endpoint.refreshAddresses();
-      this.#checkOwnAddresses();
+      this.checkOwnAddresses();
     });
     this.bootstrap.start();
     // Announces that this node is alive, to peers that are not its neighbours.
@@ -187,7 +177,15 @@ export class DiscoveryDriver implements LinkTableOwner {
     const { local, onSelfChange } = this.#init;
     const before = local.entry;
     this.#gossipRunner.changeLocal(change);
-    if (!isSameContent(before, local.entry)) onSelfChange();
+    if (isSameContent(before, local.entry)) return;
+    onSelfChange();
+    if (change.tickets !== undefined) this.retryRefused();
+  }
+
+  /** Dials the peers at once that have refused this node, since it has other tickets or secrets now. */
+  retryRefused(): void {
+    this.dialer.retryRefused();
+    this.bootstrap.retryRefused();
   }
 
   /** As `PeerDirectory.introduce`. */
@@ -196,28 +194,45 @@ export class DiscoveryDriver implements LinkTableOwner {
   }
 
   /**
-   * Dials a discovery link. The caller must hand it to `adopt` in the turn in which it comes up.
+   * Dials a discovery link. Resolves once both sides have admitted each other. The caller must hand the link to `adopt` in that turn.
    *
    * @param isWanted - called when the dial has its turn in `DialGate`. If it returns false, the dial is given up.
    */
-  dial(address: PeerAddress, signal: AbortSignal, isWanted: () => boolean = () => true): Promise<Link> {
+  async dial(address: PeerAddress, signal: AbortSignal, isWanted: () => boolean = () => true): Promise<Link> {
     const payload = (): Uint8Array => encodeDiscoveryHello(this.#now().wallMs);
-    return this.#gate.run(address, signal, () => {
+    const link = await this.#gate.run(address, signal, () => {
       if (!isWanted()) return Promise.reject(new DialError("unreachable", "no longer needed"));
       this.counters.dials += 1;
       return this.#init.endpoint.dial(address, DISCOVERY_PROTOCOL, { signal, payload });
     });
+    await this.admission.enter(link, isJudging(link), signal);
+    return link;
   }
 
-  /** Takes a link in the turn in which it came up. */
+  /** Takes a link in the turn in which it came up, or passed the entrance. */
   adopt(link: Link): void {
-    if (!this.isClosed && this.#checkOpening(link)) {
-      this.links.adopt(link);
-      return;
+    let release = (): void => {};
+    const start = (handlers: LinkHandlers): void => {
+      release = this.admission.entrance.start(link, handlers);
+    };
+    const isWanted = !this.isClosed && this.admission.admits(link.remoteId);
+    if (isWanted && this.#checkOpening(link)) this.links.adopt(link, start);
+    else {
+      start({ onFrame: () => {}, onClose: () => {} });
+      // A peer of 988204b takes only some codes for a refusal. After any other one it dials again at once, for ever.
+      void link.close(isWanted ? CLOSE.protocolViolation : CLOSE.overloaded, "not welcome");
     }
-    link.start({ onFrame: () => {}, onClose: () => {} });
-    // A peer of 988204b takes only some codes for a refusal. After any other one it dials again at once, for ever.
-    void link.close(this.isClosed ? CLOSE.overloaded : CLOSE.protocolViolation, "not welcome");
+    release();
+  }
+
+  #onAccepted(link: Link): void {
+    if (this.isClosed || this.admission.admits(link.remoteId)) return this.adopt(link);
+    this.#scope.spawn(() =>
+      this.admission.entrance.hold(link).then(
+        () => this.adopt(link),
+        () => {},
+      ),
+    );
   }
 
   /** Announces our departure and closes all links. Resolves within a second, even if peers do not answer. Idempotent. */
@@ -234,7 +249,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     this.counters.linksUp += 1;
     this.dialer.forget(id);
     this.bootstrap.onLinked(id);
-    this.#checkOwnAddresses();
+    this.checkOwnAddresses();
     this.#endSolitude();
     this.#gossipRunner.open(neighbour);
   }
@@ -257,7 +272,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     if (this.isClosed) return;
     this.#init.logger.debug({ peer: id, code: close.code, by: close.by }, "discovery link closed");
     const isMeant = isDeliberate(close);
-    if (this.catalog.get(id) !== undefined) {
+    if (this.admission.get(id) !== undefined) {
       if (isMeant) this.dialer.onClosedOnPurpose(id);
       else this.dialer.onLost(id, livedMs);
     }
@@ -308,6 +323,7 @@ export class DiscoveryDriver implements LinkTableOwner {
   #sweep(): void {
     this.#gossipRunner.sweep();
     this.#clocks.sweep();
+    this.admission.sweep();
     this.watches.sweep();
     this.#linkLimit.sweep();
     this.bootstrap.dialDue();
@@ -319,7 +335,7 @@ export class DiscoveryDriver implements LinkTableOwner {
   }
 
   /** Updates our entry if the addresses of this machine have changed, or their order. */
-  #checkOwnAddresses(): void {
+  checkOwnAddresses(): void {
     const { local, logger } = this.#init;
     const addresses = this.#ownAddresses();
     const before = local.entry.addresses;
@@ -357,26 +373,21 @@ export class DiscoveryDriver implements LinkTableOwner {
 
   // ── Peers that come and go ──
 
-  #joined(entry: PeerEntry): void {
-    this.counters.peersJoined += 1;
-    this.dialer.onJoined();
-    this.#init.onChange({ type: "joined", entry });
-  }
-
-  #changed(entry: PeerEntry): void {
-    this.dialer.onNews(entry.id);
-    this.#init.onChange({ type: "changed", entry });
-  }
-
-  #left(entry: PeerEntry): void {
-    this.counters.peersLeft += 1;
-    this.dialer.onLeft(entry.id);
-    this.#init.onChange({ type: "left", entry });
+  #onPeer(change: DirectoryChange): void {
+    const { type, entry } = change;
+    if (type === "joined") {
+      this.counters.peersJoined += 1;
+      this.dialer.onJoined();
+    } else if (type === "left") {
+      this.counters.peersLeft += 1;
+      this.dialer.onLeft(entry.id);
+    } else this.dialer.onNews(entry.id);
+    this.#init.onChange(change);
   }
 
   #onUnreachable(id: PeerId): void {
     const entry = this.catalog.silence(id, this.#now());
-    if (entry !== undefined) this.#left(entry);
+    if (entry !== undefined) this.admission.onCatalog({ type: "left", entry });
   }
 
   /**
@@ -390,7 +401,7 @@ export class DiscoveryDriver implements LinkTableOwner {
 
   /** The peers of the catalog, by their addresses. */
   #told(): ReadonlyMap<string, PeerId> {
-    return new Map(this.catalog.entries().flatMap(({ id, addresses }) => addresses.map((address) => [address, id])));
+    return new Map(this.admission.entries().flatMap(({ id, addresses }) => addresses.map((address) => [address, id])));
   }
 
   // ── Beginning and end ──
@@ -408,13 +419,43 @@ export class DiscoveryDriver implements LinkTableOwner {
       counters: this.counters,
       expireAfterMs: settings.expireAfterMs,
       now: () => this.#now(),
-      onJoined: (entry) => this.#joined(entry),
-      onChanged: (entry) => this.#changed(entry),
-      onLeft: (entry) => this.#left(entry),
+      onJoined: (entry) => this.admission.onCatalog({ type: "joined", entry }),
+      onChanged: (entry) => this.admission.onCatalog({ type: "changed", entry }),
+      onLeft: (entry) => this.admission.onCatalog({ type: "left", entry }),
       onAhead: (id, version) => this.#clocks.onRefused(id, version),
       onSuspected: (id) => this.dialer.onSuspected(id),
       onViolation: (link, cause) => this.#onLateViolation(link, cause),
       onProgress: () => this.dialer.dialMissing(),
+    });
+  }
+
+  #makeDialer(): Dialer {
+    const { env, logger, settings, identity } = this.#init;
+    // A node that has slept finds the tickets of all peers ended. It dials them all the same, and they show their new ones.
+    const peers = (): Catalog | NetworkAdmission => (this.links.size === 0 ? this.catalog : this.admission);
+    return new Dialer({
+      ...{ env, logger, scope: this.#scope, selfId: identity.peerId },
+      nowMs: () => this.#now().monotonicMs,
+      dial: (address, isWanted) => this.dial(address, this.signal, isWanted),
+      adopt: (link) => this.adopt(link),
+      neighboursMax: settings.neighboursMax,
+      unreachableAfterMs: settings.unreachableAfterMs,
+      entries: () => peers().entries(),
+      entryOf: (id) => peers().get(id),
+      peerCount: () => peers().size,
+      isLinked: (id) => this.links.get(id) !== undefined,
+      linkCount: () => this.links.size,
+      onSuspect: (id) => this.#gossipRunner.suspect(id),
+      onUnreachable: (id) => this.#onUnreachable(id),
+    });
+  }
+
+  #makeWatches(): RuleWatches {
+    const { env, logger, local, endpoint } = this.#init;
+    return new RuleWatches({
+      ...{ env, logger, scope: this.#scope },
+      entryOf: (id) => (id === local.entry.id ? local.entry : this.admission.get(id)),
+      isLinked: (id) => endpoint.isLinked(id),
     });
   }
 
@@ -425,7 +466,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       links: this.links,
       problems: this.#init.problems,
       peerCount: () => this.catalog.size,
-      onReached: () => this.#checkOwnAddresses(),
+      onReached: () => this.checkOwnAddresses(),
     });
   }
 
@@ -453,13 +494,16 @@ export class DiscoveryDriver implements LinkTableOwner {
       versionMin: 1,
       versionMax: 1,
       features: FEATURES,
-      accept: (hello) => {
+      judgesItself: true,
+      accept: (hello, { remoteId }) => {
         decodeDiscoveryHello(hello.payload);
         if (this.isClosed) return { refuse: CLOSE.gracefulShutdown, reason: "this peer leaves the network" };
         if (!this.#linkLimit.hasRoom) return { refuse: CLOSE.overloaded, reason: "too many discovery links" };
-        return { payload: encodeDiscoveryHello(this.#now().wallMs) };
+        const refusal = this.admission.refusalOfHello(remoteId, hello.features);
+        if (refusal !== undefined) return { refuse: refusal.code, reason: refusal.reason };
+        return { payload: encodeDiscoveryHello(this.#now().wallMs, this.admission.isRequired) };
       },
-      onLink: (link) => this.adopt(link),
+      onLink: (link) => this.#onAccepted(link),
     });
   }
 
@@ -467,6 +511,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     const { env, identity, network, local } = this.#init;
     const departure = signDeparture(network, local.entry.version.startMs, identity);
     const farewell = encodeNews([{ type: "departure", ageMs: 0, departure }]);
+    this.admission.entrance.close();
     this.links.flush();
     for (const { link } of this.links.all()) link.send(FRAME.news, farewell);
     const ended = Promise.all([
@@ -500,6 +545,16 @@ export class DiscoveryDriver implements LinkTableOwner {
   #now(): Now {
     const { clock } = this.#init.env;
     return { wallMs: clock.wallMs(), monotonicMs: Math.floor(clock.monotonicUs() / 1_000) };
+  }
+}
+
+/** False also for a hello that cannot be decoded, which `adopt` refuses. */
+function isJudging({ remotePayload }: Link): boolean {
+  try {
+    return decodeDiscoveryHello(remotePayload).isJudging;
+  } catch (cause) {
+    if (cause instanceof DecodeError) return false;
+    throw cause;
   }
 }
 

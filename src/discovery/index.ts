@@ -19,7 +19,15 @@
  * `create-discovery.ts` creates all of them.
  */
 
-export type { Credentials, RuleWatch, RuleWatchOptions, Standing } from "./admission/index.ts";
+export {
+  bareCredentials,
+  type Credentials,
+  type NetworkGate,
+  type RuleWatch,
+  type RuleWatchOptions,
+  type Standing,
+  TicketRenewal,
+} from "./admission/index.ts";
 export {
   Catalog,
   type CatalogRecord,
@@ -45,9 +53,11 @@ export {
   DuplicateIdentity,
   decodeDigest,
   decodeNews,
+  decodeTickets,
   decodeWant,
   encodeDigest,
   encodeNews,
+  encodeTickets,
   encodeWant,
   FRAME,
   Gossip,

@@ -54,7 +54,7 @@ export interface PeerDirectory {
   watch(options: RuleWatchOptions): RuleWatch;
   /** Calls the listener at each `network.update`, after which rules may say something else of the same peers. The returned function unsubscribes. */
   onRejudge(listener: () => void): () => void;
-  /** Whether a bootstrap address has answered, or none is configured. A node founds a group alone only after that. */
+  /** Whether a bootstrap address has answered, or none is configured, and no known peer waits for its verdict. A node founds a group alone only after that. */
   readonly isBootstrapped: boolean;
   /** The peers that answered last at the bootstrap addresses. They are in the network to which the operator wants this node to belong. */
   readonly bootstrapPeers: readonly PeerId[];
@@ -84,7 +84,8 @@ export class Directory implements PeerDirectory {
   }
 
   get isBootstrapped(): boolean {
-    return this.#driver().bootstrap.isBootstrapped;
+    const { bootstrap, admission } = this.#driver();
+    return bootstrap.isBootstrapped && !admission.hasUndecided;
   }
 
   get bootstrapPeers(): readonly PeerId[] {
@@ -96,7 +97,7 @@ export class Directory implements PeerDirectory {
   }
 
   get(id: PeerId): PeerEntry | undefined {
-    return this.#driver().catalog.get(id);
+    return this.#driver().admission.get(id);
   }
 
   inGroup(group: UniqueId): readonly PeerEntry[] {
@@ -177,7 +178,7 @@ export class Directory implements PeerDirectory {
   }
 
   #entries(): readonly PeerEntry[] {
-    return this.#driver().catalog.entries();
+    return this.#driver().admission.entries();
   }
 
   #advertise(kind: "groups" | "streams", id: UniqueId, max: number): void {

@@ -94,6 +94,7 @@ export class LocalConsumer {
     });
     this.#unsubscribe = [
       directory.onChange(({ entry }) => this.#onPeer(entry.id)),
+      directory.onRejudge(() => this.#rejudge()),
       directory.onSelfChange(() => {
         this.#selection.onSelfChanged(this.#driver.nowMs);
         this.#onPeer(directory.selfId);
@@ -171,6 +172,12 @@ export class LocalConsumer {
   }
 
   // ── Producers ──
+
+  #rejudge(): void {
+    this.#selection.rejudge(this.#driver.nowMs);
+    this.#driver.settle();
+    this.onlineState.update();
+  }
 
   #onPeer(id: PeerId): void {
     if (this.#isClosed) return;

@@ -123,6 +123,7 @@ export class LocalProducer {
     this.#unsubscribe = [
       directory.onChange(({ entry }) => this.#onPeer(entry.id)),
       directory.onSelfChange(() => this.#onPeer(directory.selfId)),
+      directory.onRejudge(() => this.#rejudge()),
       // Any peer may connect, and its round trip has to be known before it is admitted.
       ...(require.maxRttMs === undefined ? [] : [directory.measure(() => true)]),
     ];
@@ -415,6 +416,12 @@ export class LocalProducer {
   }
 
   // ── Admission ──
+
+  #rejudge(): void {
+    this.#admission.rejudge(this.#driver.nowMs);
+    this.#driver.settle();
+    this.#onPresence();
+  }
 
   #onPeer(id: PeerId): void {
     const candidate = candidateOf(this.#context.directory, id);

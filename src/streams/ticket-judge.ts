@@ -1,4 +1,4 @@
-import type { TicketValidator } from "../discovery/index.ts";
+import { TicketObjection, type TicketValidator } from "../discovery/index.ts";
 import type { Env, Logger, OneOrMore } from "../env/index.ts";
 import { UniqueId } from "../identity/index.ts";
 import { answerOf, type Candidate, questionsOf, type TicketVerdict, verdictOf } from "./matching/index.ts";
@@ -32,7 +32,7 @@ export class TicketJudge {
               return answerOf(await this.#validators[i]?.validate(shown, peer));
             } catch (cause) {
               this.#logger.debug({ peer: UniqueId.short(peer.id), cause }, "a ticket was refused");
-              return "refused";
+              return TicketObjection.is(cause) && cause.isUndecided ? "undecided" : "refused";
             }
           }),
         ),

@@ -8,7 +8,7 @@ import type { MemberStatus } from "../../src/groups/bonds/status.ts";
 import { hash, hashBytes, Identity, Secret, UniqueId } from "../../src/identity/index.ts";
 import type { IncarnationId, StoreId } from "../../src/storage/index.ts";
 import { EXPORTER_SECRET_BYTES, KeyExporter } from "../../src/transport/key-exporter.ts";
-import { type Credentials, makeCredentials } from "../../src/transport/tls/certificate.ts";
+import { type TlsCredentials, makeCredentials } from "../../src/transport/tls/certificate.ts";
 import { decodeClose, decodeHello, encodeHello } from "../../src/wire/control-frames.ts";
 import { encodeFrame, type Frame, FrameDecoder, type Hello, KIND } from "../../src/wire/index.ts";
 import { GROUP, MACHINE, NETWORK, SECRET } from "./protocol.ts";
@@ -51,16 +51,16 @@ export function identityOf(number: number): Identity {
   return Identity.fromSeed(hashBytes(`attacker ${number}`));
 }
 
-const known = new Map<number, Credentials>();
+const known = new Map<number, TlsCredentials>();
 
 /** A valid key and certificate. */
-export function credentials(number = 0): Credentials {
+export function credentials(number = 0): TlsCredentials {
   const made = known.get(number) ?? makeCredentials(identityOf(number));
   known.set(number, made);
   return made;
 }
 
-export async function p256(): Promise<Credentials> {
+export async function p256(): Promise<TlsCredentials> {
   await import("reflect-metadata");
   const { X509CertificateGenerator } = await import("@peculiar/x509");
   const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };

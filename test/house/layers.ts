@@ -22,6 +22,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   "network-options.ts": 4.9,
   "network-metrics.ts": 4.9,
   "remembered-voters.ts": 4.9,
+  "network-updates.ts": 4.92,
   "node.ts": 4.95,
   "network.ts": 5,
   "index.ts": 5.1,

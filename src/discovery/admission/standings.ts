@@ -57,7 +57,7 @@ interface Case {
  */
 export class Standings {
   readonly #init: StandingsInit;
-  /** The peer that showed something longest ago comes first. */
+  /** The oldest comes first. */
   readonly #cases = new Map<PeerId, Case>();
   #rule: AdmissionRule;
   #preparation: Preparation;
@@ -170,12 +170,10 @@ export class Standings {
 
   /** Strangers can make new ids for ever. The catalog and the links have bounds of their own, so their peers stay. */
   #forgetOne(): void {
-    for (const [id, held] of this.#cases) {
+    for (const id of this.#cases.keys()) {
+      if (this.#init.isNeeded(id)) continue;
       this.#cases.delete(id);
-      if (!this.#init.isNeeded(id)) return;
-      this.#cases.set(id, held);
-      if (held.neededMs === this.#nowMs) return;
-      held.neededMs = this.#nowMs;
+      return;
     }
   }
 

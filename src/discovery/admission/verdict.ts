@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { isDeepStrictEqual, types } from "node:util";
 import type { Clock, Logger } from "../../env/index.ts";
-import { UniqueId } from "../../identity/index.ts";
+import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { cutText } from "../../wire/index.ts";
 import type { PeerEntry, Ticket } from "../catalog/index.ts";
 import {
@@ -33,6 +33,11 @@ export interface JudgeContext {
 /** The standing of a peer under a rule that asks for no ticket. */
 export const ADMITTED: Standing = Object.freeze({ type: "admitted", untilMs: Number.POSITIVE_INFINITY, by: [] });
 const TEXT_BYTES_MAX = 240;
+
+/** The credentials of a peer that shows its tickets and nothing else. */
+export function bareCredentials(id: PeerId, tickets: readonly Ticket[]): Credentials {
+  return { id, tickets, addresses: [], tags: [], attributes: {} };
+}
 
 /** Asks a rule about a peer once. It answers at once if all validators do. Never throws, and never rejects. */
 export function judge(rule: AdmissionRule, shown: Credentials, context: JudgeContext): Standing | Promise<Standing> {

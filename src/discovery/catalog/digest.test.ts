@@ -207,7 +207,7 @@ test("messages come back as they were sent", () => {
   assert.deepEqual(decodeWant(encodeWant([idOf(1), idOf(2)])), [idOf(1), idOf(2)]);
   const suspicion = { id: idOf(1), version: { startMs: 1, updateMs: 2 } };
   assert.deepEqual(decodeSuspicion(encodeSuspicion(suspicion)), suspicion);
-  assert.deepEqual(decodeDiscoveryHello(encodeDiscoveryHello(123_456)), { wallMs: 123_456 });
+  assert.deepEqual(decodeDiscoveryHello(encodeDiscoveryHello(123_456)), { wallMs: 123_456, isJudging: false });
 });
 
 test("random and mutated frames give a DecodeError and nothing else", () => {

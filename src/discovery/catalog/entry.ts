@@ -103,7 +103,7 @@ export function encodeEntry(entry: PeerEntry): Uint8Array {
   writeList(writer, keys, (key) => writer.text(key).text(entry.attributes[key] ?? ""));
   writeList(writer, entry.groups, (group) => writer.id(group));
   writeList(writer, entry.streams, (stream) => writer.id(stream));
-  writeList(writer, entry.tickets, (ticket) => writer.id(ticket.class).bytes(ticket.data));
+  writeTickets(writer, entry.tickets);
   if (entry.name === "") return writer.varint(0).finish();
   const name = new ByteWriter().text(entry.name).finish();
   return writer.varint(1).varint(SECTION_NAME).bytes(name).finish();
@@ -166,7 +166,13 @@ function readIds(reader: ByteReader, max: number): UniqueId[] {
   );
 }
 
-function readTickets(reader: ByteReader): Ticket[] {
+/** @param tickets - sorted by `compareTickets`, without duplicates */
+export function writeTickets(writer: ByteWriter, tickets: readonly Ticket[]): void {
+  writeList(writer, tickets, (ticket) => writer.id(ticket.class).bytes(ticket.data));
+}
+
+/** @throws DecodeError */
+export function readTickets(reader: ByteReader): Ticket[] {
   const tickets = readList(reader, LIMITS.ticketsMax, 33, () => ({
     class: reader.id(),
     data: reader.bytesCopy(LIMITS.ticketBytesMax),

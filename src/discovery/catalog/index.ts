@@ -11,9 +11,11 @@ export {
   isTagText,
   isWellFormed,
   peekEntry,
+  readTickets,
   signDeparture,
+  writeTickets,
 } from "./entry.ts";
-export { isSameContent, type LocalContent, LocalEntry } from "./local-entry.ts";
+export { isSameContent, type LocalContent, LocalEntry, sortedTickets } from "./local-entry.ts";
 export type { Departure, DirectoryChange, EntryVersion, PeerEntry, SignedEntry, Ticket } from "./types.ts";
 export { type VerifiedEntries, verifiedEntriesOf } from "./verified-entries.ts";
 export { compareVersions, isNewer } from "./version.ts";

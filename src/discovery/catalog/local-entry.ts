@@ -125,7 +125,8 @@ function sortedSet<T extends string>(items: readonly T[]): readonly T[] {
   return [...new Set(items)].sort();
 }
 
-function sortedTickets(tickets: readonly Ticket[]): readonly Ticket[] {
+/** The tickets as they are sent: sorted, without duplicates, and without `expires`. */
+export function sortedTickets(tickets: readonly Ticket[]): readonly Ticket[] {
   const sorted = tickets.map((ticket) => ({ class: ticket.class, data: ticket.data })).sort(compareTickets);
   return sorted.filter((ticket, index) => {
     const previous = sorted[index - 1];

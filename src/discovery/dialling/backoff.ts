@@ -1,4 +1,5 @@
 import type { Random } from "../../env/index.ts";
+import { LinkRefused } from "../../transport/index.ts";
 
 /**
  * The time before the next attempt. It doubles from `firstMs` to `maxMs` with each failure. Up to half of it is taken off at random, so that peers
@@ -19,4 +20,12 @@ export function backoffMs(
 /** A random time from half of `baseMs` to one and a half times as long. */
 export function jitterMs(random: Random, baseMs: number): number {
   return Math.ceil(baseMs / 2) + random.below(Math.max(1, baseMs));
+}
+
+/** A peer that cannot judge our tickets yet is dialled again at this pace, so that this node is in soon after its key server is back. */
+export const UNDECIDED_RETRY_MS = { firstMs: 250, maxMs: 2_000 };
+
+/** Whether a dial was refused with one of these codes, by either side. */
+export function isRefusedWith(cause: unknown, ...codes: readonly number[]): boolean {
+  return cause instanceof LinkRefused && codes.includes(cause.close.code);
 }

@@ -1,9 +1,9 @@
 import { type Env, isError, type Logger, type ProblemReporter, type Scope, type Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type Address, DialError, LinkRefused, type PeerAddress } from "../../transport/index.ts";
-import type { Link } from "../../wire/index.ts";
+import { CLOSE, type Link } from "../../wire/index.ts";
 import type { BootstrapAddress, BootstrapFunction } from "../options/index.ts";
-import { backoffMs, jitterMs } from "./backoff.ts";
+import { backoffMs, isRefusedWith, jitterMs, UNDECIDED_RETRY_MS } from "./backoff.ts";
 import { type FoundAddress, findAddresses, type Resolve } from "./find-addresses.ts";
 
 const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
@@ -46,6 +46,8 @@ interface BootstrapSource extends FoundAddress {
   selfDials: number;
   /** Links in a row that broke within `STEADY_MS`. */
   breaks: number;
+  /** The last dial failed for our tickets or our secret. */
+  isRefused: boolean;
   isDialling: boolean;
   timer: Timer | undefined;
 }
@@ -98,22 +100,13 @@ export interface BootstrapAddressesInit {
  */
 export class BootstrapAddresses {
   readonly #init: BootstrapAddressesInit;
-  readonly #all: readonly BootstrapItem[];
+  #all: readonly BootstrapItem[];
   #lookMs = LOOK_MS.firstMs;
   #looking: Timer | undefined;
 
   constructor(init: BootstrapAddressesInit) {
     this.#init = init;
-    this.#all = init.bootstrap.map((item, place) => ({
-      item,
-      text: typeof item === "function" ? `function ${place + 1}` : item.text,
-      sources: new Map(),
-      isLookingUp: false,
-      lookedUpMs: Number.NEGATIVE_INFINITY,
-      failures: 0,
-      timer: undefined,
-      problem: undefined,
-    }));
+    this.#all = init.bootstrap.map(newItem);
   }
 
   /** Whether a source has answered. Also true if none is configured, or all of them lead to this node itself. */
@@ -130,6 +123,26 @@ export class BootstrapAddresses {
   start(): void {
     this.dialDue();
     if (this.#all.length > 0) this.#lookLater();
+  }
+
+  /** Takes other items. An address that stays keeps what is known of it. */
+  replace(items: readonly BootstrapItem["item"][]): void {
+    const before = this.#all;
+    const isSame = (a: BootstrapItem, b: BootstrapItem): boolean =>
+      a.text === b.text && (typeof a.item !== "function" || a.item === b.item);
+    this.#all = items.map(newItem).map((next) => before.find((known) => isSame(known, next)) ?? next);
+    for (const gone of before.filter((bootstrap) => !this.#all.includes(bootstrap))) {
+      for (const { timer } of [gone, ...gone.sources.values()]) timer?.cancel();
+      this.#right(gone);
+    }
+    this.start();
+  }
+
+  /** Ends the back-off of sources that have refused our tickets or our secret. */
+  retryRefused(): void {
+    for (const source of this.#sources()) {
+      if (source.isRefused && source.timer !== undefined) this.#wait(source, this.#retryMs(1));
+    }
   }
 
   /** Begins the lookups and dials that are due. */
@@ -214,12 +227,13 @@ export class BootstrapAddresses {
       findAddresses(bootstrap.item, { env, resolve, signal, timeoutMs: LOOKUP_TIMEOUT_MS }).then(
         (found) => {
           over();
+          if (!this.#all.includes(bootstrap)) return;
           bootstrap.failures = 0;
           this.#found(bootstrap, found);
         },
         (cause: unknown) => {
           over();
-          if (scope.isClosed) return;
+          if (scope.isClosed || !this.#all.includes(bootstrap)) return;
           bootstrap.failures += 1;
           this.#report(bootstrap, bootstrap.failures, cause);
           bootstrap.timer = scope.after(this.#retryMs(bootstrap.failures), () => {
@@ -292,7 +306,7 @@ export class BootstrapAddresses {
         },
         (cause: unknown) => {
           source.isDialling = false;
-          if (!scope.isClosed) this.#failed(bootstrap, source, cause);
+          if (!scope.isClosed && this.#all.includes(bootstrap)) this.#failed(bootstrap, source, cause);
         },
       ),
     );
@@ -325,7 +339,10 @@ export class BootstrapAddresses {
     source.isSelf = false;
     source.failures += 1;
     this.#report(bootstrap, source.failures, cause);
-    this.#wait(source, this.#retryMs(source.failures));
+    source.isRefused = isRefusedWith(cause, CLOSE.notAdmitted, CLOSE.invalidProof);
+    const undecidedMs =
+      isRefusedWith(cause, CLOSE.undecided) && backoffMs(this.#init.env.random, source.failures, UNDECIDED_RETRY_MS);
+    this.#wait(source, undecidedMs || this.#retryMs(source.failures));
   }
 
   /** Reports an item that leads to no peer. One silent address of a name is not reported while another one answers. */
@@ -336,6 +353,8 @@ export class BootstrapAddresses {
     this.#init.logger.debug(fields, "bootstrap address cannot be reached");
     if (!isBad) return;
     bootstrap.problem = fields.problem;
+    // The problem `refused` says what to do then.
+    if (isRefusedWith(cause, CLOSE.notAdmitted)) return this.#right(bootstrap);
     const text =
       typeof bootstrap.item === "function"
         ? `the function in \`bootstrap\` leads to nobody (${fields.problem}): mend it, or start a node where it says; this node keeps asking`
@@ -427,6 +446,19 @@ export class BootstrapAddresses {
   }
 }
 
+function newItem(item: BootstrapItem["item"], place: number): BootstrapItem {
+  return {
+    item,
+    text: typeof item === "function" ? `function ${place + 1}` : item.text,
+    sources: new Map(),
+    isLookingUp: false,
+    lookedUpMs: Number.NEGATIVE_INFINITY,
+    failures: 0,
+    timer: undefined,
+    problem: undefined,
+  };
+}
+
 function newSource({ address, id }: FoundAddress): BootstrapSource {
   return {
     address,
@@ -437,6 +469,7 @@ function newSource({ address, id }: FoundAddress): BootstrapSource {
     failures: 0,
     selfDials: 0,
     breaks: 0,
+    isRefused: false,
     isDialling: false,
     timer: undefined,
   };

@@ -1,9 +1,9 @@
 import type { Env, Logger, Scope, Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { LinkRefused, type PeerAddress } from "../../transport/index.ts";
-import type { Link } from "../../wire/index.ts";
+import { CLOSE, type Link } from "../../wire/index.ts";
 import type { PeerEntry } from "../catalog/index.ts";
-import { backoffMs } from "./backoff.ts";
+import { backoffMs, isRefusedWith, UNDECIDED_RETRY_MS } from "./backoff.ts";
 import { describeFailure, STEADY_MS } from "./bootstrap-addresses.ts";
 
 const RETRY_MS = { firstMs: 250, maxMs: 30_000 };
@@ -42,6 +42,8 @@ interface DialPlan {
   unreachableAfterMs: number;
   /** Whether other neighbours were asked to look for it. */
   hasSuspected: boolean;
+  /** The last dial failed for our tickets or our secret. */
+  isRefused: boolean;
 }
 
 export interface DialerInit {
@@ -156,6 +158,15 @@ export class Dialer {
     plan.hasSuspected = false;
   }
 
+  /** Ends the back-off for peers that have refused our tickets or our secret. */
+  retryRefused(): void {
+    for (const [id, plan] of this.#plans) {
+      if (!plan.isRefused) continue;
+      plan.failures = 0;
+      this.#schedule(id, plan, this.#init.env.random.below(RETRY_MS.firstMs));
+    }
+  }
+
   /** Forgets all about a peer that has left the catalog. */
   onLeft(id: PeerId): void {
     this.#breaks.delete(id);
@@ -210,6 +221,7 @@ export class Dialer {
       lostMs: undefined,
       unreachableAfterMs: 0,
       hasSuspected: false,
+      isRefused: false,
     };
     this.#plans.set(id, plan);
     return plan;
@@ -272,8 +284,9 @@ export class Dialer {
     const { env, logger, nowMs, onSuspect, onUnreachable } = this.#init;
     logger.debug({ peer: id, problem: describeFailure(cause) }, "peer cannot be reached");
     plan.failures += 1;
-    // A peer that refuses the link is alive.
-    if (cause instanceof LinkRefused) plan.lostMs = undefined;
+    plan.isRefused = isRefusedWith(cause, CLOSE.notAdmitted, CLOSE.invalidProof);
+    // A peer that refuses the link is alive. But without a common secret it is in another network now.
+    if (cause instanceof LinkRefused && cause.close.code !== CLOSE.invalidProof) plan.lostMs = undefined;
     const lostForMs = plan.lostMs === undefined || plan.failures < FAILURES_MIN ? -1 : nowMs() - plan.lostMs;
     if (lostForMs >= SUSPECT_AFTER_MS && !plan.hasSuspected) {
       plan.hasSuspected = true;
@@ -284,7 +297,8 @@ export class Dialer {
       onUnreachable(id);
       return;
     }
-    const bounds = plan.lostMs === undefined ? RETRY_MS : LOST_RETRY_MS;
+    const usual = plan.lostMs === undefined ? RETRY_MS : LOST_RETRY_MS;
+    const bounds = isRefusedWith(cause, CLOSE.undecided) ? UNDECIDED_RETRY_MS : usual;
     this.#schedule(id, plan, backoffMs(env.random, plan.failures, bounds));
   }
 }

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import type { Scope, Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { CLOSE, DecodeError, type Link, type LinkClose } from "../../wire/index.ts";
+import { CLOSE, DecodeError, type Link, type LinkClose, type LinkHandlers } from "../../wire/index.ts";
 import { encodeNews, FRAME, type News, newsBytes } from "./messages.ts";
 
 /** The size of a frame of news. Small frames show early that a peer reads slowly, and hold up later frames for a short time only. */
@@ -101,13 +101,13 @@ export class LinkTable {
     return this.#sorted;
   }
 
-  /** Takes a link that is up, whichever side has dialled it. Starts it in this turn, as `Link.start` demands. */
-  adopt(link: Link): void {
+  /** Takes a link that is up, whichever side has dialled it. Starts it in this turn, as `Link.start` demands. @param start - replaces `Link.start` */
+  adopt(link: Link, start = (handlers: LinkHandlers): void => link.start(handlers)): void {
     const neighbour = new Neighbour(link, this.#nowMs());
     const existing = this.#neighbours.get(link.remoteId);
     const isKept = existing === undefined || !existing.link.isOpen || this.#prefers(link, existing);
     if (isKept) this.#set(neighbour);
-    this.#start(neighbour);
+    start(this.#handlersOf(neighbour));
     if (!isKept) this.#retire(neighbour);
     else {
       if (existing !== undefined) this.#retire(existing);
@@ -169,9 +169,9 @@ export class LinkTable {
     return Buffer.compare(tieBreak(link), tieBreak(existing.link)) > 0;
   }
 
-  #start(neighbour: Neighbour): void {
+  #handlersOf(neighbour: Neighbour): LinkHandlers {
     const { link } = neighbour;
-    link.start({
+    return {
       onFrame: (kind, payload) => {
         try {
           this.#owner.onFrame(link, kind, payload);
@@ -191,7 +191,7 @@ export class LinkTable {
         this.#sorted = undefined;
         if (!this.#bringBack(link.remoteId)) this.#owner.onDown(link.remoteId, close, this.#nowMs() - neighbour.upMs);
       },
-    });
+    };
   }
 
   #retire(neighbour: Neighbour): void {

@@ -1,7 +1,17 @@
 import { LIMITS } from "../../env/index.ts";
 import { type PeerId, SIGNATURE_BYTES, type UniqueId } from "../../identity/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
-import type { Departure, DigestItem, DigestRange, EntryVersion, SignedEntry } from "../catalog/index.ts";
+import {
+  type Departure,
+  type DigestItem,
+  type DigestRange,
+  type EntryVersion,
+  readTickets,
+  type SignedEntry,
+  sortedTickets,
+  type Ticket,
+  writeTickets,
+} from "../catalog/index.ts";
 
 export const DISCOVERY_PROTOCOL = "mosaik/discovery/1";
 
@@ -14,6 +24,7 @@ export const FRAME = {
   leave: 20,
   dialBack: 21,
   dialBackResult: 22,
+  tickets: 23,
 } as const;
 
 /** Bits of the hello. Each stands for a message that peers of 988204b do not know. */
@@ -22,10 +33,12 @@ export const FEATURE = {
   leave: 1,
   /** The peer knows `dialBack`: it dials our addresses, and answers with the result. */
   dialBack: 2,
+  /** The peer knows the close codes `notAdmitted` and `undecided`, and waits for an acceptor that judges. */
+  admission: 4,
 } as const;
 
 /** The features of this version of mosaik. */
-export const FEATURES = FEATURE.leave | FEATURE.dialBack;
+export const FEATURES = FEATURE.leave | FEATURE.dialBack | FEATURE.admission;
 
 /** A record of one peer as it is sent to others. `ageMs` is the time since the peer's last sign of life, or since its departure. */
 export type News =
@@ -208,12 +221,30 @@ function readItems(reader: ByteReader, after: UniqueId, upTo: UniqueId, max: num
   return items;
 }
 
-/** The payload of a hello: our wall clock. Receivers ignore further bytes, so later versions can add fields. */
-export function encodeDiscoveryHello(wallMs: number): Uint8Array {
-  return new ByteWriter(16).varint(wallMs).finish();
+/** The tickets of a dialler that shows nothing else until it has judged the acceptor. TLS has proved whose they are. */
+export function encodeTickets(tickets: readonly Ticket[]): Uint8Array {
+  const writer = new ByteWriter(1024);
+  writeTickets(writer, sortedTickets(tickets));
+  return writer.finish();
+}
+
+/** Ignores further bytes, so that later versions can add fields. @throws DecodeError */
+export function decodeTickets(payload: Uint8Array): readonly Ticket[] {
+  if (payload.length > LIMITS.entryBytesMax) throw new DecodeError("tickets above their size limit");
+  return readTickets(new ByteReader(payload));
+}
+
+/** The flag of a hello whose sender says nothing until it has judged the dialler. */
+const IS_JUDGING = 1;
+
+/** The payload of a hello: our wall clock, and flags if one is set. Receivers ignore further bytes, so later versions can add fields. */
+export function encodeDiscoveryHello(wallMs: number, isJudging = false): Uint8Array {
+  const writer = new ByteWriter(16).varint(wallMs);
+  return (isJudging ? writer.u8(IS_JUDGING) : writer).finish();
 }
 
 /** @throws DecodeError */
-export function decodeDiscoveryHello(payload: Uint8Array): { readonly wallMs: number } {
-  return { wallMs: new ByteReader(payload).varint() };
+export function decodeDiscoveryHello(payload: Uint8Array): { readonly wallMs: number; readonly isJudging: boolean } {
+  const reader = new ByteReader(payload);
+  return { wallMs: reader.varint(), isJudging: reader.remaining > 0 && (reader.u8() & IS_JUDGING) !== 0 };
 }

@@ -83,7 +83,7 @@ export class ConsumerAdmission<Key> {
     if (this.#owners.size >= this.#max) return refusal(CLOSE.streamNoCapacity, "the producer has no place left");
     const client = this.#clientOf(candidate);
     const objection = client.objection(this.#nowMs);
-    if (objection !== undefined) return refusal(CLOSE.streamNotAllowed, objection);
+    if (objection !== undefined) return refusal(client.refusalCode, objection);
     const isSettled = client.isSettled(this.#nowMs);
     this.#clients.set(client.id, client);
     this.#owners.set(key, client);
@@ -107,6 +107,15 @@ export class ConsumerAdmission<Key> {
   onPeer(candidate: Candidate, nowMs: number): void {
     this.#at(nowMs);
     if (this.#clients.has(candidate.peer.id)) this.#clientOf(candidate);
+  }
+
+  /** Applies the rule to all peers again, also to those that have left the catalog. */
+  rejudge(nowMs: number): void {
+    this.#at(nowMs);
+    for (const client of this.#clients.values()) {
+      client.rejudge(this.#check.fit(client.candidate.peer), this.#nowMs);
+      this.#touched.add(client);
+    }
   }
 
   /** Called when the peer left the catalog. */
@@ -193,7 +202,7 @@ export class ConsumerAdmission<Key> {
     if (reason !== undefined) {
       for (const key of [...consumers.keys()]) {
         this.#release(key);
-        this.#effects.push({ type: "remove", key, code: CLOSE.streamNotAllowed, reason });
+        this.#effects.push({ type: "remove", key, code: client.refusalCode, reason });
       }
       return;
     }

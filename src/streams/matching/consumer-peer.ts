@@ -1,4 +1,5 @@
 import type { PeerId } from "../../identity/index.ts";
+import { CLOSE } from "../../wire/index.ts";
 import { type Candidate, isSameToValidators } from "./candidate.ts";
 import { type Fit, MEASURE_MS_MAX } from "./rule.ts";
 import { TicketReview } from "./ticket-review.ts";
@@ -33,6 +34,18 @@ export class ConsumerPeer<Key> {
     this.#candidate = candidate;
     this.#fit = fit;
     this.#measure(nowMs);
+  }
+
+  /** Takes a new result of the rule for the same entry, and asks the validators again. */
+  rejudge(fit: Fit, nowMs: number): void {
+    this.review?.again();
+    this.#fit = fit;
+    this.#measure(nowMs);
+  }
+
+  /** The code for an `objection`. A consumer that waits for a key server comes again as soon as one that waits for a place. */
+  get refusalCode(): number {
+    return this.#fit === "fits" && this.review?.isUndecided === true ? CLOSE.streamNoCapacity : CLOSE.streamNotAllowed;
   }
 
   /**

@@ -103,6 +103,17 @@ export class ProducerSelection {
     else known.update(facts, this.#nowMs);
   }
 
+  /** Applies the rule to all producers again, also to those that have left the catalog. */
+  rejudge(nowMs: number): void {
+    this.#at(nowMs);
+    for (const source of this.#sources.values()) {
+      const { candidate, isGone } = source;
+      this.onPeer(candidate, nowMs);
+      source.isGone = isGone;
+      source.review?.again();
+    }
+  }
+
   /**
    * Called when a linked peer left the catalog. The source stays, since a live link proves more than gossip, and its
    * last known entry counts.

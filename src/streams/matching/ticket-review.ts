@@ -8,6 +8,8 @@ export const REVIEW_MS_MAX = 10_000;
  * failed.
  */
 const REFUSED_AGAIN_MS = 30_000;
+/** A validator that cannot judge is asked again after this time. */
+const UNDECIDED_AGAIN_MS = 1_000;
 /**
  * Minimum time between two checks. Clocks differ a little, so a ticket that is about to expire would otherwise be
  * checked in a tight loop.
@@ -29,6 +31,9 @@ export class TicketReview {
   #standing: "unknown" | "valid" | "refused" = "unknown";
   /** Whether `#standing` is a verdict on what the peer shows now. */
   #isOfNow = false;
+  #isUndecided = false;
+  /** The open question was asked before `again`, so its answer does not count. */
+  #isAskedTooEarly = false;
   #endsAtMs = Number.POSITIVE_INFINITY;
   #askAtMs = Number.NEGATIVE_INFINITY;
   #asked: EntryVersion | undefined;
@@ -50,6 +55,11 @@ export class TicketReview {
     return this.#standing;
   }
 
+  /** Whether the standing is `refused` only because a validator cannot judge now. */
+  get isUndecided(): boolean {
+    return this.#standing === "refused" && this.#isUndecided;
+  }
+
   /** Whether the tickets are valid and need no new check. */
   isSettled(nowMs: number): boolean {
     return this.#standing === "valid" && this.#isOfNow && nowMs < this.#endsAtMs;
@@ -60,7 +70,16 @@ export class TicketReview {
     this.#to = version;
     // A peer that was forgotten and came back may have restarted its version count.
     if (!isSame || compareVersions(version, this.#from) < 0) this.#from = version;
-    if (isSame) return;
+    if (!isSame) this.#reopen();
+  }
+
+  /** Asks again although the peer shows the same, since the validators may have learnt something. */
+  again(): void {
+    this.#isAskedTooEarly = this.#asked !== undefined;
+    this.#reopen();
+  }
+
+  #reopen(): void {
     this.#isOfNow = false;
     this.#askAtMs = Number.NEGATIVE_INFINITY;
     if (this.#standing === "refused") this.#standing = "unknown";
@@ -78,6 +97,7 @@ export class TicketReview {
   /** Records that the driver asks the validators about the newest version. */
   ask(nowMs: number): void {
     this.#asked = this.#to;
+    this.#isAskedTooEarly = false;
     this.#openSinceMs ??= nowMs;
     if (this.#standing === "refused") this.#standing = "unknown";
   }
@@ -85,7 +105,8 @@ export class TicketReview {
   answer(version: EntryVersion, verdict: TicketVerdict, nowMs: number): void {
     if (this.#asked !== undefined && compareVersions(version, this.#asked) === 0) this.#asked = undefined;
     const counts = compareVersions(version, this.#from) >= 0 && compareVersions(version, this.#to) <= 0;
-    if (!counts) return;
+    if (!counts || this.#isAskedTooEarly) return;
+    if (verdict === "undecided") return this.#wait(nowMs);
     const endsAtMs = verdict === "refused" ? nowMs : (verdict.validUntilMs ?? Number.POSITIVE_INFINITY);
     // Negated, so that NaN counts as expired.
     if (!(endsAtMs > nowMs)) this.#refuse(nowMs);
@@ -116,7 +137,16 @@ export class TicketReview {
     return this.#openSinceMs + REVIEW_MS_MAX;
   }
 
+  /** Valid tickets stay so until their end. Others count as refused, until the next question. */
+  #wait(nowMs: number): void {
+    if (this.#standing === "valid" && nowMs < this.#endsAtMs) this.#settle("valid");
+    else this.#refuse(nowMs);
+    this.#isUndecided = true;
+    this.#askAtMs = nowMs + UNDECIDED_AGAIN_MS;
+  }
+
   #refuse(nowMs: number): void {
+    this.#isUndecided = false;
     this.#settle("refused");
     this.#endsAtMs = nowMs;
     this.#askAtMs = nowMs + REFUSED_AGAIN_MS;

@@ -35,7 +35,7 @@ describe("a verdict of tickets", () => {
         .map((validUntilMs) => ({ validUntilMs })),
     );
     const endOf = (verdict: TicketVerdict): number =>
-      verdict === "refused" ? Number.NEGATIVE_INFINITY : (verdict.validUntilMs ?? Number.POSITIVE_INFINITY);
+      typeof verdict === "string" ? Number.NEGATIVE_INFINITY : (verdict.validUntilMs ?? Number.POSITIVE_INFINITY);
     fc.assert(
       fc.property(fc.array(fc.array(answer, { maxLength: 4 }), { maxLength: 4 }), answer, (answers, another) => {
         const verdict = verdictOf(answers, NOW);

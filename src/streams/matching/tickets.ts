@@ -2,9 +2,9 @@ import type { Ticket, TicketValidator } from "../../discovery/index.ts";
 
 /**
  * The verdict on one ticket, or on all tickets of a peer. `validUntilMs` is undefined if it never expires; the function
- * that returns a verdict says which clock it uses.
+ * that returns a verdict says which clock it uses. `undecided`: a validator cannot judge now.
  */
-export type TicketVerdict = { readonly validUntilMs: number | undefined } | "refused";
+export type TicketVerdict = { readonly validUntilMs: number | undefined } | "refused" | "undecided";
 
 /**
  * The same moment on both clocks. Tickets expire by the wall clock. Timers use the monotonic clock, which nobody can
@@ -46,7 +46,11 @@ export function verdictOf(answers: readonly (readonly TicketVerdict[])[], now: M
   for (const ofOne of answers) endMs = Math.min(endMs, latestEndMs(ofOne));
   if (endMs === Number.POSITIVE_INFINITY) return { validUntilMs: undefined };
   // Negated, so that NaN counts as expired.
-  if (!(endMs > now.wallMs)) return "refused";
+  if (!(endMs > now.wallMs)) {
+    const isHopeless = (ofOne: readonly TicketVerdict[]): boolean =>
+      !(latestEndMs(ofOne) > now.wallMs) && !ofOne.includes("undecided");
+    return answers.some(isHopeless) ? "refused" : "undecided";
+  }
   return { validUntilMs: now.monotonicMs + (endMs - now.wallMs) };
 }
 
@@ -54,7 +58,7 @@ export function verdictOf(answers: readonly (readonly TicketVerdict[])[], now: M
 function latestEndMs(answers: readonly TicketVerdict[]): number {
   let latestMs = Number.NEGATIVE_INFINITY;
   for (const answer of answers) {
-    if (answer !== "refused") latestMs = Math.max(latestMs, answer.validUntilMs ?? Number.POSITIVE_INFINITY);
+    if (typeof answer === "object") latestMs = Math.max(latestMs, answer.validUntilMs ?? Number.POSITIVE_INFINITY);
   }
   return latestMs;
 }

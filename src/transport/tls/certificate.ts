@@ -27,13 +27,13 @@ const CERTIFICATE_PREFIX = Buffer.from("3081d0", "hex");
 const SIGNATURE_PREFIX = Buffer.from("300506032b6570034100", "hex");
 
 /** A private key and its certificate, as PEM. */
-export interface Credentials {
+export interface TlsCredentials {
   readonly key: string;
   readonly cert: string;
 }
 
 /** Makes the TLS context for both dialling and accepting: TLS 1.3 with our own certificate. */
-export function makeSecureContext(credentials: Credentials): SecureContext {
+export function makeSecureContext(credentials: TlsCredentials): SecureContext {
   return createSecureContext({
     ...credentials,
     // A peer is known by its key, so no CA is trusted. Without this list Node parses all its root certificates, which takes 100 ms.
@@ -51,7 +51,7 @@ export function makeSecureContext(credentials: Credentials): SecureContext {
  * Makes the certificate of this node. It only transports the public key. Nobody checks its names and dates, so it is
  * the same at each start.
  */
-export function makeCredentials(identity: Identity): Credentials {
+export function makeCredentials(identity: Identity): TlsCredentials {
   const pkcs8 = Buffer.concat([PRIVATE_PREFIX, identity.exportSeed()]);
   const toSign = Buffer.concat([TO_SIGN_PREFIX, PUBLIC_PREFIX, UniqueId.toBytes(identity.peerId)]);
   const certificate = Buffer.concat([CERTIFICATE_PREFIX, toSign, SIGNATURE_PREFIX, identity.sign(toSign)]);

@@ -14,7 +14,7 @@ import type { Identity } from "../../identity/index.ts";
 import type { TransportLimits } from "../admission.ts";
 import { never, newIdentity, PROTOCOL } from "../conformance-kit.ts";
 import { type Address, type Connection, DialError, type DialFailure, type Transport } from "../types.ts";
-import { type Credentials, makeCredentials, peerIdOf } from "./certificate.ts";
+import { makeCredentials, peerIdOf, type TlsCredentials } from "./certificate.ts";
 import { tlsTransport } from "./transport.ts";
 
 const env = realEnv();
@@ -83,9 +83,9 @@ const closed = (socket: Socket): Promise<void> => new Promise((resolve) => socke
 async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
-const goodCredentials = (): Credentials => makeCredentials(newIdentity());
+const goodCredentials = (): TlsCredentials => makeCredentials(newIdentity());
 
-async function p256Credentials(): Promise<Credentials> {
+async function p256Credentials(): Promise<TlsCredentials> {
   await import("reflect-metadata");
   const { X509CertificateGenerator } = await import("@peculiar/x509");
   const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };

@@ -1,0 +1,159 @@
+import { LIMITS, type Scope, type Timer } from "../../env/index.ts";
+import type { UniqueId } from "../../identity/index.ts";
+import { LinkRefused } from "../../transport/index.ts";
+import { CLOSE, DecodeError, type Link, type LinkClose, type LinkHandlers } from "../../wire/index.ts";
+import { isKnownForm, peekEntry, type VerifiedEntries } from "../catalog/index.ts";
+import { decodeNews, decodeTickets, FEATURE, FRAME } from "../gossip/index.ts";
+import { bareCredentials, type Credentials, isThenable, type Standing } from "./verdict.ts";
+
+/** Frames that may come before a peer's own entry. A peer that does not wait for us sends a digest first. */
+const EARLY = { framesMax: 8, bytesMax: 64 * 1024 };
+/** A peer that is sent away gets this long to read the reason. */
+const FAREWELL_MS = 500;
+
+export interface EntranceInit {
+  readonly scope: Scope;
+  readonly network: UniqueId;
+  readonly verifiedEntries: VerifiedEntries;
+  /** Resolves within `LIMITS.judgeMsMax`. */
+  readonly decide: (shown: Credentials) => Standing | Promise<Standing>;
+  /** Called before a peer is sent away. */
+  readonly onRefused: (link: Link, reason: string) => void;
+}
+
+/** A link whose peer is not admitted yet, or has not admitted us yet. */
+interface Entrant {
+  readonly link: Link;
+  /** Copies of the frames that came so far. */
+  readonly frames: { readonly kind: number; readonly payload: Uint8Array }[];
+  readonly timer: Timer;
+  readonly onPassed: () => void;
+  readonly onFailed: (close: LinkClose) => void;
+  /** Gets all further events, once the link has passed. */
+  handlers: LinkHandlers | undefined;
+  /** The end of a link that has passed and has no handlers yet. */
+  untold: LinkClose | undefined;
+}
+
+/**
+ * Holds a new discovery link until its peer has shown its entry or its tickets, and the rule has admitted it. Nothing is sent meanwhile, and the
+ * link is no neighbour. After that the frames that came so far are handed on, as if they arrived now.
+ */
+export class Entrance {
+  readonly #init: EntranceInit;
+  /** The oldest comes first. */
+  readonly #waiting = new Set<Entrant>();
+  readonly #passed = new WeakMap<Link, Entrant>();
+
+  constructor(init: EntranceInit) {
+    this.#init = init;
+  }
+
+  /**
+   * Takes a link in the turn in which it came up. Resolves when it has passed: the caller must then `start` it in the same turn.
+   *
+   * @throws LinkRefused
+   */
+  hold(link: Link): Promise<void> {
+    return new Promise((onPassed, reject) => {
+      const timer = this.#init.scope.after(LIMITS.handshakeTimeoutMs, () => sendAway(link, "undecided"));
+      const onFailed = (close: LinkClose): void => reject(new LinkRefused(close));
+      const entrant: Entrant = { link, frames: [], timer, onPassed, onFailed, handlers: undefined, untold: undefined };
+      link.start({
+        onFrame: (kind, payload) =>
+          entrant.handlers ? entrant.handlers.onFrame(kind, payload) : this.#onFrame(entrant, kind, payload),
+        onDrain: () => entrant.handlers?.onDrain?.(),
+        onClose: (close) => (entrant.handlers ? entrant.handlers.onClose(close) : this.#onClose(entrant, close)),
+      });
+      // Strangers that stay silent must not keep members out, so the oldest link of a dialler gives way.
+      const oldest =
+        this.#waiting.size < LIMITS.entrantsMax
+          ? undefined
+          : [...this.#waiting].find((one) => !one.link.isInitiator && one.link.isOpen);
+      if (oldest !== undefined) sendAway(oldest.link, "undecided");
+      this.#waiting.add(entrant);
+    });
+  }
+
+  /** As `Link.start`, for any link. Returns a function that hands the held frames on, to be called once the link is a neighbour. */
+  start(link: Link, handlers: LinkHandlers): () => void {
+    const entrant = this.#passed.get(link);
+    if (entrant === undefined) {
+      link.start(handlers);
+      return () => {};
+    }
+    entrant.handlers = handlers;
+    return () => {
+      if (entrant.untold !== undefined) return handlers.onClose(entrant.untold);
+      link.resume();
+      try {
+        for (const { kind, payload } of entrant.frames.splice(0)) if (link.isOpen) handlers.onFrame(kind, payload);
+      } catch (cause) {
+        if (!(cause instanceof DecodeError)) throw cause;
+        void link.close(cause.closeCode, cause.message);
+      }
+    };
+  }
+
+  close(): void {
+    for (const { link } of this.#waiting) sendAway(link, "undecided");
+  }
+
+  /** @throws DecodeError */
+  #onFrame(entrant: Entrant, kind: number, payload: Uint8Array): void {
+    const { link, frames } = entrant;
+    const shown = this.#credentialsIn(link, kind, payload);
+    frames.push({ kind, payload: Uint8Array.from(payload) });
+    if (shown === undefined) {
+      const bytes = frames.reduce((sum, frame) => sum + frame.payload.length, 0);
+      if (frames.length > EARLY.framesMax || bytes > EARLY.bytesMax)
+        throw new DecodeError("too much before the own entry");
+      return;
+    }
+    link.pause();
+    const standing = this.#init.decide(shown);
+    if (isThenable(standing)) this.#init.scope.spawn(async () => this.#onVerdict(entrant, await standing));
+    else this.#onVerdict(entrant, standing);
+  }
+
+  /** @throws DecodeError */
+  #credentialsIn({ remoteId }: Link, kind: number, payload: Uint8Array): Credentials | undefined {
+    const { network, verifiedEntries } = this.#init;
+    if (kind === FRAME.tickets) return bareCredentials(remoteId, decodeTickets(payload));
+    if (kind !== FRAME.news) return undefined;
+    for (const news of decodeNews(payload, network)) {
+      if (news.type !== "entry" || !isKnownForm(news.bytes) || peekEntry(news.bytes).id !== remoteId) continue;
+      return verifiedEntries.entry(news.bytes, news.signature, network).entry;
+    }
+    return undefined;
+  }
+
+  #onVerdict(entrant: Entrant, standing: Standing): void {
+    const { link } = entrant;
+    if (standing.type === "refused") this.#init.onRefused(link, standing.reason);
+    if (standing.type !== "admitted") return sendAway(link, standing.type);
+    if (!link.isOpen || !this.#waiting.delete(entrant)) return;
+    entrant.timer.cancel();
+    this.#passed.set(link, entrant);
+    entrant.onPassed();
+  }
+
+  #onClose(entrant: Entrant, close: LinkClose): void {
+    entrant.timer.cancel();
+    if (this.#waiting.delete(entrant)) entrant.onFailed(close);
+    else entrant.untold = close;
+  }
+}
+
+/** How a discovery link is closed for a peer that is not admitted. The reason tells a stranger nothing about the rule. */
+export function refusalFor(features: number, type: "refused" | "undecided"): Pick<LinkClose, "code" | "reason"> {
+  const reason = type === "refused" ? "this peer is not admitted" : "this peer is not admitted yet: come again";
+  // After any other code a peer of 988204b dials again at once, for ever.
+  if ((features & FEATURE.admission) === 0) return { code: CLOSE.overloaded, reason };
+  return { code: type === "refused" ? CLOSE.notAdmitted : CLOSE.undecided, reason };
+}
+
+function sendAway(link: Link, type: "refused" | "undecided"): void {
+  const { code, reason } = refusalFor(link.features, type);
+  void link.close(code, reason, FAREWELL_MS);
+}

@@ -1,0 +1,242 @@
+import { type Env, type Logger, type ProblemReporter, type Scope, whenAborted } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import { type Endpoint, type Gate, LinkRefused, RefusedPeers } from "../../transport/index.ts";
+import { CLOSE, type Link, type LinkClose } from "../../wire/index.ts";
+import type { Catalog, DirectoryChange, LocalEntry, PeerEntry, VerifiedEntries } from "../catalog/index.ts";
+import { DISCOVERY_PROTOCOL, encodeNews, encodeTickets, FRAME } from "../gossip/index.ts";
+import { type AdmissionRule, describePeer, isRestrictive, makePeer } from "../options/index.ts";
+import { Entrance, refusalFor } from "./entrance.ts";
+import { Standings } from "./standings.ts";
+import { ADMITTED, bareCredentials, type Credentials, misfitOf, type Standing } from "./verdict.ts";
+
+/** The network's `require`, as other parts of a node see it. */
+export interface NetworkGate extends Gate {
+  /** Undefined if there is no rule, or if the peer has shown nothing. */
+  standingOf(id: PeerId): Standing | undefined;
+  /** Judges a peer by what it shows on a link of its own. Resolves within `LIMITS.judgeMsMax`. All its links are cut when its admission ends. */
+  decide(shown: Credentials): Standing | Promise<Standing>;
+  /** Peers of the catalog that are not admitted. Other members have passed their entries on, or they were admitted before. */
+  readonly hidden: readonly PeerEntry[];
+}
+
+export interface NetworkAdmissionInit {
+  readonly env: Env;
+  readonly scope: Scope;
+  readonly logger: Logger;
+  readonly problems: ProblemReporter;
+  readonly endpoint: Endpoint;
+  readonly catalog: Catalog;
+  readonly local: LocalEntry;
+  readonly verifiedEntries: VerifiedEntries;
+  readonly rule: AdmissionRule;
+  /** True if each link has proved a secret. */
+  readonly hasSecret: () => boolean;
+  /** Called when an admitted peer has joined, changed or left. A peer that loses its admission has left. */
+  readonly onChange: (change: DirectoryChange) => void;
+}
+
+/**
+ * Decides who is in the network.
+ *
+ * The catalog holds every entry that an admitted neighbour has passed on, so that catalogs converge while rules differ. The rest of the node sees
+ * only the admitted peers, through `get` and `entries`. Only those have links.
+ */
+export class NetworkAdmission implements NetworkGate {
+  readonly entrance: Entrance;
+  readonly #init: NetworkAdmissionInit;
+  readonly #standings: Standings;
+  readonly #refusals: RefusedPeers;
+  /** The peers of the catalog that are not admitted. */
+  readonly #hidden = new Set<PeerId>();
+  /** The peer whose new entry is being judged. `onCatalog` tells its change. */
+  #changing: PeerId | undefined;
+
+  constructor(init: NetworkAdmissionInit) {
+    const { catalog, endpoint } = init;
+    this.#init = init;
+    this.#refusals = new RefusedPeers(init.env.clock, init.problems, "admission/");
+    this.#standings = new Standings({
+      ...init,
+      subject: "the network's `require`",
+      isNeeded: (id) => catalog.get(id) !== undefined || endpoint.isLinked(id),
+      onChange: (id, standing) => this.#onStanding(id, standing),
+    });
+    this.entrance = new Entrance({
+      ...init,
+      network: catalog.network,
+      decide: (shown) => this.decide(shown),
+      onRefused: (link, reason) => this.#reportRefusal(link, reason),
+    });
+    endpoint.guard(this);
+  }
+
+  get isRequired(): boolean {
+    return isRestrictive(this.#standings.rule);
+  }
+
+  /** As `Standings.prepared`. */
+  get prepared(): Promise<void> {
+    return this.#standings.prepared;
+  }
+
+  admits(id: PeerId): boolean {
+    return !this.isRequired || this.#standings.get(id)?.type === "admitted";
+  }
+
+  standingOf(id: PeerId): Standing | undefined {
+    return this.isRequired ? this.#standings.get(id) : undefined;
+  }
+
+  decide(shown: Credentials): Standing | Promise<Standing> {
+    return this.isRequired ? this.#standings.decide(shown) : ADMITTED;
+  }
+
+  // ── The admitted part of the catalog ──
+
+  get size(): number {
+    return this.#init.catalog.size - this.#hidden.size;
+  }
+
+  get hidden(): readonly PeerEntry[] {
+    return [...this.#hidden].sort().flatMap((id) => this.#init.catalog.get(id) ?? []);
+  }
+
+  /** Whether a peer of the catalog may still turn out to be a member. */
+  get hasUndecided(): boolean {
+    return [...this.#hidden].some((id) => this.#standings.get(id)?.type === "undecided");
+  }
+
+  get(id: PeerId): PeerEntry | undefined {
+    return this.#hidden.has(id) ? undefined : this.#init.catalog.get(id);
+  }
+
+  entries(): readonly PeerEntry[] {
+    const all = this.#init.catalog.entries();
+    return this.#hidden.size === 0 ? all : all.filter(({ id }) => !this.#hidden.has(id));
+  }
+
+  /** Called with each change of the catalog. */
+  onCatalog({ type, entry }: DirectoryChange): void {
+    const wasListed = type !== "joined" && !this.#hidden.has(entry.id);
+    if (type !== "left" && this.isRequired) {
+      this.#changing = entry.id;
+      this.#standings.show(entry);
+      this.#changing = undefined;
+    }
+    this.#list(entry, wasListed, type !== "left");
+  }
+
+  #list(entry: PeerEntry, wasListed: boolean, isInCatalog: boolean): void {
+    const isListed = isInCatalog && this.admits(entry.id);
+    if (isInCatalog && !isListed) this.#hidden.add(entry.id);
+    else this.#hidden.delete(entry.id);
+    if (isListed) this.#init.onChange({ type: wasListed ? "changed" : "joined", entry });
+    else if (wasListed) this.#init.onChange({ type: "left", entry });
+  }
+
+  #onStanding(id: PeerId, standing: Standing): void {
+    const { catalog, logger } = this.#init;
+    if (id === catalog.selfId) return;
+    const entry = catalog.get(id);
+    const wasListed = !this.#hidden.has(id);
+    const isAdmitted = standing.type === "admitted";
+    if (isAdmitted) this.#refusals.onLinked(id);
+    else this.#cut(id, standing.type);
+    if (entry === undefined || id === this.#changing || wasListed === isAdmitted) return;
+    if (!isAdmitted) logger.info({ reason: standing.reason }, `${describePeer(id, entry)} is not admitted any more`);
+    this.#list(entry, wasListed, true);
+  }
+
+  #cut(id: PeerId, type: "refused" | "undecided"): void {
+    // Other protocols take this code for a reason to introduce themselves, and so come to the entrance.
+    const unknown = { code: CLOSE.unknownPeer, reason: "this peer is not admitted" };
+    this.#init.endpoint.cut(id, ({ protocol, features }) =>
+      protocol === DISCOVERY_PROTOCOL ? refusalFor(features, type) : unknown,
+    );
+  }
+
+  // ── Links ──
+
+  /**
+   * The refusal of a hello, while a validator has no keys. A peer of 988204b takes a hello for the answer of its bootstrap address, and would found
+   * a group of its own if it were sent away after it.
+   */
+  refusalOfHello(id: PeerId, features: number): Pick<LinkClose, "code" | "reason"> | undefined {
+    return this.#standings.isReady || this.admits(id) ? undefined : refusalFor(features, "undecided");
+  }
+
+  /**
+   * Takes a link that this node has dialled, in the turn in which it came up. Resolves once both sides have admitted each other.
+   *
+   * @param isJudging - the acceptor says nothing until it has judged us
+   * @throws LinkRefused, also after an abort
+   */
+  async enter(link: Link, isJudging: boolean, signal: AbortSignal): Promise<void> {
+    if (!isJudging && this.admits(link.remoteId)) return;
+    if (isJudging) this.#showOurselves(link);
+    const passed = this.entrance.hold(link);
+    const endListening = whenAborted(signal, () => link.destroy());
+    try {
+      await passed;
+      this.#refusals.onLinked(link.remoteId);
+    } catch (cause) {
+      if (cause instanceof LinkRefused) this.#onClosed(link, cause.close);
+      throw cause;
+    } finally {
+      endListening();
+    }
+  }
+
+  /** Reports a peer that does not admit this node. */
+  #onClosed(link: Link, close: LinkClose): void {
+    if (close.code !== CLOSE.notAdmitted || close.by !== "peer") return;
+    // The peer does not say why. Its rule is probably ours.
+    const own = this.isRequired ? this.#standings.show(this.#init.local.entry) : undefined;
+    const why = own?.type === "refused" ? `, and neither does its own \`require\` (${own.reason})` : "";
+    const mend = "give this node `tickets` that the other one's `require` accepts, whose log says more";
+    this.#refusals.report(link, close, `the node at ${link.remoteAddress} does not admit this node${why}: ${mend}`);
+  }
+
+  /** Without a secret anybody may answer at an address. Such an acceptor gets our tickets alone, if our own rule would do with them. */
+  #showOurselves(link: Link): void {
+    const { local, logger, hasSecret } = this.#init;
+    const { id, tickets } = local.entry;
+    const isStranger = !hasSecret() && !this.admits(link.remoteId);
+    const bare = makePeer(bareCredentials(id, tickets), undefined);
+    if (isStranger && misfitOf(this.#standings.rule, bare, logger) === undefined)
+      link.send(FRAME.tickets, encodeTickets(tickets));
+    else link.send(FRAME.news, encodeNews([{ type: "entry", ageMs: 0, signed: local.signed }]));
+  }
+
+  #reportRefusal(link: Link, reason: string): void {
+    // The port of an incoming connection is different each time.
+    const where = link.isInitiator
+      ? `the node at ${link.remoteAddress}`
+      : `a node from ${link.remoteAddress.replace(/:\d+$/, "")}`;
+    const close = { ...refusalFor(link.features, "refused"), by: "us" } as const;
+    this.#refusals.report(
+      link,
+      close,
+      `${where} is not admitted (${reason}): give it \`tickets\` that \`require\` accepts, or stop it`,
+    );
+  }
+
+  // ── Changes ──
+
+  /** Judges all peers again, by another rule or the same one. Resolves when the validators have answered, or have had their time. */
+  async replace(rule: AdmissionRule = this.#standings.rule): Promise<void> {
+    const { catalog, endpoint } = this.#init;
+    const isFirst = !this.isRequired && isRestrictive(rule);
+    if (isFirst) for (const entry of catalog.entries()) this.#standings.assume(entry);
+    const judged = this.#standings.replace(rule);
+    // A peer without an entry, such as a visitor, has to come again and show its tickets.
+    const linked = isFirst ? [...endpoint.links].map(({ remoteId }) => remoteId) : [];
+    for (const id of new Set(linked)) if (!this.admits(id)) this.#cut(id, "undecided");
+    await Promise.all([judged, this.prepared]);
+  }
+
+  /** Called about once a second. */
+  sweep(): void {
+    this.#standings.sweep();
+  }
+}

@@ -1,0 +1,80 @@
+import { type DiscoveryService, type Ticket, TicketRenewal } from "./discovery/index.ts";
+import { type Env, type Logger, mosaikError, type ProblemReporter } from "./env/index.ts";
+import type { PeerId } from "./identity/index.ts";
+import {
+  type CheckedOptions,
+  type CheckedUpdate,
+  checkListen,
+  checkNetworkUpdate,
+  type NetworkUpdate,
+} from "./network-options.ts";
+import type { CountingEndpoint } from "./transport/index.ts";
+
+export interface NetworkUpdatesInit {
+  readonly env: Env;
+  readonly logger: Logger;
+  readonly problems: ProblemReporter;
+  readonly selfId: PeerId;
+  readonly endpoint: CountingEndpoint;
+  readonly discovery: DiscoveryService;
+  /** The options of the start, and the tickets that their sources gave. */
+  readonly options: CheckedOptions;
+  readonly tickets: readonly Ticket[];
+  readonly onFailure: (cause: unknown) => void;
+}
+
+/** Changes the options of a running node: those that `network.update` names, and its tickets before they end. */
+export class NetworkUpdates {
+  readonly #init: NetworkUpdatesInit;
+  readonly #renewal: TicketRenewal;
+  #require: CheckedOptions["require"];
+  /** Resolves when the latest update that waits for its tickets is applied, or has failed. Undefined if there is none. */
+  #waiting: Promise<unknown> | undefined;
+  #isClosed = false;
+
+  constructor(init: NetworkUpdatesInit) {
+    this.#init = init;
+    this.#require = init.options.require;
+    this.#renewal = new TicketRenewal({ ...init, show: init.discovery.changeTickets });
+    this.#renewal.hold(init.options.tickets, init.tickets);
+  }
+
+  /** Updates take effect in the order of their calls. Each one does so as a whole, or not at all. */
+  async update(given: NetworkUpdate): Promise<void> {
+    const change = checkNetworkUpdate(given);
+    // A revocation must not wait for an issuer that an earlier update asks.
+    const isEmpty = Object.values(change).every((value) => value === undefined);
+    if (isEmpty || (change.tickets === undefined && this.#waiting === undefined)) return this.#apply(change, []).judged;
+    const applied = Promise.resolve(this.#waiting).then(async () =>
+      this.#apply(change, await this.#renewal.issue(change.tickets ?? [])),
+    );
+    const waiting = applied
+      .catch(() => {})
+      .then(() => {
+        if (this.#waiting === waiting) this.#waiting = undefined;
+      });
+    this.#waiting = waiting;
+    await (await applied).judged;
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#renewal.close();
+  }
+
+  /** All that can fail comes first. @returns `judged`, which resolves when the rules have had their say */
+  #apply(change: CheckedUpdate, tickets: readonly Ticket[]): { readonly judged: Promise<void> } {
+    const { endpoint, discovery, options } = this.#init;
+    if (this.#isClosed) throw mosaikError("closed", "the network is closed");
+    const { secrets = endpoint.secrets, require = this.#require } = change;
+    checkListen({ secrets, require, listen: options.listen }, options.insecure || undefined);
+    if (change.tickets !== undefined) {
+      discovery.changeTickets(tickets);
+      this.#renewal.hold(change.tickets, tickets);
+    }
+    this.#require = require;
+    if (change.secrets !== undefined) endpoint.replaceSecrets(secrets);
+    if (change.advertise !== undefined) endpoint.advertise(change.advertise);
+    return { judged: discovery.update(change) };
+  }
+}
