@@ -10,6 +10,7 @@ import {
   type LocalContent,
   type LocalEntry,
   type Now,
+  type PeerEntry,
   signDeparture,
   verifiedEntriesOf,
 } from "./catalog/index.ts";
@@ -432,7 +433,10 @@ export class DiscoveryDriver implements LinkTableOwner {
   #makeDialer(): Dialer {
     const { env, logger, settings, identity } = this.#init;
     // A node that has slept finds the tickets of all peers ended. It dials them all the same, and they show their new ones.
-    const peers = (): Catalog | NetworkAdmission => (this.links.size === 0 ? this.catalog : this.admission);
+    const isWorthDial = (id: PeerId): boolean =>
+      this.admission.get(id) !== undefined || (this.links.size === 0 && this.admission.hasLapsed(id));
+    const entries = (): readonly PeerEntry[] =>
+      this.links.size > 0 ? this.admission.entries() : this.catalog.entries().filter(({ id }) => isWorthDial(id));
     return new Dialer({
       ...{ env, logger, scope: this.#scope, selfId: identity.peerId },
       nowMs: () => this.#now().monotonicMs,
@@ -440,9 +444,9 @@ export class DiscoveryDriver implements LinkTableOwner {
       adopt: (link) => this.adopt(link),
       neighboursMax: settings.neighboursMax,
       unreachableAfterMs: settings.unreachableAfterMs,
-      entries: () => peers().entries(),
-      entryOf: (id) => peers().get(id),
-      peerCount: () => peers().size,
+      entries,
+      entryOf: (id) => (isWorthDial(id) ? this.catalog.get(id) : undefined),
+      peerCount: () => (this.links.size > 0 ? this.admission.size : entries().length),
       isLinked: (id) => this.links.get(id) !== undefined,
       linkCount: () => this.links.size,
       onSuspect: (id) => this.#gossipRunner.suspect(id),

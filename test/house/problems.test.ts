@@ -47,7 +47,11 @@ test("every code of a problem is reported somewhere", () => {
 
 test("every code of a problem has a test that reads its sentence, and one that sees its end", () => {
   const tested = { told: new Set<string>(), over: new Set<string>() };
-  for (const { tree } of [...readSources("test/groups"), ...readSources("test/collections")]) {
+  for (const { tree } of [
+    ...readSources("test/groups"),
+    ...readSources("test/collections"),
+    ...readSources("test/access"),
+  ]) {
     walk(tree, (node) => {
       if (!ts.isCallExpression(node) || !ts.isIdentifier(node.expression)) return;
       const code = node.arguments[2];

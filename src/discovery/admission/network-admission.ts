@@ -115,6 +115,11 @@ export class NetworkAdmission implements NetworkGate {
     return this.#hidden.size === 0 ? all : all.filter(({ id }) => !this.#hidden.has(id));
   }
 
+  /** As `Standings.hasLapsed`. */
+  hasLapsed(id: PeerId): boolean {
+    return this.#standings.hasLapsed(id);
+  }
+
   /** Called with each change of the catalog. */
   onCatalog({ type, entry }: DirectoryChange): void {
     const wasListed = type !== "joined" && !this.#hidden.has(entry.id);

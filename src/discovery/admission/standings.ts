@@ -42,6 +42,8 @@ interface Case {
   againMs: number;
   /** The `untilMs` at which the validators were asked again. They are asked once for each end. */
   askedAtEndMs: number | undefined;
+  /** Its admission ran out, and was not taken back. */
+  hasLapsed: boolean;
   neededMs: number;
   /** Called at the next answer. */
   readonly waiters: Set<() => void>;
@@ -86,6 +88,11 @@ export class Standings {
   /** Undefined for a peer that has shown nothing. */
   get(id: PeerId): Standing | undefined {
     return this.#cases.get(id)?.standing;
+  }
+
+  /** Whether the peer was admitted until its tickets ended. It may have newer ones that this node has not seen. */
+  hasLapsed(id: PeerId): boolean {
+    return this.#cases.get(id)?.hasLapsed === true;
   }
 
   /** Takes what a peer shows now, and asks the rule if that is new. Returns the standing, which a later answer may change. */
@@ -161,7 +168,7 @@ export class Standings {
     if (this.#cases.size >= LIMITS.standingsMax) this.#forgetOne();
     const nowMs = this.#nowMs;
     const held: Case = {
-      ...{ shown, asked: shown, standing, question: undefined, waiters: new Set() },
+      ...{ shown, asked: shown, standing, question: undefined, hasLapsed: false, waiters: new Set() },
       ...{ askedMs: nowMs, neededMs: nowMs, againMs: Number.POSITIVE_INFINITY, askedAtEndMs: undefined },
     };
     this.#cases.set(shown.id, held);
@@ -228,6 +235,9 @@ export class Standings {
   #set(held: Case, standing: Standing): void {
     const before = held.standing;
     held.standing = standing;
+    if (before.type === "admitted")
+      held.hasLapsed = standing.type !== "admitted" && this.#init.env.clock.wallMs() >= before.untilMs;
+    else held.hasLapsed &&= standing.type !== "admitted";
     if (standing.type !== before.type && this.#cases.get(held.shown.id) === held)
       this.#init.onChange(held.shown.id, standing);
   }

@@ -115,9 +115,11 @@ export class TicketRenewal {
       logger.debug({ cause }, "a ticket was not renewed");
       holding.failures += 1;
       holding.dueMs = env.clock.wallMs() + this.#retryMs(holding);
-      const reason =
-        TicketObjection.is(cause) || MosaikError.is(cause) ? shortLine(cause.message) : "its function failed";
-      this.#report(holding, `cannot be renewed (${reason})`, "mend its issuer or its files; this node keeps asking");
+      this.#report(
+        holding,
+        `cannot be renewed (${reasonOf(cause)})`,
+        "mend its issuer or its files; this node keeps asking",
+      );
     } finally {
       holding.isAsking = false;
     }
@@ -154,4 +156,15 @@ export class TicketRenewal {
 
 function endMsOf({ expires }: Ticket): number {
   return expires?.getTime() ?? Number.POSITIVE_INFINITY;
+}
+
+/** The error of a program's own function may hold a key, so it is not quoted. */
+function reasonOf(failure: unknown): string {
+  if (TicketObjection.is(failure)) return shortLine(failure.message);
+  if (!MosaikError.is(failure)) return "its function threw";
+  return failure.cause === undefined
+    ? shortLine(failure.message)
+    : TicketObjection.is(failure.cause)
+      ? reasonOf(failure.cause)
+      : "its function threw";
 }
