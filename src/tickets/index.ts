@@ -8,5 +8,6 @@
  * - `jwt/`: JSON Web Tokens, their keys, and issuers that publish keys.
  * - `certificates/`: X.509 certificates and their chains.
  */
+export { certificateTicket, certificateValidator } from "./certificates/index.ts";
 export { issueJwt, type JwtKey, jwtTicket, jwtValidator } from "./jwt/index.ts";
 export { kubernetesTicket } from "./kubernetes-ticket.ts";

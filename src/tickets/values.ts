@@ -1,4 +1,5 @@
-// Checks of options and of parsed JSON that tokens and certificates share.
+// Checks of options, keys and parsed JSON that tokens and certificates share.
+import type { KeyObject } from "node:crypto";
 import { asList } from "../discovery/index.ts";
 import { badOption, kindOf } from "../env/index.ts";
 
@@ -36,6 +37,12 @@ export function pemBlocks(text: string, label: RegExp): readonly string[] {
 
 export function isPem(text: string): boolean {
   return text.includes("-----BEGIN ");
+}
+
+/** The minimum is that of RFC 7518, section 3.3. Above the maxima, a stranger's key would make each check slow. */
+export function isSoundRsaKey({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): boolean {
+  const { modulusLength: bits = 0, publicExponent: exponent = 0n } = asymmetricKeyDetails ?? {};
+  return asymmetricKeyType === "rsa" && bits >= 2_048 && bits <= 8_192 && exponent >= 3n && exponent <= 0xffff_ffffn;
 }
 
 /** @throws `bad-option` */

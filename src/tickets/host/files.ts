@@ -7,11 +7,12 @@ import { fieldAt } from "../values.ts";
 /**
  * Reads a small file anew. The read is synchronous, so that a validator answers in the turn in which it is asked.
  *
+ * @param name - stands for the file in a message
  * @throws TicketObjection, undecided
  */
-export function readSmallFile(path: string): string {
-  const failure = (why: string, cause?: unknown): TicketObjection =>
-    new TicketObjection(`${path} cannot be read (${why})`, { isUndecided: true, cause });
+export function readSmallFile(path: string, name = path): string {
+  const failure = (why: string): TicketObjection =>
+    new TicketObjection(`${name} cannot be read (${why})`, { isUndecided: true });
   let file: number | undefined;
   try {
     // Without the second flag, opening a named pipe would stop the process until somebody writes to it.
@@ -22,7 +23,8 @@ export function readSmallFile(path: string): string {
     const bytes = Buffer.alloc(stats.size);
     return bytes.toString("utf8", 0, readSync(file, bytes, 0, bytes.length, 0));
   } catch (cause) {
-    throw TicketObjection.is(cause) ? cause : failure(`${fieldAt(cause, "code")}`, cause);
+    // Node's error is dropped, since it has the path.
+    throw TicketObjection.is(cause) ? cause : failure(`${fieldAt(cause, "code")}`);
   } finally {
     if (file !== undefined) closeSync(file);
   }

@@ -1,8 +1,6 @@
 import type { Buffer } from "node:buffer";
 import { constants, createHmac, type KeyObject, type SigningOptions, sign, timingSafeEqual, verify } from "node:crypto";
-
-/** RFC 7518, section 3.3. A larger modulus than the maximum makes each check slow. */
-const MODULUS_BITS = { min: 2_048, max: 8_192 };
+import { isSoundRsaKey } from "../values.ts";
 
 /** How `node:crypto` computes each algorithm that uses a key pair. */
 const SIGNATURES = {
@@ -30,13 +28,12 @@ export function isKnownAlgorithm(name: string): boolean {
 }
 
 /** Returns no algorithm for a key that is weak or of another kind. */
-export function algorithmsOf({ asymmetricKeyType: type, asymmetricKeyDetails }: KeyObject): readonly PairAlgorithm[] {
-  const { namedCurve, modulusLength = 0, publicExponent = 0n } = asymmetricKeyDetails ?? {};
-  if (type === "ed25519") return ["EdDSA", "Ed25519"];
-  if (namedCurve === "prime256v1") return ["ES256"];
-  if (namedCurve === "secp384r1") return ["ES384"];
-  const isSound = modulusLength >= MODULUS_BITS.min && modulusLength <= MODULUS_BITS.max && publicExponent >= 3n;
-  return type === "rsa" && isSound ? ["RS256", "PS256"] : [];
+export function algorithmsOf(key: KeyObject): readonly PairAlgorithm[] {
+  const curve = key.asymmetricKeyDetails?.namedCurve;
+  if (key.asymmetricKeyType === "ed25519") return ["EdDSA", "Ed25519"];
+  if (curve === "prime256v1") return ["ES256"];
+  if (curve === "secp384r1") return ["ES384"];
+  return isSoundRsaKey(key) ? ["RS256", "PS256"] : [];
 }
 
 export function signWith(key: SignatureKey, signed: Uint8Array): Buffer {

@@ -1,0 +1,166 @@
+// Reads the fields of a certificate that Node's `X509Certificate` does not show, or shows only as text for people (RFC 5280, section 4).
+import { Buffer } from "node:buffer";
+import { DecodeError } from "../../wire/index.ts";
+import { contentOf, type DerValue, itemsOf, objectIdOf, readValue, TAG } from "./der.ts";
+
+const EXTENSION = {
+  keyUsage: "2.5.29.15",
+  alternativeNames: "2.5.29.17",
+  basicConstraints: "2.5.29.19",
+  nameConstraints: "2.5.29.30",
+  extendedKeyUsage: "2.5.29.37",
+} as const;
+const COMMON_NAME = "2.5.4.3";
+/** `serverAuth`, `clientAuth`, and any purpose. */
+const PEER_PURPOSES = ["1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2", "2.5.29.37.0"];
+/** RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. */
+const STRONG_SIGNATURE = /^(1\.2\.840\.113549\.1\.1\.1[123]|1\.2\.840\.10045\.4\.3\.[234]|1\.3\.101\.112)$/;
+const KEY = { rsa: "1.2.840.113549.1.1.1", ec: "1.2.840.10045.2.1", ed25519: "1.3.101.112" } as const;
+/** P-256, P-384 and P-521. */
+const CURVES = ["1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"];
+/** Ed25519 has the shortest keys, and RSA of 8192 bits the longest. */
+const KEY_BYTES = { min: 32, max: 1_100 };
+const RSA_PSS = "1.2.840.113549.1.1.10";
+const SHA_2 = /^2\.16\.840\.1\.101\.3\.4\.2\.[123]$/;
+const CONTEXT_TAG = { version: 0xa0, extensions: 0xa3, pssHash: 0xa0, dnsName: 0x82, uri: 0x86 } as const;
+const KEY_USAGE = { digitalSignature: 0x80, keyCertSign: 0x04 } as const;
+
+export interface CertificateFields {
+  /** The encoded names. */
+  readonly issuer: Uint8Array;
+  readonly subject: Uint8Array;
+  readonly commonName: string | undefined;
+  /** In lower case. */
+  readonly dnsNames: readonly string[];
+  readonly uris: readonly string[];
+  /** Undefined for a key that is not supported. Node is asked nothing about such a key, since a stranger chose it. */
+  readonly keyType: "rsa" | "ec" | "ed25519" | undefined;
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+  /** True if the basic constraints say so, and the key usage allows signing certificates. */
+  readonly isAuthority: boolean;
+  /** How many intermediates may follow below it. */
+  readonly pathLengthMax: number;
+  /** True if the key usage allows signatures. */
+  readonly maySign: boolean;
+  /** False if the extended key usage is for other purposes than TLS. */
+  readonly isForPeers: boolean;
+  readonly isStronglySigned: boolean;
+  readonly hasNameConstraints: boolean;
+  /** The id of a critical extension that nothing here checks. */
+  readonly uncheckedExtension: string | undefined;
+}
+
+interface Extension {
+  readonly isCritical: boolean;
+  readonly bytes: Uint8Array;
+}
+
+/** @throws DecodeError */
+export function readFields(der: Uint8Array): CertificateFields {
+  const parts = itemsOf(itemsOf(readValue(der))[0]);
+  const [, algorithm, issuer, validity, subject, key, ...optional] = parts.slice(
+    parts[0]?.tag === CONTEXT_TAG.version ? 1 : 0,
+  );
+  const [notBefore, notAfter] = itemsOf(validity);
+  const extensions = readExtensions(optional.find(({ tag }) => tag === CONTEXT_TAG.extensions));
+  const extension = (id: string): DerValue | undefined => {
+    const bytes = extensions.get(id)?.bytes;
+    return bytes === undefined ? undefined : readValue(bytes);
+  };
+  const usage = readKeyUsage(extension(EXTENSION.keyUsage));
+  const { isAuthority, pathLengthMax } = readBasicConstraints(extension(EXTENSION.basicConstraints));
+  const [names, purposes] = [extension(EXTENSION.alternativeNames), extension(EXTENSION.extendedKeyUsage)];
+  const known: readonly string[] = Object.values(EXTENSION);
+  return {
+    issuer: contentOf(issuer, TAG.sequence),
+    subject: contentOf(subject, TAG.sequence),
+    commonName: readCommonName(subject),
+    dnsNames: readNames(names, CONTEXT_TAG.dnsName).map((name) => name.toLowerCase()),
+    uris: readNames(names, CONTEXT_TAG.uri),
+    keyType: readKeyType(key),
+    notBeforeMs: readTime(notBefore),
+    notAfterMs: readTime(notAfter),
+    isAuthority: isAuthority && (usage & KEY_USAGE.keyCertSign) !== 0,
+    pathLengthMax,
+    maySign: (usage & KEY_USAGE.digitalSignature) !== 0,
+    isForPeers: purposes === undefined || itemsOf(purposes).some((id) => PEER_PURPOSES.includes(objectIdOf(id))),
+    isStronglySigned: isStrongSignature(algorithm),
+    hasNameConstraints: extensions.has(EXTENSION.nameConstraints),
+    uncheckedExtension: [...extensions].find(([id, { isCritical }]) => isCritical && !known.includes(id))?.[0],
+  };
+}
+
+export function isSelfIssued({ issuer, subject }: CertificateFields): boolean {
+  return Buffer.compare(issuer, subject) === 0;
+}
+
+function readExtensions(wrapped: DerValue | undefined): ReadonlyMap<string, Extension> {
+  const extensions = new Map<string, Extension>();
+  for (const item of wrapped === undefined ? [] : itemsOf(readValue(wrapped.content))) {
+    const parts = itemsOf(item);
+    const id = objectIdOf(parts[0]);
+    // Two readers could each believe another one of the two.
+    if (extensions.has(id)) throw new DecodeError("an extension occurs twice");
+    extensions.set(id, { isCritical: isTrue(parts[1]), bytes: contentOf(parts.at(-1), TAG.octetString) });
+  }
+  return extensions;
+}
+
+/** Returns the first eight bits. A certificate without the extension allows every use. */
+function readKeyUsage(value: DerValue | undefined): number {
+  return value === undefined ? 0xff : (contentOf(value, TAG.bitString)[1] ?? 0);
+}
+
+function readBasicConstraints(value: DerValue | undefined): Pick<CertificateFields, "isAuthority" | "pathLengthMax"> {
+  const parts = value === undefined ? [] : itemsOf(value);
+  const length = parts.find(({ tag }) => tag === TAG.integer)?.content;
+  if (length !== undefined && (length[0] ?? 0x80) >= 0x80) throw new DecodeError("a negative path length");
+  return {
+    isAuthority: isTrue(parts[0]),
+    pathLengthMax: length?.reduce((sum, byte) => sum * 256 + byte, 0) ?? Number.POSITIVE_INFINITY,
+  };
+}
+
+function readNames(names: DerValue | undefined, wanted: number): readonly string[] {
+  const all = names === undefined ? [] : itemsOf(names);
+  return all.filter(({ tag }) => tag === wanted).map(({ content }) => Buffer.from(content).toString("latin1"));
+}
+
+function readCommonName(subject: DerValue | undefined): string | undefined {
+  const attributes = itemsOf(subject).flatMap((set) => itemsOf(set, TAG.set).map((attribute) => itemsOf(attribute)));
+  const name = attributes.find(([id]) => objectIdOf(id) === COMMON_NAME)?.[1];
+  return name === undefined ? undefined : Buffer.from(name.content).toString();
+}
+
+function readKeyType(info: DerValue | undefined): CertificateFields["keyType"] {
+  const [algorithm, key] = itemsOf(info);
+  const [id, curve] = itemsOf(algorithm);
+  const { length } = contentOf(key, TAG.bitString);
+  if (length < KEY_BYTES.min || length > KEY_BYTES.max) return undefined;
+  const type = (["rsa", "ec", "ed25519"] as const).find((name) => KEY[name] === objectIdOf(id));
+  return type !== "ec" || (curve?.tag === TAG.objectId && CURVES.includes(objectIdOf(curve))) ? type : undefined;
+}
+
+/** Years of two digits are those from 1950 to 2049. */
+function readTime(value: DerValue | undefined): number {
+  const isShort = value?.tag === TAG.utcTime;
+  const digits = Buffer.from(contentOf(value, isShort ? TAG.utcTime : TAG.generalizedTime)).toString("latin1");
+  const whole = isShort ? `${digits < "50" ? "20" : "19"}${digits}` : digits;
+  const form = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/;
+  const ms = form.test(whole) ? Date.parse(whole.replace(form, "$1-$2-$3T$4:$5:$6Z")) : Number.NaN;
+  if (Number.isNaN(ms)) throw new DecodeError("no time");
+  return ms;
+}
+
+function isStrongSignature(algorithm: DerValue | undefined): boolean {
+  const [id, parameters] = itemsOf(algorithm);
+  if (objectIdOf(id) !== RSA_PSS) return STRONG_SIGNATURE.test(objectIdOf(id));
+  // Parameters that name no hash mean SHA-1.
+  const [hash] = itemsOf(parameters);
+  return hash?.tag === CONTEXT_TAG.pssHash && SHA_2.test(objectIdOf(itemsOf(readValue(hash.content))[0]));
+}
+
+function isTrue(value: DerValue | undefined): boolean {
+  return value?.tag === TAG.boolean && value.content.some((byte) => byte !== 0);
+}

@@ -1,0 +1,10 @@
+/**
+ * X.509 certificates as tickets (RFC 5280). A certificate's key is not the peer's key, so it signs the peer's id.
+ *
+ * Beside the public functions, this file exports the decoders for the fuzzer.
+ */
+export { readCertificate } from "./certificate.ts";
+export { readFields } from "./fields.ts";
+export { decodeProof, encodeProof } from "./proof.ts";
+export { certificateTicket } from "./ticket.ts";
+export { certificateValidator } from "./validator.ts";

@@ -1,0 +1,63 @@
+// The data of a certificate ticket: a count, each certificate as DER with its length, the end in milliseconds, and the signature with its length.
+// Counts, lengths and the end are varints.
+import { Buffer } from "node:buffer";
+import { type KeyObject, sign, verify } from "node:crypto";
+import { LIMITS } from "../../env/index.ts";
+import { type PeerId, UniqueId } from "../../identity/index.ts";
+import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
+
+export const CERTIFICATE_CLASS = UniqueId.from("mosaik/tickets/certificate/1");
+
+/** The certificate's key also signs TLS handshakes. None of those begins like this. */
+const DOMAIN = "mosaik certificate ticket 1\0";
+/** That of an RSA key of 8192 bits. */
+const SIGNATURE_BYTES_MAX = 1_024;
+
+/** The word of a certificate's key that one peer may use the certificate until `untilMs`. */
+export interface CertificateProof {
+  readonly leaf: Uint8Array;
+  /** Each one is the issuer of the one before. */
+  readonly intermediates: readonly Uint8Array[];
+  readonly untilMs: number;
+  readonly signature: Uint8Array;
+}
+
+export function encodeProof({ leaf, intermediates, untilMs, signature }: CertificateProof): Uint8Array {
+  const writer = new ByteWriter().varint(1 + intermediates.length).bytes(leaf);
+  for (const der of intermediates) writer.bytes(der);
+  return writer.varint(untilMs).bytes(signature).finish();
+}
+
+/** @throws DecodeError */
+export function decodeProof(bytes: Uint8Array): CertificateProof {
+  if (bytes.length > LIMITS.ticketBytesMax) throw new DecodeError("a ticket is too large");
+  const reader = new ByteReader(bytes);
+  const count = reader.count(LIMITS.ticketCertificatesMax);
+  const [leaf, ...intermediates] = Array.from({ length: count }, () => reader.bytes(LIMITS.ticketBytesMax));
+  if (leaf === undefined) throw new DecodeError("a ticket without a certificate");
+  const proof = { leaf, intermediates, untilMs: reader.varint(), signature: reader.bytes(SIGNATURE_BYTES_MAX) };
+  reader.end();
+  return proof;
+}
+
+export function signProof(key: KeyObject, peer: PeerId, proof: Omit<CertificateProof, "signature">): CertificateProof {
+  return { ...proof, signature: sign(hashOf(key), signedBytes(peer, proof), { key, dsaEncoding: "ieee-p1363" }) };
+}
+
+export function isProofFor(key: KeyObject, peer: PeerId, proof: CertificateProof): boolean {
+  try {
+    return verify(hashOf(key), signedBytes(peer, proof), { key, dsaEncoding: "ieee-p1363" }, proof.signature);
+  } catch {
+    // Node throws for an ECDSA signature of a wrong length.
+    return false;
+  }
+}
+
+/** The leaf is signed too. Otherwise a peer could move its signature to another certificate of the same key. */
+function signedBytes(peer: PeerId, { leaf, untilMs }: Omit<CertificateProof, "signature">): Uint8Array {
+  return new ByteWriter().fixed(Buffer.from(DOMAIN)).id(peer).varint(untilMs).bytes(leaf).finish();
+}
+
+function hashOf(key: KeyObject): string | null {
+  return key.asymmetricKeyType === "ed25519" ? null : "sha256";
+}

@@ -1,0 +1,64 @@
+import { TicketObjection } from "../../discovery/index.ts";
+import { badOption } from "../../env/index.ts";
+import { readSmallFile } from "../host/files.ts";
+import { checkOptionalTexts, isPem } from "../values.ts";
+import { type ParsedCertificate, readPemCertificates } from "./certificate.ts";
+import { flawOfAuthority } from "./chain.ts";
+
+/** The roots that can be read now. */
+export interface TrustedRoots {
+  readonly roots: readonly ParsedCertificate[];
+  /** Why some are missing. It is undecided, since one of those may have signed a ticket. */
+  readonly failure: TicketObjection | undefined;
+}
+
+/** Roots, or what is wrong with their text. */
+type Parsed = readonly ParsedCertificate[] | string;
+
+/**
+ * Checks the option `roots`, and returns a function that reads them.
+ *
+ * Files are read at each call, and parsed when their text has changed. So `network.update({})` right after a change of a file judges by its new roots.
+ *
+ * @throws `bad-option`
+ */
+export function rootReader(option: unknown): () => TrustedRoots {
+  const sources = checkOptionalTexts("roots", option)?.map((text) => (isPem(text) ? givenRoots(text) : rootFile(text)));
+  if (sources === undefined) throw badOption("roots", "is missing; pass the path of your CA's certificate, or its PEM");
+  return () => {
+    const results = sources.map((read) => read());
+    return {
+      roots: results.flatMap(({ roots }) => roots),
+      failure: results.find(({ failure }) => failure !== undefined)?.failure,
+    };
+  };
+}
+
+function givenRoots(text: string): () => TrustedRoots {
+  const roots = parseRoots(text);
+  if (typeof roots === "string") throw badOption("roots", roots);
+  return () => ({ roots, failure: undefined });
+}
+
+function rootFile(path: string): () => TrustedRoots {
+  let last: { readonly text: string; readonly roots: Parsed } | undefined;
+  return () => {
+    try {
+      const text = readSmallFile(path);
+      if (last?.text !== text) last = { text, roots: parseRoots(text) };
+      if (typeof last.roots === "string") throw new TicketObjection(`${path} ${last.roots}`, { isUndecided: true });
+      return { roots: last.roots, failure: undefined };
+    } catch (cause) {
+      if (TicketObjection.is(cause)) return { roots: [], failure: cause };
+      throw cause;
+    }
+  };
+}
+
+/** A bundle may hold roots that cannot be used. They stay, so that a refusal names their flaw. */
+function parseRoots(text: string): Parsed {
+  const roots = readPemCertificates(text);
+  if (roots === undefined) return "has no certificate as PEM, or a damaged one";
+  const flaws = roots.map(flawOfAuthority);
+  return flaws.includes(undefined) ? roots : `has no usable root: its first certificate ${flaws[0]}`;
+}

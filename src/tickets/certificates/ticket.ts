@@ -1,0 +1,74 @@
+import { createPrivateKey, type KeyObject } from "node:crypto";
+import { type Ticket, TicketObjection } from "../../discovery/index.ts";
+import { badOption, checkFields, LIMITS, runningEnv } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import { readSmallFile } from "../host/files.ts";
+import { checkText, isPem } from "../values.ts";
+import { readPemCertificates } from "./certificate.ts";
+import { type CertificatePath, endOfPath, flawOfLeaf } from "./chain.ts";
+import { isSelfIssued } from "./fields.ts";
+import { CERTIFICATE_CLASS, encodeProof, signProof } from "./proof.ts";
+
+/** A certificate may last for years. The ticket ends sooner, so the node shows a replaced certificate within this time. */
+const TICKET_MS_MAX = 3_600_000;
+
+/**
+ * Shows a certificate of your CA, whose key signs this node's id. A ticket lasts an hour, or until the certificate ends. The files are read anew for
+ * each ticket, so they may be renewed. `certificateValidator` checks the ticket.
+ *
+ * @throws `bad-option`
+ */
+export function certificateTicket(files: {
+  /** The path of a PEM file: the certificate, then its intermediates. */
+  readonly certificate: string;
+  /** The path of a PEM file with the unencrypted key: RSA of at least 2048 bits, P-256, P-384, P-521 or Ed25519. */
+  readonly key: string;
+}): (self: PeerId) => Promise<Ticket> {
+  checkFields(files, "files", ["certificate", "key"], { cert: "it is called `certificate`" });
+  const [certificatePath, keyPath] = [checkPath("certificate", files.certificate), checkPath("key", files.key)];
+  return async (self) => {
+    const nowMs = runningEnv().clock.wallMs();
+    const chain = readChain(certificatePath);
+    const [leaf, ...intermediates] = chain;
+    const key = readKey(keyPath);
+    const endMs = endOfPath(chain);
+    const flaw = nowMs >= endMs ? "has expired; renew it" : flawOfLeaf(leaf, nowMs);
+    if (flaw !== undefined) throw new TicketObjection(`a certificate in ${certificatePath} ${flaw}`);
+    if (!leaf.x509.checkPrivateKey(key)) {
+      const advice = "unless the files are being renewed, put the key's certificate first";
+      throw new TicketObjection(`the key does not belong to the first certificate in ${certificatePath}; ${advice}`);
+    }
+    const untilMs = Math.min(endMs, nowMs + TICKET_MS_MAX);
+    const unsigned = { leaf: leaf.x509.raw, intermediates: intermediates.map(({ x509 }) => x509.raw), untilMs };
+    const data = encodeProof(signProof(key, self, unsigned));
+    if (chain.length > LIMITS.ticketCertificatesMax || data.length > LIMITS.ticketBytesMax) {
+      const room = `${LIMITS.ticketCertificatesMax} certificates and ${LIMITS.ticketBytesMax} bytes`;
+      throw new TicketObjection(`the chain in ${certificatePath} is too long; a ticket has room for ${room}`);
+    }
+    return Object.freeze({ class: CERTIFICATE_CLASS, data, expires: new Date(untilMs) });
+  };
+}
+
+function checkPath(option: string, value: unknown): string {
+  const path = checkText(option, value);
+  if (isPem(path)) throw badOption(option, "must be the path of a file, and is the content of one");
+  return path;
+}
+
+/** Roots are left out, since validators have their own. */
+function readChain(path: string): CertificatePath {
+  const [leaf, ...above] = readPemCertificates(readSmallFile(path)) ?? [];
+  if (leaf === undefined) throw new TicketObjection(`${path} has no certificate as PEM, or a damaged one`);
+  return [leaf, ...above.filter((issuer) => !(isSelfIssued(issuer) && issuer.x509.verify(issuer.key)))];
+}
+
+/** No message has the path, since a key may have been passed in its place. */
+function readKey(path: string): KeyObject {
+  const name = "the file of `key`";
+  const text = readSmallFile(path, name);
+  try {
+    return createPrivateKey(text);
+  } catch {
+    throw new TicketObjection(`${name} has no unencrypted private key as PEM`);
+  }
+}
