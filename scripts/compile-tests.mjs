@@ -14,6 +14,7 @@ const PROGRAMS = [
   "examples/order-book.ts",
   "src/cli/index.ts",
   "test/random/main.ts",
+  "test/access/fetching-process.ts",
   "test/cli/status-process.ts",
   "test/collections/full-process.ts",
   "test/e2e/durable-process.ts",

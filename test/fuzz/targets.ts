@@ -28,6 +28,7 @@ import { inspectionTargets } from "./inspection-targets.ts";
 import { storageTargets } from "./storage-targets.ts";
 import { streamTargets } from "./stream-targets.ts";
 import { type FuzzTarget, id, text } from "./target.ts";
+import { ticketTargets } from "./ticket-targets.ts";
 
 const wireTargets: readonly FuzzTarget[] = [
   {
@@ -128,6 +129,7 @@ export const TARGETS: readonly FuzzTarget[] = [
   ...exportTargets,
   ...streamTargets,
   ...collectionTargets,
+  ...ticketTargets,
 ];
 
 /** Makes a random value of plain data. @param more - makes additional kinds of values */

@@ -1,0 +1,61 @@
+// Leads the paths, host names and ports of a program to stand-ins, so that the program runs as it is written. Each function changes this process for good.
+import type { LookupAddress, LookupOptions } from "node:dns";
+import { createRequire, syncBuiltinESMExports } from "node:module";
+import { isIP, Socket } from "node:net";
+
+const builtin = createRequire(import.meta.url);
+const LOOPBACK: LookupAddress = { address: "127.0.0.1", family: 4 };
+
+export interface Redirects {
+  /** The folder that stands for each folder. */
+  readonly folders?: Readonly<Record<string, string>>;
+  /** The names that lead to 127.0.0.1. No other name has an address, and no name server is asked. */
+  readonly hosts?: readonly string[];
+  /** The host and the port of each SRV name. */
+  readonly services?: Readonly<Record<string, { readonly name: string; readonly port: number }>>;
+  /** The port that is dialled in place of each port. */
+  readonly ports?: Readonly<Record<number, number>>;
+}
+
+/** `folders` is read at each call, so a test may change it. */
+export function redirectFolders(folders: NonNullable<Redirects["folders"]>): void {
+  const fs = builtin("node:fs") as Record<string, (path: unknown, ...more: unknown[]) => unknown>;
+  const moved = (path: unknown): unknown => {
+    const from = Object.keys(folders).find((folder) => typeof path === "string" && path.startsWith(`${folder}/`));
+    return from === undefined ? path : `${folders[from]}${(path as string).slice(from.length)}`;
+  };
+  for (const name of ["openSync", "readFileSync"]) {
+    const original = fs[name];
+    fs[name] = (path, ...more) => original?.(moved(path), ...more);
+  }
+  syncBuiltinESMExports();
+}
+
+export function redirectNetwork({ hosts = [], services = {}, ports = {} }: Redirects): void {
+  const dns = builtin("node:dns");
+  const missing = (name: string): Error => Object.assign(new Error(`no record for ${name}`), { code: "ENOTFOUND" });
+  const lookup = async (host: string, options?: LookupOptions): Promise<LookupAddress | LookupAddress[]> => {
+    if (host !== LOOPBACK.address && !hosts.includes(host)) throw missing(host);
+    return options?.all === true ? [LOOPBACK] : LOOPBACK;
+  };
+  const original = dns.lookup;
+  dns.promises.lookup = lookup;
+  dns.lookup = (host: string, ...more: unknown[]) => {
+    // Node answers for an address by itself.
+    if (isIP(host) !== 0 || hosts.includes(host)) return original(isIP(host) === 0 ? LOOPBACK.address : host, ...more);
+    process.nextTick(more.at(-1) as (cause: Error) => void, missing(host));
+  };
+  dns.promises.Resolver.prototype.resolveSrv = async (name: string) => {
+    if (services[name] === undefined) throw missing(name);
+    return [{ ...services[name], priority: 0, weight: 1 }];
+  };
+  const { connect } = Socket.prototype;
+  Socket.prototype.connect = function (this: Socket, ...args: unknown[]) {
+    // `net.connect` passes its arguments as one array.
+    const options = (Array.isArray(args[0]) ? args[0][0] : args[0]) as { port?: number };
+    const port = ports[Number(options.port)];
+    if (port !== undefined) options.port = port;
+    return Reflect.apply(connect, this, args);
+  };
+  syncBuiltinESMExports();
+}
