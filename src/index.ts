@@ -88,6 +88,7 @@ export {
   defineMachine,
   defineStateMachine,
   type Group,
+  type GroupRule,
   type GroupStatus,
   type Groups,
   type GroupWhen,

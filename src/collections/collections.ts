@@ -6,7 +6,7 @@ import { type CollectionGroup, collectionGroup } from "./group.ts";
 import { Bounds } from "./member/bounds.ts";
 import { CollectionsMember } from "./member/collections-member.ts";
 import { type CollectionsOverview, overviewOf } from "./overview.ts";
-import { type CollectionsMachine, collectionsMachine } from "./state/index.ts";
+import { type CollectionsMachine, collectionsMachine, isUpkeep, type Write } from "./state/index.ts";
 
 /** The collections of this node. */
 export interface Collections {
@@ -15,7 +15,7 @@ export interface Collections {
    * nothing, groups do: take one for all that belongs together, and another for what is large or belongs to others.
    *
    * @throws `bad-option`
-   * @throws `definition-conflict`: the group is open here with a machine, or with another `maxBytes`
+   * @throws `definition-conflict`: the group is open here with a machine, or with another `maxBytes` or `require`
    */
   join(
     name: string,
@@ -130,16 +130,22 @@ export class CollectionsRegistry implements Collections {
   /** @param group - a handle of its own, since those of the program may close before each other */
   #share(group: Group<CollectionsMachine>, maxBytes: number): Shared {
     const { env, groups, selfId, problems, describe, onOpened } = this.#o;
-    const { member, hasSecret } = groups.members.find(({ id }) => id === group.id) as JoinedMember;
-    const own = new CollectionsMember({ env, member, group, selfId });
+    const { member } = groups.members.find(({ id }) => id === group.id) as JoinedMember;
+    member.roles.isUpkeep = (command) => isUpkeep(command as Write);
+    const mayWrite = (): boolean => member.roles.admits("write", selfId);
+    const own = new CollectionsMember({ env, member, group, selfId, mayWrite });
     const bounds = new Bounds({
       env,
       group: group.name,
       room: { peer: selfId, bytesMax: maxBytes },
       member,
-      problems: problems.ofGroup(group.name, hasSecret),
+      problems: {
+        // `update` may hide the group later.
+        begin: (...problem) => problems.ofGroup(group.name, member.isHidden).begin(...problem),
+        end: problems.ofGroup(group.name).end,
+      },
       describe,
-      send: (operations) => own.write(() => ({ operations, resultOf: () => undefined }), {}, BOUND_TIMEOUT_MS),
+      send: (operations) => own.sendUpkeep(operations, BOUND_TIMEOUT_MS),
       end: (cause) => member.shutdown.stop(cause),
     });
     const shared = { group, member: own, bounds, maxBytes, handles: 0 };

@@ -103,9 +103,9 @@ export interface ErrorDetails {
    */
   "bad-option": { readonly option: string };
   /**
-   * The name is open on this network already: a group with another machine or storage, or a producer with another
-   * definition or other options. A module that is loaded again makes new functions with the same text; they are no
-   * conflict.
+   * The name is open on this network already: a group with another machine, storage or `require`, or a producer with
+   * another definition or other options. A module that is loaded again makes new functions with the same text; they are
+   * no conflict, except in `require` of a group.
    */
   "definition-conflict": { readonly name: string };
   /**
@@ -206,6 +206,13 @@ export interface ErrorDetails {
    * @outcome `not-applied`
    */
   "command-unsupported": Rejected<{ members: readonly string[] }>;
+  /**
+   * The group's `require` does not give this node the role that the call needs: `write` for a command, `vote` for
+   * `recover` or an import. `reason` is what the rule says, here or at the leader.
+   *
+   * @outcome `not-applied`
+   */
+  "not-allowed": Rejected<{ reason: string }>;
   /** `leave` of the only voter, while no other member is there to take over. The member stays. */
   "last-voter": object;
   /**

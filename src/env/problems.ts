@@ -9,6 +9,8 @@ export type ProblemCode =
   | "voter-lost"
   | "no-quorum"
   | "no-candidate"
+  | "unfit-voter"
+  | "not-enforced"
   | "rival"
   | "replicas-differ"
   | "storage-full"

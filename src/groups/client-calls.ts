@@ -28,6 +28,7 @@ import {
   resultUnavailable,
   StrongRead,
   type Submission,
+  writeRefused,
 } from "./requests/index.ts";
 import { type BatchOutcome, decodeReceipt, type ReceiptParts } from "./sessions/index.ts";
 import type { Consistency, Deadline } from "./types.ts";
@@ -75,9 +76,11 @@ export class ClientCalls {
       if (values.length === 0) return Promise.resolve({ position, result: toResult(NO_BATCH, values) });
       // This comes before the encoding, so that refused calls cost little during an overload.
       if (proposer.isFull) throw overloaded(values);
+      const permission = this.#member.roles.bits === 0 ? undefined : this.#permissionOf(values);
       const batch = this.#encode(values);
       // Form 2 has values that older members cannot read. `support` tells whether all members can apply the commands.
-      const support = batch.form === 1 ? this.#supportOf(values) : this.#supportOfForm2(values);
+      const agreement = batch.form === 1 ? this.#supportOf(values) : this.#supportOfForm2(values);
+      const support = permission === undefined ? agreement : both(permission, agreement);
       const beginUs = this.#env.clock.monotonicUs();
       const deadlineUs = beginUs + this.#timeoutOf(options.timeoutMs) * 1_000;
       const parts = { batch, values, beginUs, deadlineUs, support, figures: this.#member.figures };
@@ -170,6 +173,26 @@ export class ClientCalls {
     const isOurs = raftNode.replica.sessions.ownerOf(session) === this.#selfId;
     if (isOurs && proposer.session !== session) proposer.wantSession();
     return undefined;
+  }
+
+  /**
+   * Tells later whether this node may write, while its own rule has not decided. Undefined if it may.
+   *
+   * @throws `not-allowed`
+   */
+  #permissionOf(values: readonly unknown[]): Submission["support"] {
+    const { roles, raftNode } = this.#member;
+    const now = roles.standingOf("write", this.#selfId);
+    if (now.type === "admitted") return undefined;
+    if (raftNode?.role === "voter" && roles.isUpkeep !== undefined && values.every(roles.isUpkeep)) return undefined;
+    if (now.type === "refused") throw writeRefused(values, now.reason);
+    return (isLate) => {
+      const standing = roles.standingOf("write", this.#selfId);
+      if (standing.type === "admitted") return "agreed";
+      if (standing.type === "refused") return writeRefused(values, standing.reason);
+      const text = `\`require\` had not judged this node before the deadline, so the command was not sent: ${standing.reason}`;
+      return isLate ? this.#offline(text, values) : "waiting";
+    };
   }
 
   /** Tells later whether these commands may be sent. Undefined, as nearly always, if the group has agreed on all of them. */
@@ -302,13 +325,21 @@ export class ClientCalls {
     if (this.#member.isClosed) throw mosaikError("closed", "the group is closed", { outcome: "not-applied" });
   }
 
-  #offline(message: string): MosaikError {
+  #offline(message: string, rejected: readonly unknown[] = []): MosaikError {
     return mosaikError("group-offline", message, {
       outcome: "not-applied",
       details: { state: this.#member.state },
-      hidden: { rejected: [] },
+      hidden: { rejected },
     });
   }
+}
+
+/** Commands may be sent once both checks agree. */
+function both(first: NonNullable<Submission["support"]>, second: Submission["support"]): Submission["support"] {
+  return (isLate) => {
+    const answer = first(isLate);
+    return answer === "agreed" ? (second?.(isLate) ?? "agreed") : answer;
+  };
 }
 
 /** Stands for the outcomes of a call without commands. */

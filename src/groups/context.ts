@@ -2,6 +2,7 @@ import type { PeerDirectory } from "../discovery/index.ts";
 import type { Env, EventLog, GroupProblems, Logger, Scope, SharedTimers } from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import type { IncarnationId, StorageFactory } from "../storage/index.ts";
+import type { CheckedRule, GroupRoles } from "./access/index.ts";
 import type { Bonds, BondsOptions, SharedLinks } from "./bonds/index.ts";
 import type { Compatibility } from "./compatibility.ts";
 import type { DiskSpace, GroupMonitor, Timing } from "./driver/index.ts";
@@ -33,6 +34,7 @@ export interface MemberContext {
   readonly problems: GroupProblems;
   readonly probe: GroupMonitor | undefined;
   readonly bonds: Bonds;
+  readonly roles: GroupRoles;
   readonly directory: Pick<PeerDirectory, "get">;
   readonly sharedLinks: SharedLinks;
   /** This member never votes, and is connected to a few others only. */
@@ -77,6 +79,8 @@ export type MemberOptions = Pick<
 > &
   Pick<BondsOptions, "endpoint" | "directory" | "secrets" | "settleMs" | "sharedLinks"> & {
     readonly storage: StorageFactory;
+    /** The option `require` of the first `join`. `GroupRoles` has the present one. */
+    readonly rule: CheckedRule;
     /** The timers that all groups of this node share. */
     readonly timers: SharedTimers;
     /** The number of groups on this node. */

@@ -13,6 +13,8 @@ export interface DeployReadinessOptions {
   readonly removeDeadAfterMs: number;
   /** This member may get a vote. */
   readonly isEligible: boolean;
+  /** This node's own `require` does not let it vote. Default: it does. */
+  readonly isRefusedVote?: () => boolean;
   readonly bonds: () => readonly Bond[];
 }
 
@@ -56,6 +58,7 @@ export class DeployReadiness {
   }
 
   #isVacant(raftNode: RaftNode): boolean {
+    if (this.#o.isRefusedVote?.() === true) return false;
     const leader = this.#o.bonds().find(({ peer }) => peer === raftNode.leader);
     if (leader?.machine === undefined) return true;
     if (leader.machine.format > RELEASED_FORMAT) {

@@ -1,4 +1,12 @@
-import { ConditionWaits, type GroupState, MosaikError, mosaikError, queueMicrotask, Scope } from "../env/index.ts";
+import {
+  ConditionWaits,
+  type GroupProblems,
+  type GroupState,
+  MosaikError,
+  mosaikError,
+  queueMicrotask,
+  Scope,
+} from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import {
   CustomCalls,
@@ -7,6 +15,7 @@ import {
   type Storage,
   type StorageFactory,
 } from "../storage/index.ts";
+import { GroupRoles } from "./access/index.ts";
 import {
   type Bond,
   type BondFrame,
@@ -37,6 +46,8 @@ import { Ticker } from "./ticker.ts";
 import { VoterRemoval } from "./voter-removal.ts";
 
 export type JoinOptions = MemberOptions & {
+  /** The problems of the group, for the case that visitors must not see its name. */
+  readonly hiddenProblems: GroupProblems;
   /** The program brought the factory of the store. */
   readonly isCustomStorage: boolean;
 };
@@ -49,6 +60,7 @@ const TICKS_PER_SECOND = 1_000 / TICK_MS;
  */
 export class GroupMember {
   readonly bonds: Bonds;
+  readonly roles: GroupRoles;
   readonly proposer: Proposer;
   readonly reads: ReadRequests;
   readonly conditions = new ConditionWaits("the group");
@@ -86,8 +98,10 @@ export class GroupMember {
   /** Ticks since the last look at slow matters, once a second. */
   #ticks = 0;
 
-  constructor(options: JoinOptions) {
+  constructor(given: JoinOptions) {
+    const options = { ...given, problems: this.#makeProblems(given) };
     this.#o = options;
+    this.roles = new GroupRoles({ ...options, onChange: (peer) => this.#onStandingChange(peer) });
     const { env, selfId, groupId, directory, logger, support } = options;
     this.#advertisedId = options.isObserver ? observersOf(groupId) : groupId;
     this.events = new MemberEvents(logger, options.name, () => ({
@@ -124,16 +138,7 @@ export class GroupMember {
     this.bonds = this.#makeBonds(options);
     this.leaveProtocol = this.#makeLeaveProtocol(options);
     this.voterRemoval = this.#makeVoterRemoval(options);
-    this.shutdown = new Shutdown({
-      name: options.name,
-      logger,
-      isDurable: options.storage.isDurable,
-      scope: this.#scope,
-      bonds: this.bonds,
-      leaveProtocol: this.leaveProtocol,
-      storage: () => this.#storage,
-      onEnd: (cause) => this.#onEnd(cause),
-    });
+    this.shutdown = this.#makeShutdown(options);
     this.#context = this.#makeContext(options);
     this.founder = new Founder({
       context: this.#context,
@@ -153,6 +158,7 @@ export class GroupMember {
       this.bonds.refresh(entry.id);
       this.founder.evaluate();
     });
+    this.roles.prepare(selfId);
     this.#scope.spawn(() => this.#open());
   }
 
@@ -189,6 +195,11 @@ export class GroupMember {
     return this.shutdown.failure ?? this.#machineFailure;
   }
 
+  /** The group has a secret of its own, or a rule for its members. Then only members may see its name and its content. */
+  get isHidden(): boolean {
+    return this.#o.secrets.length > 0 || this.roles.has("member");
+  }
+
   get isClosed(): boolean {
     return this.shutdown.isUnderWay;
   }
@@ -216,16 +227,19 @@ export class GroupMember {
 
   status(): MemberStatus {
     const { electionFactor, neverLeads = false } = this.#o.timing;
+    const vote = this.roles.ownStanding("vote").type;
     return {
       storeId: this.#storage?.storeId ?? NO_STORE,
       isEligible: !this.#o.isObserver,
       isLeaving: this.leaveProtocol.isLeaving,
-      isReluctant: electionFactor > 1 || neverLeads || this.#raftNode?.isSound === false,
+      isReluctant: electionFactor > 1 || neverLeads || vote === "refused" || this.#raftNode?.isSound === false,
       neverLeads,
       isVolatile: !this.#o.storage.isDurable,
       isFull: this.diskSpace.isFull || (this.#raftNode?.isLeader === true && !this.#raftNode.duties.hasRoom),
       left: this.founder.left,
       isRestoring: this.founder.isRestoring,
+      isUnfit: vote !== "admitted",
+      rules: this.roles.bits,
       ...statusOfRaftNode(this.#raftNode),
       ...(this.founder.isBindingRestored ? { isOpen: true } : {}),
     };
@@ -270,8 +284,34 @@ export class GroupMember {
     return new CustomCalls(env, name, this.#scope.signal, (cause) => this.shutdown.onStorageFailure(cause));
   }
 
+  /** Whether the group is hidden may change with `update`, so it is asked for each problem. */
+  #makeProblems({ problems, hiddenProblems }: JoinOptions): GroupProblems {
+    return {
+      get all() {
+        return problems.all;
+      },
+      begin: (...problem) => (this.isHidden ? hiddenProblems : problems).begin(...problem),
+      end: (code, key) => problems.end(code, key),
+      forget: () => problems.forget(),
+    };
+  }
+
+  #makeShutdown({ name, logger, storage }: JoinOptions): Shutdown {
+    return new Shutdown({
+      name,
+      logger,
+      isDurable: storage.isDurable,
+      scope: this.#scope,
+      bonds: this.bonds,
+      leaveProtocol: this.leaveProtocol,
+      storage: () => this.#storage,
+      onEnd: (cause) => this.#onEnd(cause),
+    });
+  }
+
   #makeLeaveProtocol(options: JoinOptions): LeaveProtocol {
     return new LeaveProtocol({
+      roles: this.roles,
       scope: this.#scope,
       bonds: this.bonds,
       conditions: this.conditions,
@@ -286,6 +326,7 @@ export class GroupMember {
 
   #makeVoterRemoval({ env, selfId }: MemberOptions): VoterRemoval {
     return new VoterRemoval({
+      roles: this.roles,
       scope: this.#scope,
       clock: env.clock,
       bonds: this.bonds,
@@ -302,6 +343,7 @@ export class GroupMember {
       group: options.name,
       clock: options.env.clock,
       voters: options.knownVoters,
+      roles: this.roles,
       neverLeads: options.timing.neverLeads === true,
       diskRefusal: () => this.diskSpace.refusal,
       unansweredByStore: () => this.#customCalls?.unanswered,
@@ -333,6 +375,7 @@ export class GroupMember {
       maxVoters,
       removeDeadAfterMs: timing.removeDeadAfterMs,
       isEligible: !isObserver,
+      isRefusedVote: () => this.roles.ownStanding("vote").type === "refused",
       bonds: () => this.bonds.all,
     });
   }
@@ -343,6 +386,7 @@ export class GroupMember {
       ...options,
       scope: this.#scope,
       group: options.groupId,
+      roles: this.roles,
       machine: { name: runtime.name, version: runtime.version, codec: runtime.codecName },
       isResting: () => this.#ticker.isResting,
       status: () => this.status(),
@@ -374,6 +418,7 @@ export class GroupMember {
       ...options,
       scope: this.#scope,
       bonds: this.bonds,
+      roles: this.roles,
       compatibility: this.compatibility,
       diskSpace: this.diskSpace,
       figures: this.figures,
@@ -442,6 +487,7 @@ export class GroupMember {
 
   #onBondUp(bond: Bond): void {
     this.#ticker.stir();
+    this.roles.prepare(bond.peer);
     bond.send({ type: "machine", support: this.compatibility.own });
     this.#lost.noteStatus(bond);
     if (this.#lost.all.length > 0) bond.send({ type: "lost", members: this.#lost.all });
@@ -450,6 +496,19 @@ export class GroupMember {
     // The status may have changed since the hello.
     bond.send({ type: "status", status: this.status() });
     this.founder.onBondChange(bond);
+  }
+
+  /** Called when a rule says something else of a peer, or of this node. */
+  #onStandingChange(peer: PeerId): void {
+    this.bonds.enforce(peer);
+    // A rule may answer while this member decides something else.
+    this.#scope.after(0, () => {
+      this.#ticker.stir();
+      this.bonds.refresh(peer);
+      this.founder.evaluate();
+      this.#onChange();
+      this.#resume();
+    });
   }
 
   #onBondDown(bond: Bond): void {
@@ -489,6 +548,7 @@ export class GroupMember {
         return this.voterRemoval.onReply(bond, frame);
       case "commands-unsupported":
       case "commands-refused":
+      case "write-refused":
         return this.#leaderRoute.onFrame(bond, frame);
       case "read-reply":
         this.#raftNode?.onFrame(bond, frame);
@@ -512,6 +572,7 @@ export class GroupMember {
     if (this.#storage === undefined) return this.health.look(this.state, false);
     this.events.reportRivals();
     if (!this.#scope.isClosed) this.#statusSender.sendProgress(this.status());
+    this.bonds.enforce();
     this.updateProblems();
     this.founder.evaluate();
     this.bonds.refresh();
@@ -573,6 +634,7 @@ export class GroupMember {
   }
 
   #onEnd(cause: MosaikError | undefined): void {
+    this.roles.close();
     this.#o.problems.forget();
     if (cause !== undefined) {
       const text = `this node's member of group \`${this.#o.name}\` ended: ${cause.message}`;
@@ -603,6 +665,8 @@ function statusOfRaftNode(
   | "neverLeads"
   | "left"
   | "isRestoring"
+  | "isUnfit"
+  | "rules"
 > {
   return {
     incarnation: raftNode?.incarnation,

@@ -1,3 +1,4 @@
+import type { Credentials, Standing } from "../discovery/index.ts";
 import {
   badOption,
   kindOf,
@@ -12,6 +13,7 @@ import { type PeerId, type Secret, secretsOf, type UniqueId } from "../identity/
 import { memoryStorageFactory, type StorageFactory } from "../storage/index.ts";
 import type { ProtocolHandler } from "../transport/index.ts";
 import { CLOSE, type Hello, type Link } from "../wire/index.ts";
+import { assertSameRule, checkGroupRule } from "./access/index.ts";
 import { decodeHello, GROUP_FEATURE, GROUP_PROTOCOL, type LinkDecision, SharedLinks } from "./bonds/index.ts";
 import { CheckedGroup } from "./checked-group.ts";
 import { checkTimeout } from "./client-calls.ts";
@@ -51,11 +53,12 @@ export interface GroupCode {
 export const THIS_CODE: GroupCode = {
   versionMin: 1,
   versionMax: 1,
-  features: GROUP_FEATURE.sharedHeartbeats | GROUP_FEATURE.carrier | GROUP_FEATURE.removal,
+  features: GROUP_FEATURE.sharedHeartbeats | GROUP_FEATURE.carrier | GROUP_FEATURE.removal | GROUP_FEATURE.roles,
   logFormat: LOG_FORMAT,
 };
 const DEFAULT_TIMEOUT_MS = 10_000;
 
+/** A member of this node, for the layers above. Its fields follow `update`. */
 export interface JoinedMember {
   readonly name: string;
   readonly id: UniqueId;
@@ -63,6 +66,10 @@ export interface JoinedMember {
   readonly hasSecret: boolean;
   /** The secrets that it accepts, with its own first. Empty if it has none. */
   readonly secrets: readonly Secret[];
+  /** The group has a secret of its own, or `require` says who may be in it. Then only members may see its name and its content. */
+  readonly isHidden: boolean;
+  /** What `require` says of a visitor, as of a peer that wants to be a member. Admits all if there is no such rule. Resolves within `LIMITS.judgeMsMax`. */
+  decide(shown: Credentials): Standing | Promise<Standing>;
   readonly member: GroupMember;
 }
 
@@ -126,6 +133,7 @@ export class GroupRegistry implements Groups {
     if (known !== undefined && known.closing === undefined) {
       if (options.from !== undefined) throw conflict(name, "its own state: an import makes a new group");
       assertSame(name, known.options, memberOptions);
+      if (options.require !== undefined) assertSameRule(name, known.member.roles.rule, memberOptions.rule);
       this.#compareCode(name, known.machine, options.machine);
       return this.#handle(known, timeoutMs, options.machine);
     }
@@ -219,7 +227,9 @@ export class GroupRegistry implements Groups {
     const { version, commandNames } = runtime;
     return {
       ...this.#context,
-      problems: this.#context.problems.ofGroup(name, secrets.length > 0),
+      problems: this.#context.problems.ofGroup(name),
+      hiddenProblems: this.#context.problems.ofGroup(name, true),
+      rule: checkGroupRule(options.require),
       knownVoters: this.#knownVoters,
       timers: this.#timers,
       sharedLinks: this.#sharedLinks,
@@ -280,7 +290,17 @@ export class GroupRegistry implements Groups {
 
 function describe({ member, options }: Joined): JoinedMember {
   const { name, groupId: id, secrets } = options;
-  return { name, id, hasSecret: secrets.length > 0, secrets, member };
+  return {
+    name,
+    id,
+    member,
+    hasSecret: secrets.length > 0,
+    secrets,
+    get isHidden() {
+      return member.isHidden;
+    },
+    decide: (shown) => member.roles.decide(shown),
+  };
 }
 
 /** @throws `bad-option` */

@@ -4,6 +4,7 @@ import type { PeerId, UniqueId } from "../identity/index.ts";
 import type { MemberId } from "../raft/index.ts";
 import type { IncarnationId } from "../storage/index.ts";
 import { CLOSE, type LinkClose } from "../wire/index.ts";
+import type { GroupRoles } from "./access/index.ts";
 import type { Bonds } from "./bonds/index.ts";
 import type { DiskRefusal, Timing } from "./driver/index.ts";
 import { peerOf } from "./entries/index.ts";
@@ -12,6 +13,7 @@ import type { KnownVoters } from "./known-voters.ts";
 import { couldLead } from "./leading/index.ts";
 import type { RaftNode } from "./node/index.ts";
 import { type MissingVoter, type OfflineReason, voterLost, whyOffline } from "./offline-reason.ts";
+import { RoleProblems } from "./role-problems.ts";
 import { SilentVoters } from "./silent-voters.ts";
 
 /** Starts and restarts take less than this. A member that waits for longer says so in the log. */
@@ -39,6 +41,7 @@ export interface HealthView {
   readonly events?: EventLog | undefined;
   readonly directory: PeerDirectory;
   readonly voters: KnownVoters;
+  readonly roles: GroupRoles;
   /** Why the disk refuses what this member writes. */
   readonly diskRefusal: () => DiskRefusal | undefined;
   /** The method that a custom store has not answered for long. */
@@ -60,11 +63,13 @@ export class Health {
   /** How the connections to missing voters ended. */
   readonly #closed = new Map<PeerId, { readonly atUs: number; readonly isOrderly: boolean }>();
   readonly #silentVoters: SilentVoters;
+  readonly #roleProblems: RoleProblems;
   #leader: PeerId | undefined;
 
   constructor(options: HealthView) {
     this.#o = options;
     this.#silentVoters = new SilentVoters(options.clock, options.timing);
+    this.#roleProblems = new RoleProblems({ ...options, describe: (peer) => this.#describe(peer) });
     // A former member that failed may have left problems behind.
     options.problems.forget();
   }
@@ -85,17 +90,22 @@ export class Health {
 
   /** The reason why this member is not online. */
   get offline(): OfflineReason {
-    const { group, expect, groupId, directory, isObserver } = this.#o;
+    const { group, expect, groupId, directory, isObserver, roles } = this.#o;
     const unanswered = this.#unansweredByStore;
     if (unanswered !== undefined && this.#o.raftNode() === undefined) return { code: "waiting", text: unanswered };
     const withoutCandidate = this.#withoutCandidate;
     if (withoutCandidate !== undefined) return { code: "no-candidate", text: withoutCandidate };
     const restoring = this.#o.raftNode() === undefined ? this.#restoring : undefined;
     if (restoring !== undefined) return restoring;
-    const members = this.#o.bonds().all.filter(({ status }) => status.isEligible).length;
+    // A member that is kept out must not be told to recover the group.
+    const barrier = this.#hasMajority && !isObserver ? undefined : this.#roleProblems.barrier;
+    if (barrier !== undefined) return { code: "waiting", text: barrier };
+    const eligible = this.#o.bonds().all.filter(({ status }) => status.isEligible);
+    const members = eligible.filter((bond) => roles.mayVote(bond)).length;
+    const known = directory.inGroup(groupId).length - (eligible.length - members);
     const isCounted = this.#o.raftNode() !== undefined && !isObserver;
     const voters = isCounted ? { count: this.voterCount, missing: this.#missing } : undefined;
-    return whyOffline({ group, expect, voters, members, known: directory.inGroup(groupId).length });
+    return whyOffline({ group, expect, voters, members, known, isUnfit: this.#o.self().status.isUnfit });
   }
 
   /** The reason why an online member is not ready. */
@@ -128,6 +138,7 @@ export class Health {
     if (code === "restore-failed") problems.begin("restore-failed", "", text);
     if (code === "no-quorum") problems.begin("no-quorum", "", text, { quietMs: this.#quietMsOf(this.missingVoters) });
     if (code === "no-candidate") problems.begin("no-candidate", "", text, { quietMs: RESTART_QUIET_MS });
+    if (state !== undefined) this.#roleProblems.look();
     this.#tellRivals();
     this.#tellDisk();
     const unanswered = this.#unansweredByStore;

@@ -6,7 +6,7 @@
  * 1. `ClientCalls` encodes it, and makes the promise of the call: a `PendingCall` (`requests/`).
  * 2. `Proposer` (`requests/`) first opens a session, which is a log entry of its own. In it the command gets a number. The proposer sends the command
  *    again and again until this node has applied it. `LeaderRoute` passes it to the present leader, which may be this node.
- * 3. `CommandCheck` (`leading/`) lets the leader take it if all members know such a command.
+ * 3. `AuthorCheck` and `CommandCheck` (`leading/`) let the leader take it if its author may write, and all members know such a command.
  * 4. `LeaderAppender` (`leading/`) makes log entries, in order and without repetition.
  * 5. `RaftDriver` (`driver/`) gives the entries to the Raft core, which says what to write and what to send. `StoreWriter` writes them.
  * 6. A majority has the entries on disk, so Raft commits them, and `ReplicaRunner` (`replica-runner/`) gets them on each member.
@@ -16,9 +16,10 @@
  * A `GroupMember` owns the parts of one member. Its `Founder` (`founding/`) gives the store an incarnation: it founds the group with others, or follows one
  * that exists. Then a `RaftNode` (`node/`) runs on the store. Members without a vote fetch entries with a `LogFetcher` (`fetching/`).
  *
- * The folders import only those before them: `entries`, `machine`, `sessions`; `replica`; `bonds`; `snapshots`, `requests`; `driver`; `voters`, `fetching`,
+ * The folders import only those before them: `access`, `entries`, `machine`, `sessions`; `replica`; `bonds`; `snapshots`, `requests`; `driver`; `voters`, `fetching`,
  * `failed-commands`, `comparison`; `leading`, `replica-runner`; `node`; `founding`. `docs/internals/groups.md` has states, frames and invariants.
  */
+export type { GroupRule } from "./access/index.ts";
 export { GROUP_PROTOCOL } from "./bonds/index.ts";
 export type { GroupMonitor, LeaderChoice, LogStart, MonitorSource } from "./driver/index.ts";
 export {
@@ -43,6 +44,7 @@ export { KnownVoters } from "./known-voters.ts";
 export { timeOf } from "./leading/index.ts";
 export * from "./machine/index.ts";
 export { Replica } from "./replica/index.ts";
+export { writeRefused } from "./requests/index.ts";
 export type {
   Consistency,
   Deadline,

@@ -1,3 +1,4 @@
+import { GROUP_ROLES } from "./access/index.ts";
 import { peerOf } from "./entries/index.ts";
 import type { GroupMember } from "./group-member.ts";
 
@@ -19,6 +20,7 @@ export function inspectMember(member: GroupMember): object {
     differences: raftNode?.differences ?? [],
     commands: proposer.pending,
     reads: reads.pending,
+    roles: Object.fromEntries(GROUP_ROLES.map((role) => [role, member.roles.ownStanding(role).type])),
     bonds: bonds.all.map(({ peer, status, machine, link }) => ({
       peer,
       status,

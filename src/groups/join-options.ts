@@ -4,7 +4,9 @@ import type { IncarnationId } from "../storage/index.ts";
 import type { Timing } from "./driver/index.ts";
 import type { GroupTuning, OpenOptions, RoleOptions } from "./types.ts";
 
-const JOIN_OPTIONS = "machine expect leadership timeoutMs secret maxVoters storage discard from tuning".split(" ");
+const JOIN_OPTIONS = "machine expect leadership timeoutMs secret require maxVoters storage discard from tuning".split(
+  " ",
+);
 const IN_CREATE = "`Network.create(name, options)` has it";
 const MACHINE = "a machine is given as `{ machine: Counter, expect: 3 }`";
 const EXPECT = "`expect` says how many members found the group";
@@ -17,6 +19,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   ),
   ...Object.fromEntries("name commands queries state".split(" ").map((name) => [name, MACHINE])),
   ...Object.fromEntries("size members replicas nodes count quorum".split(" ").map((name) => [name, EXPECT])),
+  ...Object.fromEntries(["write", "vote"].map((name) => [name, `it goes into \`require: { ${name}: ... }\``])),
   observer: '`leadership: "observer"` says it',
 };
 const TUNING =

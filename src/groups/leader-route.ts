@@ -2,6 +2,7 @@ import { MosaikError, queueMicrotask } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import type { Term } from "../raft/index.ts";
 import type { Bond, BondFrame } from "./bonds/index.ts";
+import type { NumberedBatch } from "./entries/index.ts";
 import type { RaftNode } from "./node/index.ts";
 import type { Proposer, ReadRequests } from "./requests/index.ts";
 
@@ -40,6 +41,7 @@ export class LeaderRoute {
     if (frame.type === "commands-refused") this.#proposer.onRefused(frame.session, frame.expected);
     else if (frame.type === "commands-unsupported")
       this.#proposer.onUnsupported(frame.session, frame.number, frame.members);
+    else if (frame.type === "write-refused") this.#proposer.onWriteRefused(frame.reason);
     else if (frame.type === "read-reply") this.#reads.onReply(frame.request, frame.index);
   }
 
@@ -57,15 +59,25 @@ export class LeaderRoute {
       get noRoomAt() {
         return raftNode.duties.hasRoom ? undefined : pathOf(raftNode.driver.refusal);
       },
-      openSession: (key) => raftNode.duties.openSession(key, this.#selfId),
+      openSession: (key) => {
+        if (this.#mayWrite(raftNode)) raftNode.duties.openSession(key, this.#selfId);
+      },
       closeSession: (key) => raftNode.duties.closeSession(key, this.#selfId),
       send: (session, batches) => {
+        if (!this.#mayWrite(raftNode, batches)) return false;
         const answer = raftNode.commands.fromSelf(session, batches);
         // The proposer is still sending, so the answer comes a moment later.
         if (answer !== undefined) queueMicrotask(() => this.#onAnswer(answer));
         return answer === undefined;
       },
     });
+  }
+
+  /** Checks this node as its leader checks any author. The rule may have changed since a call began. */
+  #mayWrite(raftNode: RaftNode, batches?: readonly NumberedBatch[]): boolean {
+    const verdict = raftNode.authors.judge(this.#selfId, batches);
+    if (typeof verdict === "object") queueMicrotask(() => this.#onAnswer(verdict));
+    return verdict === "allowed";
   }
 
   #there(bond: Bond): void {

@@ -1,6 +1,6 @@
 import { equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { incarnation, peer, statusOf } from "../../test/groups/kit.ts";
+import { incarnation, NO_ROLES, peer, statusOf } from "../../test/groups/kit.ts";
 import { ConditionWaits, Scope, VirtualWorld } from "../env/index.ts";
 import type { Bond } from "./bonds/bond.ts";
 import type { Bonds } from "./bonds/bonds.ts";
@@ -24,6 +24,7 @@ describe("a reader that leaves", () => {
       const env = world.env("cyd");
       const raftNode = { role: "reader", incarnation: OURS, leader: peer("bob"), voters: [] } as unknown as RaftNode;
       const leaveProtocol = new LeaveProtocol({
+        roles: NO_ROLES,
         scope: new Scope(env, () => {}),
         bonds: { all: [deposed, leader] } as unknown as Bonds,
         conditions: new ConditionWaits("the group"),

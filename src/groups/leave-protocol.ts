@@ -9,6 +9,7 @@ import {
 import type { PeerId } from "../identity/index.ts";
 import type { MemberId } from "../raft/index.ts";
 import type { IncarnationId } from "../storage/index.ts";
+import { type GroupRoles, notAllowed } from "./access/index.ts";
 import type { Bond, Bonds, MemberStatus } from "./bonds/index.ts";
 import { peerOf } from "./entries/index.ts";
 import type { RaftNode } from "./node/index.ts";
@@ -17,6 +18,7 @@ import { waitWithin } from "./wait-within.ts";
 export interface LeaveProtocolOptions {
   readonly scope: Scope;
   readonly bonds: Bonds;
+  readonly roles: Pick<GroupRoles, "assertOwn" | "mayVote" | "standingOf">;
   readonly conditions: ConditionWaits;
   readonly selfId: PeerId;
   /** This member may get a vote. */
@@ -84,13 +86,17 @@ export class LeaveProtocol {
    * Has the leader hand over, also if it is another member.
    *
    * @throws `group-offline` leadership did not change in time. The outcome is `not-applied` if the leader was never asked
+   * @throws `not-allowed`
    */
   async transfer(to: PeerId | undefined, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
     const raftNode = this.#o.raftNode();
+    if (raftNode?.role !== "voter") this.#o.roles.assertOwn("write", "move the leadership of this group");
     const before = raftNode?.leader;
     if (raftNode === undefined || before === undefined)
       throw this.#offline("there is no leader that could hand over", "not-applied");
     if (to === before) return;
+    const standing = to === undefined ? undefined : this.#o.roles.standingOf("vote", to);
+    if (standing?.type === "refused") throw notAllowed("hand over to a member that may not vote", standing.reason);
     if (to !== undefined && this.#o.bonds.get(to)?.status.neverLeads === true)
       throw this.#offline('this member joined with `leadership: "never"`', "not-applied");
     if (raftNode.isLeader) raftNode.duties.handOver(to);
@@ -171,7 +177,7 @@ export class LeaveProtocol {
     const there = inSight.filter(([member]) => others.includes(member));
     const staying = there.filter(([, { isLeaving }]) => !isLeaving);
     if (there.length + 1 < majority || staying.length >= majority) return false;
-    return inSight.some(([, status]) => status.isEligible && !status.isLeaving && !status.neverLeads);
+    return inSight.some(([member, status]) => this.#couldTakeOver(peerOf(member), status));
   }
 
   /** True if this member may have a vote. A reader may have become a voter without knowing it yet. */
@@ -213,9 +219,12 @@ export class LeaveProtocol {
     const raftNode = this.#o.isSucceeding() ? undefined : this.#o.raftNode();
     if (raftNode === undefined || raftNode.voters.some((voter) => peerOf(voter) !== this.#o.selfId)) return false;
     return !this.#o.bonds.all.some(
-      ({ status: { isEligible, isLeaving, neverLeads, incarnation } }) =>
-        isEligible && !isLeaving && !neverLeads && incarnation === raftNode.incarnation,
+      ({ peer, status }) => this.#couldTakeOver(peer, status) && status.incarnation === raftNode.incarnation,
     );
+  }
+
+  #couldTakeOver(peer: PeerId, status: MemberStatus): boolean {
+    return this.#o.roles.mayVote({ peer, status }) && !status.isLeaving && !status.neverLeads;
   }
 
   #offline(message: string, outcome?: Outcome): MosaikError {

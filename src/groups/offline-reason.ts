@@ -16,6 +16,8 @@ export interface OfflineView {
   readonly voters: { readonly count: number; readonly missing: readonly MissingVoter[] } | undefined;
   /** The number of connected members that can vote. */
   readonly members: number;
+  /** This member may not vote, so it is no founder. Default: false. */
+  readonly isUnfit?: boolean;
   /** The number of other members that can vote, as discovery knows them. */
   readonly known: number;
 }
@@ -27,7 +29,7 @@ export interface OfflineReason {
 }
 
 /** Tells why the group has no leader, as far as this member knows. */
-export function whyOffline({ group, expect, voters, members, known }: OfflineView): OfflineReason {
+export function whyOffline({ group, expect, voters, members, known, isUnfit }: OfflineView): OfflineReason {
   const name = `\`${group}\``;
   const refused = known > members ? `; ${known - members} more known, but not connected: the log says why` : "";
   if (voters?.count === 0)
@@ -43,8 +45,11 @@ export function whyOffline({ group, expect, voters, members, known }: OfflineVie
   }
   if (expect === undefined)
     return { code: "waiting", text: `no member of group ${name} that votes is connected${refused}` };
-  if (members + 1 >= expect) return { code: "waiting", text: `group ${name} has its founders, and begins` };
-  const waits = `group ${name} waits for its founders, and ${members + 1} of ${expect} are here (\`expect\`)${refused}`;
+  const founders = members + (isUnfit === true ? 0 : 1);
+  if (founders >= expect) return { code: "waiting", text: `group ${name} has its founders, and begins` };
+  const waits = `group ${name} waits for its founders, and ${founders} of ${expect} are here (\`expect\`)${refused}`;
+  if (isUnfit === true)
+    return { code: "waiting", text: `${waits}; this node does not fit \`require.vote\`, so start members that do` };
   return { code: "waiting", text: `${waits}; start the others, with the same \`bootstrap\` and \`secret\`` };
 }
 

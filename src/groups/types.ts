@@ -1,6 +1,7 @@
 import type { Conditions, GroupState, Handle, OneOrMore, Options, Receipt, Subscription, Wait } from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import type { StorageFactory } from "../storage/index.ts";
+import type { GroupRule } from "./access/index.ts";
 import type {
   AnyMachine,
   Applied,
@@ -81,6 +82,8 @@ export type OpenOptions = Options<{
    * array, the first is shown and all are accepted.
    */
   secret: OneOrMore<string>;
+  /** Who may be in the group, who may write, and who may vote. Default: all nodes of the network may do all of it. */
+  require: GroupRule;
   /**
    * The operator's answer to `when.rival`: if this node's store belongs to the group with this id, it is set aside, and
    * the member joins the other one.
@@ -116,7 +119,7 @@ export interface Groups {
    * another handle of the same member.
    *
    * @throws `bad-option`
-   * @throws `definition-conflict`: the group is open here with another machine or storage
+   * @throws `definition-conflict`: the group is open here with another machine, storage or `require`
    */
   join<M extends AnyMachine = NoMachine>(
     name: string,
@@ -177,8 +180,8 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
    *   `outcomeOf`
    * @throws `command-rejected`: the command threw a `Rejection`
    * @throws `command-failed`: the command threw something else, which is the `cause`. It had no effect
-   * @throws `schema-rejected`, `not-encodable`, `too-large`, `overloaded`, `command-unsupported`, `storage-full`: it
-   *   was not applied
+   * @throws `schema-rejected`, `not-encodable`, `too-large`, `overloaded`, `command-unsupported`, `storage-full`,
+   *   `not-allowed`: it was not applied
    * @throws `machine-failed`: the machine of this member cannot go on, as when its code is too old for the group
    */
   execute<const X extends CommandOf<M>>(command: X, options?: Deadline): Promise<Positioned<CommandResult<M, X>>>;
@@ -239,6 +242,7 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
    * sees the new leader.
    *
    * @throws `group-offline`: there was no new leader before the deadline
+   * @throws `not-allowed`: this node neither votes nor may write, or the peer does not fit `require.vote`
    */
   transferLeadership(to?: PeerId, options?: Wait): Promise<void>;
   /**
@@ -248,6 +252,7 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
    *
    * @throws `remove-refused`, with a `reason`: the voter may be alive, for example
    * @throws `group-offline`: no leader did it before the deadline
+   * @throws `not-allowed`: this node neither votes nor may write
    */
   removeVoter(voter: PeerId, options?: Wait): Promise<void>;
   /**
@@ -281,6 +286,7 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
    * store is in place. After an error nothing has changed.
    *
    * @throws `recover-refused`, with a `reason`
+   * @throws `not-allowed`: this node does not fit `require.vote`
    * @throws `machine-failed`: the machine cannot go on, or threw at an entry that was not committed
    * @throws `storage-full`: there is no room for a second copy
    */

@@ -10,6 +10,7 @@ import {
 } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import type { MemberId } from "../raft/index.ts";
+import { type GroupRoles, notAllowed } from "./access/index.ts";
 import { type Bond, type Bonds, GROUP_FEATURE, type RemovalFrame } from "./bonds/index.ts";
 import { peerOf } from "./entries/index.ts";
 import type { RaftNode } from "./node/index.ts";
@@ -17,11 +18,13 @@ import { waitWithin } from "./wait-within.ts";
 
 /** The leader forgets a request that is not repeated. */
 const ASK_EVERY_MS = 500;
+const REMOVE = "remove a voter of this group";
 
 interface VoterRemovalOptions {
   readonly scope: Scope;
   readonly clock: Clock;
   readonly bonds: Bonds;
+  readonly roles: GroupRoles;
   readonly conditions: ConditionWaits;
   readonly selfId: PeerId;
   readonly raftNode: () => RaftNode | undefined;
@@ -50,9 +53,10 @@ export class VoterRemoval {
   /**
    * Resolves once this member knows that the removal is committed. A new leader is asked anew.
    *
-   * @throws `remove-refused`; `group-offline` there is no leader, or it did not do it in time; the reason of `signal`
+   * @throws `remove-refused`, `not-allowed`; `group-offline` there is no leader, or it did not do it in time; the reason of `signal`
    */
   async run(peer: PeerId, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    if (this.#o.raftNode()?.role !== "voter") this.#o.roles.assertOwn("write", REMOVE);
     const voters = this.#o.raftNode()?.voters ?? [];
     const voter = voters.find((one) => peerOf(one) === peer);
     if (voter === undefined) throw refused("no-voter");
@@ -123,7 +127,9 @@ export class VoterRemoval {
 
   #failure({ answer, unanswered }: Request, wasAsked: boolean): MosaikError {
     if (answer !== undefined && answer.answer !== "due" && unanswered.size === 0)
-      return refused(answer.answer, answer.waitMs);
+      return answer.answer === "not-allowed"
+        ? notAllowed(REMOVE, "it does not fit `require.write` of the leader")
+        : refused(answer.answer, answer.waitMs);
     const text = wasAsked
       ? "the leader did not remove the voter in time"
       : "there is no leader that could remove a voter";
@@ -134,7 +140,7 @@ export class VoterRemoval {
 }
 
 function isFinal(answer: Answer | undefined): boolean {
-  return answer?.answer === "answers" || answer?.answer === "needed";
+  return answer?.answer === "answers" || answer?.answer === "needed" || answer?.answer === "not-allowed";
 }
 
 const REASONS: Readonly<Record<RemoveRefusal, string>> = {

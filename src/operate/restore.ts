@@ -15,9 +15,10 @@ export interface FoundGroup {
   readonly isRestoring: boolean;
 }
 
-/** Tells what this node knows of a group, which it need not have joined. */
+/** Tells what this node knows of a group, which it need not have joined. @throws `not-allowed` if it has joined, and may not vote */
 export function findForRestore({ groups, networkId }: OperatedNode, name: string): FoundGroup {
   const joined = groups.members.find((one) => one.name === name);
+  joined?.member.roles.assertOwn("vote", `restore group \`${name}\``);
   return {
     id: groupIdOf(networkId, name),
     hasBegun: joined?.member.incarnation !== undefined,

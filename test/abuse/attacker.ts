@@ -156,6 +156,8 @@ async function bond(
     isVolatile: false,
     neverLeads: false,
     isRestoring: false,
+    isUnfit: false,
+    rules: 0,
     index: 0,
     left: [],
     last: { index: 0, term: 0 },

@@ -267,6 +267,8 @@ function status(chance: FuzzRandom): MemberStatus {
     origins: origins(chance),
     distance: chance.below(17),
     isRestoring: isFree && chance.isOneIn(4),
+    isUnfit: chance.isOneIn(4),
+    rules: chance.below(8),
   };
 }
 

@@ -73,6 +73,8 @@ class Mallory {
       isVolatile: false,
       neverLeads: false,
       isRestoring: false,
+      isUnfit: false,
+      rules: 0,
       index: 0,
       left: [],
       last: { index: 0, term: 0 },

@@ -1,6 +1,7 @@
-import { ok } from "node:assert/strict";
+import { fail, ok } from "node:assert/strict";
 import fc from "fast-check";
 import { type Env, LIMITS } from "../../src/env/index.ts";
+import { checkGroupRule, GroupRoles } from "../../src/groups/access/index.ts";
 import { chunksOf, HASH_BYTES, type SnapshotFrame } from "../../src/groups/bonds/snapshot-frames.ts";
 import type { MemberStatus } from "../../src/groups/bonds/status.ts";
 import { memberId } from "../../src/groups/entries/member-id.ts";
@@ -171,6 +172,8 @@ export function statusOf(change: Partial<MemberStatus>): MemberStatus {
     isVolatile: false,
     neverLeads: false,
     isRestoring: false,
+    isUnfit: false,
+    rules: 0,
     term: 0,
     leader: undefined,
     position: 0,
@@ -182,3 +185,13 @@ export function statusOf(change: Partial<MemberStatus>): MemberStatus {
     ...change,
   };
 }
+
+/** The roles of a group without `require`. */
+export const NO_ROLES = new GroupRoles({
+  name: "group",
+  selfId: peer("self"),
+  rule: checkGroupRule(undefined),
+  directory: { watch: () => fail("a group without `require` watches nobody") },
+  problems: { begin: () => {}, end: () => {} },
+  onChange: () => {},
+});

@@ -9,7 +9,7 @@ import { LeaveProtocol } from "../../src/groups/leave-protocol.ts";
 import type { RaftNode } from "../../src/groups/node/index.ts";
 import type { PeerId } from "../../src/identity/index.ts";
 import { lead } from "../../src/operate/lead.ts";
-import { peer, statusOf, store } from "../groups/kit.ts";
+import { NO_ROLES, peer, statusOf, store } from "../groups/kit.ts";
 
 const memberOf = (name: string) => memberId(peer(name), store(name));
 const never = new AbortController().signal;
@@ -35,6 +35,7 @@ async function leadFrom(
   const names = new Map(["ada", "bob", "cyd"].map((name) => [peer(name), { name, addresses: [] }]));
   return world.run(async () => {
     const leaveProtocol = new LeaveProtocol({
+      roles: NO_ROLES,
       scope: new Scope(world.env("dan"), () => {}),
       bonds: {
         get: (id: PeerId) => bonds.get(id) as Bond | undefined,

@@ -34,6 +34,8 @@ const FREE: MemberStatus = {
   isVolatile: false,
   neverLeads: false,
   isRestoring: false,
+  isUnfit: false,
+  rules: 0,
   term: 0,
   leader: undefined,
   position: 0,

@@ -20,6 +20,7 @@ import {
   type Kind,
   LockCollection,
   OPERATION_TYPES,
+  type Operation,
   type StoredEntry,
 } from "../state/index.ts";
 import type { Access, Request } from "./access.ts";
@@ -41,6 +42,8 @@ export interface MemberParts {
     "state" | "isLeader" | "position" | "execute" | "outcomeOf" | "close"
   >;
   readonly selfId: PeerId;
+  /** False unless `require.write` admits this node. Default: it does. */
+  readonly mayWrite?: () => boolean;
 }
 
 export interface LockFigures {
@@ -62,6 +65,8 @@ const DUTY_TIMEOUT_MS = 5_000;
 export class CollectionsMember {
   readonly #o: MemberParts;
   readonly #sender: Sender;
+  /** Sends the upkeep of a voter that may not write. */
+  #upkeepSender: Sender | undefined;
   readonly #watches = new Watches();
   readonly #expiry: Expiry;
   readonly leases: Leases;
@@ -78,8 +83,7 @@ export class CollectionsMember {
   constructor(parts: MemberParts) {
     const { env, member, group, selfId } = parts;
     this.#o = parts;
-    const until = <T>(probe: () => T | undefined, wait: Wait): Promise<T> => this.until(probe, wait);
-    this.#sender = new Sender({ env, group, state: () => this.applied, live: () => this.#live, until });
+    this.#sender = this.#newSender();
     this.leases = new Leases({
       env,
       client: this.#sender.client,
@@ -92,9 +96,7 @@ export class CollectionsMember {
       env,
       led: () => (group.isLeader ? this.#live : undefined),
       timeMs: () => member.timeMs,
-      send: async (operations) => {
-        await this.#sender.write(() => ({ operations, resultOf: () => undefined }), {}, DUTY_TIMEOUT_MS);
-      },
+      send: (operations) => this.sendUpkeep(operations, DUTY_TIMEOUT_MS),
     });
     this.#stopListening = member.conditions.listen(() => this.#look());
   }
@@ -146,6 +148,17 @@ export class CollectionsMember {
       throw wrongCall("transaction", `a transaction writes by its \`on\`: ${mend}`);
     }
     return this.#sender.write(request, options, defaultMs);
+  }
+
+  /**
+   * Sends what a voter does for the group itself. Each command of a client renews its leases, and a process that may not write must lose them. So such a
+   * process sends these commands as another client.
+   */
+  async sendUpkeep(operations: readonly Operation[], timeoutMs: number): Promise<void> {
+    const mayWrite = this.#o.mayWrite?.() ?? true;
+    if (!mayWrite) this.#upkeepSender ??= this.#newSender();
+    const sender = (mayWrite ? undefined : this.#upkeepSender) ?? this.#sender;
+    await sender.write(() => ({ operations, resultOf: () => undefined }), {}, timeoutMs);
   }
 
   assertAlone(method: string): void {
@@ -233,6 +246,12 @@ export class CollectionsMember {
     this.#expiry.stop();
     this.#watches.close();
     await this.#o.group.close();
+  }
+
+  #newSender(): Sender {
+    const { env, group } = this.#o;
+    const until = <T>(probe: () => T | undefined, wait: Wait): Promise<T> => this.until(probe, wait);
+    return new Sender({ env, group, state: () => this.applied, live: () => this.#live, until });
   }
 
   /** The state of the replica. Undefined while it is being replaced. */

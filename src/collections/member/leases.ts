@@ -75,7 +75,7 @@ export class Leases {
     return this.#claims.size > 0;
   }
 
-  /** Waits for a lock, also while there is no leader. @throws the reason of `signal`; `closed`, `group-full`, `overloaded` */
+  /** Waits for a lock, also while there is no leader. @throws the reason of `signal`; `closed`, `group-full`, `overloaded`, `not-allowed` */
   acquire(request: LockRequest, { signal }: Wait): Promise<HeldLease> {
     return withAnySignal([signal, this.#closed.signal], async (either) => {
       for (;;) {
@@ -167,11 +167,17 @@ export class Leases {
     this.#awaitsRenewal = false;
     try {
       await this.#send([]);
-    } catch {
+    } catch (error) {
+      if (MosaikError.is(error, "not-allowed")) this.#forgetLapsed();
       return false;
     }
     if (this.#o.state()?.ownKeys?.hasLapsed === true) await this.#putAgain();
     return true;
+  }
+
+  /** A process that may not write cannot release its claims. The group ends them with their leases, and then there is nothing to try again. */
+  #forgetLapsed(): void {
+    for (const claim of [...this.#late]) if (claim.isKnown && this.#found(claim) === undefined) this.#onReleased(claim);
   }
 
   /** Writes keys again that lapsed while this process could not be heard. */
@@ -219,6 +225,7 @@ export class Leases {
 
   /** Puts the claim into the group's line. */
   async #ask(claim: Claim): Promise<void> {
+    let mayBeKnown = false;
     while (claim.state === "wanted") {
       try {
         const token = await this.#send([claim.acquisition(this.#o.peer, true)]);
@@ -229,6 +236,9 @@ export class Leases {
         else if (this.#o.state() !== undefined && this.#found(claim) === undefined) void this.#release(claim);
         return;
       } catch (error) {
+        // A claim that never reached the group needs no release, which would be refused as well.
+        if (MosaikError.is(error, "not-allowed") && !mayBeKnown && claim.state === "wanted") this.#drop(claim);
+        mayBeKnown ||= MosaikError.is(error, "outcome-unknown");
         // The group knows the claim by its number, so it counts once.
         if (!MosaikError.is(error, "group-offline", "outcome-unknown")) throw error;
       }

@@ -1,5 +1,5 @@
 import { type Env, MosaikError, mosaikError, type Receipt, type Wait, withAnySignal } from "../../env/index.ts";
-import { type Deadline, type Group, mayStayUnhandledIn, type Positioned } from "../../groups/index.ts";
+import { type Deadline, type Group, mayStayUnhandledIn, type Positioned, writeRefused } from "../../groups/index.ts";
 import {
   type CallOutcome,
   type CollectionsMachine,
@@ -48,7 +48,7 @@ interface RepeatedCall<R> {
 }
 
 /** What one command is made of. `resultOf`: the program may ask for its result later. */
-type Attempt = Pick<Request<unknown>, "notes" | "operations"> & Partial<Pick<Request<unknown>, "resultOf">>;
+type Attempt = Pick<Request<unknown>, "notes" | "operations"> & Partial<Pick<Request<unknown>, "resultOf" | "values">>;
 
 /** What became of one command. */
 type WriteOutcome = { readonly position: number } & ({ readonly answer: WriteAnswer } | Refused);
@@ -271,7 +271,14 @@ export class Sender {
   }
 
   /** What became of a command whose call failed. If the error says all that is known, it is thrown again. */
-  async #outcomeAfter(error: unknown, { resultOf }: Attempt, call: number, options: Deadline): Promise<WriteOutcome> {
+  async #outcomeAfter(
+    error: unknown,
+    { resultOf, values }: Attempt,
+    call: number,
+    options: Deadline,
+  ): Promise<WriteOutcome> {
+    // The group hands its command back, and the caller wants its own values.
+    if (MosaikError.is(error, "not-allowed")) throw writeRefused(values ?? [], error.details.reason);
     if (resultOf !== undefined && MosaikError.is(error, "outcome-unknown")) {
       keepLatest(this.#doubtful, error.details.receipt, { call, resultOf });
     }

@@ -3,6 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import { KIND, KIND_TEXT, type Kind } from "./collection.ts";
 import { type Operation, operationType } from "./operation.ts";
+import type { Write } from "./write.ts";
 
 // What the members do for the group itself. Such operations wait for nobody.
 
@@ -104,6 +105,12 @@ const stay = operationType<Stay>({
     return true;
   },
 });
+
+/** True for a command that only keeps the group in order. A voter sends such commands also if it may not write. */
+export function isUpkeep({ notes, operations }: Write): boolean {
+  const codes: readonly number[] = [expireType.code, forget.code, bound.code];
+  return notes.length === 0 && operations.length > 0 && operations.every(({ code }) => codes.includes(code));
+}
 
 /** Keys that one command of the leader looks at. */
 export const EXPIRED_KEYS_MAX = Math.min(1_024, LIMITS.transactionStepsMax);

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { peer, statusOf, store } from "../../../test/groups/kit.ts";
+import { NO_ROLES, peer, statusOf, store } from "../../../test/groups/kit.ts";
 import type { PeerDirectory } from "../../discovery/index.ts";
 import { LIMITS, Problems, Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import { hash, type PeerId } from "../../identity/index.ts";
@@ -76,6 +76,7 @@ class Bench {
       endpoint: {} as Endpoint,
       directory: { inGroup: () => this.#lookUp(), get: () => undefined } as unknown as PeerDirectory,
       secrets: [],
+      roles: NO_ROLES,
       machine: MACHINE,
       support: { format: LOG_FORMAT, version: 1, commands: [] },
       isObserver: false,

@@ -15,7 +15,8 @@ import {
 } from "./handshake.ts";
 import { MemberVersions } from "./member-versions.ts";
 import { ObserverPeers, observersOf } from "./observer-peers.ts";
-import type { SharedLinks } from "./shared-links.ts";
+import { Refusals } from "./refusals.ts";
+import { GROUP_FEATURE, type SharedLinks } from "./shared-links.ts";
 import { isSameProgress, isSameStatus, type MemberStatus } from "./status.ts";
 import { KnownStores } from "./store-history.ts";
 
@@ -52,7 +53,18 @@ interface DialState {
   controller: AbortController | undefined;
   /** A dial was answered, refused or failed since the peer's entry last changed. */
   wasTried: boolean;
+  /** The peer answered the last dial, and had not judged this node yet. */
+  isJudging: boolean;
 }
+
+const FIRST_DIAL: Readonly<DialState> = {
+  failures: 0,
+  absences: 0,
+  timer: undefined,
+  controller: undefined,
+  wasTried: false,
+  isJudging: false,
+};
 
 export interface BondsOptions extends BondHandshakeOptions {
   readonly env: Env;
@@ -94,6 +106,7 @@ export class Bonds {
   readonly #bondedBefore = new Set<PeerId>();
   readonly #knownStores = new KnownStores();
   readonly #handshake: BondHandshake;
+  readonly #refusals: Refusals;
   readonly #observerPeers: ObserverPeers | undefined;
   readonly #unsubscribe: () => void;
   /** The id under which observers of this group advertise themselves. */
@@ -105,12 +118,14 @@ export class Bonds {
     this.#o = options;
     this.#observers = observersOf(options.group);
     this.#handshake = new BondHandshake(options, this.#knownStores);
+    this.#refusals = new Refusals(options.env.clock);
     this.memberVersions = new MemberVersions(() => options.env.clock.monotonicUs(), options.settleMs);
     options.sharedLinks.enter(options.group, this.#observers);
     this.#unsubscribe = options.sharedLinks.onDialled((by) => this.#awaitPeerDial(by));
     if (!options.isObserver) return;
     const trying = (): ReadonlySet<PeerId> => new Set(this.#attempts.keys());
-    this.#observerPeers = new ObserverPeers({ ...options, bonds: () => this.all, trying });
+    const isAdmitted = (peer: PeerId): boolean => this.#isAdmitted(peer);
+    this.#observerPeers = new ObserverPeers({ ...options, bonds: () => this.all, trying, isAdmitted });
   }
 
   /** All connections, sorted by peer id. */
@@ -123,10 +138,42 @@ export class Bonds {
     return this.#bonds.get(peer);
   }
 
-  /** Advertised members without a connection whose first dial has not ended yet. */
+  get isObserver(): boolean {
+    return this.#o.isObserver;
+  }
+
+  /** Advertised members without a connection whose first dial has not ended yet, or that a rule keeps apart from this one, though they may serve. */
   get untried(): readonly PeerId[] {
     const ids = this.#observerPeers === undefined ? this.#wanted() : [...this.#attempts.keys()];
-    return ids.filter((id) => !this.#bonds.has(id) && this.#attempts.get(id)?.wasTried !== true);
+    const untried = ids.filter((id) => !this.#bonds.has(id) && this.#attempts.get(id)?.wasTried !== true);
+    return [...new Set([...untried, ...this.undecided, ...this.refusing])];
+  }
+
+  /** Advertised members that have not judged this node yet, or that this node has not judged yet. */
+  get undecided(): readonly PeerId[] {
+    const { roles, directory, group } = this.#o;
+    const judging = [...this.#attempts].filter(([, { isJudging }]) => isJudging).map(([peer]) => peer);
+    if (!roles.has("member")) return judging;
+    const ids = directory.inGroup(group).map(({ id }) => id);
+    return [...judging, ...ids.filter((id) => roles.standingOf("member", id).type === "undecided")];
+  }
+
+  /** Members whose `require` has refused this node lately. */
+  get refusing(): readonly PeerId[] {
+    return this.#refusals.peers;
+  }
+
+  /** Disconnects the members that `require` does not admit any more, and reports those that it keeps out. @param peer - default: all */
+  enforce(peer?: PeerId): void {
+    const { roles, directory, group } = this.#o;
+    if (!roles.has("member") || this.#isClosed) return;
+    for (const bond of this.all) {
+      const isMeant = bond.isOpen && (peer === undefined || bond.peer === peer);
+      const objection = isMeant ? this.#handshake.objectionTo(bond.peer) : undefined;
+      if (objection !== undefined) void bond.close(objection.refuse, objection.reason);
+    }
+    // Two members that refuse each other never dial, so nothing else would report it.
+    if (peer === undefined) for (const { id } of directory.inGroup(group)) this.#handshake.objectionTo(id);
   }
 
   /** Called when discovery's view of the group changed. The peer `changed` is dialled without waiting for its back-off. */
@@ -155,6 +202,10 @@ export class Bonds {
   accept(hello: Hello, stream: ProvenLink): LinkDecision {
     const refusal = this.#refusal(decodeHello(hello.payload), stream, "dial");
     const attempt = this.#attempts.get(stream.remoteId);
+    if (refusal?.refuse === CLOSE.unknownPeer) {
+      // An earlier version would take this member for absent at once. It repeats the dial for a while if the store seems to open.
+      return (hello.features & GROUP_FEATURE.roles) === 0 ? { ...refusal, refuse: CLOSE.groupNotFound } : refusal;
+    }
     if (refusal !== undefined) {
       // A dial to this peer would fail for the same reason, so founding need not wait for one.
       if (attempt !== undefined) attempt.wasTried ||= refusal.refuse !== CLOSE.groupNotFound;
@@ -175,7 +226,10 @@ export class Bonds {
   onLink(link: Link): void {
     if (this.#isClosed) return turnAway(link, CLOSE.gracefulShutdown, "left");
     const hello = decodeHello(link.remotePayload);
-    // Since the hello came, another connection may have shown that this store was given up, or other observers took the last places.
+    // Since the hello came, the peer may have been revoked, another connection may have shown that this store was given up, or other observers took the
+    // last places.
+    const objection = this.#handshake.objectionTo(link.remoteId);
+    if (objection !== undefined) return turnAway(link, objection.refuse, objection.reason);
     const doubt = this.#knownStores.refusalOf(link.remoteId, hello.status.storeId, hello.openings);
     if (doubt !== undefined) return turnAway(link, CLOSE.groupStaleStore, doubt);
     if (this.#isCrowded(link.remoteId, hello.status)) return turnAway(link, CROWDED.refuse, CROWDED.reason);
@@ -207,11 +261,20 @@ export class Bonds {
   /** The peers to connect to. A member without an incarnation asks observers too, since they may remember a group whose voters are away. */
   #wanted(): readonly PeerId[] {
     const { directory, group, selfId } = this.#o;
-    const members = directory.inGroup(group).map(({ id }) => id);
+    const admitted = (id: UniqueId): PeerId[] =>
+      directory
+        .inGroup(id)
+        .map((entry) => entry.id)
+        .filter((peer) => this.#isAdmitted(peer));
+    const members = admitted(group);
     if (this.#o.status().incarnation !== undefined) return members;
-    const observers = directory.inGroup(this.#observers).map(({ id }) => id);
+    const observers = admitted(this.#observers);
     const later = observers.filter((id) => id > selfId);
     return [...members, ...later, ...observers.filter((id) => id < selfId)].slice(0, members.length + WITNESSES);
+  }
+
+  #isAdmitted(peer: PeerId): boolean {
+    return this.#o.roles.standingOf("member", peer).type === "admitted";
   }
 
   #updateObserverPeers(acquaintances: ObserverPeers): void {
@@ -234,7 +297,7 @@ export class Bonds {
   }
 
   #try(peer: PeerId, delayMs: number): void {
-    const attempt: DialState = { failures: 0, absences: 0, timer: undefined, controller: undefined, wasTried: false };
+    const attempt: DialState = { ...FIRST_DIAL };
     this.#attempts.set(peer, attempt);
     this.#arm(peer, attempt, delayMs);
   }
@@ -288,6 +351,11 @@ export class Bonds {
     const entry = this.#o.directory.get(peer);
     if (entry === undefined && this.#observerPeers !== undefined) this.#attempts.delete(peer);
     if (entry === undefined || this.#isClosed || this.#bonds.has(peer) || attempt.controller !== undefined) return;
+    // The hello tells this member's status, so a peer that is not admitted is not dialled. An observer may have chosen it as the leader.
+    if (!this.#isAdmitted(peer)) {
+      this.#attempts.delete(peer);
+      return this.#observerPeers?.onFailed(peer, false);
+    }
     const controller = new AbortController();
     attempt.controller = controller;
     let dialled: ProvenLink | undefined;
@@ -330,8 +398,12 @@ export class Bonds {
   }
 
   #onDialFailed(peer: PeerId, attempt: DialState, error: DialError | LinkRefused | DecodeError): void {
+    attempt.isJudging = error instanceof LinkRefused && error.close.code === CLOSE.unknownPeer;
+    // The peer may lack this node's entry, which its rule needs.
+    if (attempt.isJudging) this.#o.directory.introduce(peer);
     const isOpening = error instanceof LinkRefused && error.close.code === CLOSE.groupNotFound;
-    if (isOpening && ++attempt.absences <= RETRIES_OPENING_MAX) return this.#armWithin(peer, attempt, RETRY_OPENING_MS);
+    if ((isOpening || attempt.isJudging) && ++attempt.absences <= RETRIES_OPENING_MAX)
+      return this.#armWithin(peer, attempt, RETRY_OPENING_MS);
     attempt.failures++;
     attempt.wasTried = true;
     if (error instanceof LinkRefused) this.#onRefused(peer, error.close);
@@ -352,7 +424,11 @@ export class Bonds {
     this.#arm(peer, attempt, ceilingMs / 2 + this.#o.env.random.below(Math.ceil(ceilingMs / 2) + 1));
   }
 
-  #onRefused(peer: PeerId, { code, reason, by }: LinkClose): void {
+  #onRefused(peer: PeerId, close: LinkClose): void {
+    const { code, reason, by } = close;
+    // `objectionTo` has reported this member's own refusal, with its reason.
+    if (code === CLOSE.groupNotAllowed && by === "us") return;
+    this.#refusals.note(peer, close);
     this.#handshake.report(peer, code, reason);
     if (code === CLOSE.groupStaleStore && by === "peer") this.#o.handlers.onDoubted(peer);
   }
@@ -365,6 +441,7 @@ export class Bonds {
     this.#attempts.delete(link.remoteId);
     this.#observerPeers?.onBonded(link.remoteId);
     this.#handshake.onBonded(link.remoteId);
+    this.#refusals.onBonded(link.remoteId);
     this.#knownStores.remember(link.remoteId, hello.status.storeId, hello.openings);
     const isReleased = this.#o.support.format === RELEASED_FORMAT;
     const bond = new Bond(link, hello.status, this.#o.env.clock.monotonicUs(), isReleased);
@@ -393,7 +470,8 @@ export class Bonds {
         this.#sorted = undefined;
         this.memberVersions.onGone(from.peer);
         this.#o.handlers.onClose(from, close);
-        if (close.code === CLOSE.groupStaleStore) this.#onRefused(from.peer, close);
+        if (close.code === CLOSE.groupStaleStore || close.code === CLOSE.groupNotAllowed)
+          this.#onRefused(from.peer, close);
         if (close.code === CLOSE.groupCrowded) this.#observerPeers?.onFailed(from.peer, true);
         this.refresh();
       },

@@ -51,6 +51,8 @@ const status: fc.Arbitrary<MemberStatus> = fc
     }),
     fc.nat(DISTANCE_MAX),
     fc.boolean(),
+    fc.boolean(),
+    fc.nat(7),
   )
   .map(
     ([
@@ -65,6 +67,8 @@ const status: fc.Arbitrary<MemberStatus> = fc
       origins,
       distance,
       isRestoring,
+      isUnfit,
+      rules,
     ]) => ({
       storeId,
       incarnation: bound,
@@ -86,6 +90,8 @@ const status: fc.Arbitrary<MemberStatus> = fc
       origins,
       distance,
       isRestoring: bound === undefined && isRestoring,
+      isUnfit,
+      rules,
     }),
   );
 
@@ -186,9 +192,16 @@ const frame: fc.Arbitrary<BondFrame> = fc.oneof(
   record({
     type: fc.constant("remove-voter-reply" as const),
     voter: arbitraryMember,
-    answer: fc.constantFrom("due" as const, "answers" as const, "needed" as const, "heard-lately" as const),
+    answer: fc.constantFrom(
+      "due" as const,
+      "answers" as const,
+      "needed" as const,
+      "heard-lately" as const,
+      "not-allowed" as const,
+    ),
     waitMs: arbitraryNumber,
   }),
+  record({ type: fc.constant("write-refused" as const), reason: fc.string({ maxLength: 240 }) }),
   record({
     type: fc.constant("failures" as const),
     incarnation: arbitraryIncarnation,
@@ -330,6 +343,19 @@ describe("frames of a bond", () => {
     deepEqual(grown(time), time);
     throws(() => grown({ type: "read", request: 1 }), DecodeError);
     throws(() => grown({ type: "dissolve", incarnation: incarnation("x") }), DecodeError);
+  });
+
+  it("the rules of a member are flags in the last byte of its status, which is 0 without `require`", () => {
+    const lastByte = (change: Partial<MemberStatus>): number | undefined =>
+      encodeFrame({ type: "status", status: statusOf(change) }).payload.at(-1);
+    const changes = [{}, { isUnfit: true }, { rules: 1 }, { rules: 2 }, { rules: 4 }];
+    deepEqual(changes.map(lastByte), [0, 2, 4, 8, 16]);
+  });
+
+  it("`write-refused` has these bytes, may grow, and its reason stays one line", () => {
+    const { kind, payload } = encodeFrame({ type: "write-refused", reason: "no\n" });
+    deepEqual([kind, Buffer.from(payload).toString("hex")], [62, "036e6f0a"]);
+    deepEqual(decodeFrame(62, Buffer.from("036e6f0aff", "hex")), { type: "write-refused", reason: "no " });
   });
 
   it("a status without its second byte of flags is that of a member without a backup to restore", () => {

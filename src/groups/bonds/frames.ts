@@ -15,6 +15,7 @@ import {
   writeBatch,
   writeSupport,
 } from "../entries/index.ts";
+import { ACCESS_FRAMES, type AccessFrame, isAccessFrame, readAccessFrame, writeAccessFrame } from "./access-frames.ts";
 import {
   COMPARISON_FRAMES,
   type ComparisonFrame,
@@ -74,6 +75,7 @@ export const FRAME = {
   ...COMPARISON_FRAMES,
   ...MERGE_FRAMES,
   ...REMOVAL_FRAMES,
+  ...ACCESS_FRAMES,
 } as const;
 
 /** The highest number that 988204b knows. It skips later kinds. Those may get more fields, since their readers ignore what follows the known ones. */
@@ -192,6 +194,7 @@ export type BondFrame =
   | ComparisonFrame
   | MergeFrame
   | RemovalFrame
+  | AccessFrame
   | SnapshotFrame;
 
 const writer = new ByteWriter(4096);
@@ -233,6 +236,7 @@ function readOpenings(reader: ByteReader): StoreHistory {
 export function encodeFrame(frame: BondFrame): { readonly kind: number; readonly payload: Uint8Array } {
   if (frame.type === "merge-ask" || frame.type === "merge-reply") return finish(writeMergeFrame(writer, frame));
   if (isRemovalFrame(frame)) return finish(writeRemovalFrame(writer, frame));
+  if (isAccessFrame(frame)) return finish(writeAccessFrame(writer, frame));
   switch (frame.type) {
     case "status":
       writeStatus(writer, frame.status);
@@ -256,12 +260,8 @@ export function encodeFrame(frame: BondFrame): { readonly kind: number; readonly
       writeSupport(writer, frame.support);
       return finish(FRAME.machine);
     case "read":
-      writer.varint(frame.request);
-      return finish(FRAME.read);
     case "read-reply":
-      writer.varint(frame.request).bool(frame.index !== undefined);
-      if (frame.index !== undefined) writer.varint(frame.index);
-      return finish(FRAME.readReply);
+      return finish(writeRead(frame));
     case "fetch":
       writer.id(frame.incarnation);
       writeLogPosition(writer, frame.after);
@@ -307,6 +307,15 @@ function writeRaft(frame: Extract<BondFrame, { type: "raft" | "shared-raft" }>):
   writer.fixed(frame.binding).varint(frame.messages.length);
   for (const message of frame.messages) writeMessage(writer, message);
   return frame.type === "raft" ? FRAME.raft : FRAME.sharedRaft;
+}
+
+/** @returns the frame's number */
+function writeRead(frame: Extract<BondFrame, { type: "read" | "read-reply" }>): number {
+  writer.varint(frame.request);
+  if (frame.type === "read") return FRAME.read;
+  writer.bool(frame.index !== undefined);
+  if (frame.index !== undefined) writer.varint(frame.index);
+  return FRAME.readReply;
 }
 
 /** @returns the frame's number */
@@ -419,7 +428,8 @@ function decodeBody(kind: number, reader: ByteReader): BondFrame | undefined {
         readOutcomeFrame(kind, reader) ??
         readComparisonFrame(kind, reader) ??
         readMergeFrame(kind, reader) ??
-        readRemovalFrame(kind, reader)
+        readRemovalFrame(kind, reader) ??
+        readAccessFrame(kind, reader)
       );
   }
 }

@@ -2,6 +2,7 @@ import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
 import { LIMITS, type Logger, type ProblemReporter } from "../../env/index.ts";
 import { type PeerId, type Secret, SecretProofs, UniqueId } from "../../identity/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../../wire/index.ts";
+import type { GroupRoles } from "../access/index.ts";
 import { type BondHello, encodeHello } from "./frames.ts";
 import type { MemberStatus } from "./status.ts";
 import type { KnownStores, StoreHistory } from "./store-history.ts";
@@ -12,6 +13,7 @@ const EXPECTED: ReadonlySet<number> = new Set([
   CLOSE.groupCrowded,
   CLOSE.groupNotFound,
   CLOSE.gracefulShutdown,
+  CLOSE.unknownPeer,
 ]);
 
 /** A reported refusal counts as solved after this time without another one. A refused peer tries again sooner. */
@@ -32,6 +34,7 @@ export interface BondHandshakeOptions {
   /** The group's own secrets. If there are none, the network's proof is enough. */
   readonly secrets: readonly Secret[];
   readonly machine: BondHello["machine"];
+  readonly roles: Pick<GroupRoles, "has" | "standingOf">;
   readonly logger: Logger;
   readonly problems: ProblemReporter;
   readonly directory: Pick<PeerDirectory, "get">;
@@ -43,8 +46,8 @@ export interface BondHandshakeOptions {
 }
 
 /**
- * Makes and checks the hellos of members. Two members connect only if both know the secret, run the same machine, and have stores that are no old
- * copies.
+ * Makes and checks the hellos of members. Two members connect only if both know the secret, fit each other's `require`, run the same machine, and have
+ * stores that are no old copies.
  */
 export class BondHandshake {
   readonly #o: BondHandshakeOptions;
@@ -89,6 +92,8 @@ export class BondHandshake {
         reason: "the group's secret was not proved: `join` needs the same `secret` on all members",
       };
     }
+    const objection = this.objectionTo(peer);
+    if (objection !== undefined) return objection;
     if (this.#o.openings().count === 0 || hello.openings.count === 0)
       return { refuse: CLOSE.groupNotFound, reason: "the store is not open yet" };
     const doubt = this.#knownStores.refusalOf(peer, hello.status.storeId, hello.openings);
@@ -104,6 +109,15 @@ export class BondHandshake {
       `machine \`${name}\` with codec \`${codec}\` here, \`${hello.machine.name}\` with \`${hello.machine.codec}\` there`;
     this.report(peer, CLOSE.groupMismatch, reason);
     return { refuse: CLOSE.groupMismatch, reason };
+  }
+
+  /** Why `require` keeps this peer out, for now or for good. The peer is not told what the rule says. Undefined if it is admitted. */
+  objectionTo(peer: PeerId): BondRefusal | undefined {
+    const standing = this.#o.roles.standingOf("member", peer);
+    if (standing.type === "admitted") return undefined;
+    if (standing.type === "undecided") return { refuse: CLOSE.unknownPeer, reason: "not judged yet" };
+    this.report(peer, CLOSE.groupNotAllowed, `\`require\` of this node does not admit it: ${standing.reason}`);
+    return { refuse: CLOSE.groupNotAllowed, reason: "its `require` does not admit this node" };
   }
 
   /** Called when the peer is connected. A problem that was reported before is solved. */

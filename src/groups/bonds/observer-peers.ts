@@ -31,6 +31,8 @@ export interface ObserverPeersOptions {
   readonly directory: PeerDirectory;
   readonly status: () => MemberStatus;
   readonly bonds: () => readonly Bond[];
+  /** Default: all peers are. */
+  readonly isAdmitted?: (peer: PeerId) => boolean;
   /** Peers that are being dialled. */
   readonly trying: () => ReadonlySet<PeerId>;
 }
@@ -142,7 +144,11 @@ export class ObserverPeers {
   }
 
   #idsIn(group: UniqueId): PeerId[] {
-    return this.#o.directory.inGroup(group).map(({ id }) => id);
+    const { directory, isAdmitted = () => true } = this.#o;
+    return directory
+      .inGroup(group)
+      .map(({ id }) => id)
+      .filter(isAdmitted);
   }
 
   #nowUs(): number {

@@ -11,9 +11,10 @@ import { memberId, peerOf, storeOf } from "../entries/index.ts";
  * - `needed`: it is alive, and without it the other voters would have no majority.
  * - `heard-lately`: it is silent, and may still come back.
  * - `due`: the leader removes it now.
+ * - `not-allowed`: the asker neither votes nor may write.
  */
 export type RemovalAnswer = (typeof ANSWERS)[number];
-const ANSWERS = ["due", "answers", "needed", "heard-lately"] as const;
+const ANSWERS = ["due", "answers", "needed", "heard-lately", "not-allowed"] as const;
 
 /** Frames by which an operator's node has the leader remove a lost voter. They go only to peers that show `GROUP_FEATURE.removal`. */
 export type RemovalFrame =

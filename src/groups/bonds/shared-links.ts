@@ -12,6 +12,8 @@ export const GROUP_FEATURE = {
   carrier: 2,
   /** The node removes a lost voter if an operator asks for it. */
   removal: 4,
+  /** The node knows `require` of groups, and waits while a member has not judged it. */
+  roles: 8,
 } as const;
 
 /** A link with a longer queue carries no heartbeats of other groups, since they could come too late. */

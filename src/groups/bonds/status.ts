@@ -57,6 +57,10 @@ export interface MemberStatus {
   readonly distance: number;
   /** It is free, and a backup waits on its node. The group begins with that one, so nobody else founds it. Earlier versions do not report this. */
   readonly isRestoring: boolean;
+  /** Its own `require` does not let it vote, or has not decided yet. Earlier versions do not report this. */
+  readonly isUnfit: boolean;
+  /** The roles for which it has a rule, as `RULE_BIT`. It enforces no others. Earlier versions report none. */
+  readonly rules: number;
 }
 
 /** Entries are not fetched over so many hops. They would be old, or go round in a circle. */
@@ -80,7 +84,9 @@ const FLAG = {
   neverLeads: 128,
 } as const;
 /** The first byte of flags is full. Later versions may set more of these. */
-const MORE_FLAG = { restoring: 1 } as const;
+const MORE_FLAG = { restoring: 1, unfit: 2 } as const;
+/** `rules` takes the flags 4, 8 and 16 of that byte. */
+const RULES = { shift: 2, mask: 7 } as const;
 
 /** True if the two differ in their progress at most. */
 export function isSameStatus(a: MemberStatus, b: MemberStatus): boolean {
@@ -100,7 +106,9 @@ export function isSameStatus(a: MemberStatus, b: MemberStatus): boolean {
     a.neverLeads === b.neverLeads &&
     a.left.length === b.left.length &&
     a.distance === b.distance &&
-    a.isRestoring === b.isRestoring
+    a.isRestoring === b.isRestoring &&
+    a.isUnfit === b.isUnfit &&
+    a.rules === b.rules
   );
 }
 
@@ -135,7 +143,8 @@ export function writeStatus(writer: ByteWriter, status: MemberStatus): void {
   writeLogPosition(writer, status.last);
   writeOrigins(writer, status.origins);
   writer.varint(status.distance);
-  writer.u8(status.isRestoring ? MORE_FLAG.restoring : 0);
+  const moreFlags = (status.isRestoring ? MORE_FLAG.restoring : 0) | (status.isUnfit ? MORE_FLAG.unfit : 0);
+  writer.u8(moreFlags | (status.rules << RULES.shift));
 }
 
 /** @throws DecodeError */
@@ -179,6 +188,8 @@ export function readStatus(reader: ByteReader): MemberStatus {
     origins,
     distance,
     isRestoring: role === "free" && (moreFlags & MORE_FLAG.restoring) !== 0,
+    isUnfit: (moreFlags & MORE_FLAG.unfit) !== 0,
+    rules: (moreFlags >> RULES.shift) & RULES.mask,
   };
 }
 

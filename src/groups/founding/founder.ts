@@ -4,9 +4,10 @@ import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Entry, MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId, Storage, StorageWrite } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
+import { notAllowed } from "../access/index.ts";
 import { type Bond, LEFT_MAX, type MemberStatus } from "../bonds/index.ts";
 import type { MemberContext } from "../context.ts";
-import { decodeGenesis, ENTRY_GENESIS, encodeGenesis, memberId } from "../entries/index.ts";
+import { decodeGenesis, ENTRY_GENESIS, encodeGenesis, memberId, peerOf } from "../entries/index.ts";
 import { RaftNode } from "../node/index.ts";
 import type { Replica } from "../replica/index.ts";
 import { loadStore, loadStoreOrClose, type StoreContent } from "../snapshots/index.ts";
@@ -78,6 +79,8 @@ export class Founder {
   #extinct: readonly IncarnationId[] = [];
   /** Incarnations that named this member while it had a backup to restore. */
   #declined: readonly IncarnationId[] = [];
+  /** A first entry that names this member, and waits until the rules have judged all members. */
+  #unjudged: Entry | undefined;
   /** The incarnations of the last warning that the bootstrap addresses lead to two groups. */
   #undecided = "";
   /** Since then a lone leader sees free members, and no other incarnation. */
@@ -185,8 +188,21 @@ export class Founder {
   evaluate(): void {
     if (this.#storage === undefined || this.#isBusy || this.#o.context.scope.isClosed) return;
     this.merging.update();
+    if (this.#imported !== undefined && this.#refuseImport()) return;
+    const offered = this.#unjudged;
+    this.#unjudged = undefined;
+    if (offered !== undefined) this.onGenesis(offered);
+    if (this.#isBusy) return;
     if (this.#raftNode !== undefined) this.#giveUpIfLost(this.#raftNode);
     else this.#take(this.#decide());
+  }
+
+  /** Stops a member that is to found the group from an export, and may not vote. @returns true if it has stopped */
+  #refuseImport(): boolean {
+    const { roles, selfId, onStop } = this.#o.context;
+    const standing = roles.standingOf("vote", selfId);
+    if (standing.type === "refused") onStop(notAllowed("found this group from an export", standing.reason));
+    return standing.type === "refused";
   }
 
   /** Called at each change of this member's role, and once a second. */
@@ -216,6 +232,13 @@ export class Founder {
     const storage = this.#storage;
     if (storage === undefined || this.#raftNode !== undefined || this.#o.expect === undefined) return;
     if (!voters.includes(memberId(this.#o.context.selfId, storage.storeId))) return;
+    const { roles, bonds } = this.#o.context;
+    const standings = voters.map((voter) => roles.standingOf("vote", peerOf(voter)).type);
+    this.#unjudged = undefined;
+    // The founder may not know of the member that has refused this one, and that may serve the group.
+    if (standings.includes("refused") || bonds.refusing.length > 0) return;
+    if (standings.includes("undecided") || bonds.undecided.length > 0) this.#unjudged = entry;
+    if (this.#unjudged !== undefined) return;
     if (this.isRestoring) {
       if (!this.#declined.includes(incarnation)) this.#declined = [...this.#declined, incarnation].slice(-LEFT_MAX);
       return this.evaluate();
@@ -294,12 +317,13 @@ export class Founder {
   }
 
   #view(): FoundingView {
-    const { untried } = this.#o.context.bonds;
+    const { untried, undecided, refusing } = this.#o.context.bonds;
     return {
-      self: this.#self(),
+      self: this.#judged(this.#self()),
       expect: this.#o.expect,
       others: this.#others(),
       untried,
+      isKeptApart: undecided.length + refusing.length > 0,
       isSurroundingsKnown: this.#o.directory.isBootstrapped && untried.length === 0,
       guides: this.#o.directory.bootstrapPeers,
       discarded: this.#o.discard,
@@ -550,7 +574,15 @@ export class Founder {
   }
 
   #others(): Seen[] {
-    return this.#o.context.bonds.all.map(({ peer, status }) => ({ peer, status }));
+    return this.#o.context.bonds.all.map(({ peer, status }) => this.#judged({ peer, status }));
+  }
+
+  /** For founding, a member that may not vote is not eligible. */
+  #judged(seen: Seen): Seen {
+    const { peer, status } = seen;
+    return !status.isEligible || this.#o.context.roles.mayVote(seen)
+      ? seen
+      : { peer, status: { ...status, isEligible: false } };
   }
 
   #nowUs(): number {

@@ -19,6 +19,8 @@ export interface FoundingView {
   readonly others: readonly Seen[];
   /** Members that discovery knows, and that may still connect. */
   readonly untried: readonly PeerId[];
+  /** A member has refused this one, or one of the two has not judged the other yet. That member may serve the group. Default: false. */
+  readonly isKeptApart?: boolean;
   /** A bootstrap address answered (or there is none), and each known member was connected or refused. A lone founder waits for this. */
   readonly isSurroundingsKnown: boolean;
   /** Peers at the bootstrap addresses. Their incarnation wins over rivals, which may belong to another cluster that was reached by mistake. */
@@ -52,6 +54,7 @@ export type FoundingStep =
  * 3. With `expect: 1` a member founds alone after one delay, once there is nobody left to ask.
  * 4. A member with a backup to restore founds alone, whatever `expect` says. The others wait for it. Of several, the one with the lowest id founds. They
  *    wait for it however long its disk takes.
+ * 5. Nobody founds while a rule keeps it apart from a member. In the view, only members that fit `require.vote` are eligible.
  */
 export function decideFounding(view: FoundingView): FoundingStep {
   const kept = view.others.filter(({ status }) => status.incarnation !== view.discarded);
@@ -60,7 +63,7 @@ export function decideFounding(view: FoundingView): FoundingStep {
   const [incarnation] = open;
   if (open.length > 1) return { type: "undecided", incarnations: open };
   if (incarnation !== undefined) return { type: "follow", incarnation };
-  if (view.expect === undefined || !view.self.status.isEligible) return { type: "wait" };
+  if (view.expect === undefined || !view.self.status.isEligible || view.isKeptApart === true) return { type: "wait" };
   const { isRestoring } = view.self.status;
   const leads = ({ status }: Seen): boolean => status.leader !== undefined && !isDeclined(status, view.declined);
   if (view.others.some(leads)) return { type: "wait" };

@@ -213,6 +213,8 @@ export class Merging {
     const { incarnation, isOpen, position } = bond.status;
     if (incarnation === undefined || incarnation === this.#o.discard) return false;
     if (bond.machine === undefined || isReleased(bond)) return false;
+    // The group must not pass to a founder that had no right to found it.
+    if (bond.status.leader === bond.peer && !this.#o.context.roles.admits("vote", bond.peer)) return false;
     if (this.#nowUs() < (this.#notAgainUs.get(incarnation) ?? 0)) return false;
     if (staysBefore({ incarnation, isOpen }, raftNode)) return true;
     // The other leader asks this one, unless its group is used. It may take a moment to say so.

@@ -1,6 +1,6 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { incarnation, memoryStore, peer, statusOf, store } from "../../../test/groups/kit.ts";
+import { incarnation, memoryStore, NO_ROLES, peer, statusOf, store } from "../../../test/groups/kit.ts";
 import type { PeerDirectory } from "../../discovery/index.ts";
 import { Scope, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
@@ -63,6 +63,7 @@ class Bench {
     runtime,
     compatibility: { own: { format: LOG_FORMAT } },
     bonds: { untried: [] },
+    roles: NO_ROLES,
     isLeaving: () => false,
   } as unknown as MemberContext;
 

@@ -3,6 +3,7 @@ import { MosaikError, mosaikError, type RecoverRefusal } from "../../env/index.t
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Index, LogPosition } from "../../raft/index.ts";
 import type { IncarnationId, Successor } from "../../storage/index.ts";
+import { notAllowed } from "../access/index.ts";
 import type { MemberContext } from "../context.ts";
 import { memberId } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
@@ -15,6 +16,7 @@ import { writeNewIncarnation } from "./new-incarnation.ts";
 /** A living member may need this long to be found and connected. Recovery waits so long after the last open question. */
 const LOOK_AROUND_MS = 1_000;
 const LOOK_EVERY_MS = 50;
+const RECOVER = "begin this group anew";
 
 function refused(reason: RecoverRefusal, peers: readonly PeerId[] = []): MosaikError<"recover-refused"> {
   return mosaikError("recover-refused", REASONS[reason], { outcome: "not-applied", details: { reason, peers } });
@@ -96,7 +98,7 @@ export class Recovery {
    * Recovers the group.
    *
    * @param timeoutMs - the time to read the store and to look for other members
-   * @throws `recover-refused`; what `prepareRecovery` throws: nothing changed
+   * @throws `recover-refused`, `not-allowed`; what `prepareRecovery` throws: nothing changed
    */
   async run(force: RecoverForce, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
     if (this.#isUnderWay) throw refused("under-way");
@@ -109,7 +111,7 @@ export class Recovery {
     }
   }
 
-  /** The reason why `run` would refuse at once. Without one it looks around, and may still find one. */
+  /** The reason why `run` would refuse at once. Without one it looks around, and may still find one. @throws `not-allowed` */
   refusal(): MosaikError<"recover-refused"> | undefined {
     try {
       this.#recoverable(false);
@@ -158,7 +160,9 @@ export class Recovery {
     let knownSinceUs: number | undefined;
     for (;;) {
       const nowUs = context.env.clock.monotonicUs();
-      if (isLoaded()) {
+      const isJudged = context.roles.standingOf("vote", context.selfId).type !== "undecided";
+      if (!isJudged && nowUs >= deadlineUs) throw notAllowed(RECOVER, "`require.vote` has not judged it in time");
+      if (isLoaded() && isJudged) {
         const raftNode = this.#recoverable(force === "all");
         knownSinceUs = this.#isSurroundingsKnown ? (knownSinceUs ?? nowUs) : undefined;
         if (force === "all" || (knownSinceUs !== undefined && nowUs - knownSinceUs >= LOOK_AROUND_MS * 1_000))
@@ -175,10 +179,11 @@ export class Recovery {
     return this.#o.directory.isBootstrapped && this.#o.context.bonds.untried.length === 0;
   }
 
-  /** @throws `recover-refused`; the reason of the member's end */
+  /** @throws `recover-refused`, `not-allowed`; the reason of the member's end */
   #recoverable(isForced: boolean): RaftNode {
     const { context, raftNode, others, isEligible } = this.#o;
     context.scope.signal.throwIfAborted();
+    context.roles.assertOwn("vote", RECOVER);
     // A member that leaves sets its store aside. A new one would be left behind.
     if (context.isLeaving()) throw refused("leaving");
     return assertRecoverable({ raftNode: raftNode(), others: others(), isEligible, isForced });

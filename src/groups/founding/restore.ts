@@ -50,6 +50,12 @@ export class Restore {
   get reason(): WaitingReason | undefined {
     if (this.#backup === undefined) return undefined;
     if (this.#refusal !== undefined) return { isRefused: true, text: this.#refusal };
+    const standing = this.#context.roles.standingOf("vote", this.#context.selfId);
+    if (standing.type === "refused") {
+      const why = `this node may not vote (\`not-allowed\`: ${standing.reason})`;
+      const mend = "move it to another node by `mosaik restore`, and delete this one";
+      return { isRefused: true, text: this.#refusalOf(this.#backup.path, why, mend) };
+    }
     const begins = `${this.#group} begins with the backup that waits on this node`;
     const until = this.#read === undefined ? "once it is read" : "once another node answers, since the group may exist";
     return { isRefused: false, text: `${begins}, ${until}` };
@@ -151,6 +157,10 @@ export class Restore {
   }
 
   #refuse(path: string, reason: string, mend: string): void {
-    this.#refusal = `${this.#group} does not begin, since the backup in ${path} cannot be restored: ${reason}; ${mend}`;
+    this.#refusal = this.#refusalOf(path, reason, mend);
+  }
+
+  #refusalOf(path: string, reason: string, mend: string): string {
+    return `${this.#group} does not begin, since the backup in ${path} cannot be restored: ${reason}; ${mend}`;
   }
 }

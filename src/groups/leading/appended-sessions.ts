@@ -53,6 +53,12 @@ export class AppendedSessions {
     return this.#applied.ownerOf(session) ?? this.#openings.get(session)?.owner;
   }
 
+  /** The sessions of a peer that are open once the whole log is applied. */
+  ownedBy(owner: PeerId): readonly SessionIndex[] {
+    const all = [...this.#applied.open.keys(), ...this.#openings.keys()];
+    return all.filter((session) => this.ownerOf(session) === owner && this.lastOf(session) !== undefined);
+  }
+
   /** The number of the session's last batch in the log. Undefined if the session is unknown or has ended. */
   lastOf(session: SessionIndex): number | undefined {
     if (this.#ended.size > 0 && this.#ended.has(session)) return undefined;

@@ -42,5 +42,6 @@ export class LastResortLead {
 /** This member could lead if it had a vote. */
 export function couldLead(status: Bond["status"], incarnation: IncarnationId | undefined): boolean {
   const { role, isEligible, isLeaving, neverLeads } = status;
+  if (status.isUnfit) return false;
   return status.incarnation === incarnation && role === "reader" && isEligible && !isLeaving && !neverLeads;
 }

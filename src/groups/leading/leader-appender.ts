@@ -131,6 +131,12 @@ export class LeaderAppender {
     if (this.#isServing) for (const session of sessions) this.#sessionsToEnd.add(session);
   }
 
+  /** Ends the sessions of a peer with the next step, and opens none that it has asked for. */
+  endSessionsOf(owner: PeerId): void {
+    for (const [key, asker] of this.#sessionsToOpen) if (asker === owner) this.#sessionsToOpen.delete(key);
+    this.endSessions(this.#sessions.ownedBy(owner));
+  }
+
   /** Opens the incarnation with the next step, if it is not open. The leader takes no commands before. */
   wantOpen(): void {
     this.#wantsOpen = true;

@@ -20,7 +20,7 @@ import { SessionExpiry, type SessionView } from "./session-expiry.ts";
 const SESSIONS_LOOK_MS = 500;
 
 /** Lower is better: a leader hands over to the least reluctant member. */
-const Reluctance = { none: 0, reluctant: 1, full: 2 } as const;
+const Reluctance = { none: 0, reluctant: 1, unfit: 2, full: 3 } as const;
 
 export interface LeaderDutiesOptions {
   readonly context: MemberContext;
@@ -183,6 +183,11 @@ export class LeaderDuties {
     this.#o.driver.wake();
   }
 
+  endSessionsOf(owner: PeerId): void {
+    this.#appender?.endSessionsOf(owner);
+    if (this.#appender?.wantsToAppend === true) this.#o.driver.wake();
+  }
+
   /** Takes batches of a session. @returns the expected number, if not all could be taken @throws DecodeError the session is another peer's */
   takeBatches(session: Index, owner: PeerId, batches: readonly NumberedBatch[]): number | undefined {
     if (!this.isServing) return undefined;
@@ -234,10 +239,21 @@ export class LeaderDuties {
       commit,
       isLeaving: context.isLeaving(),
       maxVoters: context.maxVoters,
-      isFit: (peer) => context.compatibility.isFit(context.bonds.get(peer)),
+      isFit: (peer) => this.#isFit(peer),
+      roles: context.roles.bits === 0 ? undefined : context.roles,
       isVolatile: (member) => this.#volatile.has(member),
       isDiscovered: (peer) => context.directory.get(peer) !== undefined,
     };
+  }
+
+  /** True if a member can apply the log, and may vote. Undefined while either is not known. */
+  #isFit(peer: PeerId): boolean | undefined {
+    const { roles, compatibility, bonds } = this.#o.context;
+    const bond = bonds.get(peer);
+    const { type } = roles.standingOf("vote", peer);
+    if (type === "refused") return false;
+    // A member whose own rule is undecided says that it is unfit, and may want a vote in a moment.
+    return type === "undecided" || bond?.status.isUnfit === true ? undefined : compatibility.isFit(bond);
   }
 
   #changeVoters(count: number, change: MembershipChange, appender: LeaderAppender, voterManager: VoterManager): void {
@@ -355,7 +371,7 @@ export class LeaderDuties {
   get mayLead(): boolean {
     const { context, driver, isSound } = this.#o;
     const { electionFactor, neverLeads } = context.timing;
-    if (electionFactor > 1 || neverLeads === true) return false;
+    if (electionFactor > 1 || neverLeads === true || context.roles.refuses("vote", context.selfId)) return false;
     return driver.refusal === undefined && !context.isLeaving() && isSound();
   }
 
@@ -364,9 +380,10 @@ export class LeaderDuties {
     this.#patienceTicks = ticks(context.timing.electionTimeoutMs);
     const { electionFactor, neverLeads } = context.timing;
     const isReluctant = electionFactor > 1 || neverLeads === true || !this.#o.isSound();
-    if (!isReluctant || this.#appender?.isServing !== true) return;
+    const isUnfit = context.roles.refuses("vote", context.selfId);
+    if (!(isReluctant || isUnfit) || this.#appender?.isServing !== true) return;
     const target = this.#successor();
-    if (target !== undefined && this.#reluctance(target) === Reluctance.none) {
+    if (target !== undefined && this.#reluctance(target) < (isUnfit ? Reluctance.unfit : Reluctance.reluctant)) {
       this.#o.driver.enqueue({ type: "transfer", to: target });
     }
   }
@@ -380,6 +397,7 @@ export class LeaderDuties {
       .filter(({ member }) =>
         to === undefined ? this.#bondOf(member)?.status.isLeaving === false : peerOf(member) === to,
       )
+      .filter(({ member }) => to === undefined || !this.#o.context.roles.refuses("vote", peerOf(member)))
       .sort((a, b) => this.#reluctance(a.member) - this.#reluctance(b.member) || b.match - a.match);
     return candidates[0]?.member;
   }
@@ -387,6 +405,7 @@ export class LeaderDuties {
   #reluctance(member: MemberId): number {
     const status = this.#bondOf(member)?.status;
     if (status?.isFull === true) return Reluctance.full;
+    if (status?.isUnfit === true || !this.#o.context.roles.admits("vote", peerOf(member))) return Reluctance.unfit;
     return status?.isReluctant === true ? Reluctance.reluctant : Reluctance.none;
   }
 

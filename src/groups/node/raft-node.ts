@@ -13,11 +13,13 @@ import {
   ENTRY_OPEN,
   ENTRY_VERSION,
   memberId,
+  type NumberedBatch,
   peerOf,
   votersOf,
 } from "../entries/index.ts";
 import { committedLogOf, LeaderHints, LogFetcher, LogServer } from "../fetching/index.ts";
 import {
+  AuthorCheck,
   CommandCheck,
   type CommandsAnswer,
   GroupClock,
@@ -51,6 +53,7 @@ export class RaftNode {
   readonly self: MemberId;
   readonly driver: RaftDriver;
   readonly duties: LeaderDuties;
+  readonly authors: AuthorCheck;
   readonly commands: CommandCheck;
   readonly #clock: GroupClock;
   readonly #c: MemberContext;
@@ -108,6 +111,7 @@ export class RaftNode {
         this.#onlineAt = { term, index };
       },
     });
+    this.authors = new AuthorCheck(context, this.duties, () => this.voters);
     this.commands = new CommandCheck(context, this.duties);
     this.#leaderHints = new LeaderHints({
       isObserver: context.isObserver,
@@ -257,7 +261,8 @@ export class RaftNode {
         this.duties.closeSession(frame.key, bond.peer);
         break;
       case "commands":
-        this.#answer(bond, this.commands.fromPeer(bond, frame.session, frame.batches));
+        if (this.#mayWrite(bond, frame.batches))
+          this.#answer(bond, this.commands.fromPeer(bond, frame.session, frame.batches));
         break;
       case "read":
         this.duties.read((index) => bond.send({ type: "read-reply", request: frame.request, index }));
@@ -290,13 +295,12 @@ export class RaftNode {
         this.#runner.onFrame(bond, frame);
         break;
       case "transfer":
-        if (this.isLeader) this.duties.handOver(frame.to);
+        if (this.isLeader && this.authors.standingToManage(bond.peer).type === "admitted")
+          this.duties.handOver(frame.to);
         break;
-      case "remove-voter": {
-        const answer = this.duties.writeOff(frame.voter);
-        if (answer !== undefined) bond.send({ type: "remove-voter-reply", voter: frame.voter, ...answer });
+      case "remove-voter":
+        this.#onRemoveVoter(bond, frame.voter);
         break;
-      }
       case "group-time":
         // A time can never be taken back, so only voters are believed.
         if (frame.incarnation === this.incarnation && this.voters.includes(bond.member)) this.#clock.note(frame.timeMs);
@@ -482,6 +486,8 @@ export class RaftNode {
   }
 
   #onRaft(bond: Bond, frame: BondFrame & { type: "raft" }): void {
+    // Raft listens to members that its own log does not name as voters yet. A member that may not vote must not lead that way.
+    if (this.#c.roles.refuses("vote", bond.peer) && !this.voters.includes(bond.member)) return;
     for (const message of frame.messages) {
       if (message.term > this.term + TERM_STEP_MAX) throw new DecodeError("a term that no election led to");
       if (message.type === "append" && (this.#onlineAt?.term ?? 0) < message.term) {
@@ -495,12 +501,26 @@ export class RaftNode {
 
   /** A member has one session at a time. It may open another once the last one has ended. */
   #onOpenSession(bond: Bond, key: string): void {
-    if (!this.isServing) return;
+    if (!this.isServing || !this.#mayWrite(bond)) return;
     const { sessionKey } = bond;
     const isSecond = sessionKey !== undefined && sessionKey !== key && this.duties.hasSession(sessionKey);
     if (isSecond) throw new DecodeError("a second session over one bond");
     bond.sessionKey = key;
     this.duties.openSession(key, bond.peer);
+  }
+
+  /** True if this leader takes the member's request. Tells the member of a refusal. */
+  #mayWrite(bond: Bond, batches?: readonly NumberedBatch[]): boolean {
+    const verdict = this.authors.judge(bond.peer, batches);
+    if (typeof verdict === "object") bond.send(verdict);
+    return verdict === "allowed";
+  }
+
+  #onRemoveVoter(bond: Bond, voter: MemberId): void {
+    const { type } = this.authors.standingToManage(bond.peer);
+    if (type === "undecided" || !this.isLeader) return;
+    const answer = type === "refused" ? ({ answer: "not-allowed", waitMs: 0 } as const) : this.duties.writeOff(voter);
+    if (answer !== undefined) bond.send({ type: "remove-voter-reply", voter, ...answer });
   }
 
   #answer(bond: Bond, answer: CommandsAnswer | undefined): void {

@@ -11,6 +11,7 @@ export {
   overloaded,
   rejectedWithoutReason,
   resultUnavailable,
+  writeRefused,
 } from "./proposer-errors.ts";
 export { ReadRequests, ReadServer } from "./read-requests.ts";
 export { StrongRead } from "./strong-read.ts";

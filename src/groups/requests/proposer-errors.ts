@@ -1,5 +1,6 @@
 import { type GroupState, type MosaikError, mosaikError, type Receipt } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
+import { notAllowed } from "../access/index.ts";
 
 /** Why there is no leader, for the errors of calls that needed one. */
 export interface NoLeaderReason {
@@ -68,6 +69,11 @@ export function unsupported(rejected: readonly unknown[], members: readonly Peer
     details: { members },
     hidden: { rejected },
   });
+}
+
+/** @param reason - what the rule of this node, or that of the leader, says of this node */
+export function writeRefused(rejected: readonly unknown[], reason: string): MosaikError {
+  return notAllowed("write to this group", reason, rejected);
 }
 
 /** @param position - the command's position, or a later one at which the state includes it */

@@ -16,6 +16,7 @@ import {
   resultUnavailable,
   storageFull,
   unsupported,
+  writeRefused,
 } from "./proposer-errors.ts";
 
 /** The way to the present leader, which is this node or a connected one. */
@@ -58,6 +59,8 @@ export interface ProposedBatch {
   isAbandoned: boolean;
   /** Members that cannot apply it, as the leader said. The caller is told once the session has ended without this batch. */
   unsupportedBy: readonly PeerId[] | undefined;
+  /** Why the leader does not let this node write. The caller is told once the session has ended without this batch. */
+  refusedFor: string | undefined;
 }
 
 const FRAME_BYTES_MAX = 1024 * 1024;
@@ -158,6 +161,7 @@ export class Proposer {
       number: 0,
       isAbandoned: false,
       unsupportedBy: undefined,
+      refusedFor: undefined,
     };
     this.#bytes += bytes;
     this.#waiting.add(operation);
@@ -284,6 +288,17 @@ export class Proposer {
     if (operation !== undefined) operation.unsupportedBy ??= members;
   }
 
+  /**
+   * Called when the leader does not let this node write. Calls that were not sent fail at once. An earlier leader may have appended the others, so they
+   * wait for the end of the session, which the leader appends.
+   */
+  onWriteRefused(reason: string): void {
+    for (const operation of this.#sent.values()) operation.refusedFor = reason;
+    for (const operation of [...this.#waiting]) this.#refuse(operation, writeRefused(operation.call.values, reason));
+    this.#wantsSession = false;
+    this.#isOpening = false;
+  }
+
   /** Called every tick. Ends calls that are past their deadline, and sends commands again that a leader seems to have dropped. */
   sweep(): void {
     const now = this.#nowUs();
@@ -364,6 +379,9 @@ export class Proposer {
       if (operation.unsupportedBy !== undefined) {
         operation.isAbandoned = true;
         operation.call.onFailed(unsupported(operation.call.values, operation.unsupportedBy));
+      } else if (operation.refusedFor !== undefined) {
+        operation.isAbandoned = true;
+        operation.call.onFailed(writeRefused(operation.call.values, operation.refusedFor));
       } else {
         this.#bytes += operation.bytes;
         this.#waiting.add(operation);
@@ -427,7 +445,7 @@ export class Proposer {
     this.#sent.set(operation.number, operation);
   }
 
-  /** Ends a call whose commands were not sent, since members cannot apply them. */
+  /** Ends a call whose commands were not sent, since members cannot apply them, or this node may not write. */
   #refuse(operation: ProposedBatch, reason: readonly PeerId[] | MosaikError): void {
     this.#waiting.delete(operation);
     this.#bytes -= operation.bytes;

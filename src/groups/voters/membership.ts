@@ -1,3 +1,4 @@
+import { LIMITS } from "../../env/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 
 /** What a leader knows about the members of its group. */
@@ -15,6 +16,16 @@ export interface MembershipView {
   /** Members that answered just now, the leader included. */
   readonly heard: ReadonlySet<MemberId>;
   readonly maxVoters: number;
+  /** Undefined in a group without `require`. */
+  readonly succession?: Succession | undefined;
+}
+
+/** What a leader needs to replace voters that have lost the role `vote`. */
+export interface Succession {
+  /** Voters that the leader's rule refuses. The leader may be one of them. */
+  readonly unfit: ReadonlySet<MemberId>;
+  /** The number of voters before a successor was added. */
+  readonly votersBefore: number;
 }
 
 /** A change of the voters by one member. */
@@ -33,13 +44,15 @@ export interface MembershipChange {
  * 2. A lost voter is removed if an operator asks for it, also without a spare: of five voters with two dead all others are needed, of three only two.
  * 3. A dead voter is removed only when a spare can replace it. Failures alone never shrink a group, or a minority would become its own majority step by
  *    step.
- * 4. Voters are added up to the largest odd number that `maxVoters` and the connected members allow. An even number survives no more failures than the odd
+ * 4. A voter that does not fit `require.vote` is alive, so its successor is added first, and then it is removed. Without a successor it stays: a wrong
+ *    rule must not cost the quorum.
+ * 5. Voters are added up to the largest odd number that `maxVoters` and the connected members allow. An even number survives no more failures than the odd
  *    one below it, so spares wait for the next odd number. From an odd number voters are added only while none is missing.
  *
  * Each change needs a majority of the *new* voters that answered just now, or it could not be committed. `RollCall` asks them once more before the change.
  */
 export function decideMembership(view: MembershipView): MembershipChange | undefined {
-  const change = leaving(view) ?? writeOff(view) ?? replacement(view) ?? growth(view);
+  const change = leaving(view) ?? writeOff(view) ?? replacement(view) ?? resizing(view);
   return change !== undefined && isHeardByMajority(change.voters, view.heard) ? change : undefined;
 }
 
@@ -73,18 +86,33 @@ function replacement({ self, voters, dead, spares }: MembershipView): Membership
   );
 }
 
-function growth({
-  self,
-  voters,
-  spares,
-  maxVoters,
-  heard,
-  leaving: asked,
-}: MembershipView): MembershipChange | undefined {
-  const [member] = spares;
+/** Succession and growth both pass through an even number of voters, so only one of them may be under way. */
+function resizing(view: MembershipView): MembershipChange | undefined {
+  const { self, voters, maxVoters, heard, succession } = view;
+  const isEven = voters.length % 2 === 0;
+  const others = voters.filter((voter) => voter !== self);
+  if (succession !== undefined && succession.unfit.size > 0) {
+    if (!isEven) return addition(view);
+    // An unfit leader hands over first, and the next leader removes it.
+    const unfit = others.find((voter) => succession.unfit.has(voter));
+    return voters.length > succession.votersBefore ? removal(voters, unfit) : growth(view);
+  }
+  // A successor was added, and then the voter that it was to replace fitted again.
+  const isSurplus =
+    voters.length > LIMITS.votersMax || (succession !== undefined && isEven && voters.length > maxVoters);
+  return isSurplus ? removal(voters, others.find((voter) => !heard.has(voter)) ?? others.at(-1)) : growth(view);
+}
+
+function growth(view: MembershipView): MembershipChange | undefined {
+  const { self, voters, spares, maxVoters, leaving: asked } = view;
   // A leader that wants to leave does not count itself, since another member must take over.
   const staying = voters.length - (asked.has(self) && voters.includes(self) ? 1 : 0);
-  if (member === undefined || staying >= votersTarget(staying + spares.length, maxVoters)) return undefined;
+  return staying < votersTarget(staying + spares.length, maxVoters) ? addition(view) : undefined;
+}
+
+function addition({ voters, spares, heard }: MembershipView): MembershipChange | undefined {
+  const [member] = spares;
+  if (member === undefined) return undefined;
   // Of four voters three must live. So a missing voter comes back or is replaced before the fourth one is added.
   if (voters.length % 2 === 1 && !voters.every((voter) => heard.has(voter))) return undefined;
   return { type: "add", member, newcomer: member, voters: [...voters, member].sort() };

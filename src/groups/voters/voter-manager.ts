@@ -1,6 +1,7 @@
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Index, MemberId, ProgressStatus } from "../../raft/index.ts";
+import type { GroupRoles } from "../access/index.ts";
 import { type MemberStatus, NO_STORE, type RemovalAnswer } from "../bonds/index.ts";
 import { TICK_MS } from "../driver/index.ts";
 import { memberId, peerOf } from "../entries/index.ts";
@@ -43,8 +44,10 @@ export interface GroupView {
   /** The leader itself wants to leave. */
   readonly isLeaving: boolean;
   readonly maxVoters: number;
-  /** True if the peer's machine can apply all that the group agreed on. Undefined until the peer has told its machine. */
+  /** True if the peer may vote, and its machine can apply all that the group agreed on. Undefined until both are known. */
   isFit(peer: PeerId): boolean | undefined;
+  /** Undefined in a group without `require`. */
+  readonly roles?: Pick<GroupRoles, "refuses"> | undefined;
   /** True while discovery finds the peer, which takes a killed process for gone after some 10 s. */
   isDiscovered(peer: PeerId): boolean;
 }
@@ -73,7 +76,11 @@ export class VoterManager {
   #vacancies: ReadonlySet<PeerId> = new Set();
   /** Members that have not told their machines yet. */
   #unknown: ReadonlySet<PeerId> = new Set();
+  /** Members that may not vote, so that no vote is vacant for them. */
+  #barred: ReadonlySet<PeerId> = new Set();
   #isGrowing = false;
+  /** The last odd number of voters in this term. */
+  #oddCount: number | undefined;
   /** Members that asked to leave. Their removal does not delay the next vote of their peers. */
   #leaving: ReadonlySet<MemberId> = new Set();
 
@@ -91,7 +98,9 @@ export class VoterManager {
     this.#leaving = this.#leavingOf(view);
     const readers = this.#readersOf(view);
     this.#count(count, readers);
-    this.#findVacancies(view, readers);
+    const unfit = new Set(view.voters.filter((voter) => view.roles?.refuses("vote", peerOf(voter))));
+    this.#findVacancies(view, readers, unfit.size > 0);
+    if (view.voters.length % 2 === 1) this.#oddCount = view.voters.length;
     const heardWithin = HEARD_HEARTBEATS * this.#timing.heartbeatTicks;
     const heard = view.progress.filter(({ silentTicks }) => silentTicks <= heardWithin).map(({ member }) => member);
     const dead = new Set(this.#deadOf(view));
@@ -108,6 +117,8 @@ export class VoterManager {
       ),
       heard: new Set(living),
       maxVoters: view.maxVoters,
+      // A leader that finds an even number takes it for a succession that its predecessor began.
+      succession: view.roles && { unfit, votersBefore: this.#oddCount ?? view.voters.length - 1 },
     });
   }
 
@@ -116,6 +127,7 @@ export class VoterManager {
    * let a deploy go on too soon.
    */
   isVacantFor(peer: PeerId): boolean | undefined {
+    if (this.#barred.has(peer)) return false;
     if (this.#unknown.has(peer)) return undefined;
     return this.#isGrowing || this.#vacancies.has(peer);
   }
@@ -160,12 +172,12 @@ export class VoterManager {
   }
 
   /**
-   * Finds the readers that could get a vote: a voter is missing or about to leave, or this reader would allow more voters. A vote that needs yet another
-   * reader does not count, since a start must not depend on that of others.
+   * Finds the readers that could get a vote: a voter is missing, unfit or about to leave, or this reader would allow more voters. A vote that needs yet
+   * another reader does not count, since a start must not depend on that of others.
    */
-  #findVacancies(view: GroupView, readers: readonly MemberId[]): void {
-    const { voters, maxVoters } = view;
-    const isMissing = this.#isAnyMissing(view);
+  #findVacancies(view: GroupView, readers: readonly MemberId[], isAnyUnfit: boolean): void {
+    const { voters, maxVoters, roles } = view;
+    const isMissing = isAnyUnfit || this.#isAnyMissing(view);
     const spares = readers.filter((member) => this.#isReady(member));
     const hasRoomFor = (more: number): boolean => voters.length < votersTarget(voters.length + more, maxVoters);
     // A voter that died just before this reader came looks alive for some heartbeats, so each voter has to answer once more. Raft counts the ticks of a turn
@@ -179,6 +191,8 @@ export class VoterManager {
     // A member that lost its vote while it was away may not know that yet.
     const candidates = candidatesOf(view).filter((seen) => !voters.includes(memberOf(seen)));
     this.#isGrowing = hasRoomFor(spares.length);
+    if (roles !== undefined || this.#barred.size > 0)
+      this.#barred = new Set(view.others.map(({ peer }) => peer).filter((peer) => roles?.refuses("vote", peer)));
     this.#unknown = new Set(view.others.map(({ peer }) => peer).filter((peer) => view.isFit(peer) === undefined));
     this.#vacancies = new Set(candidates.filter((seen) => isVacant(memberOf(seen))).map(({ peer }) => peer));
   }
@@ -265,7 +279,7 @@ export class VoterManager {
     return (this.#inSightTicks.get(member) ?? 0) >= this.#timing.promoteAfterTicks * penalty;
   }
 
-  #deadOf({ progress, others }: GroupView): MemberId[] {
+  #deadOf({ progress, others, roles }: GroupView): MemberId[] {
     return progress
       .filter(({ member, silentTicks }) => {
         const now = others.find(({ peer }) => peer === peerOf(member));
@@ -273,6 +287,8 @@ export class VoterManager {
         const isTold = now !== undefined && now.status.storeId !== NO_STORE;
         const hasAnotherStore = isTold && memberOf(now) !== member;
         const isGone = (this.#goneTicks.get(member) ?? 0) >= GONE_TICKS;
+        // A voter that is no member any more has lost its connection, and gets none.
+        if (roles?.refuses("member", peerOf(member)) === true) return true;
         return hasAnotherStore || isGone || silentTicks >= this.#timing.removeDeadAfterTicks;
       })
       .map(({ member }) => member);
