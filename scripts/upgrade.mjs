@@ -1,4 +1,4 @@
-// node scripts/upgrade.mjs FOLDER [--seconds N] [--only disk|memory]: see test/upgrade/main.ts
+// node scripts/upgrade.mjs FOLDER [--seconds N] [--only disk|memory|access]: see test/upgrade/main.ts
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";

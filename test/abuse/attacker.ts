@@ -8,7 +8,7 @@ import type { MemberStatus } from "../../src/groups/bonds/status.ts";
 import { hash, hashBytes, Identity, Secret, UniqueId } from "../../src/identity/index.ts";
 import type { IncarnationId, StoreId } from "../../src/storage/index.ts";
 import { EXPORTER_SECRET_BYTES, KeyExporter } from "../../src/transport/key-exporter.ts";
-import { type TlsCredentials, makeCredentials } from "../../src/transport/tls/certificate.ts";
+import { makeCredentials, type TlsCredentials } from "../../src/transport/tls/certificate.ts";
 import { decodeClose, decodeHello, encodeHello } from "../../src/wire/control-frames.ts";
 import { encodeFrame, type Frame, FrameDecoder, type Hello, KIND } from "../../src/wire/index.ts";
 import { GROUP, MACHINE, NETWORK, SECRET } from "./protocol.ts";

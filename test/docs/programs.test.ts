@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { Reader, stepsOf } from "./programs.ts";
 
 describe("programs print what their page says", { concurrency: 1 }, () => {
-  for (const page of ["README.md", "docs/start/five-minutes.md", "docs/start/service.md"]) {
+  for (const page of ["README.md", "docs/start/five-minutes.md", "docs/start/service.md", "docs/guides/access.md"]) {
     it(page, async () => {
       const steps = stepsOf(page);
       ok(steps.some((step) => "command" in step && step.printed.length > 0));

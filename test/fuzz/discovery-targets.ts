@@ -14,6 +14,7 @@ import {
   decodeDiscoveryHello,
   decodeNews,
   decodeSuspicion,
+  decodeTickets,
   decodeWant,
   encodeDialBack,
   encodeDialBackResult,
@@ -21,6 +22,7 @@ import {
   encodeDiscoveryHello,
   encodeNews,
   encodeSuspicion,
+  encodeTickets,
   encodeWant,
 } from "../../src/discovery/gossip/messages.ts";
 import { decodePing, encodePing } from "../../src/discovery/round-trips/probes.ts";
@@ -77,6 +79,11 @@ export const discoveryTargets: readonly FuzzTarget[] = [
     decode: decodeSuspicion,
   },
   { name: "digest", make: (chance) => encodeDigest(ranges(chance)), decode: decodeDigest },
+  {
+    name: "tickets",
+    make: (chance) => encodeTickets(entry(chance).entry.tickets),
+    decode: decodeTickets,
+  },
   {
     name: "dial-back",
     make: (chance) => encodeDialBack(chance.list(10, () => text(chance, 20))),

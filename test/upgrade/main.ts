@@ -1,7 +1,8 @@
 /**
- * Upgrades a group from another build to this one and back, one member at a time, on real processes. See docs/operating/upgrade.md.
+ * Upgrades a group from another build to this one and back, one member at a time, on real processes. `access` changes rules and secrets beside a
+ * member of that build instead. See docs/operating/upgrade.md.
  *
- *     node scripts/upgrade.mjs FOLDER [--seconds N] [--only disk|memory]
+ *     node scripts/upgrade.mjs FOLDER [--seconds N] [--only disk|memory|access]
  *
  * Exit codes: 0 nothing was lost and no request refused; 1 something was; 2 wrong usage.
  */
@@ -9,9 +10,10 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { rollThereAndBack } from "./rolling.ts";
+import { rotateUnderLoad } from "./rotation.ts";
 
-const USAGE = "usage: node scripts/upgrade.mjs FOLDER [--seconds N] [--only disk|memory]";
-const PLACES = ["disk", "memory"];
+const USAGE = "usage: node scripts/upgrade.mjs FOLDER [--seconds N] [--only disk|memory|access]";
+const PLACES = ["disk", "memory", "access"];
 
 function options() {
   const { values, positionals } = parseArgs({
@@ -43,7 +45,7 @@ async function run(): Promise<number> {
   for (const place of wanted.places) {
     const tell = (what: string): void => console.log(`${place}: ${what}`);
     try {
-      const { commands, values, problems } = await rollThereAndBack({
+      const { commands, values, problems } = await (place === "access" ? rotateUnderLoad : rollThereAndBack)({
         ...wanted,
         next,
         isDurable: place === "disk",

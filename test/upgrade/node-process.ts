@@ -1,5 +1,6 @@
 import { pathToFileURL } from "node:url";
 import type * as Mosaik from "../../src/index.ts";
+import { type AccessSettings, accessOf } from "./access-process.ts";
 import { type Entry, ledgerOf } from "./ledger.ts";
 
 // A node of a given build, in a process of its own. Its parent says when it begins and when it stops sending commands and stream values.
@@ -11,9 +12,19 @@ export interface NodeSettings {
   readonly isNext: boolean;
   /** The name of this node in its commands and values. */
   readonly client: string;
-  readonly network: { readonly bootstrap: readonly string[]; readonly dataDir?: string };
+  readonly network: {
+    readonly bootstrap: readonly string[];
+    readonly dataDir?: string;
+    readonly secret?: readonly string[];
+  };
   /** The node is a voter. Other nodes observe the group, and have a producer and a consumer of the stream. */
   readonly isVoter: boolean;
+  /** Default: 3. */
+  readonly voters?: number;
+  /** A voter has both ends of the stream, too. */
+  readonly hasStream?: boolean;
+  /** Default: the node has no tickets. */
+  readonly access?: AccessSettings | undefined;
 }
 
 /** The values of one producer that arrived at a consumer. */
@@ -30,15 +41,17 @@ const PAUSE_MS = 5;
 const TIMEOUT_MS = 30_000;
 
 const settings = JSON.parse(process.argv[2] ?? "") as NodeSettings;
-const { client, isVoter } = settings;
+const { client, isVoter, voters = 3, hasStream = !isVoter } = settings;
+const access = settings.access && (await accessOf(settings.access));
 const mosaik: typeof Mosaik = await import(pathToFileURL(settings.build).href);
 const network = await mosaik.Network.create("upgrade", {
   listen: "127.0.0.1:0",
   secret: "secret of the upgrade",
   logger: false,
+  tickets: access?.tickets,
   ...settings.network,
 });
-const role = isVoter ? ({ expect: 3 } as const) : ({ leadership: "observer" } as const);
+const role = isVoter ? ({ expect: voters } as const) : ({ leadership: "observer" } as const);
 // Snapshots come often, since they outlive the build that took them.
 const tuning = { snapshotEveryEntries: 200 };
 const group = network.groups.join("ledger", { ...role, tuning, machine: ledgerOf(mosaik, settings.isNext) });
@@ -53,7 +66,7 @@ async function work(): Promise<void> {
 }
 
 const Parcels = mosaik.defineStream<Entry>("parcels");
-const producer = isVoter ? undefined : network.streams.produce(Parcels, { lagging: "wait" });
+const producer = hasStream ? network.streams.produce(Parcels, { lagging: "wait" }) : undefined;
 const arrivals: Record<string, Arrivals> = {};
 let parcels = 0;
 
@@ -70,14 +83,15 @@ async function consume(from: Mosaik.Consumer<Entry>): Promise<void> {
     seen.missed += missed;
   }
 }
-if (!isVoter) void consume(network.streams.consume(Parcels));
+if (hasStream) void consume(network.streams.consume(Parcels));
 
 const ORDERS = {
   peer: async () => ({ peerId: network.peerId, address: network.status().addresses[0] }),
-  /** Resolves once the node is online, among three connected voters. */
+  /** Resolves once the node is online, and connected with all voters. */
   settled: async () => {
     await group.when.online();
-    const isWhole = (): boolean => group.members.filter((one) => one.role === "voter" && one.isConnected).length === 3;
+    const isWhole = (): boolean =>
+      group.members.filter((one) => one.role === "voter" && one.isConnected).length === voters;
     while (!isWhole()) await pause();
   },
   /** Makes this node the leader, so that each build leads members of the other one. */
@@ -99,6 +113,13 @@ const ORDERS = {
   pages: async () => (await group.query("pages", { timeoutMs: TIMEOUT_MS })).result,
   agreed: async () => (network.inspect().groups[0] as { agreed?: unknown }).agreed,
   arrivals: async () => arrivals,
+  require: async () => network.update({ require: access?.require }),
+  secret: async (secret: readonly string[]) => network.update({ secret }),
+  peersWithoutFirst: async () => network.inspect().secrets.peersWithoutFirst,
+  discovery: async () => {
+    const { counters } = network.inspect().discovery as { counters: { dials: number; framesReceived: number } };
+    return { ...counters, peers: network.status().peers };
+  },
   close: async () => network.close(),
 } as const;
 

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "./ledger.ts";
 import { Node } from "./node.ts";
 import type { Arrivals } from "./node-process.ts";
+import { STEP_MS, within } from "./within.ts";
 
 export interface RollingOptions {
   /** The main files of the two builds. */
@@ -25,8 +26,6 @@ export interface Outcome {
 }
 
 const MEMBERS = 3;
-/** If a step takes longer, the service hangs. */
-const STEP_MS = 60_000;
 
 /**
  * Replaces the three members of a group one at a time by another build, whose machine can do more, and then by the former build again. All the while
@@ -61,10 +60,10 @@ class Rolling {
 
   async begin(): Promise<void> {
     for (let place = 0; place < MEMBERS; place++) this.#members.push(await this.#start(place, false));
-    await this.#within("three members are online", ...this.#members.map((node) => node.tell("settled")));
+    await within("three members are online", ...this.#members.map((node) => node.tell("settled")));
     for (const isNext of [false, true]) this.#observers.push(await this.#start(undefined, isNext));
     const subscribed = this.#observers.map((node) => node.tell("subscribed", this.#observers.length));
-    await this.#within("each end of the stream has the others", ...subscribed);
+    await within("each end of the stream has the others", ...subscribed);
     for (const node of this.#all) await node.tell("start");
     await sleep(this.#o.serveMs);
   }
@@ -74,13 +73,13 @@ class Rolling {
     for (let place = 0; place < MEMBERS; place++) {
       const former = this.#members[place] as Node;
       await this.#stop(former);
-      await this.#within(`${former.client} closes`, former.tell("close"));
+      await within(`${former.client} closes`, former.tell("close"));
       this.#all.delete(former);
       const node = await this.#start(place, isNext);
       this.#members[place] = node;
-      await this.#within(`${node.client} is one of three voters`, node.tell("settled"));
+      await within(`${node.client} is one of three voters`, node.tell("settled"));
       await node.tell("start");
-      await this.#within(`${node.client} leads`, node.tell("lead"));
+      await within(`${node.client} leads`, node.tell("lead"));
       this.#o.tell(`${node.client} took the place of ${former.client}, and leads`);
     }
     await sleep(this.#o.serveMs);
@@ -93,7 +92,7 @@ class Rolling {
     const problems: string[] = [];
     for (const node of this.#all) {
       // Members of both builds read their own replicas.
-      const pages = (await this.#within("a strong read", node.tell("pages")))[0] as Record<string, Page>;
+      const pages = (await within("a strong read", node.tell("pages")))[0] as Record<string, Page>;
       problems.push(...differences(pages, this.#acknowledged).map((what) => `${node.client} reads: ${what}`));
     }
     for (const node of this.#observers) problems.push(...(await this.#arrivalsAt(node)));
@@ -114,14 +113,14 @@ class Rolling {
     const bootstrap = [...this.#all].map(({ address }) => address);
     const network = isDurable && isVoter ? { bootstrap, dataDir: join(this.#folder, `${place}`) } : { bootstrap };
     const starting = Node.start({ build: isNext ? next : former, isNext, client, network, isVoter });
-    const [node] = (await this.#within(`${client} starts`, starting)) as [Node];
+    const [node] = (await within(`${client} starts`, starting)) as [Node];
     this.#all.add(node);
     return node;
   }
 
   /** Stops the traffic of a node. No command and no value may fail, so any error of theirs is thrown here. */
   async #stop(node: Node): Promise<void> {
-    const [sent] = await this.#within(`all that ${node.client} sent is acknowledged`, node.tell("stop"));
+    const [sent] = await within(`all that ${node.client} sent is acknowledged`, node.tell("stop"));
     this.#acknowledged.set(node.client, sent?.commands ?? 0);
     if (this.#observers.includes(node)) this.#parcels.set(node.client, sent?.parcels ?? 0);
   }
@@ -140,19 +139,6 @@ class Rolling {
       const isWhole = seen?.received === count && seen.missed === 0 && seen.isOrdered;
       return isWhole ? [] : [`${node.client} got of ${count} values of ${client}: ${JSON.stringify(seen)}`];
     });
-  }
-
-  async #within<T>(what: string, ...steps: Promise<T>[]): Promise<T[]> {
-    const timeout = new AbortController();
-    const late = sleep(STEP_MS, undefined, { signal: timeout.signal }).then(() => {
-      throw new Error(`not within ${STEP_MS / 1_000} s: ${what}`);
-    });
-    try {
-      return (await Promise.race([Promise.all(steps), late])) as T[];
-    } finally {
-      late.catch(() => {});
-      timeout.abort();
-    }
   }
 }
 
