@@ -91,6 +91,7 @@ export {
   type GroupRule,
   type GroupStatus,
   type Groups,
+  type GroupUpdate,
   type GroupWhen,
   type LeadershipPreference,
   type Machine,

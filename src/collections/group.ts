@@ -161,6 +161,9 @@ class Handle implements CollectionGroup {
   removeVoter(...input: Parameters<Group["removeVoter"]>): Promise<void> {
     return this.#group.removeVoter(...input);
   }
+  update(...input: Parameters<Group["update"]>): Promise<void> {
+    return this.#group.update(...input);
+  }
   leave(options?: Wait): Promise<void> {
     return this.#group.leave(options);
   }

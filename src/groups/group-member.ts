@@ -7,7 +7,7 @@ import {
   queueMicrotask,
   Scope,
 } from "../env/index.ts";
-import type { PeerId, UniqueId } from "../identity/index.ts";
+import type { PeerId, Secret, UniqueId } from "../identity/index.ts";
 import {
   CustomCalls,
   customStorageFactory,
@@ -15,7 +15,7 @@ import {
   type Storage,
   type StorageFactory,
 } from "../storage/index.ts";
-import { GroupRoles } from "./access/index.ts";
+import { type CheckedRule, GroupRoles } from "./access/index.ts";
 import {
   type Bond,
   type BondFrame,
@@ -32,6 +32,7 @@ import { Compatibility } from "./compatibility.ts";
 import type { MemberContext, MemberOptions } from "./context.ts";
 import { DeployReadiness } from "./deploy-readiness.ts";
 import { DiskSpace, TICK_MS } from "./driver/index.ts";
+import { peerOf } from "./entries/index.ts";
 import { exportState, Founder, LostMembers } from "./founding/index.ts";
 import { Health } from "./health.ts";
 import { LeaderRoute } from "./leader-route.ts";
@@ -197,7 +198,7 @@ export class GroupMember {
 
   /** The group has a secret of its own, or a rule for its members. Then only members may see its name and its content. */
   get isHidden(): boolean {
-    return this.#o.secrets.length > 0 || this.roles.has("member");
+    return this.bonds.secrets.all.length > 0 || this.roles.has("member");
   }
 
   get isClosed(): boolean {
@@ -243,6 +244,19 @@ export class GroupMember {
       ...statusOfRaftNode(this.#raftNode),
       ...(this.founder.isBindingRestored ? { isOpen: true } : {}),
     };
+  }
+
+  /** Takes other secrets or another rule, and judges all members again. Resolves when the rules have answered, within `LIMITS.judgeMsMax`. */
+  async update(secrets: readonly Secret[] | undefined, rule: CheckedRule = this.roles.rule): Promise<void> {
+    const { selfId } = this.#o;
+    if (secrets !== undefined) this.bonds.secrets.replace(secrets);
+    const members = [selfId, ...this.bonds.all.map(({ peer }) => peer)];
+    const voters = this.#raftNode?.voters.map(peerOf) ?? [];
+    await this.roles.update(rule, { member: members, write: members, vote: voters });
+    if (this.#scope.isClosed) return;
+    this.bonds.enforce();
+    this.bonds.retryAll();
+    this.#onStandingChange(selfId);
   }
 
   /** Brings the problems of this member up to date. Called once a second, and before others see them. */

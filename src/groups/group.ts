@@ -18,6 +18,7 @@ import { ClientCalls } from "./client-calls.ts";
 import type { MemberOptions } from "./context.ts";
 import { peerOf } from "./entries/index.ts";
 import type { GroupMember } from "./group-member.ts";
+import { checkGroupUpdate } from "./join-options.ts";
 import type {
   AnyMachine,
   Applied,
@@ -31,7 +32,7 @@ import type {
 import type { Reset, Watch } from "./member-events.ts";
 import { noResult, resultOf, resultsOf } from "./requests/index.ts";
 import { watchUse } from "./signal-use.ts";
-import type { Consistency, Deadline, Group, GroupWhen, Member, RecoverOptions } from "./types.ts";
+import type { Consistency, Deadline, Group, GroupUpdate, GroupWhen, Member, RecoverOptions } from "./types.ts";
 import { mayStayUnhandledIn } from "./unhandled-errors.ts";
 
 /** A handle of this node's member. The member closes with its last handle. */
@@ -159,6 +160,13 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     this.#assertOpen();
     signal?.throwIfAborted();
     await this.#whileOpen(signal, (either) => this.#member.voterRemoval.run(voter, this.#timeoutMs, either));
+  }
+
+  async update(change: GroupUpdate): Promise<void> {
+    this.#assertOpen();
+    if (this.#member.isClosed) throw mosaikError("closed", "the group is closed");
+    const { secrets, rule } = checkGroupUpdate(change);
+    await this.#member.update(secrets, rule);
   }
 
   async leave({ signal }: Wait = {}): Promise<void> {

@@ -289,13 +289,17 @@ export class GroupRegistry implements Groups {
 }
 
 function describe({ member, options }: Joined): JoinedMember {
-  const { name, groupId: id, secrets } = options;
+  const { name, groupId: id } = options;
   return {
     name,
     id,
     member,
-    hasSecret: secrets.length > 0,
-    secrets,
+    get hasSecret() {
+      return member.bonds.secrets.all.length > 0;
+    },
+    get secrets() {
+      return member.bonds.secrets.all;
+    },
     get isHidden() {
       return member.isHidden;
     },

@@ -52,6 +52,7 @@ export type {
   GroupStatus,
   Groups,
   GroupTuning,
+  GroupUpdate,
   GroupWhen,
   LeadershipPreference,
   Member,

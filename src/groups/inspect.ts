@@ -21,10 +21,12 @@ export function inspectMember(member: GroupMember): object {
     commands: proposer.pending,
     reads: reads.pending,
     roles: Object.fromEntries(GROUP_ROLES.map((role) => [role, member.roles.ownStanding(role).type])),
-    bonds: bonds.all.map(({ peer, status, machine, link }) => ({
+    secrets: { count: bonds.secrets.all.length, peersWithoutFirst: bonds.secrets.withoutFirst },
+    bonds: bonds.all.map(({ peer, status, machine, link, sinceUs }) => ({
       peer,
       status,
       machine,
+      sinceUs,
       queuedBytes: link.queuedBytes,
     })),
     predecessor: events.predecessor,

@@ -1,8 +1,9 @@
 import { badOption, checkFields, checkSpelling, kindOf, LIMITS, nearestName, parseNumber } from "../env/index.ts";
-import { UniqueId } from "../identity/index.ts";
+import { type Secret, secretsOf, UniqueId } from "../identity/index.ts";
 import type { IncarnationId } from "../storage/index.ts";
+import { type CheckedRule, checkGroupRule } from "./access/index.ts";
 import type { Timing } from "./driver/index.ts";
-import type { GroupTuning, OpenOptions, RoleOptions } from "./types.ts";
+import type { GroupTuning, GroupUpdate, OpenOptions, RoleOptions } from "./types.ts";
 
 const JOIN_OPTIONS = "machine expect leadership timeoutMs secret require maxVoters storage discard from tuning".split(
   " ",
@@ -33,6 +34,17 @@ export function checkJoinFields(options: unknown): void {
   checkFields(options, "options", JOIN_OPTIONS, ELSEWHERE);
   const { tuning } = options as OpenOptions;
   if (tuning !== undefined) checkSpelling(tuning, "tuning", TUNING);
+}
+
+/** Checks the whole change, so that a wrong one has no effect. @throws `bad-option` */
+export function checkGroupUpdate(change: GroupUpdate): {
+  readonly secrets: readonly Secret[] | undefined;
+  readonly rule: CheckedRule | undefined;
+} {
+  const fixed = Object.fromEntries(JOIN_OPTIONS.map((name) => [name, "it changes only with another `join`"]));
+  checkFields(change, "change", ["secret", "require"], { ...ELSEWHERE, ...fixed });
+  const secrets = change.secret === undefined ? undefined : secretsOf(change.secret);
+  return { secrets, rule: change.require === undefined ? undefined : checkGroupRule(change.require) };
 }
 
 /** Checks the option `from`. It needs `expect: 1`, since another founder might begin with another state. */

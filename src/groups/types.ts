@@ -127,6 +127,14 @@ export interface Groups {
   ): Group<M>;
 }
 
+/** What `update` of a group changes. What is not named stays. */
+export type GroupUpdate = Options<{
+  /** The group's own secrets, as in `join`. Rotate in three steps, each on all members: `[old, new]`, `[new, old]`, `new`. */
+  secret: OneOrMore<string>;
+  /** Takes the place of the whole rule, with its `write` and `vote`. */
+  require: GroupRule;
+}>;
+
 /** The options of `recover`. */
 export type RecoverOptions = Wait & {
   /** Says that the caller knows: commands that only lost members acknowledged are lost. */
@@ -255,6 +263,14 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
    * @throws `not-allowed`: this node neither votes nor may write
    */
   removeVoter(voter: PeerId, options?: Wait): Promise<void>;
+  /**
+   * Changes the secret or the rule of this member, for all its handles, and judges all members again. Those that do not
+   * fit any more, or have proved only a forgotten secret, are cut within a second. No other connection is touched.
+   * `update({})` is for a `where` that looks at a list. Nothing is stored: give the next `join` the same.
+   *
+   * @throws `bad-option`: nothing has changed
+   */
+  update(change: GroupUpdate): Promise<void>;
   /**
    * Gives up this node's vote and its copy of the state, then closes. For a node with a `dataDir` that will not come
    * back: after `close` alone the group expects it back.

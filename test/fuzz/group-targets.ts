@@ -191,6 +191,8 @@ function frame(chance: FuzzRandom): BondFrame {
       commit: chance.number(),
     }),
     () => ({ type: "dissolve", incarnation: incarnation(chance) }),
+    () => ({ type: "write-refused", reason: "it lacks a tag ".repeat(chance.below(20)) }),
+    () => ({ type: "secret-proofs", proofs: chance.bytes(32 * chance.below(9)) }),
   ];
   return chance.pick(makers)();
 }

@@ -78,5 +78,7 @@ interface Inspected {
   readonly incarnation: string | undefined;
   readonly last: { readonly index: number };
   readonly sessions: number;
-  readonly bonds: readonly { readonly peer: PeerId }[];
+  readonly position: number;
+  readonly secrets: { readonly count: number; readonly peersWithoutFirst: readonly PeerId[] };
+  readonly bonds: readonly { readonly peer: PeerId; readonly sinceUs: number }[];
 }

@@ -1,18 +1,13 @@
 import type { PeerDirectory } from "../../discovery/index.ts";
-import { type Env, LIMITS, type Scope, type Timer, withAnySignal } from "../../env/index.ts";
+import { type Env, LIMITS, type Timer, withAnySignal } from "../../env/index.ts";
 import type { PeerId, UniqueId } from "../../identity/index.ts";
 import { DialError, type Endpoint, LinkRefused } from "../../transport/index.ts";
 import { CLOSE, DecodeError, type Hello, type Link, type LinkClose } from "../../wire/index.ts";
 import { RELEASED_FORMAT, type Support } from "../entries/index.ts";
 import { Bond, type BondHandlers } from "./bond.ts";
+import { BondSecrets, type BondSecretsOptions, type HelloSide, type ProvenLink } from "./bond-secrets.ts";
 import { type BondHello, decodeHello } from "./frames.ts";
-import {
-  BondHandshake,
-  type BondHandshakeOptions,
-  type BondRefusal,
-  type HelloSide,
-  type ProvenLink,
-} from "./handshake.ts";
+import { BondHandshake, type BondHandshakeOptions, type BondRefusal } from "./handshake.ts";
 import { MemberVersions } from "./member-versions.ts";
 import { ObserverPeers, observersOf } from "./observer-peers.ts";
 import { Refusals } from "./refusals.ts";
@@ -66,9 +61,8 @@ const FIRST_DIAL: Readonly<DialState> = {
   isJudging: false,
 };
 
-export interface BondsOptions extends BondHandshakeOptions {
+export interface BondsOptions extends BondHandshakeOptions, BondSecretsOptions {
   readonly env: Env;
-  readonly scope: Scope;
   readonly endpoint: Endpoint;
   readonly directory: PeerDirectory;
   /** What this member can apply. */
@@ -99,6 +93,7 @@ export interface BondsOptions extends BondHandshakeOptions {
 export class Bonds {
   /** What the other members can apply, connected or not. Observers are left out, since the group does not wait for them. */
   readonly memberVersions: MemberVersions;
+  readonly secrets: BondSecrets;
   readonly #o: BondsOptions;
   readonly #bonds = new Map<PeerId, Bond>();
   readonly #attempts = new Map<PeerId, DialState>();
@@ -117,7 +112,8 @@ export class Bonds {
   constructor(options: BondsOptions) {
     this.#o = options;
     this.#observers = observersOf(options.group);
-    this.#handshake = new BondHandshake(options, this.#knownStores);
+    this.secrets = new BondSecrets(options);
+    this.#handshake = new BondHandshake(options, this.#knownStores, this.secrets);
     this.#refusals = new Refusals(options.env.clock);
     this.memberVersions = new MemberVersions(() => options.env.clock.monotonicUs(), options.settleMs);
     options.sharedLinks.enter(options.group, this.#observers);
@@ -189,6 +185,13 @@ export class Bonds {
     }
     for (const peer of this.#bondedBefore) if (!ids.has(peer)) this.#bondedBefore.delete(peer);
     for (const id of ids) this.#plan(id, id === changed);
+  }
+
+  /** Dials all members that are waited for without their back-off, since other secrets or rules may let them in. */
+  retryAll(): void {
+    if (this.#isClosed) return;
+    if (this.#observerPeers === undefined) for (const peer of [...this.#attempts.keys()]) this.#plan(peer, true);
+    this.refresh();
   }
 
   /** Called when an observer has something to send to the leader. Connects to it if necessary, and keeps the connection for a while. */
@@ -446,6 +449,7 @@ export class Bonds {
     const isReleased = this.#o.support.format === RELEASED_FORMAT;
     const bond = new Bond(link, hello.status, this.#o.env.clock.monotonicUs(), isReleased);
     this.#bonds.set(bond.peer, bond);
+    this.secrets.add(bond, hello.proof);
     this.#bondedBefore.add(bond.peer);
     this.#sorted = undefined;
     if (previous !== undefined) {
@@ -458,6 +462,7 @@ export class Bonds {
       doubt: (from, { storeId }) => this.#knownStores.refusalOfSuccessor(from.peer, storeId),
       onFrame: (from, frame) => {
         if (frame.type === "shared-raft") return sharedLinks.deliver(from.peer, frame);
+        if (frame.type === "secret-proofs") return this.secrets.onProofs(from, frame.proofs);
         if (frame.type === "status") this.#knownStores.remember(from.peer, frame.status.storeId);
         if (frame.type === "machine" && from.status.isEligible) this.memberVersions.note(from.peer, frame.support);
         this.#o.handlers.onFrame(from, frame);
@@ -465,6 +470,7 @@ export class Bonds {
       onDrain: (from) => this.#o.handlers.onDrain(from),
       onClose: (from, close) => {
         sharedLinks.remove(group, from);
+        this.secrets.remove(from);
         if (this.#bonds.get(from.peer) !== from) return;
         this.#bonds.delete(from.peer);
         this.#sorted = undefined;
@@ -477,6 +483,7 @@ export class Bonds {
       },
     });
     this.#o.handlers.onOpen(bond);
+    this.secrets.onOpen(bond);
   }
 
   /** @param side - the side that sent the hello */

@@ -201,6 +201,7 @@ const frame: fc.Arbitrary<BondFrame> = fc.oneof(
     ),
     waitMs: arbitraryNumber,
   }),
+  record({ type: fc.constant("secret-proofs" as const), proofs: fc.uint8Array({ maxLength: 64 }) }),
   record({ type: fc.constant("write-refused" as const), reason: fc.string({ maxLength: 240 }) }),
   record({
     type: fc.constant("failures" as const),
@@ -356,6 +357,13 @@ describe("frames of a bond", () => {
     const { kind, payload } = encodeFrame({ type: "write-refused", reason: "no\n" });
     deepEqual([kind, Buffer.from(payload).toString("hex")], [62, "036e6f0a"]);
     deepEqual(decodeFrame(62, Buffer.from("036e6f0aff", "hex")), { type: "write-refused", reason: "no " });
+  });
+
+  it("`secret-proofs` has these bytes, and may grow", () => {
+    const frame: BondFrame = { type: "secret-proofs", proofs: new Uint8Array(32).fill(7) };
+    const { kind, payload } = encodeFrame(frame);
+    deepEqual([kind, Buffer.from(payload).toString("hex")], [63, `20${"07".repeat(32)}`]);
+    deepEqual(decodeFrame(63, Uint8Array.of(...payload, 1)), frame);
   });
 
   it("a status without its second byte of flags is that of a member without a backup to restore", () => {

@@ -1,8 +1,9 @@
 import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
 import { LIMITS, type Logger, type ProblemReporter } from "../../env/index.ts";
-import { type PeerId, type Secret, SecretProofs, UniqueId } from "../../identity/index.ts";
-import { CLOSE, type Link, type LinkClose } from "../../wire/index.ts";
+import { type PeerId, UniqueId } from "../../identity/index.ts";
+import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import type { GroupRoles } from "../access/index.ts";
+import type { BondSecrets, HelloSide, ProvenLink } from "./bond-secrets.ts";
 import { type BondHello, encodeHello } from "./frames.ts";
 import type { MemberStatus } from "./status.ts";
 import type { KnownStores, StoreHistory } from "./store-history.ts";
@@ -19,10 +20,6 @@ const EXPECTED: ReadonlySet<number> = new Set([
 /** A reported refusal counts as solved after this time without another one. A refused peer tries again sooner. */
 const REFUSED_LASTS_MS = 60_000;
 
-/** The link that the proof in a hello is bound to. */
-export type ProvenLink = { readonly remoteId: PeerId; exportKey: Link["exportKey"] };
-/** The side that sends a hello. The proof depends on it, so that a peer cannot return the proof that it received. */
-export type HelloSide = "dial" | "accept";
 export interface BondRefusal {
   readonly refuse: number;
   readonly reason: string;
@@ -31,8 +28,6 @@ export interface BondRefusal {
 export interface BondHandshakeOptions {
   readonly selfId: PeerId;
   readonly group: UniqueId;
-  /** The group's own secrets. If there are none, the network's proof is enough. */
-  readonly secrets: readonly Secret[];
   readonly machine: BondHello["machine"];
   readonly roles: Pick<GroupRoles, "has" | "standingOf">;
   readonly logger: Logger;
@@ -53,18 +48,18 @@ export class BondHandshake {
   readonly #o: BondHandshakeOptions;
   readonly #knownStores: KnownStores;
   readonly #reported = new Set<string>();
-  readonly #proofs: SecretProofs;
+  readonly #secrets: BondSecrets;
 
   /** @param knownStores - the stores with which other members connected before */
-  constructor(options: BondHandshakeOptions, knownStores: KnownStores) {
+  constructor(options: BondHandshakeOptions, knownStores: KnownStores, secrets: BondSecrets) {
     this.#o = options;
     this.#knownStores = knownStores;
-    this.#proofs = new SecretProofs(options.selfId, options.secrets);
+    this.#secrets = secrets;
   }
 
   /** Makes this member's hello for a link. */
   make(stream: ProvenLink, side: HelloSide): Uint8Array {
-    const proof = this.#proofs.prove(stream, () => this.#exported(stream, side));
+    const proof = this.#secrets.proofs.prove(stream, () => this.#secrets.exported(stream, side));
     return encodeHello({
       group: this.#o.group,
       proof,
@@ -75,17 +70,17 @@ export class BondHandshake {
   }
 
   /**
-   * Called when the peer closed a link that this member dialled. True if it refused the proof, and the next hello proves the secret in another form.
+   * Called when the peer closed a link that this member dialled. True if it refused the proof, and the next hello proves another secret or form.
    */
   canRetryProof(stream: ProvenLink, { code, by }: LinkClose): boolean {
-    return code === CLOSE.groupInvalidProof && by === "peer" && this.#proofs.onRefused(stream);
+    return code === CLOSE.groupInvalidProof && by === "peer" && this.#secrets.proofs.onRefused(stream);
   }
 
   /** Why the sender of this hello is refused. Undefined if it is accepted. @param side - the side of the sender */
   refusal(hello: BondHello, stream: ProvenLink, side: HelloSide): BondRefusal | undefined {
     const peer = stream.remoteId;
     if (peer === this.#o.selfId) return { refuse: CLOSE.groupNotAllowed, reason: "the same peer" };
-    if (!this.#proofs.verify(stream, () => this.#exported(stream, side), hello.proof)) {
+    if (!this.#secrets.proofs.verify(stream, () => this.#secrets.exported(stream, side), hello.proof)) {
       this.report(peer, CLOSE.groupInvalidProof, "wrong or missing secret");
       return {
         refuse: CLOSE.groupInvalidProof,
@@ -139,9 +134,5 @@ export class BondHandshake {
       { peer: UniqueId.short(peer), group: UniqueId.short(this.#o.group), code, reason },
       "no connection with a member",
     );
-  }
-
-  #exported(stream: ProvenLink, side: HelloSide): Uint8Array {
-    return stream.exportKey(`mosaik group ${side}`, UniqueId.toBytes(this.#o.group), 32);
   }
 }

@@ -2,7 +2,6 @@
  * The connections between members of a group: one link for each pair, its hello, its frames, and the status that each member reports.
  */
 
-export type { AccessFrame } from "./access-frames.ts";
 export { awaitAnswer } from "./await-answer.ts";
 export type { Bond } from "./bond.ts";
 export { Bonds, type BondsOptions, GROUP_PROTOCOL, type LinkDecision, StatusSender } from "./bonds.ts";

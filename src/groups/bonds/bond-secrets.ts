@@ -1,0 +1,96 @@
+import type { Scope } from "../../env/index.ts";
+import { HeldProofs, type PeerId, type Secret, SecretProofs, UniqueId } from "../../identity/index.ts";
+import { CLOSE, type Link } from "../../wire/index.ts";
+import type { Bond } from "./bond.ts";
+
+/** A member may take a new secret at the same time as this one. Its proof comes within this time. */
+const CUT_AFTER_MS = 500;
+
+/** The link that a proof is bound to. */
+export type ProvenLink = { readonly remoteId: PeerId; exportKey: Link["exportKey"] };
+/** The side that sends a proof. The proof depends on it, so that a peer cannot return the proof that it received. */
+export type HelloSide = "dial" | "accept";
+
+export interface BondSecretsOptions {
+  readonly scope: Scope;
+  readonly selfId: PeerId;
+  readonly group: UniqueId;
+  /** The group's own secrets at the start. If there are none, the network's proof is enough. */
+  readonly secrets: readonly Secret[];
+}
+
+/**
+ * The group's own secrets on the bonds of one member.
+ *
+ * A hello proves one secret. A member with several, or with new ones, proves all of them in a frame on each bond. So a rotation replaces no bond.
+ */
+export class BondSecrets {
+  readonly proofs: SecretProofs;
+  readonly #o: BondSecretsOptions;
+  readonly #held = new Map<Bond, HeldProofs>();
+  #wereReplaced = false;
+
+  constructor(options: BondSecretsOptions) {
+    this.#o = options;
+    this.proofs = new SecretProofs(options.selfId, options.secrets);
+  }
+
+  get all(): readonly Secret[] {
+    return this.proofs.secrets;
+  }
+
+  /** Connected members that have not proved the first secret. They would be cut if this member forgot the others now. */
+  get withoutFirst(): readonly PeerId[] {
+    const [first] = this.all;
+    if (first === undefined) return [];
+    return [...this.#held].filter(([{ link }, held]) => link.isOpen && !held.proves(first)).map(([{ peer }]) => peer);
+  }
+
+  /** The key material for the proofs of one side of a link. */
+  exported(stream: ProvenLink, side: HelloSide): Uint8Array {
+    return stream.exportKey(`mosaik group ${side}`, UniqueId.toBytes(this.#o.group), 32);
+  }
+
+  /** @param proof - that of the member's hello */
+  add(bond: Bond, proof: Uint8Array): void {
+    const { peer, link } = bond;
+    this.#held.set(bond, new HeldProofs(peer, () => this.exported(link, link.isInitiator ? "accept" : "dial"), proof));
+  }
+
+  /** Called once the first frame of a new bond has left. The secrets may have changed during its handshake. */
+  onOpen(bond: Bond): void {
+    if (this.all.length > 1 || this.#wereReplaced) this.#renew(bond);
+  }
+
+  onProofs(bond: Bond, proofs: Uint8Array): void {
+    this.#held.get(bond)?.take(proofs);
+  }
+
+  remove(bond: Bond): void {
+    this.#held.delete(bond);
+  }
+
+  /** Takes other secrets. Bonds that have proved none of them are cut. */
+  replace(secrets: readonly Secret[]): void {
+    this.proofs.replace(secrets);
+    this.#wereReplaced = true;
+    for (const bond of this.#held.keys()) this.#renew(bond);
+  }
+
+  #renew(bond: Bond): void {
+    const { link } = bond;
+    if (!link.isOpen) return;
+    const proofs = this.proofs.proveAll(this.exported(link, link.isInitiator ? "dial" : "accept"));
+    bond.send({ type: "secret-proofs", proofs });
+    if (!this.#isOutdated(bond)) return;
+    this.#o.scope.after(CUT_AFTER_MS, () => {
+      if (this.#isOutdated(bond))
+        void bond.close(CLOSE.groupInvalidProof, "the group's secret that was proved is not accepted any more");
+    });
+  }
+
+  #isOutdated(bond: Bond): boolean {
+    const held = this.#held.get(bond);
+    return held !== undefined && bond.link.isOpen && !this.all.some((secret) => held.proves(secret));
+  }
+}
