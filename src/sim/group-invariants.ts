@@ -39,6 +39,7 @@ export type RunInvariantName =
   | "peers-meet"
   | "dense-positions"
   | "survives-operators"
+  | "roles"
   | "no-bug";
 
 /** An invariant of the whole system that a run broke. */

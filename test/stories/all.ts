@@ -8,6 +8,7 @@ import "./recover.ts";
 import "./removals.ts";
 import "./restarts.ts";
 import "./restore.ts";
+import "./roles.ts";
 import "./slow-lines.ts";
 import "./streams.ts";
 import "./voters.ts";
