@@ -15,7 +15,7 @@ import { type FuzzTarget, text } from "./target.ts";
 const vector = (name: string): string => readFileSync(new URL(`../vectors/${name}`, import.meta.url), "utf8");
 /** A leaf of Ed25519, an intermediate of P-256, and a root of RSA. They are a file, so that one seed gives the same inputs. */
 const CHAIN = readPemCertificates(vector("chain.pem")) ?? [];
-const DERS = CHAIN.map(({ x509 }) => x509.raw);
+const DERS = CHAIN.map(({ der }) => der);
 const NOW_MS = Date.UTC(2030, 0);
 const JWKS = (JSON.parse(vector("jws.json")) as { key: object }[]).map(({ key }) => ({ ...key, d: undefined }));
 const SECRET = hashBytes("tickets");

@@ -79,8 +79,11 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/adapters\//, names: names("Date") },
   // Tickets say by dates when they end. Their time comes from `runningEnv`.
   { path: /^src\/tickets\//, names: names("Date") },
-  // Keys and certificates are parsed, and RSA needs the constants of its paddings.
-  { path: /^src\/tickets\/(jwt\/algorithms|certificates\/certificate)\.ts$/, names: names("node:crypto") },
+  // RSA needs the constants of its paddings, and a key the type of a JWK.
+  {
+    path: /^src\/tickets\/(jwt\/algorithms|certificates\/(certificate|fields|schemes))\.ts$/,
+    names: names("node:crypto"),
+  },
   // Key servers, the files of certificates, and the pod of this process.
   { path: /^src\/tickets\/host\/https\.ts$/, names: names("node:http node:https") },
   { path: /^src\/tickets\/host\/files\.ts$/, names: names("node:fs") },

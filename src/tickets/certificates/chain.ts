@@ -1,8 +1,10 @@
 // Path validation (RFC 5280, section 6). What is not checked is refused: name constraints, and other critical extensions.
 import { TicketObjection } from "../../discovery/index.ts";
 import { CLOCK_TOLERANCE_MS } from "../values.ts";
-import { hasSoundKey, isSignedBy, type ParsedCertificate } from "./certificate.ts";
-import { isSelfIssued } from "./fields.ts";
+import { isSignedBy, type ParsedCertificate } from "./certificate.ts";
+import { namesIssuer } from "./fields.ts";
+
+const WEAK_KEY = "has a key that is weak or not supported";
 
 /** A leaf, then each certificate's issuer. */
 export type CertificatePath = readonly [leaf: ParsedCertificate, ...issuers: ParsedCertificate[]];
@@ -11,7 +13,7 @@ export type CertificatePath = readonly [leaf: ParsedCertificate, ...issuers: Par
  * Follows the shown certificates up to a root. Certificates after that are ignored, so a ticket may carry one that an older root has signed.
  *
  * @returns the end of the path, or undefined if no root has signed any of them
- * @throws TicketObjection if a root has, and no such path is valid
+ * @throws TicketObjection if no path is valid, and a flaw tells why
  */
 export function endOfChain(
   shown: CertificatePath,
@@ -28,11 +30,12 @@ export function endOfChain(
     const valid = paths.filter((_, index) => flaws[index] === undefined);
     if (valid.length > 0) return Math.max(...valid.map(endOfPath));
     firstFlaw ??= flaws[0];
+    if (certificate.scheme === undefined)
+      firstFlaw ??= "its certificate, or one above it, is signed with a weak algorithm";
     const next = shown[at + 1];
     if (next === undefined) break;
-    // The key is the stranger's choice, so it is looked at before it is used.
-    if (!hasSoundKey(next)) firstFlaw ??= "a CA of its certificate has a key that is weak or not supported";
-    if (!hasSoundKey(next) || !isSignedBy(certificate, next)) break;
+    if (next.key === undefined) firstFlaw ??= `an issuer of its certificate ${WEAK_KEY}`;
+    if (!isSignedBy(certificate, next)) break;
   }
   if (firstFlaw !== undefined) throw new TicketObjection(firstFlaw);
   return undefined;
@@ -55,22 +58,19 @@ export function flawOfAuthority(authority: ParsedCertificate): string | undefine
 
 /** The leaf itself is checked before. A root is trusted as it is, so its own signature does not count. */
 function flawOfPath(path: readonly ParsedCertificate[], nowMs: number): string | undefined {
-  if (path.slice(0, -1).some(({ isStronglySigned }) => !isStronglySigned)) {
-    return "its certificate, or one above it, is signed with a weak algorithm";
-  }
   let intermediates = 0;
   for (const issuer of path.slice(1)) {
     const flaw = flawOfAuthority(issuer) ?? flawOfTime(issuer, nowMs);
     if (flaw !== undefined) return `an issuer of its certificate ${flaw}`;
     if (intermediates > issuer.pathLengthMax) return "its chain of certificates is longer than a CA allows";
-    if (!isSelfIssued(issuer)) intermediates++;
+    if (!namesIssuer(issuer, issuer)) intermediates++;
   }
   return undefined;
 }
 
 function flawOfContent(certificate: ParsedCertificate): string | undefined {
   const { hasNameConstraints, uncheckedExtension, isForPeers } = certificate;
-  if (!hasSoundKey(certificate)) return "has a key that is weak or not supported";
+  if (certificate.key === undefined) return WEAK_KEY;
   if (hasNameConstraints) return "has name constraints, which are not supported";
   if (uncheckedExtension !== undefined)
     return `has the critical extension ${uncheckedExtension.slice(0, 60)}, which is not supported`;

@@ -12,10 +12,12 @@ export const TAG = {
   set: 0x31,
 } as const;
 
-/** One value of DER (X.690). `content` is a view of the input. */
+/** One value of DER (X.690). `content` and `whole` are views of the input. */
 export interface DerValue {
   readonly tag: number;
   readonly content: Uint8Array;
+  /** With its tag and its length. */
+  readonly whole: Uint8Array;
 }
 
 /** Splits bytes into the values that follow each other in them. It does not descend, so no input makes it recurse. @throws DecodeError */
@@ -29,9 +31,10 @@ export function readValues(bytes: Uint8Array): readonly DerValue[] {
     if (first === 0x80 || lengthBytes > 3) throw new DecodeError("no DER length");
     const start = at + 2 + lengthBytes;
     const length = lengthBytes === 0 ? first : bytes.subarray(at + 2, start).reduce((sum, byte) => sum * 256 + byte, 0);
-    at = start + length;
-    if (at > bytes.length) throw new DecodeError("a DER value is cut off");
-    values.push({ tag, content: bytes.subarray(start, at) });
+    const end = start + length;
+    if (end > bytes.length) throw new DecodeError("a DER value is cut off");
+    values.push({ tag, content: bytes.subarray(start, end), whole: bytes.subarray(at, end) });
+    at = end;
   }
   return values;
 }
@@ -52,6 +55,13 @@ export function contentOf(value: DerValue | undefined, tag: number): Uint8Array 
 /** @throws DecodeError */
 export function itemsOf(value: DerValue | undefined, tag: number = TAG.sequence): readonly DerValue[] {
   return readValues(contentOf(value, tag));
+}
+
+/** Returns the bytes of a bit string that has whole bytes. @throws DecodeError */
+export function bytesOf(value: DerValue | undefined): Uint8Array {
+  const content = contentOf(value, TAG.bitString);
+  if (content[0] !== 0) throw new DecodeError("a bit string with unused bits");
+  return content.subarray(1);
 }
 
 /** Returns an object id in its dotted form. @throws DecodeError */

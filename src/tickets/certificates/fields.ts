@@ -1,7 +1,9 @@
-// Reads the fields of a certificate that Node's `X509Certificate` does not show, or shows only as text for people (RFC 5280, section 4).
+// Reads a certificate (RFC 5280, section 4). Node's `X509Certificate` shows neither path lengths nor critical extensions, and takes half a millisecond.
 import { Buffer } from "node:buffer";
+import type { JsonWebKey } from "node:crypto";
 import { DecodeError } from "../../wire/index.ts";
-import { contentOf, type DerValue, itemsOf, objectIdOf, readValue, TAG } from "./der.ts";
+import { bytesOf, contentOf, type DerValue, itemsOf, objectIdOf, readValue, TAG } from "./der.ts";
+import { readJwk, readSignatureScheme, type SignatureScheme } from "./schemes.ts";
 
 const EXTENSION = {
   keyUsage: "2.5.29.15",
@@ -13,19 +15,15 @@ const EXTENSION = {
 const COMMON_NAME = "2.5.4.3";
 /** `serverAuth`, `clientAuth`, and any purpose. */
 const PEER_PURPOSES = ["1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2", "2.5.29.37.0"];
-/** RSA and ECDSA with SHA-256, SHA-384 or SHA-512, and Ed25519. */
-const STRONG_SIGNATURE = /^(1\.2\.840\.113549\.1\.1\.1[123]|1\.2\.840\.10045\.4\.3\.[234]|1\.3\.101\.112)$/;
-const KEY = { rsa: "1.2.840.113549.1.1.1", ec: "1.2.840.10045.2.1", ed25519: "1.3.101.112" } as const;
-/** P-256, P-384 and P-521. */
-const CURVES = ["1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"];
-/** Ed25519 has the shortest keys, and RSA of 8192 bits the longest. */
-const KEY_BYTES = { min: 32, max: 1_100 };
-const RSA_PSS = "1.2.840.113549.1.1.10";
-const SHA_2 = /^2\.16\.840\.1\.101\.3\.4\.2\.[123]$/;
-const CONTEXT_TAG = { version: 0xa0, extensions: 0xa3, pssHash: 0xa0, dnsName: 0x82, uri: 0x86 } as const;
+const CONTEXT_TAG = { version: 0xa0, extensions: 0xa3, dnsName: 0x82, uri: 0x86 } as const;
 const KEY_USAGE = { digitalSignature: 0x80, keyCertSign: 0x04 } as const;
 
 export interface CertificateFields {
+  /** The bytes that the issuer has signed. All fields below `signature` are read from them. */
+  readonly signed: Uint8Array;
+  readonly signature: Uint8Array;
+  /** Undefined for an algorithm that is weak or not supported. */
+  readonly scheme: SignatureScheme | undefined;
   /** The encoded names. */
   readonly issuer: Uint8Array;
   readonly subject: Uint8Array;
@@ -33,8 +31,8 @@ export interface CertificateFields {
   /** In lower case. */
   readonly dnsNames: readonly string[];
   readonly uris: readonly string[];
-  /** Undefined for a key that is not supported. Node is asked nothing about such a key, since a stranger chose it. */
-  readonly keyType: "rsa" | "ec" | "ed25519" | undefined;
+  /** Undefined for a key that is not supported. */
+  readonly jwk: JsonWebKey | undefined;
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
   /** True if the basic constraints say so, and the key usage allows signing certificates. */
@@ -45,7 +43,6 @@ export interface CertificateFields {
   readonly maySign: boolean;
   /** False if the extended key usage is for other purposes than TLS. */
   readonly isForPeers: boolean;
-  readonly isStronglySigned: boolean;
   readonly hasNameConstraints: boolean;
   /** The id of a critical extension that nothing here checks. */
   readonly uncheckedExtension: string | undefined;
@@ -58,10 +55,15 @@ interface Extension {
 
 /** @throws DecodeError */
 export function readFields(der: Uint8Array): CertificateFields {
-  const parts = itemsOf(itemsOf(readValue(der))[0]);
+  const [signed, outerAlgorithm, signature, more] = itemsOf(readValue(der));
+  if (signed === undefined || more !== undefined) throw new DecodeError("no certificate");
+  const parts = itemsOf(signed);
   const [, algorithm, issuer, validity, subject, key, ...optional] = parts.slice(
     parts[0]?.tag === CONTEXT_TAG.version ? 1 : 0,
   );
+  if (Buffer.compare(contentOf(algorithm, TAG.sequence), contentOf(outerAlgorithm, TAG.sequence)) !== 0) {
+    throw new DecodeError("a certificate names two algorithms");
+  }
   const [notBefore, notAfter] = itemsOf(validity);
   const extensions = readExtensions(optional.find(({ tag }) => tag === CONTEXT_TAG.extensions));
   const extension = (id: string): DerValue | undefined => {
@@ -73,26 +75,29 @@ export function readFields(der: Uint8Array): CertificateFields {
   const [names, purposes] = [extension(EXTENSION.alternativeNames), extension(EXTENSION.extendedKeyUsage)];
   const known: readonly string[] = Object.values(EXTENSION);
   return {
+    signed: signed.whole,
+    signature: bytesOf(signature),
+    scheme: readSignatureScheme(algorithm),
     issuer: contentOf(issuer, TAG.sequence),
     subject: contentOf(subject, TAG.sequence),
     commonName: readCommonName(subject),
     dnsNames: readNames(names, CONTEXT_TAG.dnsName).map((name) => name.toLowerCase()),
     uris: readNames(names, CONTEXT_TAG.uri),
-    keyType: readKeyType(key),
+    jwk: readJwk(key),
     notBeforeMs: readTime(notBefore),
     notAfterMs: readTime(notAfter),
     isAuthority: isAuthority && (usage & KEY_USAGE.keyCertSign) !== 0,
     pathLengthMax,
     maySign: (usage & KEY_USAGE.digitalSignature) !== 0,
     isForPeers: purposes === undefined || itemsOf(purposes).some((id) => PEER_PURPOSES.includes(objectIdOf(id))),
-    isStronglySigned: isStrongSignature(algorithm),
     hasNameConstraints: extensions.has(EXTENSION.nameConstraints),
     uncheckedExtension: [...extensions].find(([id, { isCritical }]) => isCritical && !known.includes(id))?.[0],
   };
 }
 
-export function isSelfIssued({ issuer, subject }: CertificateFields): boolean {
-  return Buffer.compare(issuer, subject) === 0;
+/** True if `certificate` gives the name of `issuer` as that of its issuer. */
+export function namesIssuer(certificate: CertificateFields, issuer: CertificateFields): boolean {
+  return Buffer.compare(certificate.issuer, issuer.subject) === 0;
 }
 
 function readExtensions(wrapped: DerValue | undefined): ReadonlyMap<string, Extension> {
@@ -133,15 +138,6 @@ function readCommonName(subject: DerValue | undefined): string | undefined {
   return name === undefined ? undefined : Buffer.from(name.content).toString();
 }
 
-function readKeyType(info: DerValue | undefined): CertificateFields["keyType"] {
-  const [algorithm, key] = itemsOf(info);
-  const [id, curve] = itemsOf(algorithm);
-  const { length } = contentOf(key, TAG.bitString);
-  if (length < KEY_BYTES.min || length > KEY_BYTES.max) return undefined;
-  const type = (["rsa", "ec", "ed25519"] as const).find((name) => KEY[name] === objectIdOf(id));
-  return type !== "ec" || (curve?.tag === TAG.objectId && CURVES.includes(objectIdOf(curve))) ? type : undefined;
-}
-
 /** Years of two digits are those from 1950 to 2049. */
 function readTime(value: DerValue | undefined): number {
   const isShort = value?.tag === TAG.utcTime;
@@ -151,14 +147,6 @@ function readTime(value: DerValue | undefined): number {
   const ms = form.test(whole) ? Date.parse(whole.replace(form, "$1-$2-$3T$4:$5:$6Z")) : Number.NaN;
   if (Number.isNaN(ms)) throw new DecodeError("no time");
   return ms;
-}
-
-function isStrongSignature(algorithm: DerValue | undefined): boolean {
-  const [id, parameters] = itemsOf(algorithm);
-  if (objectIdOf(id) !== RSA_PSS) return STRONG_SIGNATURE.test(objectIdOf(id));
-  // Parameters that name no hash mean SHA-1.
-  const [hash] = itemsOf(parameters);
-  return hash?.tag === CONTEXT_TAG.pssHash && SHA_2.test(objectIdOf(itemsOf(readValue(hash.content))[0]));
 }
 
 function isTrue(value: DerValue | undefined): boolean {

@@ -1,12 +1,12 @@
-import { createPrivateKey, type KeyObject } from "node:crypto";
+import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { type Ticket, TicketObjection } from "../../discovery/index.ts";
 import { badOption, checkFields, LIMITS, runningEnv } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { readSmallFile } from "../host/files.ts";
 import { checkText, isPem } from "../values.ts";
-import { readPemCertificates } from "./certificate.ts";
+import { isSignedBy, type ParsedCertificate, readPemCertificates } from "./certificate.ts";
 import { type CertificatePath, endOfPath, flawOfLeaf } from "./chain.ts";
-import { isSelfIssued } from "./fields.ts";
+import { namesIssuer } from "./fields.ts";
 import { CERTIFICATE_CLASS, encodeProof, signProof } from "./proof.ts";
 
 /** A certificate may last for years. The ticket ends sooner, so the node shows a replaced certificate within this time. */
@@ -34,12 +34,12 @@ export function certificateTicket(files: {
     const endMs = endOfPath(chain);
     const flaw = nowMs >= endMs ? "has expired; renew it" : flawOfLeaf(leaf, nowMs);
     if (flaw !== undefined) throw new TicketObjection(`a certificate in ${certificatePath} ${flaw}`);
-    if (!leaf.x509.checkPrivateKey(key)) {
+    if (!isKeyOf(leaf, key)) {
       const advice = "unless the files are being renewed, put the key's certificate first";
       throw new TicketObjection(`the key does not belong to the first certificate in ${certificatePath}; ${advice}`);
     }
     const untilMs = Math.min(endMs, nowMs + TICKET_MS_MAX);
-    const unsigned = { leaf: leaf.x509.raw, intermediates: intermediates.map(({ x509 }) => x509.raw), untilMs };
+    const unsigned = { leaf: leaf.der, intermediates: intermediates.map(({ der }) => der), untilMs };
     const data = encodeProof(signProof(key, self, unsigned));
     if (chain.length > LIMITS.ticketCertificatesMax || data.length > LIMITS.ticketBytesMax) {
       const room = `${LIMITS.ticketCertificatesMax} certificates and ${LIMITS.ticketBytesMax} bytes`;
@@ -59,7 +59,23 @@ function checkPath(option: string, value: unknown): string {
 function readChain(path: string): CertificatePath {
   const [leaf, ...above] = readPemCertificates(readSmallFile(path)) ?? [];
   if (leaf === undefined) throw new TicketObjection(`${path} has no certificate as PEM, or a damaged one`);
-  return [leaf, ...above.filter((issuer) => !(isSelfIssued(issuer) && issuer.x509.verify(issuer.key)))];
+  return [leaf, ...above.filter((issuer) => !isRoot(issuer))];
+}
+
+/** An old root may have signed itself with a weak algorithm. */
+function isRoot(certificate: ParsedCertificate): boolean {
+  return certificate.scheme === undefined
+    ? namesIssuer(certificate, certificate)
+    : isSignedBy(certificate, certificate);
+}
+
+/** Keys of two types are not compared, since OpenSSL keeps the error of that for a later call. */
+function isKeyOf({ key }: ParsedCertificate, privateKey: KeyObject): boolean {
+  return (
+    key !== undefined &&
+    key.asymmetricKeyType === privateKey.asymmetricKeyType &&
+    key.equals(createPublicKey(privateKey))
+  );
 }
 
 /** No message has the path, since a key may have been passed in its place. */

@@ -57,6 +57,15 @@ describe("a certificate is accepted", () => {
     equal(Number(validator.validate(shown(leaf), PEER)), notAfterMs + TOLERANCE);
   });
 
+  it("in the bytes of the first version of its ticket", () => {
+    const old = JSON.parse(
+      readFileSync(new URL("../../../test/vectors/certificate-ticket.json", import.meta.url), "utf8"),
+    );
+    const byOldRoot = certificateValidator({ roots: old.root });
+    equal(byOldRoot.class, old.class);
+    accepts({ class: old.class, data: Buffer.from(old.data, "base64") }, byOldRoot);
+  });
+
   it("with a time after 2049, which has another form", async () => {
     accepts(shown(await root.leaf("lasting", { notAfterMs: Date.UTC(2060, 0) })));
   });
@@ -182,17 +191,17 @@ describe("a certificate is refused", () => {
     refuses(shown(orders, { untilMs: Date.now() - TOLERANCE }), /ticket has expired/);
   });
 
-  it("when it is forged around the PEM of a real one, which Node would read in its place", async () => {
+  it("when it is forged around the PEM of a real one, which `X509Certificate` would read in its place", async () => {
     const inner = new x509.Extension("1.2.3.4", false, Buffer.from(`\n${orders.pem}`));
     const forged = await (await Certificate.root("middle")).leaf("admin", { keyOf: orders, extensions: [inner] });
     equal(new X509Certificate(forged.der).subject, "CN=orders");
-    refuses(shown(forged, { chain: [forged, middle] }), /cannot be read/);
+    refuses(shown(forged, { chain: [forged, middle] }), /no trusted CA/);
   });
 
-  it("when any bit of the ticket is flipped, or its end is cut off", async () => {
-    const { data } = shown(await root.leaf("orders"));
+  it("when any bit of the ticket is flipped, or its end is cut off", () => {
+    const { data } = shown(orders);
     for (let at = 0; at < data.length; at++) {
-      refuses({ class: CERTIFICATE_CLASS, data: data.with(at, (data[at] ?? 0) ^ (1 << (at % 8))) }, /^its /);
+      refuses({ class: CERTIFICATE_CLASS, data: data.with(at, (data[at] ?? 0) ^ (1 << (at % 8))) }, /certificate/);
       refuses({ class: CERTIFICATE_CLASS, data: data.subarray(0, at) }, /cannot be read/);
     }
   });

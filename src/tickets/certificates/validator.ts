@@ -56,7 +56,8 @@ function validate(
   if (names?.some((name) => hasName(leaf, name)) === false)
     throw new TicketObjection("its certificate has another name");
   if (nowMs >= proof.untilMs + CLOCK_TOLERANCE_MS) throw new TicketObjection("its certificate ticket has expired");
-  if (!isProofFor(leaf.key, peer, proof)) throw new TicketObjection("its certificate ticket is for another peer");
+  if (leaf.key === undefined || !isProofFor(leaf.key, peer, proof))
+    throw new TicketObjection("its certificate ticket is for another peer");
   const { roots, failure } = readRoots();
   const endMs = endOfChain(chain, roots, nowMs);
   if (endMs === undefined)
