@@ -11,6 +11,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { access, JOSE } from "./access.ts";
 import { catchUp } from "./catch-up.ts";
 import { collections } from "./collections.ts";
 import { discovery } from "./discovery.ts";
@@ -59,6 +60,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["idle", { run: idle, peers: [], takesBuild: true }],
   ["import", { run: importing, peers: [], takesBuild: true }],
   ["inspection", { run: inspection, peers: [] }],
+  ["access", { run: access, peers: [JOSE] }],
 ]);
 const LAYOUTS: readonly Layout[] = ["processes", "one-process"];
 const REPEATS = 5;
