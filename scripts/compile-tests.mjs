@@ -15,6 +15,7 @@ const PROGRAMS = [
   "src/cli/index.ts",
   "test/random/main.ts",
   "test/access/fetching-process.ts",
+  "test/access/member-process.ts",
   "test/cli/status-process.ts",
   "test/collections/full-process.ts",
   "test/e2e/durable-process.ts",

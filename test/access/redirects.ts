@@ -11,8 +11,6 @@ export interface Redirects {
   readonly folders?: Readonly<Record<string, string>>;
   /** The names that lead to 127.0.0.1. No other name has an address, and no name server is asked. */
   readonly hosts?: readonly string[];
-  /** The host and the port of each SRV name. */
-  readonly services?: Readonly<Record<string, { readonly name: string; readonly port: number }>>;
   /** The port that is dialled in place of each port. */
   readonly ports?: Readonly<Record<number, number>>;
 }
@@ -31,7 +29,7 @@ export function redirectFolders(folders: NonNullable<Redirects["folders"]>): voi
   syncBuiltinESMExports();
 }
 
-export function redirectNetwork({ hosts = [], services = {}, ports = {} }: Redirects): void {
+export function redirectNetwork({ hosts = [], ports = {} }: Redirects): void {
   const dns = builtin("node:dns");
   const missing = (name: string): Error => Object.assign(new Error(`no record for ${name}`), { code: "ENOTFOUND" });
   const lookup = async (host: string, options?: LookupOptions): Promise<LookupAddress | LookupAddress[]> => {
@@ -45,16 +43,18 @@ export function redirectNetwork({ hosts = [], services = {}, ports = {} }: Redir
     if (isIP(host) !== 0 || hosts.includes(host)) return original(isIP(host) === 0 ? LOOPBACK.address : host, ...more);
     process.nextTick(more.at(-1) as (cause: Error) => void, missing(host));
   };
-  dns.promises.Resolver.prototype.resolveSrv = async (name: string) => {
-    if (services[name] === undefined) throw missing(name);
-    return [{ ...services[name], priority: 0, weight: 1 }];
-  };
+  for (const query of ["resolve4", "resolve6"]) {
+    dns.promises.Resolver.prototype[query] = (name: string) => Promise.reject(missing(name));
+  }
   const { connect } = Socket.prototype;
   Socket.prototype.connect = function (this: Socket, ...args: unknown[]) {
     // `net.connect` passes its arguments as one array.
-    const options = (Array.isArray(args[0]) ? args[0][0] : args[0]) as { port?: number };
+    const options = (Array.isArray(args[0]) ? args[0][0] : args[0]) as { host?: string; port?: number };
+    if (typeof options !== "object") throw new Error("this form of `connect` is not redirected");
     const port = ports[Number(options.port)];
     if (port !== undefined) options.port = port;
+    // Every address leads to loopback, so a program's own addresses never leave this machine.
+    if (isIP(options.host ?? "") !== 0) options.host = LOOPBACK.address;
     return Reflect.apply(connect, this, args);
   };
   syncBuiltinESMExports();

@@ -1,3 +1,4 @@
+import { deepEqual, ok } from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -26,9 +27,24 @@ const PORT_COUNT = 20;
  */
 const SHELL = 'while IFS= read -r -u 3 command; do eval "$command"; done';
 
+/** The entry points that the programs of pages import. */
+export const ENTRY_POINTS = {
+  "mosaik/http": join(ROOT, "src/http/index.ts"),
+  "mosaik/tickets": join(ROOT, "src/tickets/index.ts"),
+  mosaik: join(ROOT, "src/index.ts"),
+};
+
+/** The text of a page, or of its section with this heading. */
+export function textOf(page: string, heading?: string): string {
+  const text = readFileSync(join(ROOT, page), "utf8");
+  const section = heading === undefined ? text : text.split(/^## /m).find((part) => part.startsWith(`${heading}\n`));
+  if (section === undefined) throw new Error(`${page} has no section "${heading}"`);
+  return section;
+}
+
 /** Blocks of `js` that begin with the name of their file, and blocks of `console`. */
-export function stepsOf(page: string): readonly Step[] {
-  const blocks = readFileSync(join(ROOT, page), "utf8").matchAll(/^```(js|console)\n(.*?)^```$/gms);
+export function stepsOf(page: string, heading?: string): readonly Step[] {
+  const blocks = textOf(page, heading).matchAll(/^```(js|console)\n(.*?)^```$/gms);
   return [...blocks].flatMap(([, language, text = ""]): readonly Step[] => {
     if (language === "console") return typedIn(text);
     const file = /^\/\/ (\S+\.mjs)\n/.exec(text)?.[1];
@@ -82,7 +98,7 @@ export class Reader implements AsyncDisposable {
     await build({
       stdin: { contents: this.#withFreePorts(program), resolveDir: ROOT, sourcefile: file },
       outfile: join(this.#folder, file),
-      alias: { "mosaik/http": join(ROOT, "src/http/index.ts"), mosaik: join(ROOT, "src/index.ts") },
+      alias: ENTRY_POINTS,
       bundle: true,
       platform: "node",
       format: "esm",
@@ -105,6 +121,15 @@ export class Reader implements AsyncDisposable {
     }
     clearTimeout(timer);
     return lines.sort();
+  }
+
+  /** Does all steps. @throws if a command prints other lines than the page says */
+  async follow(steps: readonly Step[]): Promise<void> {
+    ok(steps.some((step) => "command" in step && step.printed.length > 0));
+    for (const step of steps) {
+      if ("file" in step) await this.save(step.file, step.program);
+      else deepEqual(await this.type(step), [...step.printed].sort(), step.command);
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -59,6 +59,19 @@ const server = createServer(handler(network)).listen(0, "127.0.0.1", async () =>
 });
 `;
 
+/** The validator reads the clock of a simulation, which is in another entry point. */
+const TICKETS = `
+import { simulate } from "mosaik/sim";
+import { issueJwt, jwtValidator } from "mosaik/tickets";
+const key = new Uint8Array(32).fill(7);
+await simulate(async (sim) => {
+  const { network } = await sim.node("ada");
+  const ticket = issueJwt({ key, peer: network.peerId, expiresInMs: 60_000 });
+  const end = await jwtValidator({ keys: key }).validate(ticket, network.discovery.self);
+  console.log(Math.round((Number(end) - network.clock.nowMs()) / 10_000));
+}, { seeds: 1 });
+`;
+
 /** Two entry points, each required and imported. An error of one is an error of the other, and so is a machine. */
 const TOGETHER = `
 import { createRequire } from "node:module";
@@ -150,6 +163,7 @@ function compile(): void {
   writeFileSync(join(project, "together.mts"), TOGETHER);
   writeFileSync(join(project, "adapters.mts"), ADAPTERS);
   writeFileSync(join(project, "http.mts"), HTTP);
+  writeFileSync(join(project, "tickets.mts"), TICKETS);
   writeFileSync(join(project, "throwing.mts"), THROWING);
   writeFileSync(join(project, "requiring.cts"), REQUIRING);
   writeFileSync(join(project, "tsconfig.json"), JSON.stringify({ compilerOptions: COMPILER_OPTIONS }));
@@ -322,6 +336,10 @@ describe("the package", () => {
 
   test("the handler for web servers is there, and needs no other package", () => {
     equal(run(project, process.execPath, ["http.mjs"]).stdout, "ok\n");
+  });
+
+  test("tickets are there, and need no other package", () => {
+    equal(run(project, process.execPath, ["tickets.mjs"]).stdout, "9\n");
   });
 
   test("the simulator is there", () => {

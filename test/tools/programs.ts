@@ -11,11 +11,8 @@ export interface Tool {
 }
 
 export const TOOLS: readonly Tool[] = [
-  {
-    name: "openssl",
-    tests: "test/tools/openssl.tools.ts",
-    find: () => debianProgram("openssl", ["bin", "openssl"], /^OpenSSL (\S+)/, "version"),
-  },
+  { name: "openssl", tests: "test/tools/openssl.tools.ts", find: findOpenssl },
+  { name: "openssl", tests: "test/tools/tickets.tools.ts", find: findOpenssl },
   {
     name: "promtool",
     tests: "test/tools/promtool.tools.ts",
@@ -35,6 +32,10 @@ export function tool(name: string): Program {
   const found = TOOLS.find((one) => one.name === name);
   if (found === undefined) throw new Error(`no such tool: ${name}`);
   return found.find();
+}
+
+function findOpenssl(): Program {
+  return debianProgram("openssl", ["bin", "openssl"], /^OpenSSL (\S+)/, "version");
 }
 
 /** A browser needs too many libraries to be unpacked beside the checkout. So it is installed, which only root can do. */

@@ -2,6 +2,7 @@ import { equal } from "node:assert/strict";
 import { defineMachine, MosaikError, Network } from "mosaik";
 import { simulate } from "mosaik/sim";
 import { localMachine } from "mosaik/testing";
+import { issueJwt, jwtValidator } from "mosaik/tickets";
 
 const Counter = defineMachine("counter", {
   state: () => ({ value: 0 }),
@@ -13,6 +14,9 @@ const network = await Network.create("importing");
 const visits = network.groups.join("visits", { machine: Counter, expect: 1 });
 equal((await visits.execute({ add: 3 })).result, 3);
 equal((await visits.query("value")).result, 3);
+const key = new Uint8Array(32).fill(7);
+const ticket = issueJwt({ key, peer: network.peerId, expiresInMs: 60_000 });
+equal(jwtValidator({ keys: key }).validate(ticket, network.discovery.self) > ticket.expires, true);
 await network.close();
 try {
   await visits.execute({ add: 1 });
