@@ -50,7 +50,7 @@ scenario(
       ["maxVoters", { maxVoters: 1.5 }],
       ["storage", { storage: "disk" }],
       ["storage", { storage: "file" }],
-      ["require", { require: {} }],
+      ["require", { require: "orders" }],
       ["tunning", { tunning: {} }],
       ["tuning.sessionTtlMs", { tuning: { sessionTtlMs: 999 } }],
       ["timeoutMs", { timeoutMs: 0 }],

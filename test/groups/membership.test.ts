@@ -184,8 +184,8 @@ scenario("the group's secret: who does not have it is not in, and both sides say
       "nobody but itself",
     );
   }
-  equal(ada?.members.length, 2, "and cyd cannot prove a secret that ada does not know");
-  equal(cyd?.leader, undefined);
+  equal(ada?.members.length, 3, "cyd proves her second secret once the first is refused");
+  equal(cyd?.leader, ada?.leader);
   for (const node of ["ada", "eve", "mal"]) ok(warnings(nodes, node).includes("no connection with a member"), node);
   ok(
     !JSON.stringify(nodes.log).includes(secret) && !JSON.stringify(nodes.log).includes("eve believes"),
