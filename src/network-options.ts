@@ -38,10 +38,10 @@ export type NetworkOptions = Options<{
   secret: OneOrMore<string>;
   /**
    * The address where this node listens, as `host:port`. Port 0 takes a free port. Default: a free port, on all
-   * interfaces with a `secret` or with a `require` that has `ticket` or `where`, and else on loopback.
+   * interfaces with a `secret` or with a `require` that has `ticket`, and else on loopback.
    */
   listen: string;
-  /** Allows a `listen` beyond loopback with neither `secret` nor `require`. Without this option that is refused (`insecure-listen`). */
+  /** Allows a `listen` beyond loopback with neither `secret` nor `require.ticket`. Without this option that is refused (`insecure-listen`). */
   insecure: boolean;
   /**
    * The address that other nodes dial, as `host:port`, if it is not `listen`. For NAT, port forwarding and the
@@ -216,9 +216,9 @@ export function checkListen(options: Pick<CheckedOptions, "secrets" | "require" 
   throw mosaikError("insecure-listen", message, { details: { address: listen } });
 }
 
-/** Tags keep nobody out, since each node chooses its own. */
+/** Each node chooses its own tags, and a `where` may be a list of those to keep out. So only tickets count. */
 function keepsStrangersOut({ secrets, require }: Pick<CheckedOptions, "secrets" | "require">): boolean {
-  return secrets.length > 0 || asList(require.ticket).length > 0 || require.where !== undefined;
+  return secrets.length > 0 || asList(require.ticket).length > 0;
 }
 
 /** An empty string comes from an empty environment variable, and counts as a missing option. An empty array counts as given. */

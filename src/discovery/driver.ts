@@ -99,7 +99,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     const nowMs = (): number => this.#now().monotonicMs;
     this.catalog = new Catalog({ network: init.network, selfId, expireAfterMs: settings.expireAfterMs });
     this.admission = new NetworkAdmission({
-      ...{ ...init, scope, catalog: this.catalog, verifiedEntries: verifiedEntriesOf(env) },
+      ...{ ...init, scope, catalog: this.catalog },
       onChange: (change) => this.#onPeer(change),
     });
     this.links = new LinkTable({ selfId, scope, owner: this, nowMs });

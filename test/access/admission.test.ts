@@ -281,6 +281,7 @@ scenario(
       message: /did you mean `ticket`/,
     });
     await rejects(nodes.start("ada", { insecure: false, require: { tags: "shop" } }), { code: "insecure-listen" });
+    await rejects(nodes.start("ada", { insecure: false, require: { where: () => true } }), { code: "insecure-listen" });
     const ada = await nodes.start("ada", { insecure: false, require: { ticket: validator } });
     await rejects(ada.update({ require: {} }), { code: "insecure-listen" });
   },

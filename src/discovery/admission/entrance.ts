@@ -2,7 +2,7 @@ import { LIMITS, type Scope, type Timer } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
 import { LinkRefused } from "../../transport/index.ts";
 import { CLOSE, DecodeError, type Link, type LinkClose, type LinkHandlers } from "../../wire/index.ts";
-import { isKnownForm, peekEntry, type VerifiedEntries } from "../catalog/index.ts";
+import { decodeSignedEntry, isKnownForm, peekEntry } from "../catalog/index.ts";
 import { decodeNews, decodeTickets, FEATURE, FRAME } from "../gossip/index.ts";
 import { bareCredentials, type Credentials, isThenable, type Standing } from "./verdict.ts";
 
@@ -14,9 +14,12 @@ const FAREWELL_MS = 500;
 export interface EntranceInit {
   readonly scope: Scope;
   readonly network: UniqueId;
-  readonly verifiedEntries: VerifiedEntries;
   /** Resolves within `LIMITS.judgeMsMax`. */
   readonly decide: (shown: Credentials) => Standing | Promise<Standing>;
+  /** As `decide`, for tickets without an entry. An admission lets the exchange go on, and no more. */
+  readonly decideBare: (shown: Credentials) => Standing | Promise<Standing>;
+  /** Called when the peer's bare tickets are accepted. This node shows more of itself then. */
+  readonly onBareAccepted: (link: Link) => void;
   /** Called before a peer is sent away. */
   readonly onRefused: (link: Link, reason: string) => void;
 }
@@ -27,17 +30,18 @@ interface Entrant {
   /** Copies of the frames that came so far. */
   readonly frames: { readonly kind: number; readonly payload: Uint8Array }[];
   readonly timer: Timer;
+  hasShownTickets: boolean;
   readonly onPassed: () => void;
   readonly onFailed: (close: LinkClose) => void;
   /** Gets all further events, once the link has passed. */
   handlers: LinkHandlers | undefined;
   /** The end of a link that has passed and has no handlers yet. */
-  untold: LinkClose | undefined;
+  earlyClose: LinkClose | undefined;
 }
 
 /**
- * Holds a new discovery link until its peer has shown its entry or its tickets, and the rule has admitted it. Nothing is sent meanwhile, and the
- * link is no neighbour. After that the frames that came so far are handed on, as if they arrived now.
+ * Holds a new discovery link until its peer has shown its entry, and the rule has admitted it. The link is no neighbour
+ * meanwhile. After that the frames that came so far are handed on, as if they arrived now.
  */
 export class Entrance {
   readonly #init: EntranceInit;
@@ -58,7 +62,16 @@ export class Entrance {
     return new Promise((onPassed, reject) => {
       const timer = this.#init.scope.after(LIMITS.handshakeTimeoutMs, () => sendAway(link, "undecided"));
       const onFailed = (close: LinkClose): void => reject(new LinkRefused(close));
-      const entrant: Entrant = { link, frames: [], timer, onPassed, onFailed, handlers: undefined, untold: undefined };
+      const entrant: Entrant = {
+        link,
+        frames: [],
+        timer,
+        hasShownTickets: false,
+        onPassed,
+        onFailed,
+        handlers: undefined,
+        earlyClose: undefined,
+      };
       link.start({
         onFrame: (kind, payload) =>
           entrant.handlers ? entrant.handlers.onFrame(kind, payload) : this.#onFrame(entrant, kind, payload),
@@ -84,7 +97,7 @@ export class Entrance {
     }
     entrant.handlers = handlers;
     return () => {
-      if (entrant.untold !== undefined) return handlers.onClose(entrant.untold);
+      if (entrant.earlyClose !== undefined) return handlers.onClose(entrant.earlyClose);
       link.resume();
       try {
         for (const { kind, payload } of entrant.frames.splice(0)) if (link.isOpen) handlers.onFrame(kind, payload);
@@ -102,7 +115,8 @@ export class Entrance {
   /** @throws DecodeError */
   #onFrame(entrant: Entrant, kind: number, payload: Uint8Array): void {
     const { link, frames } = entrant;
-    const shown = this.#credentialsIn(link, kind, payload);
+    if (kind === FRAME.tickets) return this.#onTickets(entrant, payload);
+    const shown = kind === FRAME.news ? this.#ownEntryIn(link, payload) : undefined;
     frames.push({ kind, payload: Uint8Array.from(payload) });
     if (shown === undefined) {
       const bytes = frames.reduce((sum, frame) => sum + frame.payload.length, 0);
@@ -110,28 +124,45 @@ export class Entrance {
         throw new DecodeError("too much before the own entry");
       return;
     }
-    link.pause();
-    const standing = this.#init.decide(shown);
-    if (isThenable(standing)) this.#init.scope.spawn(async () => this.#onVerdict(entrant, await standing));
-    else this.#onVerdict(entrant, standing);
+    this.#judge(link, this.#init.decide, shown, () => this.#pass(entrant));
   }
 
   /** @throws DecodeError */
-  #credentialsIn({ remoteId }: Link, kind: number, payload: Uint8Array): Credentials | undefined {
-    const { network, verifiedEntries } = this.#init;
-    if (kind === FRAME.tickets) return bareCredentials(remoteId, decodeTickets(payload));
-    if (kind !== FRAME.news) return undefined;
+  #onTickets(entrant: Entrant, payload: Uint8Array): void {
+    const { link } = entrant;
+    if (entrant.hasShownTickets) throw new DecodeError("tickets for a second time");
+    entrant.hasShownTickets = true;
+    this.#judge(link, this.#init.decideBare, bareCredentials(link.remoteId, decodeTickets(payload)), () => {
+      this.#init.onBareAccepted(link);
+      link.resume();
+    });
+  }
+
+  /** The entries of strangers stay out of the cache of verified ones. @throws DecodeError */
+  #ownEntryIn({ remoteId }: Link, payload: Uint8Array): Credentials | undefined {
+    const { network } = this.#init;
     for (const news of decodeNews(payload, network)) {
       if (news.type !== "entry" || !isKnownForm(news.bytes) || peekEntry(news.bytes).id !== remoteId) continue;
-      return verifiedEntries.entry(news.bytes, news.signature, network).entry;
+      return decodeSignedEntry(news.bytes, news.signature, network).entry;
     }
     return undefined;
   }
 
-  #onVerdict(entrant: Entrant, standing: Standing): void {
+  /** Pauses the link, and sends its peer away unless it is admitted. */
+  #judge(link: Link, decide: EntranceInit["decide"], shown: Credentials, onAdmitted: () => void): void {
+    const onVerdict = (standing: Standing): void => {
+      if (standing.type === "refused") this.#init.onRefused(link, standing.reason);
+      if (standing.type === "admitted") onAdmitted();
+      else sendAway(link, standing.type);
+    };
+    link.pause();
+    const standing = decide(shown);
+    if (isThenable(standing)) this.#init.scope.spawn(async () => onVerdict(await standing));
+    else onVerdict(standing);
+  }
+
+  #pass(entrant: Entrant): void {
     const { link } = entrant;
-    if (standing.type === "refused") this.#init.onRefused(link, standing.reason);
-    if (standing.type !== "admitted") return sendAway(link, standing.type);
     if (!link.isOpen || !this.#waiting.delete(entrant)) return;
     entrant.timer.cancel();
     this.#passed.set(link, entrant);
@@ -141,7 +172,7 @@ export class Entrance {
   #onClose(entrant: Entrant, close: LinkClose): void {
     entrant.timer.cancel();
     if (this.#waiting.delete(entrant)) entrant.onFailed(close);
-    else entrant.untold = close;
+    else entrant.earlyClose = close;
   }
 }
 

@@ -2,12 +2,12 @@ import { type Env, type Logger, type ProblemReporter, type Scope, whenAborted } 
 import type { PeerId } from "../../identity/index.ts";
 import { type Endpoint, type Gate, LinkRefused, RefusedPeers } from "../../transport/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../../wire/index.ts";
-import type { Catalog, DirectoryChange, LocalEntry, PeerEntry, VerifiedEntries } from "../catalog/index.ts";
+import type { Catalog, DirectoryChange, LocalEntry, PeerEntry } from "../catalog/index.ts";
 import { DISCOVERY_PROTOCOL, encodeNews, encodeTickets, FRAME } from "../gossip/index.ts";
-import { type AdmissionRule, describePeer, isRestrictive, makePeer } from "../options/index.ts";
+import { type AdmissionRule, asList, describePeer, isRestrictive } from "../options/index.ts";
 import { Entrance, refusalFor } from "./entrance.ts";
 import { Standings } from "./standings.ts";
-import { ADMITTED, bareCredentials, type Credentials, misfitOf, type Standing } from "./verdict.ts";
+import { ADMITTED, bareCredentials, type Credentials, type Standing } from "./verdict.ts";
 
 /** The network's `require`, as other parts of a node see it. */
 export interface NetworkGate extends Gate {
@@ -27,7 +27,6 @@ export interface NetworkAdmissionInit {
   readonly endpoint: Endpoint;
   readonly catalog: Catalog;
   readonly local: LocalEntry;
-  readonly verifiedEntries: VerifiedEntries;
   readonly rule: AdmissionRule;
   /** True if each link has proved a secret. */
   readonly hasSecret: () => boolean;
@@ -45,6 +44,8 @@ export class NetworkAdmission implements NetworkGate {
   readonly entrance: Entrance;
   readonly #init: NetworkAdmissionInit;
   readonly #standings: Standings;
+  /** What the rule says of tickets that came without an entry. These verdicts admit nobody. */
+  readonly #bareStandings: Standings;
   readonly #refusals: RefusedPeers;
   /** The peers of the catalog that are not admitted. */
   readonly #hidden = new Set<PeerId>();
@@ -55,16 +56,27 @@ export class NetworkAdmission implements NetworkGate {
     const { catalog, endpoint } = init;
     this.#init = init;
     this.#refusals = new RefusedPeers(init.env.clock, init.problems, "admission/");
+    const subject = "the network's `require`";
     this.#standings = new Standings({
       ...init,
-      subject: "the network's `require`",
+      subject,
       isNeeded: (id) => catalog.get(id) !== undefined || endpoint.isLinked(id),
       onChange: (id, standing) => this.#onStanding(id, standing),
+    });
+    this.#bareStandings = new Standings({
+      ...init,
+      subject,
+      rule: withoutTags(init.rule),
+      prepares: false,
+      isNeeded: () => false,
+      onChange: () => {},
     });
     this.entrance = new Entrance({
       ...init,
       network: catalog.network,
       decide: (shown) => this.decide(shown),
+      decideBare: (shown) => this.#bareStandings.decide(shown),
+      onBareAccepted: (link) => (link.isInitiator ? this.#sendEntry(link) : this.#sendTickets(link)),
       onRefused: (link, reason) => this.#reportRefusal(link, reason),
     });
     endpoint.guard(this);
@@ -88,7 +100,9 @@ export class NetworkAdmission implements NetworkGate {
   }
 
   decide(shown: Credentials): Standing | Promise<Standing> {
-    return this.isRequired ? this.#standings.decide(shown) : ADMITTED;
+    if (!this.isRequired) return ADMITTED;
+    // The standing of a listed peer is about its entry, whatever else it shows.
+    return this.#standings.decide(this.get(shown.id) ?? shown);
   }
 
   // ── The admitted part of the catalog ──
@@ -148,6 +162,8 @@ export class NetworkAdmission implements NetworkGate {
     if (isAdmitted) this.#refusals.onLinked(id);
     else this.#cut(id, standing.type);
     if (entry === undefined || id === this.#changing || wasListed === isAdmitted) return;
+    // The peer was admitted for something else than the entry that would be listed. Its next entry decides.
+    if (isAdmitted && !this.#standings.isAbout(entry)) return;
     if (!isAdmitted) logger.info({ reason: standing.reason }, `${describePeer(id, entry)} is not admitted any more`);
     this.#list(entry, wasListed, true);
   }
@@ -178,8 +194,8 @@ export class NetworkAdmission implements NetworkGate {
    */
   async enter(link: Link, isJudging: boolean, signal: AbortSignal): Promise<void> {
     if (!isJudging && this.admits(link.remoteId)) return;
-    if (isJudging) this.#showOurselves(link);
     const passed = this.entrance.hold(link);
+    if (isJudging) this.#init.scope.spawn(() => this.#showOurselves(link));
     const endListening = whenAborted(signal, () => link.destroy());
     try {
       await passed;
@@ -202,15 +218,24 @@ export class NetworkAdmission implements NetworkGate {
     this.#refusals.report(link, close, `the node at ${link.remoteAddress} does not admit this node${why}: ${mend}`);
   }
 
-  /** Without a secret anybody may answer at an address. Such an acceptor gets our tickets alone, if our own rule would do with them. */
-  #showOurselves(link: Link): void {
-    const { local, logger, hasSecret } = this.#init;
-    const { id, tickets } = local.entry;
-    const isStranger = !hasSecret() && !this.admits(link.remoteId);
-    const bare = makePeer(bareCredentials(id, tickets), undefined);
-    if (isStranger && misfitOf(this.#standings.rule, bare, logger) === undefined)
-      link.send(FRAME.tickets, encodeTickets(tickets));
-    else link.send(FRAME.news, encodeNews([{ type: "entry", ageMs: 0, signed: local.signed }]));
+  /** Without a secret anybody may answer at an address. Such an acceptor gets our tickets first, and our entry once it has shown valid ones. */
+  async #showOurselves(link: Link): Promise<void> {
+    const { local, hasSecret } = this.#init;
+    const isStranger = !hasSecret() && !this.admits(link.remoteId) && asList(this.#standings.rule.ticket).length > 0;
+    if (!isStranger) return this.#sendEntry(link);
+    const bare = await this.#bareStandings.decide(bareCredentials(local.entry.id, local.entry.tickets));
+    // The acceptor's rule is probably ours, and may need our attributes or tags to accept our tickets.
+    const needsEntry = bare.type === "refused" && (await this.#standings.decide(local.entry)).type === "admitted";
+    if (needsEntry) this.#sendEntry(link);
+    else this.#sendTickets(link);
+  }
+
+  #sendTickets(link: Link): void {
+    link.send(FRAME.tickets, encodeTickets(this.#init.local.entry.tickets));
+  }
+
+  #sendEntry(link: Link): void {
+    link.send(FRAME.news, encodeNews([{ type: "entry", ageMs: 0, signed: this.#init.local.signed }]));
   }
 
   #reportRefusal(link: Link, reason: string): void {
@@ -233,6 +258,7 @@ export class NetworkAdmission implements NetworkGate {
     const { catalog, endpoint } = this.#init;
     const isFirst = !this.isRequired && isRestrictive(rule);
     if (isFirst) for (const entry of catalog.entries()) this.#standings.assume(entry);
+    void this.#bareStandings.replace(withoutTags(rule));
     const judged = this.#standings.replace(rule);
     // A peer without an entry, such as a visitor, has to come again and show its tickets.
     const linked = isFirst ? [...endpoint.links].map(({ remoteId }) => remoteId) : [];
@@ -243,5 +269,11 @@ export class NetworkAdmission implements NetworkGate {
   /** Called about once a second. */
   sweep(): void {
     this.#standings.sweep();
+    this.#bareStandings.sweep();
   }
+}
+
+/** Tags come with the entry, and are judged then. */
+function withoutTags({ where, ticket }: AdmissionRule): AdmissionRule {
+  return { where, ticket };
 }

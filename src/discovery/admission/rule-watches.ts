@@ -82,7 +82,8 @@ export class RuleWatches {
         awaited.add(id);
         return UNKNOWN;
       },
-      decide: (shown) => (isRestrictive(standings.rule) ? standings.decide(shown) : ADMITTED),
+      // A member that comes as a visitor is judged by its entry all the same.
+      decide: (shown) => (isRestrictive(standings.rule) ? standings.decide(entryOf(shown.id) ?? shown) : ADMITTED),
       replace: (rule, present) => {
         const entries = isRestrictive(standings.rule) ? [] : present.flatMap((id) => entryOf(id) ?? []);
         for (const entry of entries) standings.assume(entry);

@@ -11,6 +11,8 @@ const UNDECIDED_AGAIN_MS = 1_000;
 const REFUSED_AGAIN_MS = 30_000;
 /** The verdict on a peer that nobody needs is kept for this time. A validator may answer after the peer was sent away, and the peer comes again. */
 const KEPT_MS = 60_000;
+/** So many such verdicts are kept, since strangers can make new ids for ever. */
+const KEPT_MAX = 256;
 /** The problem of an undecided validator ends if it was not confirmed for this time. */
 const UNDECIDED_LASTS_MS = 3_000;
 const NOT_ANSWERED: Standing = { type: "undecided", reason: "a validator has not answered" };
@@ -25,19 +27,29 @@ export interface StandingsInit {
   readonly rule: AdmissionRule;
   /** Whether the peer is in the catalog, or has a link. Other peers are not judged again, and are forgotten after a while. */
   readonly isNeeded: (id: PeerId) => boolean;
+  /** False if another `Standings` calls `prepare` of the same validators. Default: true. */
+  readonly prepares?: boolean;
   /** Called after the type of a peer's standing has changed, also within `show`. A peer begins as undecided. */
   readonly onChange: (id: PeerId, standing: Standing) => void;
+}
+
+/** One call of a rule about a peer. */
+interface Question {
+  /** Counts the questions about this peer. */
+  readonly number: number;
+  readonly about: Credentials;
+  /** By the monotonic clock. */
+  readonly sinceMs: number;
 }
 
 /** A peer before the rule. */
 interface Case {
   shown: Credentials;
   standing: Standing;
-  /** The open question. A peer has one at a time, however often it changes its entry. */
-  question: { readonly askedMs: number } | undefined;
-  /** What the latest question was about. */
-  asked: Credentials;
-  askedMs: number;
+  /** The latest question. A peer that changes its entry gets the next one after the answer. */
+  question: Question;
+  /** The number of the latest question that was answered. Answers to earlier ones do not count any more. */
+  answered: number;
   /** When to ask again, by the monotonic clock. */
   againMs: number;
   /** The `untilMs` at which the validators were asked again. They are asked once for each end. */
@@ -90,6 +102,12 @@ export class Standings {
     return this.#cases.get(id)?.standing;
   }
 
+  /** Whether the peer's standing is about these credentials, or will be after the next answer. */
+  isAbout(credentials: Credentials): boolean {
+    const shown = this.#cases.get(credentials.id)?.shown;
+    return shown !== undefined && (shown === credentials || areSameCredentials(shown, credentials));
+  }
+
   /** Whether the peer was admitted until its tickets ended. It may have newer ones that this node has not seen. */
   hasLapsed(id: PeerId): boolean {
     return this.#cases.get(id)?.hasLapsed === true;
@@ -102,7 +120,7 @@ export class Standings {
     const held = known ?? this.#open(shown, NOT_ANSWERED);
     held.shown = shown;
     held.neededMs = this.#nowMs;
-    if (held.question === undefined && (known === undefined || !areSameCredentials(held.asked, shown))) this.#ask(held);
+    if (known === undefined || (!isOpen(held) && hasChanged(held))) this.#ask(held);
     return held.standing;
   }
 
@@ -112,14 +130,14 @@ export class Standings {
     const held = this.#cases.get(shown.id);
     if (held === undefined) return NOT_ANSWERED;
     if (held.standing.type === "admitted") return held.standing;
-    if (held.question === undefined && this.#nowMs - held.askedMs >= UNDECIDED_AGAIN_MS) this.#ask(held);
-    if (held.question === undefined) return held.standing;
+    if (!isOpen(held) && this.#nowMs - held.question.sinceMs >= UNDECIDED_AGAIN_MS) this.#ask(held);
+    if (!isOpen(held)) return held.standing;
     return this.#answerOf(held).then(() =>
-      held.question === undefined || held.standing.type === "admitted" ? held.standing : NOT_ANSWERED,
+      !isOpen(held) || held.standing.type === "admitted" ? held.standing : NOT_ANSWERED,
     );
   }
 
-  /** Counts a peer as admitted until the rule is asked about it. For peers that were in before there was a rule. */
+  /** Counts a peer as admitted until the rule has answered, however long that takes. For peers that were in before there was a rule. */
   assume(shown: Credentials): void {
     this.#open(shown, ADMITTED);
   }
@@ -131,22 +149,22 @@ export class Standings {
       this.#preparation.close();
       this.#preparation = this.#prepare();
     }
-    const cases = [...this.#cases.values()];
-    for (const held of cases) this.#ask(held, { hasGrace: false });
-    await Promise.all(cases.filter(({ question }) => question !== undefined).map((held) => this.#answerOf(held)));
+    for (const id of [...this.#cases.keys()]) if (!this.#init.isNeeded(id)) this.#cases.delete(id);
+    await Promise.all([...this.#cases.values()].map((held) => this.#rejudge(held)));
   }
 
   /** Called about once a second. It looks at the wall clock each time, since a machine may sleep through a timer. */
   sweep(): void {
     const nowMs = this.#nowMs;
-    for (const held of [...this.#cases.values()]) {
+    let kept = 0;
+    for (const held of [...this.#cases.values()].reverse()) {
       const isNeeded = this.#init.isNeeded(held.shown.id);
       if (isNeeded) held.neededMs = nowMs;
-      if (held.question !== undefined && nowMs - held.question.askedMs >= QUESTION_MS_MAX)
-        this.#settle(held, NOT_ANSWERED, true);
-      if (isNeeded && held.question === undefined && this.#isDue(held)) this.#ask(held);
+      if (isOpen(held) && nowMs - held.question.sinceMs >= QUESTION_MS_MAX)
+        this.#settle(held, held.question, NOT_ANSWERED, true);
+      if (isNeeded && !isOpen(held) && this.#isDue(held)) this.#ask(held);
       if (this.#isOver(held.standing)) this.#set(held, { type: "refused", reason: "its ticket has ended" });
-      if (nowMs - held.neededMs >= KEPT_MS) this.#cases.delete(held.shown.id);
+      if (!isNeeded && (++kept > KEPT_MAX || nowMs - held.neededMs >= KEPT_MS)) this.#cases.delete(held.shown.id);
     }
   }
 
@@ -161,15 +179,25 @@ export class Standings {
   }
 
   #prepare(): Preparation {
-    return new Preparation({ ...this.#init, validators: asList(this.#rule.ticket) });
+    return new Preparation({
+      ...this.#init,
+      validators: this.#init.prepares === false ? [] : asList(this.#rule.ticket),
+    });
   }
 
   #open(shown: Credentials, standing: Standing): Case {
     if (this.#cases.size >= LIMITS.standingsMax) this.#forgetOne();
     const nowMs = this.#nowMs;
     const held: Case = {
-      ...{ shown, asked: shown, standing, question: undefined, hasLapsed: false, waiters: new Set() },
-      ...{ askedMs: nowMs, neededMs: nowMs, againMs: Number.POSITIVE_INFINITY, askedAtEndMs: undefined },
+      shown,
+      standing,
+      question: { number: 0, about: shown, sinceMs: nowMs },
+      answered: 0,
+      againMs: Number.POSITIVE_INFINITY,
+      askedAtEndMs: undefined,
+      hasLapsed: false,
+      neededMs: nowMs,
+      waiters: new Set(),
     };
     this.#cases.set(shown.id, held);
     return held;
@@ -195,27 +223,43 @@ export class Standings {
     return standing.type === "admitted" && this.#init.env.clock.wallMs() >= standing.untilMs + LIMITS.ticketGraceMs;
   }
 
-  /** A question that is still open does not count any more. */
+  async #rejudge(held: Case): Promise<void> {
+    const before = held.standing;
+    this.#ask(held, { hasGrace: false });
+    if (isOpen(held)) await this.#answerOf(held);
+    if (before.type !== "admitted" || before.tickets === undefined || held.standing !== before) return;
+    // The admission holds for want of a verdict. A revoked peer must not stay by showing a ticket that nobody can judge.
+    const basis = { ...held.shown, tickets: before.tickets };
+    if (areSameCredentials(basis, held.shown)) return;
+    this.#judge(basis, (verdict) => verdict.type === "refused" && held.standing === before && this.#set(held, verdict));
+  }
+
   #ask(held: Case, { hasGrace } = { hasGrace: true }): void {
-    const { env, logger, scope } = this.#init;
     const { standing, shown } = held;
-    if (standing.type === "admitted" && env.clock.wallMs() >= standing.untilMs) held.askedAtEndMs = standing.untilMs;
-    const question = { askedMs: this.#nowMs };
-    Object.assign(held, { question, asked: shown, askedMs: question.askedMs });
-    const verdict = isRestrictive(this.#rule) ? judge(this.#rule, shown, { clock: env.clock, logger }) : ADMITTED;
-    if (!isThenable(verdict)) return this.#settle(held, verdict, hasGrace);
+    if (standing.type === "admitted" && this.#init.env.clock.wallMs() >= standing.untilMs)
+      held.askedAtEndMs = standing.untilMs;
+    const question = { number: held.question.number + 1, about: shown, sinceMs: this.#nowMs };
+    held.question = question;
+    // The answer to an earlier question counts, too. Updates may come faster than a validator answers.
+    this.#judge(shown, (verdict) => question.number > held.answered && this.#settle(held, question, verdict, hasGrace));
+  }
+
+  /** Calls back with the verdict, at once if the validators allow it. A verdict of a rule that was replaced meanwhile is dropped. */
+  #judge(shown: Credentials, onVerdict: (verdict: Standing) => unknown): void {
+    const { env, logger, scope } = this.#init;
+    const rule = this.#rule;
+    const verdict = isRestrictive(rule) ? judge(rule, shown, { clock: env.clock, logger }) : ADMITTED;
+    if (!isThenable(verdict)) return void onVerdict(verdict);
     // Not a task of the scope, since a scope waits for its tasks, and a validator may never answer.
-    void Promise.resolve(verdict).then((answer) =>
-      scope.after(0, () => {
-        if (held.question === question && !this.#isClosed) this.#settle(held, answer, hasGrace);
-      }),
+    void Promise.resolve(verdict).then((later) =>
+      scope.after(0, () => rule === this.#rule && !this.#isClosed && onVerdict(later)),
     );
   }
 
-  #settle(held: Case, verdict: Standing, hasGrace: boolean): void {
+  #settle(held: Case, question: Question, verdict: Standing, hasGrace: boolean): void {
     const { env, problems, subject } = this.#init;
     const { standing } = held;
-    held.question = undefined;
+    held.answered = question.number;
     const waitsMs = { admitted: Number.POSITIVE_INFINITY, undecided: UNDECIDED_AGAIN_MS, refused: REFUSED_AGAIN_MS };
     held.againMs = this.#nowMs + waitsMs[verdict.type];
     if (verdict.type === "undecided" && this.isReady) {
@@ -227,9 +271,8 @@ export class Standings {
       standing.type === "admitted" &&
       (verdict.type === "undecided" || (verdict.type === "refused" && hasEnded && hasGrace));
     if (!isHeld || this.#isOver(standing)) this.#set(held, verdict);
-    if (held.question === undefined && held.asked !== held.shown && !areSameCredentials(held.asked, held.shown))
-      this.#ask(held);
-    if (held.question === undefined) for (const wake of [...held.waiters]) wake();
+    if (!isOpen(held) && hasChanged(held)) this.#ask(held);
+    if (!isOpen(held)) for (const wake of [...held.waiters]) wake();
   }
 
   #set(held: Case, standing: Standing): void {
@@ -250,4 +293,14 @@ export class Standings {
     await this.#init.scope.sleep(LIMITS.judgeMsMax, answered.signal).catch(() => {});
     waiters.delete(wake);
   }
+}
+
+/** Whether the latest question has no answer yet. */
+function isOpen({ question, answered }: Case): boolean {
+  return question.number > answered;
+}
+
+/** Whether the peer shows something else than at the latest question. */
+function hasChanged({ question: { about }, shown }: Case): boolean {
+  return about !== shown && !areSameCredentials(about, shown);
 }

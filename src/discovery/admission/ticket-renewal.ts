@@ -158,7 +158,7 @@ function endMsOf({ expires }: Ticket): number {
   return expires?.getTime() ?? Number.POSITIVE_INFINITY;
 }
 
-/** The error of a program's own function may hold a key, so it is not quoted. */
+/** The error of a program's own function may hold a key, so only the debug log has it. */
 function reasonOf(failure: unknown): string {
   if (TicketObjection.is(failure)) return shortLine(failure.message);
   if (!MosaikError.is(failure)) return "its function threw";

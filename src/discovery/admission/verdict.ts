@@ -19,8 +19,13 @@ export type Credentials = Pick<PeerEntry, "id" | "addresses" | "tags" | "attribu
 
 /** What a rule says of a peer. A `reason` is one line without secrets. It is for the people of this node, and is never sent to a stranger. */
 export type Standing =
-  /** `untilMs` is the end of the tickets, by the wall clock, or `Infinity`. `by` has what the validators say of them. */
-  | { readonly type: "admitted"; readonly untilMs: number; readonly by: readonly string[] }
+  /** `untilMs` is the end of the tickets, by the wall clock, or `Infinity`. `tickets` has the accepted ones, and `by` what the validators say of them. */
+  | {
+      readonly type: "admitted";
+      readonly untilMs: number;
+      readonly by: readonly string[];
+      readonly tickets?: readonly Ticket[];
+    }
   /** A validator has not answered yet, or cannot judge now. */
   | { readonly type: "undecided"; readonly reason: string }
   | { readonly type: "refused"; readonly reason: string };
@@ -49,13 +54,14 @@ export function judge(rule: AdmissionRule, shown: Credentials, context: JudgeCon
     return combine(
       tickets.map((ticket) => ask(validator, ticket, peer, context)),
       bestOf,
+      "admitted",
     );
   });
-  return combine(answers, allOf);
+  return combine(answers, allOf, "refused");
 }
 
 /** Why the tags or `where` of a rule keep a peer out. Undefined if they do not. */
-export function misfitOf({ tags, where }: AdmissionRule, peer: Peer, logger: Logger): string | undefined {
+function misfitOf({ tags, where }: AdmissionRule, peer: Peer, logger: Logger): string | undefined {
   const missing = asList(tags).find((tag) => !peer.tags.has(tag));
   if (missing !== undefined) return `it lacks the tag \`${missing}\``;
   try {
@@ -102,13 +108,22 @@ function ask(
     const untilMs = end?.getTime() ?? Number.POSITIVE_INFINITY;
     // Negated, so that an invalid date counts as ended.
     if (!(untilMs > context.clock.wallMs())) return refused("its ticket has ended");
-    return { type: "admitted", untilMs, by: [shortLine(String(validator.describe?.(shown) ?? "a ticket"))] };
+    return { type: "admitted", untilMs, by: [describe(validator, shown)], tickets: [ticket] };
   };
   try {
     const answer = validator.validate(shown, peer);
     return isThenable(answer) ? Promise.resolve(answer).then(onEnd).catch(onThrow) : onEnd(answer);
   } catch (cause) {
     return onThrow(cause);
+  }
+}
+
+function describe(validator: TicketValidator, ticket: Ticket): string {
+  try {
+    return shortLine(String(validator.describe?.(ticket) ?? "a ticket"));
+  } catch {
+    // The ticket is valid all the same.
+    return "a ticket";
   }
 }
 
@@ -134,14 +149,27 @@ function allOf(answers: readonly Standing[]): Standing {
     type: "admitted",
     untilMs: Math.min(...admitted.map(({ untilMs }) => untilMs)),
     by: admitted.flatMap(({ by }) => by),
+    tickets: admitted.flatMap(({ tickets = [] }) => tickets),
   };
 }
 
+/** @param final - the type of an answer that decides by itself. Answers that are still to come cannot hold it up */
 function combine(
   answers: readonly (Standing | Promise<Standing>)[],
   merge: (answers: readonly Standing[]) => Standing,
+  final: Standing["type"],
 ): Standing | Promise<Standing> {
-  return answers.some(isThenable) ? Promise.all(answers).then(merge) : merge(answers as readonly Standing[]);
+  const present = answers.filter((answer): answer is Standing => !isThenable(answer));
+  const isDecided = (): boolean => present.length === answers.length || present.some(({ type }) => type === final);
+  if (isDecided()) return merge(present);
+  return new Promise((resolve) => {
+    for (const later of answers.filter((answer): answer is Promise<Standing> => isThenable(answer))) {
+      void later.then((answer) => {
+        present.push(answer);
+        if (isDecided()) resolve(merge(present));
+      });
+    }
+  });
 }
 
 /** Also true for the promises of another realm, as a test runner has them. */

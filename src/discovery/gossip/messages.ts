@@ -221,7 +221,7 @@ function readItems(reader: ByteReader, after: UniqueId, upTo: UniqueId, max: num
   return items;
 }
 
-/** The tickets of a dialler that shows nothing else until it has judged the acceptor. TLS has proved whose they are. */
+/** The tickets of a peer that shows nothing else until it has judged the other side. TLS has proved whose they are. */
 export function encodeTickets(tickets: readonly Ticket[]): Uint8Array {
   const writer = new ByteWriter(1024);
   writeTickets(writer, sortedTickets(tickets));

@@ -28,18 +28,18 @@ export interface TicketValidator {
 const OBJECTION = Symbol.for("mosaik.ticket-objection");
 
 /**
- * Thrown by the validators of `mosaik/tickets`. Its message has no secret, so logs and problems show it. The errors of
- * other validators may hold anything, and are not shown.
+ * The error by which a validator refuses a ticket with a reason, or says that it cannot judge now. Logs and problems show
+ * its message, so it must hold no secret. Other errors are refusals, and are not shown.
  */
 export class TicketObjection extends Error {
   override readonly name = "TicketObjection";
-  readonly [OBJECTION] = true;
   /** True if the validator cannot judge now, as while its key server is away. False if it refuses the ticket. */
   readonly isUndecided: boolean;
 
   constructor(message: string, { isUndecided = false, ...options }: { isUndecided?: boolean; cause?: unknown } = {}) {
     super(message, options);
     this.isUndecided = isUndecided;
+    Object.defineProperty(this, OBJECTION, { value: true });
   }
 
   /** Also true for the objections of another copy of the package. */

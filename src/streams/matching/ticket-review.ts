@@ -32,7 +32,7 @@ export class TicketReview {
   /** Whether `#standing` is a verdict on what the peer shows now. */
   #isOfNow = false;
   #isUndecided = false;
-  /** The open question was asked before `again`, so its answer does not count. */
+  /** The open question was asked before `again`, so another one follows its answer. */
   #isAskedTooEarly = false;
   #endsAtMs = Number.POSITIVE_INFINITY;
   #askAtMs = Number.NEGATIVE_INFINITY;
@@ -70,17 +70,15 @@ export class TicketReview {
     this.#to = version;
     // A peer that was forgotten and came back may have restarted its version count.
     if (!isSame || compareVersions(version, this.#from) < 0) this.#from = version;
-    if (!isSame) this.#reopen();
+    if (isSame) return;
+    this.#isOfNow = false;
+    this.#askAtMs = Number.NEGATIVE_INFINITY;
+    if (this.#standing === "refused") this.#standing = "unknown";
   }
 
   /** Asks again although the peer shows the same, since the validators may have learnt something. */
   again(): void {
     this.#isAskedTooEarly = this.#asked !== undefined;
-    this.#reopen();
-  }
-
-  #reopen(): void {
-    this.#isOfNow = false;
     this.#askAtMs = Number.NEGATIVE_INFINITY;
     if (this.#standing === "refused") this.#standing = "unknown";
   }
@@ -105,7 +103,12 @@ export class TicketReview {
   answer(version: EntryVersion, verdict: TicketVerdict, nowMs: number): void {
     if (this.#asked !== undefined && compareVersions(version, this.#asked) === 0) this.#asked = undefined;
     const counts = compareVersions(version, this.#from) >= 0 && compareVersions(version, this.#to) <= 0;
-    if (!counts || this.#isAskedTooEarly) return;
+    if (!counts) return;
+    this.#take(verdict, nowMs);
+    if (this.#isAskedTooEarly) this.#askAtMs = nowMs + BETWEEN_MS_MIN;
+  }
+
+  #take(verdict: TicketVerdict, nowMs: number): void {
     if (verdict === "undecided") return this.#wait(nowMs);
     const endsAtMs = verdict === "refused" ? nowMs : (verdict.validUntilMs ?? Number.POSITIVE_INFINITY);
     // Negated, so that NaN counts as expired.
