@@ -49,7 +49,7 @@ export type NetworkOptions = Options<{
    */
   advertise: OneOrMore<string>;
   /**
-   * Addresses of other nodes, as `host:port` or `<peer-id>@host:port`. One that answers is enough: the node learns of
+   * Addresses of other nodes, as `host:port`, `<peer-id>@host:port`, or `srv:` and the full name of an SRV record. One that answers is enough: the node learns of
    * all others there. A string may hold several, separated by commas, spaces or line ends. A function may ask your
    * cloud or a registry; the node calls it whenever it looks up names.
    */
@@ -241,7 +241,7 @@ export function warnOfOptions(
   const elsewhere = bootstrap.filter((text) => {
     if (typeof text === "function") return true;
     const address = parseAddress(text.slice(text.indexOf("@") + 1));
-    return address !== undefined && !isLoopback(address.host);
+    return address === undefined || !isLoopback(address.host);
   });
   if (!keepsStrangersOut({ secrets, require }) && listen === undefined && elsewhere.length > 0) {
     const reason =

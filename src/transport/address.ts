@@ -34,8 +34,14 @@ export function formatAddress(host: string, port: number): Address {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
+/** The name in `srv:name`, which stands for the targets of an SRV record. Undefined for any other text, such as `srv:7000`. */
+export function serviceNameOf(text: Address): string | undefined {
+  const name = text.slice("srv:".length);
+  return text.startsWith("srv:") && name.length <= 253 && /^[\w-]+(\.[\w-]+)+\.?$/.test(name) ? name : undefined;
+}
+
 /**
- * Parses `<peer-id>@host:port` or `host:port`. Without an id, the handshake tells it. Returns undefined for any other
+ * Parses `<peer-id>@host:port`, `host:port` or `srv:name`. Without an id, the handshake tells it. Returns undefined for any other
  * text.
  */
 export function parsePeerAddress(text: string): PeerAddress | undefined {
@@ -43,7 +49,8 @@ export function parsePeerAddress(text: string): PeerAddress | undefined {
   const id = at < 0 ? undefined : text.slice(0, at).toLowerCase();
   if (id !== undefined && !UniqueId.is(id)) return undefined;
   const address = text.slice(at + 1);
-  return parseAddress(address) === undefined ? undefined : { id: id as PeerId | undefined, addresses: [address] };
+  const isAddress = parseAddress(address) !== undefined || serviceNameOf(text) !== undefined;
+  return isAddress ? { id: id as PeerId | undefined, addresses: [address] } : undefined;
 }
 
 /**

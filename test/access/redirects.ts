@@ -9,7 +9,7 @@ const LOOPBACK: LookupAddress = { address: "127.0.0.1", family: 4 };
 export interface Redirects {
   /** The folder that stands for each folder. */
   readonly folders?: Readonly<Record<string, string>>;
-  /** The names that lead to 127.0.0.1. No other name has an address, and no name server is asked. */
+  /** The names that lead to 127.0.0.1, each with an SRV record `_mosaik._tcp` for port 7000. No other name has an address, and no name server is asked. */
   readonly hosts?: readonly string[];
   /** The port that is dialled in place of each port. */
   readonly ports?: Readonly<Record<number, number>>;
@@ -46,6 +46,10 @@ export function redirectNetwork({ hosts = [], ports = {} }: Redirects): void {
   for (const query of ["resolve4", "resolve6"]) {
     dns.promises.Resolver.prototype[query] = (name: string) => Promise.reject(missing(name));
   }
+  dns.promises.Resolver.prototype.resolveSrv = async (name: string) => {
+    const host = name.replace(/^_mosaik\._tcp\./, "");
+    return hosts.includes(host) ? [{ name: host, port: 7000, priority: 0, weight: 0 }] : Promise.reject(missing(name));
+  };
   const { connect } = Socket.prototype;
   Socket.prototype.connect = function (this: Socket, ...args: unknown[]) {
     // `net.connect` passes its arguments as one array.

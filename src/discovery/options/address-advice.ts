@@ -15,6 +15,7 @@ export function adviceOnAddress(text: string): string {
   if (/^["'].*["']$/.test(text)) return ": leave out the quotes, which some files of variables keep";
   const [, scheme, rest = ""] = SCHEME.exec(text) ?? [];
   if (scheme !== undefined) return `: leave out \`${scheme}\`${rest.includes("/") ? " and the path" : ""}`;
+  if (/^srv:\D/i.test(text)) return ": after `srv:` goes the full name of an SRV record, without a port";
   const at = text.lastIndexOf("@");
   if (at >= 0) return ": before an `@` goes the id of the peer, of 64 hex digits";
   const [, port] = PORT.exec(text) ?? [];

@@ -3,7 +3,7 @@ import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
 import type { SecureContext } from "node:tls";
 import { assert, badOption, type Env, mosaikError, OpenWaits, type Timer } from "../../env/index.ts";
 import type { Identity } from "../../identity/index.ts";
-import { formatAddress, type HostAndPort, parseAddress } from "../address.ts";
+import { formatAddress, type HostAndPort, parseAddress, serviceNameOf } from "../address.ts";
 import { type TransportLimits, transportLimits } from "../admission.ts";
 import { dialInOrder } from "../dialing.ts";
 import {
@@ -20,6 +20,7 @@ import { makeCredentials, makeSecureContext } from "./certificate.ts";
 import type { TlsConnection } from "./connection.ts";
 import { dialAddress, resolveHost } from "./dialer.ts";
 import { OpenSockets } from "./open-sockets.ts";
+import { resolveService } from "./service-records.ts";
 
 export interface TlsTransportOptions {
   readonly env: Env;
@@ -124,6 +125,12 @@ class TlsTransport implements Transport {
   }
 
   async resolve(address: Address, signal: AbortSignal): Promise<readonly Address[]> {
+    const service = serviceNameOf(address);
+    if (service !== undefined) {
+      return this.#dials.run(signal, (either) =>
+        resolveService(service, either, (target) => this.resolve(target, either)),
+      );
+    }
     const parsed = parseAddress(address);
     if (parsed === undefined) throw new DialError("unreachable", `${address} is not \`host:port\``);
     const hosts = await this.#dials.run(signal, (either) => resolveHost(parsed.host, this.#bindHost(), either));

@@ -31,7 +31,7 @@ const issuer = "https://kubernetes.default.svc.cluster.local";
 const inShop = jwtValidator({ issuer, claims: { "kubernetes.io": { namespace: "shop" } } });
 const orders = jwtValidator({ issuer, subject: "system:serviceaccount:shop:orders" });
 const network = await Network.create("shop", {
-  bootstrap: "orders.shop.svc.cluster.local:7000",
+  bootstrap: "srv:_mosaik._tcp.orders.shop.svc.cluster.local",
   tickets: kubernetesTicket(),
   require: { ticket: inShop },
 });
