@@ -113,13 +113,11 @@ story("a token that its claims refuse causes no fetch", async (scene) => {
   equal(scene.requests, 0);
 });
 
-story("a withdrawn key stops working once the keys are five minutes old and were used", async (scene) => {
+story("a withdrawn key stops working once the keys are five minutes old", async (scene) => {
   await scene.prepare();
   const ticket = ticketOf(FIRST.own);
   scene.keys = [SECOND.shown];
   await scene.sleep(5 * MINUTE);
-  ok(scene.validator.validate(ticket, PEER) instanceof Date);
-  await scene.sleep(100);
   await rejects(scene.check(ticket), isRefusal(/not signed by a trusted key/));
 });
 
@@ -140,7 +138,7 @@ for (const state of ["down", "silent"] as const) {
       const backMs = scene.nowMs + 10 * MINUTE;
       void scene.sleep(10 * MINUTE).then(() => Object.assign(scene, { state: "up" }));
       for (;;) {
-        ok(scene.validator.validate(member, PEER) instanceof Date);
+        ok((await scene.check(member)) instanceof Date);
         const answer = await scene.check(newcomer).catch((cause) => ok(isUndecided(/issuer.shop.example/)(cause)));
         if (answer !== undefined) break;
         await scene.sleep(1_000);

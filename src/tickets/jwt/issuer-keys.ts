@@ -9,6 +9,8 @@ const FETCH_MS_MAX = 2_500;
 const FETCH_INTERVAL_MS = 1_000;
 /** Older keys are fetched again at their next use, since the issuer may have withdrawn one. */
 const KEYS_AGE_MS_MAX = 5 * 60_000;
+/** A check waits so long for that fetch, and then uses the old keys. A newcomer is judged within half a second. */
+const REFRESH_WAIT_MS = 300;
 
 /**
  * The keys that one issuer publishes.
@@ -24,6 +26,8 @@ export class IssuerKeys {
   #fetchedMs = Number.NEGATIVE_INFINITY;
   /** When a token last caused a fetch. */
   #demandedMs = Number.NEGATIVE_INFINITY;
+  /** The last fetch failed, so checks do not wait for the next one. */
+  #isAway = false;
   #running: Promise<void> | undefined;
   #waiting: Promise<void> | undefined;
 
@@ -39,11 +43,26 @@ export class IssuerKeys {
   /** Resolves once there are keys. @throws TicketObjection, undecided */
   async prepare(env: RunningEnv): Promise<void> {
     if (this.#keys.length === 0) await this.#fetch(env);
-    else this.refreshIfOld(env);
+    else this.#beginIfOld(env);
   }
 
-  /** Begins a fetch in the background if the keys are old. */
-  refreshIfOld(env: RunningEnv): void {
+  /** Fetches the keys again if they are old. Returns a promise if that is worth a short wait. It never rejects. */
+  refreshIfOld(env: RunningEnv): Promise<void> | undefined {
+    this.#beginIfOld(env);
+    const running = this.#running;
+    if (running === undefined || this.#isAway || nowMs(env) - this.#fetchedMs < KEYS_AGE_MS_MAX) return undefined;
+    return new Promise((resolve) => {
+      const timer = env.after(REFRESH_WAIT_MS, resolve);
+      void running
+        .catch(() => {})
+        .then(() => {
+          timer.cancel();
+          resolve();
+        });
+    });
+  }
+
+  #beginIfOld(env: RunningEnv): void {
     const isDue = nowMs(env) - this.#fetchedMs >= KEYS_AGE_MS_MAX && this.#pauseMs(env) <= 0;
     if (!isDue || this.#running !== undefined || this.#waiting !== undefined) return;
     this.#demandedMs = nowMs(env);
@@ -103,9 +122,11 @@ export class IssuerKeys {
       this.#keysUrl ??= await Promise.race([late, findKeysUrl(this.#issuer, this.#get, limit.signal)]);
       this.#keys = await Promise.race([late, fetchKeys(this.#keysUrl, this.#get, limit.signal)]);
       this.#fetchedMs = nowMs(env);
+      this.#isAway = false;
       if (this.#keys.length === 0)
         throw new TicketObjection(`${this.#issuer} publishes no key that is ${KEYS_SUPPORTED}`);
     } catch (cause) {
+      this.#isAway = true;
       // The keys may have moved. A server that is only slow keeps its URL, so the next fetch needs one request.
       if (!limit.signal.aborted) this.#keysUrl = undefined;
       const reason = TicketObjection.is(cause) ? cause.message : `the keys of ${this.#issuer} cannot be fetched`;

@@ -91,9 +91,14 @@ function withIssuerKeys(rule: ClaimRule, issuer: IssuerKeys): TicketValidator {
       const isSigned = isSignedByOneOf(issuer.keys, token);
       const isKeyKnown = token.keyId !== undefined && issuer.keys.some(({ id }) => id === token.keyId);
       if (isSigned || isKeyKnown || token.algorithm === "HS256") {
-        issuer.refreshIfOld(env);
+        const refreshed = issuer.refreshIfOld(env);
         if (!isSigned) throw notSigned(issuer.keys, token);
-        return end;
+        // The issuer may have withdrawn the key.
+        return (
+          refreshed?.then(() =>
+            isSignedByOneOf(issuer.keys, token) ? end : Promise.reject(notSigned(issuer.keys, token)),
+          ) ?? end
+        );
       }
       return issuer
         .fetchUntil(env, (keys) => isSignedByOneOf(keys, token))
