@@ -164,7 +164,7 @@ function reasonOf(failure: unknown): string {
   if (!MosaikError.is(failure)) return "its function threw";
   return failure.cause === undefined
     ? shortLine(failure.message)
-    : TicketObjection.is(failure.cause)
+    : TicketObjection.is(failure.cause) || MosaikError.is(failure.cause, "bad-option")
       ? reasonOf(failure.cause)
       : "its function threw";
 }

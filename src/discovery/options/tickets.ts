@@ -1,5 +1,13 @@
 import { types } from "node:util";
-import { badOption, checkFields, checkSynchronous, LIMITS, mosaikError, type OneOrMore } from "../../env/index.ts";
+import {
+  badOption,
+  checkFields,
+  checkSynchronous,
+  LIMITS,
+  MosaikError,
+  mosaikError,
+  type OneOrMore,
+} from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Ticket } from "../catalog/index.ts";
 import { asList } from "./options.ts";
@@ -154,8 +162,8 @@ export async function issueTicket(source: TicketSource, self: PeerId): Promise<T
   try {
     made = await source(self);
   } catch (cause) {
-    // The error may contain the secret that signs the ticket, so the message quotes only those of `mosaik/tickets`.
-    const reason = TicketObjection.is(cause) ? `: ${cause.message}` : "";
+    // The error may contain the secret that signs the ticket, so the message quotes only those of this package.
+    const reason = TicketObjection.is(cause) || MosaikError.is(cause, "bad-option") ? `: ${cause.message}` : "";
     throw mosaikError("bad-option", `option \`${option}\` has a function that threw${reason}`, {
       details: { option },
       cause,
