@@ -181,3 +181,21 @@ tests:
             exp_annotations:
               summary: "The clocks of b and a neighbour differ by 40s"
               description: "Above 50 seconds the two nodes refuse each other. Set both clocks by NTP."
+
+  - name: a ticket of an hour is not renewed for a while, and a short one always is
+    interval: 1m
+    input_series:
+      - { series: 'mosaik_ticket_end_timestamp_seconds{network="shop",instance="a"}', values: "3600x49 6600x10" }
+      - { series: 'mosaik_ticket_overdue{network="shop",instance="a"}', values: "0x39 1x9 0x10" }
+      - { series: 'mosaik_ticket_end_timestamp_seconds{network="shop",instance="b"}', values: "120+60x60" }
+      - { series: 'mosaik_ticket_overdue{network="shop",instance="b"}', values: "0x60" }
+    alert_rule_test:
+      - { eval_time: 40m, alertname: MosaikTicketEnds, exp_alerts: [] }
+      - eval_time: 42m
+        alertname: MosaikTicketEnds
+        exp_alerts:
+          - exp_labels: { network: shop, instance: a, severity: warning }
+            exp_annotations:
+              summary: "The ticket of a is not renewed, and has 18m 0s left"
+              description: "The other nodes cut this one off when its ticket has ended. Its log says why the renewal fails: mend its issuer or its files."
+      - { eval_time: 51m, alertname: MosaikTicketEnds, exp_alerts: [] }

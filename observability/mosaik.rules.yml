@@ -74,3 +74,11 @@ groups:
         annotations:
           summary: "The clocks of {{ $labels.instance }} and a neighbour differ by {{ $value | humanizeDuration }}"
           description: "Above 50 seconds the two nodes refuse each other. Set both clocks by NTP."
+      - alert: MosaikTicketEnds
+        # A ticket may last ten minutes or a year, so no fixed time before its end would do. The node knows when its renewal is due.
+        expr: min by (network, instance) (mosaik_ticket_end_timestamp_seconds) - time() and on (network, instance) mosaik_ticket_overdue == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The ticket of {{ $labels.instance }} is not renewed, and has {{ $value | humanizeDuration }} left"
+          description: "The other nodes cut this one off when its ticket has ended. Its log says why the renewal fails: mend its issuer or its files."

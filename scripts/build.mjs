@@ -161,8 +161,11 @@ async function sharedFiles(bundle) {
 /** The paths of the modules whose code a visitor runs. A bundle of its own finds them, since an `index.ts` also leads to modules that it never uses. */
 async function visitorModules() {
   const entry = join(ROOT, "src", "visitor.js");
+  // A visitor takes the encoding and the renewal of tickets from modules whose other functions need `fits` and `nextVersion`.
   const source = `export { openSurvey, pictureOf, storedValue } from "./inspection/index.ts";
-export { VERSION } from "./env/index.ts";`;
+export { VERSION } from "./env/index.ts";
+export { fits } from "./discovery/options/index.ts";
+export { nextVersion } from "./discovery/catalog/version.ts";`;
   const only = (result) => (id) => (id === entry ? result : null);
   const bundle = await bundleOf(entry, { name: "visitor", resolveId: only(entry), load: only(source) });
   const { output } = await bundle.generate({ format: "es" });

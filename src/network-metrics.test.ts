@@ -6,11 +6,12 @@ import { NetworkMetrics } from "./network-metrics.ts";
 const figures = { consumers: 1, itemsSent: 2, bytesSent: 3, itemsDropped: 4, itemsReceived: 5, itemsInvalid: 6 };
 
 function metricsWith(streams: object): NetworkMetrics {
-  const endpoint = { links: new Set(), traffic: { sentBytes: 0, receivedBytes: 0 }, counters: { refused: new Map() } };
-  const discovery = { discovery: { peers: () => [] }, neighbourCount: 0, clockOffsetMs: 0 };
+  const traffic = { sentBytes: 0, receivedBytes: 0 };
+  const endpoint = { links: new Set(), secrets: [], traffic, counters: { refused: new Map() } };
+  const discovery = { discovery: { peers: () => [] }, neighbourCount: 0, clockOffsetMs: 0, admission: {} };
   const id = UniqueId.from("shop");
   const node = { network: "shop", networkId: id, name: "ada", peerId: id, endpoint, discovery, streams };
-  return new NetworkMetrics({ ...node, disk: undefined } as never);
+  return new NetworkMetrics({ ...node, disk: undefined, ticketEndMs: () => Number.POSITIVE_INFINITY } as never);
 }
 
 test("the streams of a node are read once for each text", () => {

@@ -3,6 +3,7 @@ import { VERSION } from "./env/index.ts";
 import type { JoinedMember } from "./groups/index.ts";
 import { type PeerId, UniqueId } from "./identity/index.ts";
 import { INSPECTION_PROTOCOL } from "./inspection/index.ts";
+import { peersWithoutFirstSecret } from "./inspection/server/index.ts";
 import { type Labels, METRICS, type Metric, MetricsRegistry, RELEASED_METRICS, type Value } from "./metrics/index.ts";
 import type { DiskFigures } from "./storage/index.ts";
 import type { StreamRegistry } from "./streams/index.ts";
@@ -20,6 +21,10 @@ interface NodeParts {
   readonly endpoint: CountingEndpoint;
   readonly discovery: DiscoveryService;
   readonly streams: StreamRegistry;
+  /** The end of this node's ticket that ends first, by the wall clock. `Infinity` if none ends. */
+  readonly ticketEndMs: () => number;
+  /** Whether a ticket of this node should have been renewed, and was not. */
+  readonly isTicketOverdue: () => boolean;
   /** Undefined without a data directory. */
   readonly disk: DiskFigures | undefined;
 }
@@ -46,6 +51,7 @@ export class NetworkMetrics {
     this.#registry = new MetricsRegistry({ network: parts.network });
     this.#released = new MetricsRegistry({ network: UniqueId.short(parts.networkId) });
     this.#addNode(parts);
+    this.#addAccess(parts);
     this.#addStreams(parts.streams);
     this.#addReleased(parts);
   }
@@ -161,6 +167,16 @@ export class NetworkMetrics {
       return [...counts].map(([protocol, count]) => [{ protocol }, count]);
     });
     this.#registry.registerEach(METRICS.linksRefused, () => refusalsOf(endpoint));
+  }
+
+  #addAccess({ endpoint, discovery: { admission }, ticketEndMs, isTicketOverdue }: NodeParts): void {
+    const hasSecret = (): boolean => endpoint.secrets.length > 0;
+    addAll(this.#registry, {}, [
+      [METRICS.peersWithoutFirstSecret, () => (hasSecret() ? peersWithoutFirstSecret(endpoint).length : undefined)],
+      [METRICS.peersNotAdmitted, () => (admission.isRequired ? admission.hidden.length : undefined)],
+      [METRICS.ticketEnd, () => (Number.isFinite(ticketEndMs()) ? ticketEndMs() / 1_000 : undefined)],
+      [METRICS.ticketOverdue, () => (Number.isFinite(ticketEndMs()) ? Number(isTicketOverdue()) : undefined)],
+    ]);
   }
 
   /** Consumers come and go, so each stream has one series, however many use it. It ends with the last producer and consumer. */

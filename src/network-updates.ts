@@ -1,4 +1,4 @@
-import { type DiscoveryService, type Ticket, TicketRenewal } from "./discovery/index.ts";
+import { asList, type DiscoveryService, type Ticket, TicketRenewal } from "./discovery/index.ts";
 import { type Env, type Logger, mosaikError, type ProblemReporter } from "./env/index.ts";
 import type { PeerId } from "./identity/index.ts";
 import {
@@ -37,6 +37,16 @@ export class NetworkUpdates {
     this.#require = init.options.require;
     this.#renewal = new TicketRenewal({ ...init, show: init.discovery.changeTickets });
     this.#renewal.hold(init.options.tickets, init.tickets);
+  }
+
+  /** As `TicketRenewal.endMs`. */
+  get ticketEndMs(): number {
+    return this.#renewal.endMs;
+  }
+
+  /** Whether the network's `require` has `ticket` now. */
+  get requiresTicket(): boolean {
+    return asList(this.#require.ticket).length > 0;
   }
 
   /** Updates take effect in the order of their calls. Each one does so as a whole, or not at all. */

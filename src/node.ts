@@ -40,7 +40,7 @@ import {
   type WaitingBackups,
 } from "./groups/index.ts";
 import { Identity, type PeerId, UniqueId } from "./identity/index.ts";
-import { offerInspection } from "./inspection/server/index.ts";
+import { offerInspection, peersWithoutFirstSecret } from "./inspection/server/index.ts";
 import { NetworkMetrics } from "./network-metrics.ts";
 import {
   type CheckedOptions,
@@ -252,6 +252,8 @@ export class Node {
       endpoint: this.#endpoint,
       discovery: this.#discovery,
       streams: this.#streams,
+      isTicketOverdue: () => this.#problems.keyed.some(({ code, key }) => code === "ticket" && key.startsWith("own/")),
+      ticketEndMs: () => this.#updates.ticketEndMs,
       disk: this.#world.disk,
     });
   }
@@ -267,13 +269,14 @@ export class Node {
     });
   }
 
-  #offerInspection({ secrets, logger }: CheckedOptions): void {
-    const { discovery, directory } = this.#discovery;
+  #offerInspection({ logger }: CheckedOptions): void {
+    const { discovery, directory, admission } = this.#discovery;
     offerInspection(this.#endpoint, {
       ...{ logger, discovery, directory, scope: this.#scope, groups: this.#groups, problems: this.#problems },
       clock: this.#world.env.clock,
       startedUs: this.#world.env.clock.monotonicUs(),
-      hasSecret: secrets.length > 0,
+      admission,
+      requiresTicket: () => this.#updates.requiresTicket,
       knownVoters: this.#rememberedVoters.voters,
       memoryBytes: this.#world.memoryBytes,
       disk: this.#world.disk,
@@ -375,7 +378,7 @@ export class Node {
     }));
     return {
       version: 1,
-      secrets: { count: this.#endpoint.secrets.length, peersWithoutFirst: this.#endpoint.peersWithoutFirstSecret },
+      secrets: { count: this.#endpoint.secrets.length, peersWithoutFirst: peersWithoutFirstSecret(this.#endpoint) },
       discovery: this.#discovery.inspect(),
       links,
       streams: this.#streams.inspect(),

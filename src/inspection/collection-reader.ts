@@ -15,6 +15,10 @@ export type ReadFailure =
   | "no-collections"
   /** The secret of the group is missing or wrong. */
   | "secret"
+  /** No node admits the visitor. */
+  | "not-admitted"
+  /** The `require` of the group does not admit the visitor. */
+  | "group-not-admitted"
   /** Each member fails. */
   | "not-read";
 
@@ -117,7 +121,8 @@ export class CollectionReader {
     signal.throwIfAborted();
     if (reports.length === 0) {
       const reasons = unasked.map(({ address, message }) => `${address} ${message}`).join("; ");
-      throw new ReadError("unreachable", `nobody could be asked: ${reasons}`);
+      const isRefused = unasked.some(({ failure }) => failure === "not-admitted");
+      throw new ReadError(isRefused ? "not-admitted" : "unreachable", `nobody could be asked: ${reasons}`);
     }
     for (const report of reports) {
       for (const { id, name } of [...report.peers, report]) if (name !== "") this.#names.set(id, name);
@@ -152,5 +157,6 @@ function nobodyIn({ reports, unasked, leftOut }: Survey, nameOf: (id: string) =>
 /** A refusal that all members would repeat. */
 function finalFailureOf({ code }: VisitError): ReadFailure | undefined {
   if (code === REFUSAL.notProved) return "secret";
+  if (code === REFUSAL.notAdmitted) return "group-not-admitted";
   return code === REFUSAL.noCollections ? "no-collections" : undefined;
 }

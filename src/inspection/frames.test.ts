@@ -3,7 +3,16 @@ import { test } from "node:test";
 import { LIMITS } from "../env/index.ts";
 import { UniqueId } from "../identity/index.ts";
 import { DecodeError } from "../wire/index.ts";
-import { decodeQuestion, decodeRefused, encodeQuestion, encodeRefused, type Question, TOPIC } from "./frames.ts";
+import {
+  decodeQuestion,
+  decodeRefused,
+  decodeShown,
+  encodeQuestion,
+  encodeRefused,
+  encodeShown,
+  type Question,
+  TOPIC,
+} from "./frames.ts";
 
 const GROUP = UniqueId.from("stock");
 const READ = { group: GROUP, proof: Uint8Array.of(1, 2), collection: "flags", key: "a", isCurrent: true, known: 300 };
@@ -42,4 +51,12 @@ test("a request with too long a name, key or proof is refused", () => {
   }
   const { key, known } = decodeQuestion(question({ key: undefined, known: undefined })).read ?? {};
   deepEqual([key, known], [undefined, undefined]);
+});
+
+test("the tickets of a visitor have these bytes, and are no larger than an entry", () => {
+  const shown = { tickets: [{ class: GROUP, data: Uint8Array.of(7, 8) }], tags: ["a"] };
+  const bytes = `2401${hex(UniqueId.toBytes(GROUP))}020708${"010161"}`;
+  equal(hex(encodeShown(shown)), bytes);
+  deepEqual(decodeShown(Uint8Array.from(Buffer.from(`${bytes}ffff`, "hex"))), shown);
+  throws(() => decodeShown(Buffer.concat([encodeShown(shown), Buffer.alloc(LIMITS.entryBytesMax)])), DecodeError);
 });

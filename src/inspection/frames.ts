@@ -1,3 +1,4 @@
+import { decodeTickets, encodeTickets, type Ticket } from "../discovery/index.ts";
 import { LIMITS } from "../env/index.ts";
 import { UniqueId } from "../identity/index.ts";
 import { ByteReader, ByteWriter, cutText, DecodeError, type Link } from "../wire/index.ts";
@@ -5,7 +6,7 @@ import { ByteReader, ByteWriter, cutText, DecodeError, type Link } from "../wire
 /** The protocol of visitors, who look at a node from outside. */
 export const INSPECTION_PROTOCOL = "mosaik/inspect/1";
 /** Unknown kinds are ignored, since a later version may send more. */
-export const INSPECTION_FRAME = { ask: 16, answer: 17, refused: 18 } as const;
+export const INSPECTION_FRAME = { ask: 16, answer: 17, refused: 18, tickets: 19 } as const;
 
 /** The topics of a question. Each answer is a JSON document with a `version`. Later versions add fields and topics. */
 export const TOPIC = {
@@ -25,6 +26,8 @@ export const TOPIC = {
 
 /** Why a question is not answered. */
 export const REFUSAL = {
+  /** The `require` of the group does not admit the visitor. */
+  notAdmitted: 401,
   /** The secret of the group was not proved. */
   notProved: 403,
   /** The node does not know the topic. */
@@ -73,6 +76,28 @@ export interface QuestionRefusal {
   readonly id: number;
   readonly code: number;
   readonly reason: string;
+}
+
+/** What a visitor shows to the rules of a node: before its first question, and before the next one after a renewal. */
+export interface ShownTickets {
+  readonly tickets: readonly Ticket[];
+  readonly tags: readonly string[];
+}
+
+export function encodeShown({ tickets, tags }: ShownTickets): Uint8Array {
+  const writer = new ByteWriter(1_024).bytes(encodeTickets(tickets)).varint(tags.length);
+  for (const tag of tags) writer.text(tag);
+  return writer.finish();
+}
+
+/** Fields that a later version appends are skipped. @throws DecodeError */
+export function decodeShown(payload: Uint8Array): ShownTickets {
+  // A rule keeps what a stranger has shown for a while. So it is no larger than the entry of a peer.
+  if (payload.length > LIMITS.entryBytesMax) throw new DecodeError("tickets above their size limit");
+  const reader = new ByteReader(payload);
+  const tickets = decodeTickets(reader.bytes(LIMITS.entryBytesMax));
+  const tags = Array.from({ length: reader.count(LIMITS.tagsMax, 1) }, () => reader.text(LIMITS.tagBytesMax));
+  return { tickets, tags };
 }
 
 export function encodeQuestion({ id, topic, since, read }: Question): Uint8Array {

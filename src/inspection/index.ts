@@ -1,7 +1,7 @@
 /**
  * Looking at a network from outside: the protocol by which a node answers visitors, and the picture that a visitor makes of all answers.
  *
- * A visitor proves the network's secret on a link of its own. It is no peer: no node counts it, finds it or waits for it. It can only read. What it gets has no
+ * A visitor proves the network's secret, and shows its tickets, on a link of its own. It is no peer: no node counts it, finds it or waits for it. It can only read. What it gets has no
  * payloads and no secrets, and keys and values only if it asks for a collection. `Visitor` asks, and `server/` answers on the side of the
  * node. `docs/internals/inspection.md` has the frames and their limits.
  */
@@ -20,7 +20,9 @@ export {
   type PictureRole,
   pictureOf,
 } from "./picture.ts";
+export type { PictureAdmission, PictureObjection } from "./picture-access.ts";
 export type { PictureCollections, PictureLock } from "./picture-collections.ts";
+export type { PictureRotation } from "./picture-rotation.ts";
 export type { PictureStream, PictureStreamLink } from "./picture-streams.ts";
 export { type ReadCollection, type ReadItem, storedValue } from "./read-collection.ts";
 export type { GroupHistory } from "./reported-history.ts";

@@ -25,6 +25,32 @@ export interface NodeReport {
   /** Streams that the node produces or consumes: the first ones of `streamCount`. A stream that it does both with is there twice. */
   readonly streams?: readonly StreamReport[] | undefined;
   readonly streamCount?: number | undefined;
+  /** Undefined if the network has no `require` on this node. */
+  readonly admission?: AdmissionReport | undefined;
+  /** Undefined unless the node has several secrets. */
+  readonly rotation?: RotationReport | undefined;
+}
+
+export interface AdmissionReport {
+  /** Peers that this node knows of, and does not admit. */
+  readonly notAdmitted: readonly {
+    readonly id: PeerId;
+    readonly name: string;
+    /** A validator cannot judge now. Otherwise the peer is refused. */
+    readonly isUndecided: boolean;
+    readonly reason: string;
+  }[];
+}
+
+export interface RotationReport {
+  /** The number of the node's secrets. */
+  readonly secrets: number;
+  /** `new` if the node got its first secret after the others, `old` if it got another one later, `unknown` if it got them together. */
+  readonly first: string;
+  /** The visitor has proved the node's first secret. */
+  readonly isFirstProved: boolean;
+  /** The ids of linked peers that have not. */
+  readonly peersWithoutFirst: readonly string[];
 }
 
 export interface ReportedProblem {
@@ -37,7 +63,7 @@ export interface ReportedProblem {
   readonly sinceMs: number;
 }
 
-/** A group, as one member sees it. Of a group with a secret of its own only the fields up to `votersConnected` are told. */
+/** A group, as one member sees it. Of a group with a secret or a `require` of its own only the fields up to `votersConnected` are told. */
 export interface GroupReport {
   readonly id: string;
   readonly state: string;
@@ -126,6 +152,8 @@ export interface PeerReport {
   readonly addresses: readonly string[];
   /** The last sign of life of a silent voter. Undefined for other peers. */
   readonly heardMs?: number | undefined;
+  /** What the validators say of its tickets, and the end of these. Undefined if no rule has admitted it. */
+  readonly admitted?: { readonly by: readonly string[]; readonly untilMs?: number | undefined } | undefined;
 }
 
 /** Above all limits of a node that keeps its own. */
@@ -158,15 +186,47 @@ export function readReport(document: unknown): NodeReport {
       sinceMs: problem.number("sinceMs"),
     })),
     groups: report.list("groups").map(readGroup),
-    peers: report.list("peers").map((peer) => ({
-      id: peer.id("id"),
-      name: peer.text("name"),
-      addresses: peer.texts("addresses"),
-      heardMs: peer.optional("heardMs", "number"),
-    })),
+    peers: report.list("peers").map(readPeer),
     streams: report.optional("streams", "list")?.map(readStream),
     streamCount: report.optional("streamCount", "number"),
+    admission: readAdmission(report.optional("admission", "fields")),
+    rotation: readRotation(report.optional("rotation", "fields")),
   };
+}
+
+function readPeer(peer: Fields): PeerReport {
+  const admitted = peer.optional("admitted", "fields");
+  return {
+    id: peer.id("id"),
+    name: peer.text("name"),
+    addresses: peer.texts("addresses"),
+    heardMs: peer.optional("heardMs", "number"),
+    admitted: admitted && { by: admitted.texts("by"), untilMs: admitted.optional("untilMs", "number") },
+  };
+}
+
+function readAdmission(admission: Fields | undefined): AdmissionReport | undefined {
+  return (
+    admission && {
+      notAdmitted: admission.list("notAdmitted").map((peer) => ({
+        id: peer.id("id"),
+        name: peer.text("name"),
+        isUndecided: peer.boolean("isUndecided"),
+        reason: peer.text("reason"),
+      })),
+    }
+  );
+}
+
+function readRotation(rotation: Fields | undefined): RotationReport | undefined {
+  return (
+    rotation && {
+      secrets: rotation.number("secrets"),
+      first: rotation.text("first"),
+      isFirstProved: rotation.boolean("isFirstProved"),
+      peersWithoutFirst: rotation.texts("peersWithoutFirst"),
+    }
+  );
 }
 
 function readStream(stream: Fields): StreamReport {

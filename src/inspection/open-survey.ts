@@ -1,5 +1,5 @@
 import { checkBootstrap } from "../discovery/index.ts";
-import { type OneOrMore, realEnv } from "../env/index.ts";
+import { type Logger, type OneOrMore, realEnv, silentLogger } from "../env/index.ts";
 import { groupIdOf } from "../groups/index.ts";
 import { Identity, secretsOf, UniqueId } from "../identity/index.ts";
 import { tlsTransport } from "../transport/index.ts";
@@ -15,10 +15,14 @@ export interface SurveyTarget {
   readonly addresses: string;
   readonly patienceMs: number;
   readonly timeoutMs: number;
+  /** Is told of tickets that cannot be renewed. */
+  readonly logger?: Logger;
 }
 
 export interface OpenSurvey {
   readonly surveyor: Surveyor;
+  /** As `Visitor.present`. */
+  readonly present: Visitor["present"];
   /** The id of a group of this network, by which a group with a secret of its own is found, too. */
   groupId(name: string): UniqueId;
   /** @param secret - that of the group, if it has one. @throws `bad-option` for a secret of wrong form */
@@ -31,7 +35,8 @@ export interface OpenSurvey {
  *
  * @throws `bad-option` for a secret or an address of wrong form
  */
-export function openSurvey({ network, secret, addresses, patienceMs, timeoutMs }: SurveyTarget): OpenSurvey {
+export function openSurvey(target: SurveyTarget): OpenSurvey {
+  const { network, secret, addresses, patienceMs, timeoutMs, logger = silentLogger } = target;
   const env = realEnv();
   const identity = Identity.fromSeed(env.random.bytes(32));
   const id = UniqueId.from(network);
@@ -41,11 +46,13 @@ export function openSurvey({ network, secret, addresses, patienceMs, timeoutMs }
     transport: tlsTransport({ env, identity, listen: "127.0.0.1:0" }),
     network: id,
     secrets: secretsOf(secret),
+    logger,
   });
   const hosts = checkBootstrap(addresses).flatMap((one) => (typeof one === "function" ? [] : one.address.addresses));
   const surveyor = new Surveyor({ env, visitor, addresses: hosts, patienceMs, timeoutMs });
   return {
     surveyor,
+    present: (sources, tags) => visitor.present(sources, tags),
     groupId: (name) => groupIdOf(id, name),
     reader: (group, own) => new CollectionReader(env, surveyor, groupIdOf(id, group), secretsOf(own)[0]),
     close: () => visitor.close(),

@@ -1,6 +1,8 @@
 import { UniqueId } from "../identity/index.ts";
 import type { GroupReport, NodeReport, ReportedProblem } from "./node-report.ts";
+import { type PictureAdmission, pictureAdmissions } from "./picture-access.ts";
 import { type PictureCollections, pictureCollections } from "./picture-collections.ts";
+import { type PictureRotation, pictureRotation } from "./picture-rotation.ts";
 import { type PictureStream, pictureStreams } from "./picture-streams.ts";
 import type { ReportedEvent } from "./reported-events.ts";
 import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
@@ -19,6 +21,10 @@ export interface Picture {
   readonly notes: readonly string[];
   readonly groups: readonly PictureGroup[];
   readonly nodes: readonly PictureNode[];
+  /** Who is admitted by what. Undefined if no node has `require`, or if the picture is of one group. */
+  readonly admissions?: readonly PictureAdmission[] | undefined;
+  /** Undefined unless the secret is being rotated. Its message is the first of the notes. */
+  readonly rotation?: PictureRotation | undefined;
   /** Streams that any node produces or consumes, by their names. Empty if the picture is of one group. */
   readonly streams: readonly PictureStream[];
   /** What happened, the oldest first. Empty unless nodes were asked for it. */
@@ -152,13 +158,18 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
   const nodes = nodesOf(survey, names)
     .filter(({ id }) => only === undefined || (id !== null && members.has(id)))
     .map((node) => ({ ...node, groups: rolesOf(node, views, groups) }));
+  const rotation = pictureRotation(survey, (id) => names.of(id));
+  const told = survey.reports.map((report) => [report, aheadMs(report)] as const);
+  const admissions = only === undefined ? pictureAdmissions(told, (id) => names.of(id)) : [];
   return {
     verdict,
     summary: summaryOf(verdict, groups),
     problems,
-    notes: [...notes, ...notesOfUnasked(survey, nodes, lost.ids)],
+    notes: [...(rotation === null ? [] : [rotation.message]), ...notes, ...notesOfUnasked(survey, nodes, lost.ids)],
     groups,
     nodes,
+    ...(admissions.length === 0 ? {} : { admissions }),
+    ...(rotation === null ? {} : { rotation }),
     streams: only === undefined ? pictureStreams(survey.reports, (id) => names.of(id)) : [],
     events: eventsOf(survey.reports, groups, names).filter(({ group }) => only === undefined || group === only.name),
   };
@@ -375,6 +386,10 @@ function problemTexts(code: string | undefined, key: string, names: Names): read
       return [`\`bootstrap\` led to nobody: ${key}`, `\`bootstrap\` works again: ${key}`];
     case "clock":
       return [`the clock differed from that of ${names.of(key)}`, `the clock agrees with that of ${names.of(key)}`];
+    case "ticket":
+      return key.startsWith("own/")
+        ? ["a ticket of this node could not be renewed", "the ticket of this node was renewed"]
+        : ["tickets could not be judged", "tickets can be judged again"];
     case "duplicate-identity":
       return ["another node used the same identity", "no other node uses the same identity any more"];
     default:
@@ -440,6 +455,7 @@ class Names {
 
   constructor({ reports }: Survey) {
     for (const report of reports) {
+      for (const { id, name } of report.admission?.notAdmitted ?? []) if (name !== "") this.#names.set(id, name);
       for (const { id, name, heardMs } of report.peers) {
         if (name !== "") this.#names.set(id, name);
         const heard = heardMs === undefined ? 0 : heardMs + aheadMs(report);

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { type Env, Scope, silentLogger, VirtualWorld } from "../env/index.ts";
+import { type Env, Problems, Scope, silentLogger, VirtualWorld } from "../env/index.ts";
 import { hashBytes, Identity, Secret, UniqueId } from "../identity/index.ts";
 import { createEndpoint, MemoryNetwork } from "../transport/index.ts";
 import { InspectionServer } from "./server/inspection-server.ts";
@@ -54,7 +54,9 @@ async function survey(
       new InspectionServer({
         clock: env.clock,
         scope,
-        hasSecret: true,
+        admission: { isRequired: false, admits: () => true, decide: () => ({ type: "admitted", untilMs: 0, by: [] }) },
+        needsProof: () => true,
+        problems: new Problems(env.clock, silentLogger),
         onBug,
         read: async () => [],
         tell: () => reportOf(name),

@@ -1,4 +1,5 @@
-import { type Env, LIMITS, type Logger, silentLogger } from "../env/index.ts";
+import { checkTags, type Ticket, TicketRenewal, type TicketSource } from "../discovery/index.ts";
+import { type Env, LIMITS, type Logger, mosaikError, Problems, silentLogger } from "../env/index.ts";
 import type { Identity, PeerId, Secret, UniqueId } from "../identity/index.ts";
 import { createEndpoint, DialError, type Endpoint, LinkRefused, type Transport } from "../transport/index.ts";
 import { CLOSE, DecodeError, type Link, type LinkClose } from "../wire/index.ts";
@@ -6,11 +7,13 @@ import {
   decodeAnswer,
   decodeRefused,
   encodeQuestion,
+  encodeShown,
   exportedFor,
   INSPECTION_FRAME,
   INSPECTION_PROTOCOL,
   parseAnswer,
   type ReadRequest,
+  type ShownTickets,
   TOPIC,
 } from "./frames.ts";
 import { type ReadCollection, readCollection } from "./read-collection.ts";
@@ -22,7 +25,7 @@ export interface VisitorOptions {
   readonly transport: Transport;
   readonly network: UniqueId;
   readonly secrets: readonly Secret[];
-  /** Default: none. */
+  /** Is told of tickets that cannot be renewed. Default: none. */
   readonly logger?: Logger;
 }
 
@@ -32,6 +35,8 @@ export type VisitFailure =
   | "silent"
   /** The node has another secret. */
   | "secret"
+  /** The `require` of the node does not admit the visitor. */
+  | "not-admitted"
   /** The node is in another network. */
   | "network"
   /** The node is of 988204b, or has `inspection: false`. */
@@ -70,10 +75,18 @@ interface Waiting {
 export class Visitor {
   readonly #endpoint: Endpoint;
   readonly #selfId: PeerId;
+  readonly #renewal: TicketRenewal;
+  #tags: readonly string[] = [];
+  /** The payload that shows the tickets. Undefined if there is nothing to show. */
+  #shown: Uint8Array | undefined;
 
   constructor({ env, identity, transport, network, secrets, logger = silentLogger }: VisitorOptions) {
     const onBug = (cause: unknown): void => logger.error({ cause }, "a visit failed, because of a bug");
     this.#selfId = identity.peerId;
+    this.#renewal = new TicketRenewal({
+      ...{ env, logger, selfId: identity.peerId, problems: new Problems(env.clock, logger), onFailure: onBug },
+      show: (tickets) => this.#show({ tickets, tags: this.#tags }),
+    });
     this.#endpoint = createEndpoint({ env, selfId: identity.peerId, transport, network, secrets, logger, onBug });
     this.#endpoint.handle(INSPECTION_PROTOCOL, {
       frameBytesMax: LIMITS.inspectionFrameBytesMax,
@@ -86,6 +99,26 @@ export class Visitor {
   }
 
   /**
+   * Gets a ticket of each source, shows them to all nodes from now on, and renews them in good time.
+   *
+   * @throws `bad-option`, `too-large`
+   */
+  async present(sources: readonly TicketSource[], tags: readonly string[] = []): Promise<readonly Ticket[]> {
+    this.#tags = checkTags(tags);
+    const tickets = await this.#renewal.issue(sources);
+    this.#show({ tickets, tags: this.#tags });
+    this.#renewal.hold(sources, tickets);
+    return tickets;
+  }
+
+  #show(shown: ShownTickets): void {
+    const payload = encodeShown(shown);
+    if (payload.length > LIMITS.entryBytesMax)
+      throw mosaikError("too-large", `tickets and tags have more than ${LIMITS.entryBytesMax} bytes`);
+    this.#shown = payload;
+  }
+
+  /**
    * Opens a link to a node.
    *
    * @param id - undefined if any node may answer
@@ -93,15 +126,16 @@ export class Visitor {
    */
   async visit(id: PeerId | undefined, addresses: readonly string[], signal: AbortSignal): Promise<Visit> {
     try {
-      return new Visit(await this.#endpoint.dial({ id, addresses }, INSPECTION_PROTOCOL, { signal }), this.#selfId);
+      const link = await this.#endpoint.dial({ id, addresses }, INSPECTION_PROTOCOL, { signal });
+      return new Visit(link, this.#selfId, () => this.#shown);
     } catch (cause) {
       signal.throwIfAborted();
       throw visitError(cause);
     }
   }
 
-  close(): Promise<void> {
-    return this.#endpoint.close();
+  async close(): Promise<void> {
+    await Promise.all([this.#renewal.close(), this.#endpoint.close()]);
   }
 }
 
@@ -111,12 +145,19 @@ export class Visit {
   readonly address: string;
   readonly #link: Link;
   readonly #selfId: PeerId;
+  readonly #toShow: () => Uint8Array | undefined;
+  #shown: Uint8Array | undefined;
   #questions = 0;
   #waiting: Waiting | undefined;
   #close: LinkClose | undefined;
 
-  /** Must be called in the turn in which the link came up. */
-  constructor(link: Link, selfId: PeerId) {
+  /**
+   * Must be called in the turn in which the link came up.
+   *
+   * @param toShow - returns the payload with the visitor's latest tickets
+   */
+  constructor(link: Link, selfId: PeerId, toShow: () => Uint8Array | undefined) {
+    this.#toShow = toShow;
     this.#link = link;
     this.#selfId = selfId;
     this.id = link.remoteId;
@@ -145,6 +186,9 @@ export class Visit {
       if (this.#close !== undefined) return reject(refusedBy(this.#close));
       const id = ++this.#questions;
       this.#waiting = { id, pieces: [], bytes: 0, onPiece, resolve, reject };
+      const shown = this.#toShow();
+      if (shown !== undefined && shown !== this.#shown) this.#link.send(INSPECTION_FRAME.tickets, shown);
+      this.#shown = shown;
       this.#link.send(INSPECTION_FRAME.ask, encodeQuestion({ id, topic, since, read }));
     });
   }
@@ -200,6 +244,10 @@ export class Visit {
 }
 
 function refusedBy({ code, reason }: LinkClose): VisitError {
+  // The endpoint of a node cuts a peer that is not admitted with `unknownPeer`.
+  if (code === CLOSE.notAdmitted || code === CLOSE.unknownPeer)
+    return new VisitError("not-admitted", "does not admit this command");
+  if (code === CLOSE.undecided) return new VisitError("refused", "cannot judge tickets now: its log says why");
   return new VisitError("refused", `closed the link: ${code} ${reason}`);
 }
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { test } from "node:test";
-import { type Env, LIMITS, Scope, silentLogger, VirtualWorld } from "../env/index.ts";
+import { type Env, LIMITS, Problems, Scope, silentLogger, VirtualWorld } from "../env/index.ts";
 import { hashBytes, Identity, Secret, UniqueId } from "../identity/index.ts";
 import { createEndpoint, type Endpoint, MemoryNetwork, type Transport } from "../transport/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../wire/index.ts";
@@ -21,6 +21,11 @@ import { VisitError, Visitor } from "./visit.ts";
 const NETWORK = UniqueId.from("shop");
 const SECRET = "a secret that is long enough";
 const RANGE = { versionMin: 1, versionMax: 1, features: 0, frameBytesMax: LIMITS.inspectionFrameBytesMax };
+const NO_RULE: InspectionServerOptions["admission"] = {
+  isRequired: false,
+  admits: () => true,
+  decide: () => ({ type: "admitted", untilMs: Number.POSITIVE_INFINITY, by: [] }),
+};
 const never = (): AbortSignal => new AbortController().signal;
 
 interface Bench {
@@ -76,7 +81,12 @@ function check(title: string, story: (bench: Bench) => Promise<void>): void {
           const { clock: real } = env;
           const clock = { wallMs: () => real.wallMs(), monotonicUs: () => real.monotonicUs() + busyUs };
           const onBug = (cause: unknown): void => void bugs.push(cause);
-          new InspectionServer({ clock, scope, hasSecret: secret !== "", tell, read, onBug }).offer(endpoint);
+          const gate = {
+            admission: NO_RULE,
+            needsProof: () => secret !== "",
+            problems: new Problems(clock, silentLogger),
+          };
+          new InspectionServer({ clock, scope, ...gate, tell, read, onBug }).offer(endpoint);
           await endpoint.listen();
           closing.push(() => scope.close());
           return endpoint.address;
@@ -287,7 +297,7 @@ check("a read gets its request, and an answer in parts", async ({ node, visitor 
   const text = JSON.stringify({ version: 1, kind: "map", position: 9, size: 1, items: [item] });
   const asked: unknown[] = [];
   const own = new Secret("a secret of this group only");
-  const read: InspectionServerOptions["read"] = async (link, { proof, ...request }) => {
+  const read: InspectionServerOptions["read"] = async ({ link }, { proof, ...request }) => {
     asked.push(request, own.verify(link.remoteId, exportedFor(link, request.group), proof));
     return [text.slice(0, 20), text.slice(20)];
   };

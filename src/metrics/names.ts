@@ -40,6 +40,19 @@ export const METRICS = {
     "Largest difference to the clock of a neighbour. Above 50 s they refuse each other.",
   ),
 
+  peersWithoutFirstSecret: gauge(
+    "peers_without_first_secret",
+    "",
+    "Linked peers that have not proved the first secret of this node. A rotation waits for them.",
+  ),
+  peersNotAdmitted: gauge("peers_not_admitted", "", "Nodes that this one knows of, and that its rule does not admit."),
+  ticketEnd: gauge("ticket_end_timestamp_seconds", "", "When the first of this node's own tickets ends, in Unix time."),
+  ticketOverdue: gauge(
+    "ticket_overdue",
+    "",
+    "1 while a ticket of this node is due for renewal, and cannot be renewed.",
+  ),
+
   storageFree: gauge("storage_free_bytes", "", "Room on the disk of the data directory."),
   storageSync: histogram("storage_sync_seconds", "", "Time of one disk sync. All groups of a node share its disk."),
 

@@ -1,11 +1,13 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { defineLocks, defineMachine, defineMap, defineStream, Network } from "../../src/index.ts";
+import { defineLocks, defineMachine, defineMap, defineStream, Network, type NetworkOptions } from "../../src/index.ts";
 import { METRICS } from "../../src/metrics/index.ts";
+import { issueJwt, jwtValidator } from "../../src/tickets/index.ts";
 
 const DEADLINE_MS = 60_000;
 const within = (): { signal: AbortSignal } => ({ signal: AbortSignal.timeout(DEADLINE_MS) });
@@ -47,9 +49,16 @@ describe("the metrics of a live node", () => {
   let text = "";
 
   before(async () => {
-    ada = await Network.create("shop", { listen: "127.0.0.1:0", logger: false, dataDir, nodeName: "ada" });
+    // Some metrics have a value only with a secret, a rule and tickets.
+    const key = randomBytes(32);
+    const common: NetworkOptions = {
+      ...{ listen: "127.0.0.1:0", logger: false, secret: key.toString("hex") },
+      tickets: (peer) => issueJwt({ key, peer, expiresInMs: 3_600_000 }),
+      require: { ticket: jwtValidator({ keys: key }) },
+    };
+    ada = await Network.create("shop", { ...common, dataDir, nodeName: "ada" });
     const bootstrap = ada.status().addresses;
-    const bob = await Network.create("shop", { listen: "127.0.0.1:0", logger: false, bootstrap, nodeName: "bob" });
+    const bob = await Network.create("shop", { ...common, bootstrap, nodeName: "bob" });
     open.push(ada, bob);
     const orders = ada.groups.join("orders", { machine: Counter, expect: 1 });
     const shelf = ada.collections.join("carts", { expect: 1 });

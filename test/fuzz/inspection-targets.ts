@@ -3,9 +3,11 @@ import {
   decodeAnswer,
   decodeQuestion,
   decodeRefused,
+  decodeShown,
   encodeAnswer,
   encodeQuestion,
   encodeRefused,
+  encodeShown,
   parseAnswer,
   TOPIC,
 } from "../../src/inspection/frames.ts";
@@ -20,6 +22,14 @@ export const inspectionTargets: readonly FuzzTarget[] = [
     name: "inspection-question",
     make: (chance) => encodeQuestion({ id: chance.number(), topic: chance.below(256), since: chance.number() }),
     decode: decodeQuestion,
+  },
+  {
+    name: "inspection-tickets",
+    make: (chance) => {
+      const ticket = () => ({ class: id(chance) as UniqueId, data: chance.bytes(chance.size(200)) });
+      return encodeShown({ tickets: chance.list(3, ticket), tags: texts(chance) });
+    },
+    decode: decodeShown,
   },
   {
     name: "inspection-read-request",
@@ -98,6 +108,7 @@ function report(chance: FuzzRandom): object {
     name: text(chance, 9),
     addresses: texts(chance),
     heardMs: chance.number(),
+    admitted: chance.pick([undefined, { by: texts(chance), untilMs: chance.number() }]),
   });
   return {
     version: 1,
@@ -123,6 +134,10 @@ function report(chance: FuzzRandom): object {
     peers: chance.list(3, peer),
     streams: chance.list(2, () => stream(chance)),
     streamCount: chance.below(3),
+    admission: {
+      notAdmitted: chance.list(2, () => ({ ...peer(), isUndecided: chance.isOneIn(2), reason: text(chance, 20) })),
+    },
+    rotation: { secrets: 2, first: "new", isFirstProved: chance.isOneIn(2), peersWithoutFirst: [id(chance)] },
   };
 }
 

@@ -55,6 +55,11 @@ export class TicketRenewal {
     this.#scope = new Scope(init.env, init.onFailure);
   }
 
+  /** The end of the ticket that ends first, by the wall clock. `Infinity` if none ends. */
+  get endMs(): number {
+    return Math.min(...this.#holdings.map(({ ticket }) => endMsOf(ticket)));
+  }
+
   /** Gets a ticket of each source. Nothing changes yet. @throws `bad-option`; `closed` */
   issue(sources: readonly TicketSource[]): Promise<readonly Ticket[]> {
     return Promise.all(sources.map((source) => this.#issue(source)));

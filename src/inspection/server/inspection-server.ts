@@ -1,28 +1,28 @@
 import { Buffer } from "node:buffer";
-import { isIPv4 } from "node:net";
-import { type Clock, LIMITS, orAborted, type Scope, type Timer } from "../../env/index.ts";
-import { type Endpoint, parseAddress } from "../../transport/index.ts";
+import type { Credentials } from "../../discovery/index.ts";
+import { LIMITS, orAborted, type Timer } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Endpoint } from "../../transport/index.ts";
 import { CLOSE, DecodeError, type Link } from "../../wire/index.ts";
 import {
   decodeQuestion,
+  decodeShown,
   encodeAnswer,
   encodeRefused,
   INSPECTION_FRAME,
   INSPECTION_PROTOCOL,
+  type Question,
   REFUSAL,
   type ReadRequest,
 } from "../frames.ts";
 import { ReadRefusal, type VisitorLink } from "./read-answer.ts";
+import { credentialsOf, NOT_LOCAL, VisitorGate, type VisitorGateOptions } from "./visitor-gate.ts";
 
-export interface InspectionServerOptions {
-  readonly clock: Clock;
-  readonly scope: Scope;
-  /** False if the network has no secret. Then only visitors from this machine are answered. */
-  readonly hasSecret: boolean;
+export interface InspectionServerOptions extends VisitorGateOptions {
   /** The document on a topic, as plain JSON. Undefined for an unknown topic. */
-  readonly tell: (topic: number, since: number) => object | undefined;
+  readonly tell: (topic: number, since: number, visitor: PeerId) => object | undefined;
   /** The content of a collection, as JSON in parts. @throws ReadRefusal; the reason of `signal` */
-  readonly read: (link: VisitorLink, request: ReadRequest, signal: AbortSignal) => Promise<Iterable<string>>;
+  readonly read: (visitor: VisitorLink, request: ReadRequest, signal: AbortSignal) => Promise<Iterable<string>>;
   /** Called if `tell` threw. That is a bug, and the node goes on. */
   readonly onBug: (cause: unknown) => void;
 }
@@ -32,21 +32,23 @@ const NOTHING = new Uint8Array(0);
 const PAUSE_FACTOR = 10;
 
 /**
- * Answers visitors: programs that have proved the network's secret, and look at this node without being a peer of it.
+ * Answers visitors: programs that have proved the network's secret and fit its `require`, and look at this node without being a peer of it.
  *
  * A link is not read between a question and the end of the pause after its answer. So a visitor has one question under way, and gets at most ten answers a
  * second, however much it sends.
  */
 export class InspectionServer {
   readonly #o: InspectionServerOptions;
-  /** The visitor that was silent for longest comes first. */
+  readonly #gate: VisitorGate;
+  /** Admitted visitors alone, so strangers push nobody out. The visitor that was silent for longest comes first. */
   readonly #visitors = new Set<Link>();
 
   constructor(options: InspectionServerOptions) {
     this.#o = options;
+    this.#gate = new VisitorGate(options);
   }
 
-  /** The number of open links. */
+  /** The number of open links of admitted visitors. */
   get size(): number {
     return this.#visitors.size;
   }
@@ -58,28 +60,34 @@ export class InspectionServer {
       versionMin: 1,
       versionMax: 1,
       features: 0,
+      judgesItself: true,
       accept: (_hello, { remoteAddress }) => {
         if (this.#o.scope.isClosed) return { refuse: CLOSE.gracefulShutdown, reason: "this peer leaves the network" };
-        if (this.#o.hasSecret || isLoopback(remoteAddress)) return { payload: NOTHING };
-        return { refuse: CLOSE.unknownPeer, reason: "without a secret, only this machine may look" };
+        if (this.#gate.isOpenTo(remoteAddress)) return { payload: NOTHING };
+        return { refuse: NOT_LOCAL.code, reason: NOT_LOCAL.reason };
       },
       onLink: (link) => this.#receive(link),
     });
   }
 
   #receive(link: Link): void {
-    const visitor = new Visitor(link, this.#o, () => {
-      this.#visitors.delete(link);
-      this.#visitors.add(link);
-    });
+    const isHeld = this.#gate.hold(link);
+    const visitor = new Visitor(link, this.#o, { gate: this.#gate, isHeld, onActive: () => this.#seat(link) });
     link.start({
       onFrame: (kind, payload) => visitor.onFrame(kind, payload),
       onDrain: () => visitor.onDrain(),
       onClose: () => {
         visitor.end();
+        this.#gate.release(link);
         this.#visitors.delete(link);
       },
     });
+    if (!isHeld) this.#seat(link);
+  }
+
+  /** Makes a visitor the latest one that was active. */
+  #seat(link: Link): void {
+    this.#visitors.delete(link);
     this.#visitors.add(link);
     const [silent] = this.#visitors;
     if (this.#visitors.size <= LIMITS.visitorsMax || silent === undefined) return;
@@ -88,11 +96,24 @@ export class InspectionServer {
   }
 }
 
+interface Entry {
+  readonly gate: VisitorGate;
+  /** The visitor has to be judged before its first answer. */
+  readonly isHeld: boolean;
+  /** Called before each answer. */
+  readonly onActive: () => void;
+}
+
 /** One link of a visitor. */
 class Visitor {
   readonly #link: Link;
   readonly #o: InspectionServerOptions;
-  readonly #onQuestion: () => void;
+  readonly #entry: Entry;
+  #shown: Credentials;
+  /** The rule has admitted the visitor on this link, or there was no rule. */
+  #isJudged: boolean;
+  /** Tickets came since the last question. More of them are refused, so the limit on questions also bounds the work of validators. */
+  #hasShown = false;
   #idle: Timer | undefined;
   #pause: Timer | undefined;
   /** The visitor has not read the whole answer yet. */
@@ -101,19 +122,50 @@ class Visitor {
   /** Ends the answer of a read. Such an answer may wait, so its link is read meanwhile: otherwise nobody would notice that the visitor has gone. */
   #reading: AbortController | undefined;
 
-  constructor(link: Link, options: InspectionServerOptions, onQuestion: () => void) {
+  constructor(link: Link, options: InspectionServerOptions, entry: Entry) {
     this.#link = link;
     this.#o = options;
-    this.#onQuestion = onQuestion;
+    this.#entry = entry;
+    this.#shown = credentialsOf(link);
+    this.#isJudged = !entry.isHeld;
     this.#wait();
   }
 
   /** @throws DecodeError */
   onFrame(kind: number, payload: Uint8Array): void {
-    if (kind !== INSPECTION_FRAME.ask) return;
+    if (kind !== INSPECTION_FRAME.ask && kind !== INSPECTION_FRAME.tickets) return;
     if (this.#reading !== undefined) throw new DecodeError("a question before the answer to the last one");
-    const { id, topic, since, read } = decodeQuestion(payload);
-    this.#onQuestion();
+    if (kind === INSPECTION_FRAME.tickets) return this.#onTickets(payload);
+    const question = decodeQuestion(payload);
+    this.#hasShown = false;
+    // A visitor without tickets begins with a question. A rule that asks for no ticket may admit it.
+    if (this.#isJudged) this.#onQuestion(question);
+    else this.#judge(() => this.#onQuestion(question));
+  }
+
+  /** @throws DecodeError */
+  #onTickets(payload: Uint8Array): void {
+    if (this.#hasShown) throw new DecodeError("tickets twice without a question");
+    this.#hasShown = true;
+    this.#shown = credentialsOf(this.#link, decodeShown(payload));
+    this.#judge(() => this.#entry.onActive());
+  }
+
+  /** Reads nothing and says nothing until the rule has answered. */
+  #judge(onAdmitted: () => void): void {
+    this.#link.pause();
+    this.#isJudged = false;
+    this.#o.scope.spawn(async () => {
+      if (!(await this.#entry.gate.judge(this.#link, this.#shown))) return;
+      this.#isJudged = true;
+      onAdmitted();
+      this.#goOn();
+    });
+  }
+
+  #onQuestion({ id, topic, since, read }: Question): void {
+    if (!this.#entry.gate.lets(this.#link)) return;
+    this.#entry.onActive();
     this.#wait();
     if (read !== undefined) return this.#read(id, read);
     this.#link.pause();
@@ -141,7 +193,7 @@ class Visitor {
       const { clock } = this.#o;
       let busyUs = 0;
       try {
-        const parts = await this.#o.read(this.#link, request, signal);
+        const parts = await this.#o.read({ link: this.#link, shown: this.#shown }, request, signal);
         let sinceUs = clock.monotonicUs();
         // Each part is made when the loop asks for it.
         for (const part of parts) {
@@ -201,7 +253,7 @@ class Visitor {
 
   #documentOn(topic: number, since: number): Uint8Array | undefined {
     try {
-      const document = this.#o.tell(topic, since);
+      const document = this.#o.tell(topic, since, this.#link.remoteId);
       return document === undefined ? undefined : Buffer.from(JSON.stringify(document));
     } catch (cause) {
       this.#o.onBug(cause);
@@ -214,7 +266,7 @@ class Visitor {
   }
 
   #goOn(): void {
-    if (this.#pause === undefined && !this.#isSlow) this.#link.resume();
+    if (this.#isJudged && this.#pause === undefined && !this.#isSlow) this.#link.resume();
   }
 
   #wait(): void {
@@ -224,9 +276,4 @@ class Visitor {
       () => void this.#link.close(CLOSE.success, "nothing was asked"),
     );
   }
-}
-
-function isLoopback(address: string): boolean {
-  const host = parseAddress(address)?.host;
-  return host === "::1" || (host !== undefined && isIPv4(host) && host.startsWith("127."));
 }

@@ -1,9 +1,11 @@
 import { Buffer } from "node:buffer";
-import { LIMITS, MosaikError } from "../../env/index.ts";
-import type { GroupRegistry } from "../../groups/index.ts";
+import type { Credentials } from "../../discovery/index.ts";
+import { type Clock, LIMITS, MosaikError, type Scope } from "../../env/index.ts";
+import type { GroupRegistry, JoinedMember } from "../../groups/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";
 import { exportedFor, REFUSAL, type ReadRequest } from "../frames.ts";
+import { decideOn } from "./visitor-gate.ts";
 
 /** Why a node does not say what a collection holds. */
 export class ReadRefusal extends Error {
@@ -31,6 +33,8 @@ export interface ReadContent {
 }
 
 export interface ReadableNode {
+  readonly clock: Clock;
+  readonly scope: Scope;
   readonly groups: Pick<GroupRegistry, "members">;
   readonly read: (
     group: UniqueId,
@@ -39,11 +43,16 @@ export interface ReadableNode {
   ) => Promise<ReadContent | undefined>;
 }
 
-/** The link that a proof is bound to. */
-export type VisitorLink = Pick<Link, "remoteId" | "exportKey">;
+/** The link that a proof is bound to, and what the visitor has shown on it. */
+export interface VisitorLink {
+  readonly link: Pick<Link, "remoteId" | "exportKey">;
+  readonly shown: Credentials;
+}
 
 /** A text of JSON that fits in one answer, with room for its last part. */
 const TEXT_MAX = LIMITS.inspectionAnswerBytesMax - 1_024;
+/** The time for the rule of a group. A visitor gives a member three seconds for the whole read. */
+const JUDGE_MS = 1_500;
 /** Parts have about this size, so that each takes a fraction of a millisecond. */
 const PART_BYTES = LIMITS.inspectionPieceBytes / 2;
 
@@ -54,11 +63,12 @@ const PART_BYTES = LIMITS.inspectionPieceBytes / 2;
  * @throws ReadRefusal; the reason of `signal`
  */
 export async function readFor(
-  link: VisitorLink,
+  { link, shown }: VisitorLink,
   { group, proof, ...request }: ReadRequest,
-  { groups, read }: ReadableNode,
+  node: ReadableNode,
   signal: AbortSignal,
 ): Promise<Iterable<string>> {
+  const { groups, read } = node;
   const joined = groups.members.find(({ id }) => id === group);
   if (joined === undefined) throw new ReadRefusal(REFUSAL.notHere, "this node is not in the group");
   // Peers need the same proof to join the group.
@@ -67,8 +77,11 @@ export async function readFor(
   if (secrets.length > 0 && !secrets.some((secret) => secret.verify(link.remoteId, exported, proof))) {
     throw new ReadRefusal(REFUSAL.notProved, "the group has a secret of its own, which was not proved");
   }
+  await checkAdmitted(joined, shown, node);
   try {
     const content = await read(group, request, signal);
+    // A read may wait long for a change, and the visitor may be revoked meanwhile.
+    await checkAdmitted(joined, shown, node);
     if (content !== undefined) return textOf(content);
   } catch (error) {
     signal.throwIfAborted();
@@ -76,6 +89,13 @@ export async function readFor(
     throw new ReadRefusal(REFUSAL.notCurrent, error.message);
   }
   throw new ReadRefusal(REFUSAL.noCollections, "the group has a machine of its own, and no collections");
+}
+
+/** Peers need the same tickets to join the group. @throws ReadRefusal, which tells nothing about the rule */
+async function checkAdmitted(joined: JoinedMember, shown: Credentials, node: ReadableNode): Promise<void> {
+  const { type } = await decideOn(() => joined.decide(shown), node, JUDGE_MS);
+  if (type === "refused") throw new ReadRefusal(REFUSAL.notAdmitted, "the group does not admit this peer");
+  if (type === "undecided") throw new ReadRefusal(REFUSAL.notCurrent, "the group cannot judge tickets now");
 }
 
 /** Items that do not fit are left out. The reader knows them by `size`. */

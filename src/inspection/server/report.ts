@@ -4,6 +4,7 @@ import { type GroupRegistry, groupIdOf, type JoinedMember, type KnownVoters, pee
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { History } from "../history.ts";
 import type { CollectionsReport, GroupReport, NodeReport, PeerReport, ReportedProblem } from "../node-report.ts";
+import { admittedBy, type ReportedAdmission, reportAdmission, type SecretHistory } from "./access-report.ts";
 import type { ReportedStreams, StreamHistory } from "./stream-history.ts";
 
 const REPORT_VERSION = 1;
@@ -25,6 +26,8 @@ export interface ReportedNode {
   readonly startedUs: number;
   readonly discovery: Discovery;
   readonly directory: PeerDirectory;
+  readonly admission: ReportedAdmission;
+  readonly secretHistory: SecretHistory;
   readonly groups: GroupRegistry;
   readonly problems: Problems;
   readonly knownVoters: KnownVoters;
@@ -41,7 +44,7 @@ export interface ReportedNode {
 }
 
 /** The report of this node for visitors: its own state, and the groups and peers that it sees. */
-export function reportOf(node: ReportedNode): NodeReport {
+export function reportOf(node: ReportedNode, visitor: PeerId): NodeReport {
   const { clock, directory, groups, problems } = node;
   const members = groups.members;
   for (const { member } of members) member.updateProblems();
@@ -60,6 +63,8 @@ export function reportOf(node: ReportedNode): NodeReport {
     problems: problems.keyed.map((problem) => reportProblem(problem, directory.self.network)),
     groups: members.map((joined) => reportGroup(joined, node)),
     peers: reportPeers(node),
+    admission: reportAdmission(node.admission),
+    rotation: node.secretHistory.report(visitor),
     ...node.streamHistory.report(node.streams),
   };
 }
@@ -71,18 +76,18 @@ function reportProblem(
   if (group === undefined) return { code, key, message, sinceMs };
   const id = groupIdOf(network, group);
   // The message would tell the group's name.
-  const hidden = `group ${UniqueId.short(id)}, which has a secret of its own, has a problem`;
+  const hidden = `group ${UniqueId.short(id)}, which only its members may see, has a problem`;
   const told = isSecret ? `${hidden} (\`${code}\`): \`status()\` of its members says more` : message;
   return { code, key: isSecret ? "" : key, group: id, message: told, sinceMs };
 }
 
 /** A group as visitors may see it. */
-export function reportGroup({ id, name, hasSecret, member }: JoinedMember, node: ReportedNode): GroupReport {
+export function reportGroup({ id, name, isHidden, member }: JoinedMember, node: ReportedNode): GroupReport {
   const { history } = node;
   const { health, raftNode } = member;
   const { voterCount: voters, votersConnected } = health;
   const common = { id, state: member.state, voters, votersConnected };
-  if (hasSecret) return common;
+  if (isHidden) return common;
   return {
     ...common,
     name,
@@ -116,7 +121,7 @@ function lagOf({ raftNode, bonds }: JoinedMember["member"]): number | undefined 
   return Math.max(0, ...here.map(({ match }) => commit - match));
 }
 
-function reportPeers({ discovery, directory, knownVoters, groups }: ReportedNode): readonly PeerReport[] {
+function reportPeers({ discovery, directory, knownVoters, groups, admission }: ReportedNode): readonly PeerReport[] {
   const voters = new Set(groups.members.flatMap(({ member }) => member.raftNode?.voters.map(peerOf) ?? []));
   const missing = new Set(groups.members.flatMap(({ member }) => member.health.missingVoters));
   const peers = new Map<PeerId, PeerReport>();
@@ -125,7 +130,7 @@ function reportPeers({ discovery, directory, knownVoters, groups }: ReportedNode
     if (id === directory.selfId || peers.has(id) || peers.size >= PEERS_MAX) return;
     const { name = "", addresses = [] } = known ?? {};
     const heardMs = missing.has(id) ? knownVoters.get(id)?.heardMs : undefined;
-    peers.set(id, { id, name, addresses, heardMs });
+    peers.set(id, { id, name, addresses, heardMs, admitted: admittedBy(admission, id) });
   };
   for (const id of voters) add(id, directory.get(id));
   for (const { id } of discovery.peers()) add(id, directory.get(id));

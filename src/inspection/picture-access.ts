@@ -1,0 +1,68 @@
+import type { ReceivedReport } from "./survey.ts";
+
+/** What the rules of the nodes say of one node. */
+export interface PictureAdmission {
+  readonly id: string;
+  readonly name: string;
+  /** What admits it, in the words of the validators. They quote tickets, so they may hold anything. Empty if no ticket does. */
+  readonly by: readonly string[];
+  /** The earliest end of its admission at any node, by the wall clock of this machine. Null if there is none. */
+  readonly untilMs: number | null;
+  /** False if the node has no `require`. Null if it did not answer. */
+  readonly hasRule: boolean | null;
+  /** The number of nodes with a rule that admit it. */
+  readonly admittedAt: number;
+  /** The nodes that do not admit it, by their reasons. */
+  readonly objections: readonly PictureObjection[];
+}
+
+export interface PictureObjection {
+  /** A validator cannot judge now. Otherwise the node is refused. */
+  readonly isUndecided: boolean;
+  readonly reason: string;
+  readonly nodes: readonly string[];
+}
+
+/** A report, and how far the clock of this machine is ahead of that of its node. */
+type Told = readonly [report: ReceivedReport, aheadMs: number];
+
+/** Who is admitted by what, with the nodes that are not admitted first. Empty if no node has a rule. Pure. */
+export function pictureAdmissions(told: readonly Told[], nameOf: (id: string) => string): readonly PictureAdmission[] {
+  if (told.every(([{ admission }]) => admission === undefined)) return [];
+  const nodes = new Map<string, Judged>();
+  const judged = (id: string): Judged => {
+    const node = nodes.get(id) ?? { by: new Set(), ends: [], admittedAt: 0, objections: new Map(), hasRule: null };
+    nodes.set(id, node);
+    return node;
+  };
+  for (const [report, aheadMs] of told) {
+    judged(report.id).hasRule = report.admission !== undefined;
+    for (const { id, admitted } of report.peers) {
+      if (admitted === undefined) continue;
+      const node = judged(id);
+      node.admittedAt++;
+      for (const text of admitted.by) node.by.add(text);
+      if (admitted.untilMs !== undefined) node.ends.push(admitted.untilMs + aheadMs);
+    }
+    for (const { id, isUndecided, reason } of report.admission?.notAdmitted ?? []) {
+      const { objections } = judged(id);
+      const key = `${isUndecided} ${reason}`;
+      const objecting = [...(objections.get(key)?.nodes ?? []), nameOf(report.id)].sort();
+      objections.set(key, { isUndecided, reason, nodes: objecting });
+    }
+  }
+  const all = [...nodes].map(([id, { by, ends, objections, ...others }]) => ({
+    ...{ id, name: nameOf(id), by: [...by].sort(), untilMs: ends.length === 0 ? null : Math.min(...ends) },
+    ...{ ...others, objections: [...objections.values()] },
+  }));
+  const rank = ({ objections }: PictureAdmission): number => Number(objections.length === 0);
+  return all.sort((a, b) => rank(a) - rank(b) || Number(a.name > b.name) - Number(a.name < b.name));
+}
+
+interface Judged {
+  readonly by: Set<string>;
+  readonly ends: number[];
+  readonly objections: Map<string, PictureObjection>;
+  admittedAt: number;
+  hasRule: boolean | null;
+}

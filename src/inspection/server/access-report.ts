@@ -1,0 +1,82 @@
+import type { NetworkGate } from "../../discovery/index.ts";
+import type { PeerId, Secret } from "../../identity/index.ts";
+import type { CountingEndpoint } from "../../transport/index.ts";
+import { INSPECTION_PROTOCOL } from "../frames.ts";
+import type { AdmissionReport, PeerReport, RotationReport } from "../node-report.ts";
+
+/** Peers in each list of a report. */
+const LISTED_MAX = 64;
+const COMPARED = new Uint8Array(32);
+
+export type SecretsOfEndpoint = Pick<CountingEndpoint, "secrets" | "peersWithoutFirstSecret" | "links">;
+
+/** Linked peers that have not proved the first secret. Visitors are left out: the end of a rotation need not wait for them. */
+export function peersWithoutFirstSecret({ peersWithoutFirstSecret: all, links }: SecretsOfEndpoint): readonly PeerId[] {
+  if (all.length === 0) return all;
+  const ofPeers = [...links].filter(({ protocol }) => protocol !== INSPECTION_PROTOCOL);
+  const peers = new Set(ofPeers.map(({ remoteId }) => remoteId));
+  return all.filter((id) => peers.has(id));
+}
+
+/** Remembers in which order a node got its secrets, since the order of its list does not tell which one is new. */
+export class SecretHistory {
+  readonly #endpoint: SecretsOfEndpoint;
+  readonly #selfId: PeerId;
+  #secrets: readonly Secret[] = [];
+  /** For each secret, the number of the list that first had it. */
+  #generations: readonly number[] = [];
+  #generation = 0;
+
+  constructor(endpoint: SecretsOfEndpoint, selfId: PeerId) {
+    this.#endpoint = endpoint;
+    this.#selfId = selfId;
+    this.note();
+  }
+
+  /** Looks at the secrets of the endpoint. */
+  note(): void {
+    const { secrets } = this.#endpoint;
+    if (secrets === this.#secrets) return;
+    this.#generation++;
+    this.#generations = secrets.map((secret) => {
+      const proof = secret.prove(this.#selfId, COMPARED);
+      const at = this.#secrets.findIndex((known) => known.verify(this.#selfId, COMPARED, proof));
+      return this.#generations[at] ?? this.#generation;
+    });
+    this.#secrets = secrets;
+  }
+
+  /** Nothing in the report is computed from a secret. Undefined unless the node has several secrets. */
+  report(visitor: PeerId): RotationReport | undefined {
+    this.note();
+    const [first = 0, ...others] = this.#generations;
+    if (others.length === 0) return undefined;
+    const newest = Math.max(...others);
+    return {
+      secrets: this.#secrets.length,
+      first: first === newest ? "unknown" : first > newest ? "new" : "old",
+      isFirstProved: !this.#endpoint.peersWithoutFirstSecret.includes(visitor),
+      peersWithoutFirst: peersWithoutFirstSecret(this.#endpoint).slice(0, LISTED_MAX),
+    };
+  }
+}
+
+export type ReportedAdmission = Pick<NetworkGate, "isRequired" | "standingOf" | "hidden">;
+
+/** Undefined without a rule. */
+export function reportAdmission(admission: ReportedAdmission): AdmissionReport | undefined {
+  if (!admission.isRequired) return undefined;
+  const notAdmitted = admission.hidden.slice(0, LISTED_MAX).map(({ id, name }) => {
+    const standing = admission.standingOf(id);
+    const reason = standing === undefined || standing.type === "admitted" ? "it is not judged yet" : standing.reason;
+    return { id, name, isUndecided: standing?.type !== "refused", reason };
+  });
+  return { notAdmitted };
+}
+
+/** By what this node admits a peer. Undefined if it does not, or has no rule. */
+export function admittedBy(admission: ReportedAdmission, id: PeerId): PeerReport["admitted"] {
+  const standing = admission.standingOf(id);
+  if (standing?.type !== "admitted") return undefined;
+  return { by: standing.by, untilMs: Number.isFinite(standing.untilMs) ? standing.untilMs : undefined };
+}

@@ -1,0 +1,116 @@
+import { isIPv4 } from "node:net";
+import { bareCredentials, type Credentials, type NetworkGate, type Standing } from "../../discovery/index.ts";
+import { type Clock, LIMITS, type ProblemReporter, type Scope } from "../../env/index.ts";
+import { parseAddress, RefusedPeers } from "../../transport/index.ts";
+import { CLOSE, type Link } from "../../wire/index.ts";
+import type { ShownTickets } from "../frames.ts";
+
+/** Who may look at a node. `network.update` changes the answers, so they are read for each link and each question. */
+export interface VisitorPolicy {
+  readonly admission: Pick<NetworkGate, "isRequired" | "admits" | "decide">;
+  /** True if a secret or a ticket is needed. Tags and `where` do not count, since a visitor says of itself what it likes. */
+  readonly needsProof: () => boolean;
+}
+
+export interface VisitorGateOptions extends VisitorPolicy {
+  readonly clock: Clock;
+  readonly scope: Scope;
+  readonly problems: ProblemReporter;
+}
+
+/** A visitor has a new id at each start, so it cannot come again for a late verdict. It waits for this time instead. */
+const UNDECIDED = { waitsMs: 3_000, againMs: 250 };
+/** Links that are not admitted yet. The oldest one gives way, so silent strangers keep nobody out. */
+export const WAITING_MAX = 64;
+/** A visitor that is sent away gets this long to read the reason. */
+const FAREWELL_MS = 500;
+
+export const NOT_LOCAL = { code: CLOSE.unknownPeer, reason: "without a secret, only this machine may look" } as const;
+/** No reason tells a stranger anything about the rule. */
+const REFUSED = { code: CLOSE.notAdmitted, reason: "this peer is not admitted" } as const;
+const NOT_YET = { code: CLOSE.undecided, reason: "this peer is not admitted yet: come again" } as const;
+
+/** Applies the network's `require` to visitors. The endpoint cuts the links of a visitor whose admission ends. */
+export class VisitorGate {
+  readonly #o: VisitorGateOptions;
+  readonly #refusals: RefusedPeers;
+  /** The oldest comes first. Each has the function that ends its deadline. */
+  readonly #waiting = new Map<Link, () => void>();
+
+  constructor(options: VisitorGateOptions) {
+    this.#o = options;
+    this.#refusals = new RefusedPeers(options.clock, options.problems, "admission/visitor/");
+  }
+
+  /** Whether a visitor may come from this address at all. */
+  isOpenTo(address: string): boolean {
+    return this.#o.needsProof() || isLoopback(address);
+  }
+
+  /** Holds a new link until `judge` admits it. Returns false if there is no rule to wait for. */
+  hold(link: Link): boolean {
+    if (!this.#o.admission.isRequired) return false;
+    const [oldest] = this.#waiting.keys();
+    if (oldest !== undefined && this.#waiting.size >= WAITING_MAX) this.#sendAway(oldest, NOT_YET);
+    const deadline = this.#o.scope.after(LIMITS.handshakeTimeoutMs, () => this.#sendAway(link, NOT_YET));
+    this.#waiting.set(link, () => deadline.cancel());
+    return true;
+  }
+
+  release(link: Link): void {
+    this.#waiting.get(link)?.();
+    this.#waiting.delete(link);
+  }
+
+  /** Asks the rule. Closes the link unless the visitor is admitted. Rejects only if the node closes. */
+  async judge(link: Link, shown: Credentials): Promise<boolean> {
+    const standing = await decideOn(() => this.#o.admission.decide(shown), this.#o);
+    if (standing.type === "refused") this.#report(link, standing.reason);
+    if (standing.type !== "admitted") this.#sendAway(link, standing.type === "refused" ? REFUSED : NOT_YET);
+    this.release(link);
+    return link.isOpen;
+  }
+
+  /** Checks a visitor before each answer. Closes the link if the visitor may not look any more. */
+  lets(link: Link): boolean {
+    if (!this.isOpenTo(link.remoteAddress)) this.#sendAway(link, NOT_LOCAL);
+    else if (!this.#o.admission.admits(link.remoteId)) this.#sendAway(link, REFUSED);
+    return link.isOpen;
+  }
+
+  #sendAway(link: Link, { code, reason }: { readonly code: number; readonly reason: string }): void {
+    this.release(link);
+    void link.close(code, reason, FAREWELL_MS);
+  }
+
+  #report(link: Link, reason: string): void {
+    // The port of an incoming connection is different each time.
+    const who = `a visitor from ${link.remoteAddress.replace(/:\d+$/, "")}, such as \`mosaik status\`,`;
+    const message = `${who} is not admitted (${reason}): give it a ticket that \`require\` accepts`;
+    this.#refusals.report(link, { ...REFUSED, by: "us" }, message);
+  }
+}
+
+/** What a rule sees of a visitor. */
+export function credentialsOf({ remoteId }: Pick<Link, "remoteId">, shown?: ShownTickets): Credentials {
+  return { ...bareCredentials(remoteId, shown?.tickets ?? []), tags: shown?.tags ?? [] };
+}
+
+/** Asks a rule until it has decided, or until the visitor has waited long enough. Rejects only if the node closes. */
+export async function decideOn(
+  decide: () => Standing | Promise<Standing>,
+  { clock, scope }: Pick<VisitorGateOptions, "clock" | "scope">,
+  waitsMs = UNDECIDED.waitsMs,
+): Promise<Standing> {
+  const endUs = clock.monotonicUs() + waitsMs * 1_000;
+  for (;;) {
+    const standing = await decide();
+    if (standing.type !== "undecided" || clock.monotonicUs() >= endUs) return standing;
+    await scope.sleep(UNDECIDED.againMs);
+  }
+}
+
+function isLoopback(address: string): boolean {
+  const host = parseAddress(address)?.host;
+  return host === "::1" || (host !== undefined && isIPv4(host) && host.startsWith("127."));
+}
