@@ -50,6 +50,8 @@ export interface CliCommand<O extends CliOptions = CliOptions> {
   readonly name: string;
   /** The arguments, as in `STREAM [VALUE]` or `NAME KEY -- COMMAND`. The count of arguments is checked against them. */
   readonly parameters: string;
+  /** The words that the first argument may be, for completion. */
+  readonly choices?: readonly string[];
   /** One line, without a full stop. */
   readonly summary: string;
   /** Paragraphs, with an empty line between them. */

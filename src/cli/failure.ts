@@ -21,6 +21,10 @@ export function wrongUsage(message: string): CliFailure {
 /** Translates any error into a failure. Errors of the library are told by their fields, since this file does not load it. */
 export function failureOf(error: unknown): CliFailure {
   if (error instanceof CliFailure) return error;
+  const { cause } = (error ?? {}) as Partial<Error>;
+  // A source of tickets has failed, and its message names the variable.
+  if (cause instanceof Error && cause.name === "TicketObjection")
+    return new CliFailure(EXIT.unreachable, "no-ticket", cause.message);
   const { message = String(error), code = "failed", outcome } = (error ?? {}) as Partial<CliFailure> & FromLibrary;
   return new CliFailure(exitCodeOf(code, outcome), code, message);
 }

@@ -17,7 +17,7 @@ export function overviewText(commands: readonly CliCommand[]): string {
 }
 
 export const VARIABLES_TEXT =
-  "MOSAIK_NETWORK is the name of the network, and MOSAIK_BOOTSTRAP says where a node is. MOSAIK_SECRET_FILE or MOSAIK_SECRET has the network's secret.";
+  "MOSAIK_NETWORK is the name of the network, and MOSAIK_BOOTSTRAP says where a node is. MOSAIK_SECRET_FILE or MOSAIK_SECRET has the network's secret. `mosaik ticket show` names the variables for tickets.";
 
 /** The help of one command. It fits a screen of 24 lines. */
 export function helpText(command: CliCommand): string {

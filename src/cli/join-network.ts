@@ -1,7 +1,9 @@
-import type { Network } from "../index.ts";
+import type { Network, NetworkOptions } from "../index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure, wrongUsage } from "./failure.ts";
 import type { Settings } from "./settings.ts";
+import { HOW_TO_REQUIRE, tagsOf, ticketSources, ticketValidators, trustsWholeIssuer } from "./ticket-settings.ts";
+import { adviceIfRefused } from "./visit-network.ts";
 
 interface JoinOptions {
   /** The address where this process listens. Default: a free port, on loopback if all bootstrap addresses are there. */
@@ -21,19 +23,20 @@ export async function asPeer<R>(
   work: (network: Network) => Promise<R>,
 ): Promise<R> {
   const bootstrap = needsPeers ? settings.knownBootstrap : settings.bootstrap;
+  const access = await accessOf(settings, { isBeacon: !needsPeers });
   const { Network } = await import("../index.ts");
   let isLogging = !needsPeers;
   const warn = (_fields: object, message: string): void => {
     if (isLogging) output.note(`mosaik: ${message}`);
   };
   const network = await Network.create(settings.network, {
-    secret: settings.secret,
+    ...access,
     listen: listen ?? (isLocal(bootstrap) ? "127.0.0.1:0" : undefined),
     bootstrap,
     ...(settings.hasLog ? {} : { logger: { ...console, debug() {}, info() {}, warn, error: warn } }),
   });
   try {
-    if (needsPeers) await findPeer(network, addressesOf(bootstrap), settings, signals.asked);
+    if (needsPeers) await findPeer(network, addressesOf(bootstrap), settings, signals.asked, access.tickets.length > 0);
     // Until here the error says what is wrong.
     isLogging = true;
     return await work(network);
@@ -42,12 +45,36 @@ export async function asPeer<R>(
   }
 }
 
+/**
+ * The secret, the tickets and the rule of a command that is a peer. Members tell an admitted peer of all others, and it passes that on to whoever it
+ * admits. So a command that is admitted by a ticket must not admit strangers.
+ *
+ * @throws `CliFailure`
+ */
+async function accessOf(settings: Settings, { isBeacon }: { readonly isBeacon: boolean }) {
+  const { secret } = settings;
+  const [tickets, validators] = [await ticketSources(settings), await ticketValidators(settings)];
+  // With a secret, the ticket of another command may be for a group alone. A beacon is in no group.
+  if (tickets.length > 0 && validators.length === 0 && (secret === undefined || isBeacon)) {
+    const danger = "this command would join with a ticket, and let in peers that have none";
+    throw wrongUsage(`${danger}. Give it the rule of the network: ${HOW_TO_REQUIRE}`);
+  }
+  if (trustsWholeIssuer(settings)) {
+    const mend =
+      "set MOSAIK_REQUIRE_SUBJECT or MOSAIK_REQUIRE_CLAIMS. If all are meant, set MOSAIK_REQUIRE_CLAIMS='{}'";
+    throw wrongUsage(`this command would let in everybody who gets a token of MOSAIK_REQUIRE_ISSUER: ${mend}`);
+  }
+  const require = validators.length === 0 ? undefined : { ticket: validators };
+  return { secret, tickets, require, tags: tagsOf(settings) } satisfies NetworkOptions;
+}
+
 /** Waits until a node answers. If all of them refuse this one, waiting would not help. */
 async function findPeer(
   network: Network,
   addresses: readonly string[],
   { timeoutMs }: Settings,
   asked: AbortSignal,
+  hasTickets: boolean,
 ): Promise<void> {
   const refused = new AbortController();
   const signal = AbortSignal.any([asked, refused.signal, AbortSignal.timeout(timeoutMs)]);
@@ -62,6 +89,10 @@ async function findPeer(
     const { problems } = network.status();
     const [problem] = [...problems.filter(({ code }) => code === "refused"), ...problems];
     const reason = problem?.message ?? `no node answered at ${addresses.join(", ")}`;
+    // The sentence of the library advises options, which a command does not have.
+    const [refusal] = /^.* does not admit this node.*?(?=: give this node)/.exec(reason) ?? [];
+    if (refusal !== undefined)
+      throw new CliFailure(EXIT.unreachable, "not-admitted", `${refusal}. ${adviceIfRefused(hasTickets)}`);
     throw new CliFailure(EXIT.unreachable, problem?.code ?? "no-answer", reason);
   }
 }

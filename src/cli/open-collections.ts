@@ -1,6 +1,7 @@
 import type { CollectionGroup, Network } from "../index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure } from "./failure.ts";
+import { ticketValidators } from "./ticket-settings.ts";
 
 /**
  * Joins a service's group of collections as an observer, which gets a copy of the whole group. The first argument names
@@ -15,7 +16,10 @@ export async function openCollections(
   const slash = name.indexOf("/");
   const [groupName, collection] = slash < 0 ? [name, undefined] : [name.slice(0, slash), name.slice(slash + 1)];
   const { timeoutMs, groupSecret: secret } = settings;
-  const group = network.collections.join(groupName, { leadership: "observer", timeoutMs, secret });
+  // An observer passes the log on to other observers, so it needs the rule that says who may be in the group.
+  const ticket = await ticketValidators(settings, "MOSAIK_GROUP_REQUIRE");
+  const require = ticket.length === 0 ? undefined : { ticket };
+  const group = network.collections.join(groupName, { leadership: "observer", timeoutMs, secret, require });
   const signal = AbortSignal.any([signals.asked, AbortSignal.timeout(timeoutMs)]);
   try {
     await group.when.online({ signal });

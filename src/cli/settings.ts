@@ -88,6 +88,14 @@ export class Settings {
     return this.#readSecret("MOSAIK_GROUP_SECRET");
   }
 
+  /** An option of this command, or else a variable, with the name under which it was given. Undefined if both are empty. */
+  given(variable: string, option = ""): { readonly name: string; readonly text: string } | undefined {
+    const text = this.#read(option, variable);
+    return text === undefined
+      ? undefined
+      : { name: this.#given[option] === undefined ? variable : `\`--${option}\``, text };
+  }
+
   #readSecret(variable: string): string | undefined {
     const path = this.#variables[`${variable}_FILE`];
     if (path === undefined || path === "") return this.#variables[variable] || undefined;

@@ -57,6 +57,7 @@ const PRINTED: Readonly<Record<string, RegExp>> = {
   recover: /^orders: 1 of 1 voters is here, 1 needed\n/,
   beacon: /^127\.0\.0\.1:\d+\n$/,
   secret: /^$/,
+  ticket: /^issuer\.key signs tokens/,
   completion: /^$/,
 };
 

@@ -1,8 +1,10 @@
 // The page of `mosaik ui` in a browser, on a group of real processes that loses one after the other.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { type ChildProcess, fork } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdirSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import axe from "axe-core";
@@ -10,7 +12,9 @@ import { type Browser, chromium, type Locator, type Page } from "playwright-core
 import { readPage } from "../../src/cli/ui/page-file.ts";
 import type { PagePicture } from "../../src/cli/ui/page-picture.ts";
 import { PageServer } from "../../src/cli/ui/page-server.ts";
+import { Network } from "../../src/index.ts";
 import type { PictureRole } from "../../src/inspection/index.ts";
+import { issueJwt, jwtValidator } from "../../src/tickets/index.ts";
 import { buildPage, startMosaik } from "../cli/mosaik.ts";
 import { program } from "../program.ts";
 import { tool } from "./programs.ts";
@@ -214,6 +218,44 @@ describe("the page of a group that loses its nodes", () => {
     ui.kill("SIGTERM");
     await headline("What you see is old");
     await examine(page, "old");
+  });
+});
+
+describe("the page of a network with tickets", () => {
+  it("tells who is admitted by what, who is not, and what a rotation waits for", async () => {
+    const folder = mkdtempSync(join(tmpdir(), "mosaik-page-"));
+    const key = randomBytes(32);
+    writeFileSync(join(folder, "key"), key);
+    const all: Network[] = [];
+    const subjects = { ada: "orders", bob: `${HOSTILE}${"x".repeat(150)}`, cyd: "reports" };
+    for (const [nodeName, subject] of Object.entries(subjects)) {
+      const network = await Network.create("shop", {
+        ...{ nodeName, secret: SECRET, listen: "127.0.0.1:0", logger: false, bootstrap: all[0]?.status().addresses },
+        tickets: (peer) => issueJwt({ key, peer, subject, expiresInMs: 3_600_000 }),
+        require: { ticket: jwtValidator({ keys: key }) },
+      });
+      all.push(network);
+    }
+    const [ada, bob, cyd] = all as [Network, Network, Network];
+    const env = { MOSAIK_NETWORK: "shop", MOSAIK_SECRET: SECRET, MOSAIK_ISSUER_KEY_FILE: join(folder, "key") };
+    const own = startMosaik(["ui", "--at", ada.status().addresses.join()], { env });
+    try {
+      const seen = await open(String(await once(own.stdout ?? own, "data")).trim());
+      const rows = seen.page.locator("section[aria-labelledby=admissions] tbody tr");
+      await rows.filter({ hasText: /^cyda token for reportsin \d+ min$/ }).waitFor();
+      await rows.filter({ hasText: `a token for ${HOSTILE}` }).waitFor();
+      await ada.update({ secret: [`${SECRET}, new`, SECRET] });
+      await bob.update({ require: { ticket: jwtValidator({ keys: key }), where: ({ id }) => id !== cyd.peerId } });
+      await rows.filter({ hasText: "not admitted at bob" }).waitFor();
+      await seen.page.getByText(/last step is not safe yet: bob/).waitFor();
+      await examine(seen.page, "tickets");
+      deepEqual(seen.complaints, []);
+      await seen.page.close();
+    } finally {
+      own.kill("SIGKILL");
+      await Promise.all(all.map((network) => network.close()));
+      rmSync(folder, { recursive: true });
+    }
   });
 });
 

@@ -34,7 +34,7 @@ const SCRIPTS: Readonly<Record<string, (commands: readonly CliCommand[]) => stri
 function bashScript(commands: readonly CliCommand[]): string {
   const rows = commands.map((command) => {
     const options = Object.keys(optionsOf(command)).map((name) => `--${name}`);
-    return `    ${command.name}) words="${options.join(" ")}" ;;`;
+    return `    ${command.name}) words="${[...(command.choices ?? []), ...options].join(" ")}" ;;`;
   });
   // After `--` comes a program with words of its own.
   return `_mosaik() {
@@ -61,6 +61,7 @@ function zshScript(commands: readonly CliCommand[]): string {
         `--${name}[${help.replace(/[[\]\\]/g, "\\$&")}]${value === undefined ? "" : `:${value.replaceAll(":", "\\:")}:`}`,
       ),
     );
+    if (command.choices !== undefined) options.push(`'1: :(${command.choices.join(" ")})'`);
     return `    ${command.name}) _arguments ${options.join(" ")} '*: :_default' ;;`;
   });
   return `#compdef mosaik
@@ -90,6 +91,9 @@ function fishScript(commands: readonly CliCommand[]): string {
   const isFirst = "-n __fish_use_subcommand";
   const rows = commands.flatMap((command) => [
     `complete -c mosaik -f ${isFirst} -a ${command.name} -d ${shellQuoted(command.summary)}`,
+    ...(command.choices ?? []).map(
+      (choice) => `complete -c mosaik -n '__fish_seen_subcommand_from ${command.name}' -a ${choice}`,
+    ),
     ...Object.entries(optionsOf(command)).map(
       ([name, { value, help }]) =>
         `complete -c mosaik -n '__fish_seen_subcommand_from ${command.name}' -l ${name}${value === undefined ? "" : " -x"} -d ${shellQuoted(help)}`,

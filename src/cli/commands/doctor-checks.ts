@@ -1,6 +1,10 @@
 import { closeSync, fdatasyncSync, mkdtempSync, openSync, readFileSync, rmSync, statfsSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { Survey } from "../../inspection/index.ts";
+import type { Settings } from "../settings.ts";
+import { ticketSources, ticketValidators } from "../ticket-settings.ts";
+import { endText } from "./status-text.ts";
+import { ownTickets, verdictOn } from "./ticket-checks.ts";
 
 /** One thing that was looked at. */
 export interface Check {
@@ -86,8 +90,31 @@ function syncTimes(dataDir: string): readonly number[] {
   }
 }
 
+/** Gets the tickets that the variables name, and tries them if the variables also say whom to trust. @throws `CliFailure` for wrong variables */
+export async function ticketChecks(settings: Settings): Promise<{ checks: readonly Check[]; hasTickets: boolean }> {
+  const [sources, validators] = [await ticketSources(settings), await ticketValidators(settings)];
+  const checks: Check[] = [];
+  let hasTickets = false;
+  if (sources.length === 0) return { checks, hasTickets };
+  try {
+    const held = await ownTickets(settings);
+    hasTickets = true;
+    for (const { kind, endMs } of held.contents) {
+      const isGood = endMs === null || endMs > Date.now();
+      checks.push({ name: "Ticket", isGood, text: `a ${kind}, whose ticket ends ${endText(endMs, Date.now())}` });
+    }
+    if (validators.length > 0) {
+      const { by } = await verdictOn(held, validators, settings.timeoutMs);
+      checks.push({ name: "Own rule", isGood: true, text: `accepts ${by.join(" and ")}` });
+    }
+  } catch (error) {
+    checks.push({ name: hasTickets ? "Own rule" : "Ticket", isGood: false, text: (error as Error).message });
+  }
+  return { checks, hasTickets };
+}
+
 /** Makes a check of each node that was asked, and of each address that was given. */
-export function nodeChecks({ reports, unasked }: Survey): readonly Check[] {
+export function nodeChecks({ reports, unasked }: Survey, adviceIfRefused: string): readonly Check[] {
   const answered = reports.map(({ name, id, addresses, atMs, receivedMs }): Check => {
     const offMs = Math.abs(receivedMs - atMs);
     const isGood = offMs < CLOCK_MS_MAX;
@@ -103,7 +130,14 @@ export function nodeChecks({ reports, unasked }: Survey): readonly Check[] {
     const isAdvertised = id !== undefined && failure === "silent";
     const who = id === undefined ? "" : `${name || id.slice(0, 8)} `;
     const advice = isAdvertised ? ". If it runs, others may not reach it either: set its option `advertise`" : "";
+    if (failure === "not-admitted")
+      return { name: address, isGood: false, text: `${who}${message}. ${adviceIfRefused}` };
     return { name: address, isGood: failure === "cannot-be-asked", text: `${who}${message}${advice}` };
   });
-  return [...answered, ...silent];
+  const unrenewed = reports.flatMap(({ name, id, problems }) =>
+    problems
+      .filter(({ code }) => code === "ticket")
+      .map(({ message }): Check => ({ name: name || id.slice(0, 8), isGood: false, text: message })),
+  );
+  return [...answered, ...silent, ...unrenewed];
 }

@@ -3,6 +3,8 @@ import type { CollectionReader, ReadCollection, ReadError, ReadItem, storedValue
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
 import { jsonText, oneLine } from "../output.ts";
+import { HOW_TO_SHOW } from "../ticket-settings.ts";
+import { visitNetwork } from "../visit-network.ts";
 
 /** Once a node has answered, each other one is left out after this time. */
 const PATIENCE_MS = 500;
@@ -33,9 +35,9 @@ tell.`,
     const [name = "", key] = call.arguments;
     const slash = name.indexOf("/");
     if (slash < 1 || slash === name.length - 1) throw wrongUsage("name the collection, too, as in `shop/flags`");
-    const { network, secret, groupSecret, knownBootstrap: addresses, timeoutMs } = call.settings;
-    const { openSurvey, storedValue } = await import("../../inspection/index.ts");
-    const survey = openSurvey({ network, secret, addresses, patienceMs: PATIENCE_MS, timeoutMs });
+    const { groupSecret } = call.settings;
+    const { storedValue } = await import("../../inspection/index.ts");
+    const survey = await visitNetwork(call, PATIENCE_MS);
     try {
       const [group, collection] = [name.slice(0, slash), name.slice(slash + 1)];
       const reader = survey.reader(group, groupSecret);
@@ -50,7 +52,7 @@ tell.`,
       return EXIT.done;
     } catch (error) {
       if (call.values.watch && call.signals.asked.aborted) return EXIT.done;
-      throw failureOf(error, name, call.values.weak);
+      throw failureOf(error, name, call.values.weak, survey.adviceIfRefused);
     } finally {
       await survey.close();
     }
@@ -176,7 +178,7 @@ function idOf({ key }: ReadItem): string {
 }
 
 /** Translates what the reader throws. This file does not load the library, so its errors are told by their fields. */
-function failureOf(error: unknown, name: string, isWeak: boolean): unknown {
+function failureOf(error: unknown, name: string, isWeak: boolean, adviceIfRefused: string): unknown {
   const { failure, message } = error as ReadError;
   const group = name.slice(0, name.indexOf("/"));
   switch (failure) {
@@ -191,6 +193,13 @@ function failureOf(error: unknown, name: string, isWeak: boolean): unknown {
         failure,
         `group \`${group}\` has a secret of its own, which is missing or wrong: ${mend}`,
       );
+    }
+    case "not-admitted":
+      return new CliFailure(EXIT.unreachable, failure, `${message}. ${adviceIfRefused}`);
+    case "group-not-admitted": {
+      const mend = `show a ticket that a member could show: ${HOW_TO_SHOW}. MOSAIK_TAGS gives it tags`;
+      const reason = `the \`require\` of group \`${group}\` does not admit this command`;
+      return new CliFailure(EXIT.unreachable, "not-admitted", `${reason}; ${mend}`);
     }
     case "unreachable":
       return new CliFailure(EXIT.unreachable, failure, message);

@@ -15,6 +15,7 @@ import { secret } from "./secret.ts";
 import { send } from "./send.ts";
 import { deleteKey, set } from "./set.ts";
 import { status } from "./status.ts";
+import { ticket } from "./ticket.ts";
 import { ui } from "./ui.ts";
 
 /** All commands, in the order of the help. */
@@ -36,5 +37,6 @@ export const COMMANDS: readonly CliCommand[] = [
   recover,
   beacon,
   secret,
+  ticket,
   completionFor(() => COMMANDS),
 ];

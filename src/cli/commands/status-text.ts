@@ -1,5 +1,6 @@
-import type { Picture, PictureGroup, PictureNode } from "../../inspection/index.ts";
+import type { Picture, PictureAdmission, PictureGroup, PictureNode } from "../../inspection/index.ts";
 import { oneLine } from "../output.ts";
+import { admittedText, objectionTexts } from "./admission-text.ts";
 
 /** Longer sentences go on in the next line, indented. */
 const WIDTH = 100;
@@ -9,7 +10,7 @@ const MARK: Readonly<Record<"down" | "degraded", string>> = { down: "✗", degra
 
 /** The picture of a network for people. Texts of nodes stay in their lines and cells, whatever they hold. */
 export function statusText(network: string, picture: Picture, atMs: number): string {
-  const { summary, problems, notes, groups, nodes, events } = picture;
+  const { summary, problems, notes, groups, nodes, admissions = [], events } = picture;
   const answered = nodes.filter(({ hasAnswered }) => hasAnswered).length;
   const parts = [`${network}: ${summary}   ${answered} of ${nodes.length} nodes answered`];
   const lines = problems.map(({ level, message, sinceMs }) =>
@@ -21,6 +22,8 @@ export function statusText(network: string, picture: Picture, atMs: number): str
   if (nodes.length > 0) {
     parts.push(table([["NODE", "ADDRESS", "UP", "MEMORY", "DISK FREE"], ...nodes.map((node) => nodeRow(node, atMs))]));
   }
+  if (admissions.length > 0)
+    parts.push(table([["NODE", "ENDS", "ADMITTED BY"], ...admissions.flatMap((one) => admissionRows(one, atMs))]));
   const past = events.slice(-EVENTS_MAX).map(({ atMs: then, message }) => [`${lengthOf(atMs - then)} ago`, message]);
   if (past.length > 0) parts.push(table([["WHEN", "WHAT HAPPENED"], ...past]));
   return parts.join("\n\n");
@@ -53,6 +56,22 @@ function nodeRow(
 ): readonly string[] {
   const silence = heardMs === null ? (reason ?? "") : `silent for ${lengthOf(atMs - heardMs)}`;
   return [name, address ?? "", hasAnswered ? lengthOf(upMs ?? 0) : silence, sizeOf(memoryBytes), sizeOf(diskFreeBytes)];
+}
+
+function admissionRows(admission: PictureAdmission, atMs: number): readonly (readonly string[])[] {
+  const { name, untilMs } = admission;
+  const admitted = admittedText(admission);
+  const texts = [
+    ...(admitted === undefined ? [] : [admitted]),
+    ...objectionTexts(admission).map((text) => `! ${text}`),
+  ];
+  return texts.map((text, at) => (at === 0 ? [name, endText(untilMs, atMs), text] : ["", "", text]));
+}
+
+/** As in `in 59 min` and `3 s ago`. Empty if there is no end. */
+export function endText(endMs: number | null, atMs: number): string {
+  if (endMs === null) return "";
+  return endMs >= atMs ? `in ${lengthOf(endMs - atMs)}` : `${lengthOf(atMs - endMs)} ago`;
 }
 
 function wrapped(text: string): string {

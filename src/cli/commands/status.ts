@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { OpenSurvey, Picture } from "../../inspection/index.ts";
+import type { Picture, Survey } from "../../inspection/index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure } from "../failure.ts";
+import { type CommandSurvey, visitNetwork } from "../visit-network.ts";
 import { statusText } from "./status-text.ts";
 
 /** Once a node has answered, each other one is shown without an answer after this time. */
@@ -28,9 +29,7 @@ well, 1 something needs a person, 3 nobody could be asked.`,
   usesNetwork: true,
   options: OPTIONS,
   async run(call) {
-    const { network, secret, knownBootstrap: addresses, timeoutMs } = call.settings;
-    const { openSurvey } = await import("../../inspection/index.ts");
-    const survey = openSurvey({ network, secret, addresses, patienceMs: PATIENCE_MS, timeoutMs });
+    const survey = await visitNetwork(call, PATIENCE_MS);
     try {
       return await look(call, survey);
     } finally {
@@ -41,13 +40,13 @@ well, 1 something needs a person, 3 nobody could be asked.`,
 
 async function look(
   { arguments: [group], values, settings, output, signals }: CliCall<typeof OPTIONS>,
-  { surveyor, groupId }: OpenSurvey,
+  { surveyor, groupId, adviceIfRefused }: CommandSurvey,
 ): Promise<number> {
   const { pictureOf } = await import("../../inspection/index.ts");
   const only = group === undefined ? undefined : { id: groupId(group), name: group };
   for (let looks = 1; ; looks++) {
     const survey = await surveyor.look({ hasEvents: group !== undefined });
-    const picture = pictureOf(survey, only);
+    const picture = withAdvice(pictureOf(survey, only), survey, adviceIfRefused);
     const text = statusText(settings.network, picture, survey.atMs);
     if (values.watch) {
       if (!output.isJson && process.stdout.isTTY) output.line(CLEAR_SCREEN);
@@ -56,7 +55,7 @@ async function look(
     } else if (looks < ELECTION.looks && picture.groups.some(({ isElecting }) => isElecting)) {
       await sleep(ELECTION.everyMs, undefined, { signal: signals.asked });
     } else {
-      const failure = failureOf(picture, group);
+      const failure = failureOf(picture, group, isRefused(survey));
       if (failure !== undefined && !output.isJson) throw failure;
       const error = failure && { code: failure.code, message: failure.message };
       output.print({ ...picture, error }, text);
@@ -65,11 +64,25 @@ async function look(
   }
 }
 
+function isRefused({ unasked }: Survey): boolean {
+  return unasked.some(({ failure }) => failure === "not-admitted");
+}
+
+/** Adds the advice to the notes, if a node does not admit this command. */
+export function withAdvice(picture: Picture, survey: Survey, advice: string): Picture {
+  return isRefused(survey) ? { ...picture, notes: [...picture.notes, advice] } : picture;
+}
+
 /** The reason why there is nothing to show. */
-function failureOf({ verdict, nodes, groups }: Picture, group: string | undefined): CliFailure | undefined {
+function failureOf(
+  { verdict, nodes, groups, notes }: Picture,
+  group: string | undefined,
+  isNotAdmitted: boolean,
+): CliFailure | undefined {
   if (verdict === "unknown") {
     const reasons = nodes.map(({ address, reason }) => `${address} ${reason}`).join("; ");
-    return new CliFailure(EXIT.unreachable, "unreachable", `nobody could be asked: ${reasons}`);
+    const message = [`nobody could be asked: ${reasons}`, ...notes].join(". ");
+    return new CliFailure(EXIT.unreachable, isNotAdmitted ? "not-admitted" : "unreachable", message);
   }
   if (group === undefined || groups.length > 0) return undefined;
   return new CliFailure(EXIT.no, "no-group", `no node that answered is in a group \`${group}\``);

@@ -1,5 +1,6 @@
 import { defineCommand, EXIT } from "../cli-command.ts";
 import { countOf } from "../settings.ts";
+import { visitNetwork } from "../visit-network.ts";
 
 /** Once a node has answered, each other one is shown without an answer after this time. */
 const PATIENCE_MS = 1_500;
@@ -21,23 +22,23 @@ has the address can read the page until this command is stopped.`,
     port: { type: "string", value: "PORT", help: "where to listen on 127.0.0.1, else a free port" },
   },
   async run({ settings, values, output, signals }) {
-    const { network, networkOptions: statusOptions, secret, knownBootstrap: addresses, timeoutMs } = settings;
+    const { network, networkOptions: statusOptions } = settings;
     const port = values.port === undefined ? 0 : countOf("port", values.port, PORT_MAX);
-    const { openSurvey } = await import("../../inspection/index.ts");
     const [{ PageServer }, { readPage }, { WatchedNetwork }] = await Promise.all([
       import("../ui/page-server.ts"),
       import("../ui/page-file.ts"),
       import("../ui/watched-network.ts"),
     ]);
-    const server = await PageServer.listen(readPage(), port);
-    const { surveyor, close } = openSurvey({ network, secret, addresses, patienceMs: PATIENCE_MS, timeoutMs });
-    const watched = new WatchedNetwork({ network, statusOptions }, surveyor, signals.asked);
+    const survey = await visitNetwork({ settings, output }, PATIENCE_MS);
+    const watched = new WatchedNetwork({ network, statusOptions }, survey, signals.asked);
+    let server: Awaited<ReturnType<typeof PageServer.listen>> | undefined;
     try {
+      server = await PageServer.listen(readPage(), port);
       output.print({ url: server.url }, server.url);
       await server.follow(() => watched.look(), EVERY_MS, signals.asked);
       return EXIT.done;
     } finally {
-      await Promise.all([server.close(), close()]);
+      await Promise.all([server?.close(), survey.close()]);
     }
   },
 });

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Picture, pictureOf, type Surveyor } from "../../inspection/index.ts";
-import { ELECTION } from "../commands/status.ts";
+import { type Picture, pictureOf } from "../../inspection/index.ts";
+import { ELECTION, withAdvice } from "../commands/status.ts";
+import type { CommandSurvey } from "../visit-network.ts";
 import { type PageHistory, pageHistoryOf } from "./page-history.ts";
 import type { PagePicture } from "./page-picture.ts";
 import { RememberedHistory } from "./remembered-history.ts";
@@ -11,7 +12,7 @@ const LOOKS_FOR_PAST = 10;
 /** A network that is looked at again and again. */
 export class WatchedNetwork {
   readonly #about: Pick<PagePicture, "network" | "statusOptions">;
-  readonly #surveyor: Surveyor;
+  readonly #visitor: CommandSurvey;
   readonly #signal: AbortSignal;
   #looks = 0;
   #events: Picture["events"] = [];
@@ -19,9 +20,9 @@ export class WatchedNetwork {
   #history: PageHistory | undefined;
 
   /** @param signal - ends a look that waits for an election */
-  constructor(about: Pick<PagePicture, "network" | "statusOptions">, surveyor: Surveyor, signal: AbortSignal) {
+  constructor(about: Pick<PagePicture, "network" | "statusOptions">, visitor: CommandSurvey, signal: AbortSignal) {
     this.#about = about;
-    this.#surveyor = surveyor;
+    this.#visitor = visitor;
     this.#signal = signal;
   }
 
@@ -31,8 +32,8 @@ export class WatchedNetwork {
     const remembered = this.#remembered;
     const options = hasPast ? { hasEvents: true, historySince: (node: string) => remembered.sinceMs(node) } : {};
     for (let tries = 1; ; tries++) {
-      const survey = await this.#surveyor.look(options);
-      const picture = pictureOf(survey);
+      const survey = await this.#visitor.surveyor.look(options);
+      const picture = withAdvice(pictureOf(survey), survey, this.#visitor.adviceIfRefused);
       if (picture.events.length > 0) this.#events = picture.events;
       // Without an answer, the page keeps what it had.
       if (hasPast && survey.reports.length > 0) {

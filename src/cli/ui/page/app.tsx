@@ -1,6 +1,7 @@
 // The page of `mosaik ui`. It shows what `mosaik status` says, and has nothing that changes a network.
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { Admissions } from "./admissions.tsx";
 import { Collections } from "./collections.tsx";
 import { Events } from "./events.tsx";
 import { follow, type PageState, takeToken } from "./feed.ts";
@@ -41,6 +42,7 @@ function App() {
             <Problems {...picture} />
             <Groups {...picture} />
             <Nodes {...picture} />
+            <Admissions {...picture} />
             <History {...picture} />
             <Events {...picture} />
             <Streams {...picture} />

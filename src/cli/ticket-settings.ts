@@ -1,0 +1,201 @@
+// The tickets that a command shows, and those that it requires of others. `mosaik/tickets` is loaded only if a variable asks for it.
+import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
+import type { PeerId, Ticket, TicketValidator } from "../index.ts";
+import { wrongUsage } from "./failure.ts";
+import type { Settings } from "./settings.ts";
+
+export type TicketFunction = (self: PeerId) => Promise<Ticket>;
+
+export const HOW_TO_SHOW =
+  "set MOSAIK_CERTIFICATE_FILE and MOSAIK_CERTIFICATE_KEY_FILE, or MOSAIK_KUBERNETES_TICKET=1, or MOSAIK_ISSUER_KEY_FILE, or MOSAIK_TICKET_PROGRAM";
+export const HOW_TO_REQUIRE = "set MOSAIK_REQUIRE_ROOTS_FILE, MOSAIK_REQUIRE_KEYS_FILE or MOSAIK_REQUIRE_ISSUER";
+
+/** The life of a token that a command signs for itself. It signs the next one in good time. */
+const OWN_TOKEN_MS = 600_000;
+const PROGRAM = { timeout: 20_000, maxBuffer: 64 * 1_024, killSignal: "SIGKILL" } as const;
+
+/** A setting that an option or a variable may give. */
+export interface Given {
+  /** The option or the variable, for messages. */
+  readonly name: string;
+  readonly text: string;
+}
+
+/** The sources of this command's tickets. @throws `CliFailure` */
+export async function ticketSources(settings: Settings): Promise<readonly TicketFunction[]> {
+  const [certificate, key, kubernetes, issuerKey, program] = [
+    "MOSAIK_CERTIFICATE_FILE",
+    "MOSAIK_CERTIFICATE_KEY_FILE",
+    "MOSAIK_KUBERNETES_TICKET",
+    "MOSAIK_ISSUER_KEY_FILE",
+    "MOSAIK_TICKET_PROGRAM",
+  ].map((variable) => settings.given(variable));
+  const isPod = isOn(kubernetes);
+  if ((certificate === undefined) !== (key === undefined))
+    throw wrongUsage("a certificate needs both MOSAIK_CERTIFICATE_FILE and MOSAIK_CERTIFICATE_KEY_FILE");
+  if (!isPod && (certificate ?? issuerKey ?? program) === undefined) return [];
+  const { certificateTicket, issueJwt, jwtTicket, kubernetesTicket } = await import("../tickets/index.ts");
+  const sources: (readonly [Given, (self: PeerId) => Ticket | Promise<Ticket>])[] = [];
+  if (certificate !== undefined && key !== undefined) {
+    const files = { certificate: certificate.text, key: key.text };
+    sources.push([certificate, blaming([certificate, key], () => certificateTicket(files))]);
+  }
+  if (kubernetes !== undefined && isPod) sources.push([kubernetes, kubernetesTicket()]);
+  if (issuerKey !== undefined) {
+    const claims = claimsOf(settings, "MOSAIK_TICKET");
+    sources.push([
+      issuerKey,
+      (peer) => issueJwt({ ...claims, key: readKey(issuerKey), peer, expiresInMs: OWN_TOKEN_MS }),
+    ]);
+  }
+  if (program !== undefined) {
+    const words = wordsOf(program);
+    sources.push([program, async (self) => jwtTicket(await printedBy(words, self))]);
+  }
+  const { TicketObjection } = await import("./ticket-objection.ts");
+  // The library quotes no error of a function but this one. None of these messages has a key.
+  return sources.map(([{ name }, source]) => async (self) => {
+    try {
+      return await source(self);
+    } catch (cause) {
+      const { message } = cause as Error;
+      throw new TicketObjection(message.includes(name) ? message : `${name} gives no ticket: ${message}`);
+    }
+  });
+}
+
+/**
+ * The validators for the tickets of others. Each one must accept.
+ *
+ * @param prefix - of the variables: those for the network, or those for a group that the command joins
+ * @throws `CliFailure`
+ */
+export async function ticketValidators(
+  settings: Settings,
+  prefix: "MOSAIK_REQUIRE" | "MOSAIK_GROUP_REQUIRE" = "MOSAIK_REQUIRE",
+): Promise<readonly TicketValidator[]> {
+  const roots = settings.given(`${prefix}_ROOTS_FILE`, "roots");
+  const names = settings.given(`${prefix}_NAMES`);
+  const keys = settings.given(`${prefix}_KEYS_FILE`, "keys");
+  const { issuer, ...wanted } = claimsOf(settings, prefix, true);
+  const isNarrowed = Object.values(wanted).some((value) => value !== undefined);
+  const hasTokens = keys !== undefined || issuer !== undefined;
+  if (names !== undefined && roots === undefined) throw wrongUsage(`${names.name} needs ${prefix}_ROOTS_FILE`);
+  if (isNarrowed && !hasTokens)
+    throw wrongUsage(`a required subject, audience or claim needs ${prefix}_KEYS_FILE or ${prefix}_ISSUER`);
+  if (roots === undefined && !hasTokens) return [];
+  const { certificateValidator, jwtValidator } = await import("../tickets/index.ts");
+  const validators: TicketValidator[] = [];
+  if (roots !== undefined)
+    validators.push(blaming([roots], () => certificateValidator({ roots: roots.text, names: listOf(names) })));
+  if (keys !== undefined)
+    validators.push(blaming([keys], () => jwtValidator({ ...wanted, issuer, keys: readKey(keys) })));
+  else if (issuer !== undefined)
+    validators.push(blaming([{ name: "the required issuer" }], () => jwtValidator({ ...wanted, issuer })));
+  return validators;
+}
+
+/** True if all tokens of an issuer that publishes its keys would do. Such an issuer may serve a whole cluster, or the world. */
+export function trustsWholeIssuer(settings: Settings): boolean {
+  const has = (name: string): boolean => settings.given(`MOSAIK_REQUIRE_${name}`) !== undefined;
+  return has("ISSUER") && !["KEYS_FILE", "SUBJECT", "CLAIMS"].some(has);
+}
+
+/** The tags that this command shows. A rule may ask for them beside a ticket. */
+export function tagsOf(settings: Settings): readonly string[] {
+  return listOf(settings.given("MOSAIK_TAGS")) ?? [];
+}
+
+interface Claims {
+  readonly issuer: string | undefined;
+  readonly subject: string | undefined;
+  readonly audience: readonly string[] | undefined;
+  readonly claims: Readonly<Record<string, unknown>> | undefined;
+}
+
+/** What a token says, or has to say. @param hasOptions - `--issuer` and its siblings come before the variables. @throws `CliFailure` */
+export function claimsOf(settings: Settings, prefix: string, hasOptions = false): Claims {
+  const [issuer, subject, audience, claims] = ["issuer", "subject", "audience", "claims"].map((name) =>
+    settings.given(`${prefix}_${name.toUpperCase()}`, hasOptions ? name : undefined),
+  );
+  return {
+    issuer: issuer?.text,
+    subject: subject?.text,
+    audience: listOf(audience),
+    claims: claims && objectOf(claims),
+  };
+}
+
+/** Reads a key: PEM and JSON as text, and all else as the bytes of a shared secret. @throws `CliFailure` */
+export function readKey(file: Given): string | Uint8Array {
+  const bytes = readGiven(file);
+  const text = bytes.toString();
+  return text.includes("-----BEGIN ") || /^\s*\{\s*"/.test(text) ? text : bytes;
+}
+
+/** @throws `CliFailure`, without the path: a key or a token may have been given in its place */
+export function readGiven({ name, text: path }: Given): Buffer {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    throw wrongUsage(`${name} must be the path of a file that can be read (${(error as NodeJS.ErrnoException).code})`);
+  }
+}
+
+/** Names the settings in a `bad-option` of the library. @throws `CliFailure` */
+export function blaming<T>(settings: readonly Pick<Given, "name">[], make: () => T): T {
+  try {
+    return make();
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    throw code === "bad-option" ? wrongUsage(`${settings.map(({ name }) => name).join(" or ")}: ${message}`) : error;
+  }
+}
+
+function isOn(given: Given | undefined): boolean {
+  if (given === undefined || /^(0|false)$/.test(given.text)) return false;
+  if (/^(1|true)$/.test(given.text)) return true;
+  throw wrongUsage(`${given.name} is 1 or 0`);
+}
+
+function listOf(given: Given | undefined): readonly string[] | undefined {
+  return given?.text.split(/\s*,\s*/).filter(Boolean);
+}
+
+function jsonOf({ text }: Given): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+function objectOf(given: Given): Readonly<Record<string, unknown>> {
+  const value = jsonOf(given);
+  if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
+  throw wrongUsage(`${given.name} is a JSON object, such as '{"role": "writer"}'`);
+}
+
+/** A program and its arguments. No shell reads them, so a path may have any character. */
+function wordsOf(given: Given): readonly string[] {
+  if (!given.text.startsWith("[")) return [given.text];
+  const words = jsonOf(given);
+  if (Array.isArray(words) && words.length > 0 && words.every((word) => typeof word === "string")) return words;
+  throw wrongUsage(`${given.name} is the path of a program, or a JSON list such as '["get-token", "--peer"]'`);
+}
+
+/** Runs a program with the peer's id as its last argument. What it prints may be a key, so no error quotes it. */
+function printedBy([file = "", ...args]: readonly string[], self: PeerId): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const child = execFile(file, [...args, self], PROGRAM, (error, stdout) => {
+      if (error === null) return resolve(stdout);
+      const { code, killed, signal } = error;
+      const advice = "run it by hand, with the id of a peer as its last argument";
+      if (typeof code === "number") reject(new Error(`it ended with exit code ${code}; ${advice}`));
+      else if (typeof code === "string") reject(new Error(`it cannot be run (${code}), and no shell reads its name`));
+      else reject(new Error(killed ? `it has not ended in ${PROGRAM.timeout / 1_000} s` : `it was ended by ${signal}`));
+    });
+    child.stdin?.end();
+  });
+}

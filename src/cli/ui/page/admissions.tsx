@@ -1,0 +1,51 @@
+import { admittedText, objectionTexts } from "../../commands/admission-text.ts";
+import { endText } from "../../commands/status-text.ts";
+import type { PagePicture } from "../page-picture.ts";
+import { byName, Sign, useFirst } from "./parts.tsx";
+
+const SHOWN = 12;
+
+/** Who is admitted by what, and until when. The texts quote tickets, so no mark in them has a meaning. */
+export function Admissions({ admissions = [], atMs }: PagePicture) {
+  const rows = admissions.map((one) => ({ ...one, admitted: admittedText(one), against: objectionTexts(one) }));
+  const [shown, more] = useFirst(
+    rows.sort((a, b) => Number(a.against.length === 0) - Number(b.against.length === 0) || byName(a, b)),
+    SHOWN,
+  );
+  if (rows.length === 0) return null;
+  return (
+    <section aria-labelledby="admissions" class="admissions">
+      <h2 id="admissions">Who is admitted</h2>
+      <table>
+        <thead>
+          <tr>
+            <th scope="col">Node</th>
+            <th scope="col">Admitted by</th>
+            <th scope="col" class="number">
+              Ends
+            </th>
+          </tr>
+        </thead>
+        <tbody>
+          {shown.map(({ id, name, admitted, against, untilMs }) => (
+            <tr key={id}>
+              <th scope="row">{name}</th>
+              <td class="whole">
+                {admitted !== undefined && <p>{admitted}</p>}
+                {against.map((text) => (
+                  <p key={text} class="objection">
+                    <Sign level="degraded" /> <span>{text}</span>
+                  </p>
+                ))}
+              </td>
+              <td data-label="Ends" class={`number ${untilMs === null ? "nothing" : ""}`}>
+                {endText(untilMs, atMs)}
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {more}
+    </section>
+  );
+}

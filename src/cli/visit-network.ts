@@ -1,0 +1,49 @@
+import type { Logger } from "../index.ts";
+import type { OpenSurvey } from "../inspection/index.ts";
+import type { CliCall } from "./cli-command.ts";
+import type { Output } from "./output.ts";
+import { HOW_TO_SHOW, tagsOf, ticketSources } from "./ticket-settings.ts";
+
+export interface CommandSurvey extends OpenSurvey {
+  /** What to do if a node does not admit this command. */
+  readonly adviceIfRefused: string;
+}
+
+/**
+ * Makes this process a visitor, with the secret and the tickets of its settings. The caller closes it.
+ *
+ * @param patienceMs - once a node has answered, each other one has so much time
+ * @throws `CliFailure`; `bad-option` if there is no ticket to be had
+ */
+export async function visitNetwork(
+  { settings, output }: Pick<CliCall, "settings" | "output">,
+  patienceMs: number,
+  { hasTickets = true } = {},
+): Promise<CommandSurvey> {
+  const { network, secret, knownBootstrap: addresses, timeoutMs } = settings;
+  const sources = hasTickets ? await ticketSources(settings) : [];
+  const tags = tagsOf(settings);
+  const { openSurvey } = await import("../inspection/index.ts");
+  const survey = openSurvey({ network, secret, addresses, patienceMs, timeoutMs, logger: ticketLogger(output) });
+  try {
+    if (sources.length + tags.length > 0) await survey.present(sources, tags);
+  } catch (error) {
+    await survey.close();
+    throw error;
+  }
+  return { ...survey, adviceIfRefused: adviceIfRefused(sources.length > 0) };
+}
+
+/** A node does not tell a stranger why it refuses, so the advice says where the reason is. */
+export function adviceIfRefused(hasTickets: boolean): string {
+  if (!hasTickets) return `The network has \`require\`, and this command shows no ticket: ${HOW_TO_SHOW}`;
+  return "The log of the node says why. `mosaik ticket check` tries the ticket of this command, and MOSAIK_TAGS gives it tags";
+}
+
+/** Prints what the library says of tickets that cannot be renewed. Of nodes the command tells by itself. */
+function ticketLogger(output: Output): Logger {
+  const warn = (fields: object, message: string): void => {
+    if (Reflect.get(fields, "problem") === "ticket") output.note(`mosaik: ${message}`);
+  };
+  return { debug() {}, info() {}, warn, error: warn };
+}
