@@ -10,6 +10,7 @@ import {
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import type { Entry, HardState, Index, MemberId, Persist, SnapshotMark, Term } from "../raft/index.ts";
 import type { IncarnationId } from "../storage/index.ts";
+import type { AccessInvariantName } from "./access-invariant-name.ts";
 import type { CollectionsInvariantName } from "./collections-invariant-name.ts";
 import { DurabilityInvariants } from "./durability-invariants.ts";
 import { type EntryFact, type InvariantName, InvariantViolation, RaftInvariants } from "./raft-invariants.ts";
@@ -22,6 +23,7 @@ export type RunInvariantName =
   | InvariantName
   | StoreInvariantName
   | StreamInvariantName
+  | AccessInvariantName
   | CollectionsInvariantName
   | "group-time"
   | "failed-commands"

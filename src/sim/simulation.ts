@@ -14,7 +14,7 @@ import type { NetworkOptions } from "../network-options.ts";
 import { createNode } from "../node.ts";
 import { RestoreFolder } from "../operate/index.ts";
 import { FileDisk, memoryStorageFactory, type NodeDisk, SimDisk } from "../storage/index.ts";
-import { type Address, MemoryNetwork } from "../transport/index.ts";
+import { type Address, MemoryNetwork, type Transport } from "../transport/index.ts";
 import { FaultCounter, type FaultKind } from "./fault-counter.ts";
 import { GroupInvariants, type RunInvariantName, RunViolation } from "./group-invariants.ts";
 import { type DelayRange, NetworkFaults } from "./network-faults.ts";
@@ -72,6 +72,10 @@ export class Simulation {
   groupCode: GroupCode = THIS_CODE;
   /** Returns the address of a machine after a restart. Default: the same address. */
   addressAfterRestart: (node: SimulatedNode) => Address = ({ address }) => address;
+  /** Returns options that may differ at each start of a node, as those of a configuration file do. They override those of `addNode`. */
+  optionsAtStart: (node: SimulatedNode) => NetworkOptions = () => ({});
+  /** Called with the transport of each process before it is used. */
+  onTransport: (node: SimulatedNode, transport: Transport) => void = () => {};
   /** New nodes have IPv6 addresses. Default: IPv4 addresses. */
   hasIpv6Alone = false;
   /** Nodes may log that replicas differ. Otherwise such a message is a violation. */
@@ -357,12 +361,16 @@ export class SimulatedNode {
     this.#simulation.introduce(this.name, identity.peerId);
     this.#note("starts");
     const others = this.#simulation.nodes.filter((node) => node !== this).map(({ address }) => address);
-    const options: NetworkOptions = { listen: this.address, bootstrap: others, insecure: true, ...this.#options };
+    const given = { ...this.#options, ...this.#simulation.optionsAtStart(this) };
+    const options: NetworkOptions = { listen: this.address, bootstrap: others, insecure: true, ...given };
     const node = await createNode(NETWORK_NAME, options, {
       env,
       identity,
-      transport: (init) =>
-        this.#simulation.wire.transport({ env: init.env, identity: init.identity, address: init.listen }),
+      transport: (init) => {
+        const transport = this.#simulation.wire.transport({ ...init, address: init.listen });
+        this.#simulation.onTransport(this, transport);
+        return transport;
+      },
       storage: this.#isDurable ? this.#disk.storage(env) : memoryStorageFactory(env),
       hasLastingIdentity: true,
       backups: {

@@ -5,6 +5,7 @@ import { RUN_STYLES } from "./nodes/plan.ts";
 import { ownShare, resultsOfProcesses, type SeedResult, tellResult } from "./processes.ts";
 import {
   runSeed,
+  runSeedAccess,
   runSeedCollections,
   runSeedCore,
   runSeedGossip,
@@ -32,10 +33,10 @@ const USAGE = `npm run sim -- [--seed BASE=1] [--seeds COUNT=1] [--story NAME] [
 
 Each seed is run four times: bare Raft members, and bare gossip, whose messages are lost, doubled and reordered, then whole nodes on byte
 streams under all other faults, and at last their collections. --story runs one of test/stories instead, or only a part of that: core, gossip,
-nodes or collections; streams, which no seed has otherwise, or hostile, the same with hostile peers;
+nodes or collections; streams, which no seed has otherwise, or hostile, the same with hostile peers; access, with tickets and secrets that change;
 or node runs of one style: ${RUN_STYLES.join(", ")}. --mutations puts known flaws back, one at a time, and wants each of them caught.`;
 
-const PARTS = ["core", "gossip", "nodes", "collections", "streams", "hostile"];
+const PARTS = ["core", "gossip", "nodes", "collections", "streams", "hostile", "access"];
 
 /** Returns the exit code: 0 if all runs succeeded, 1 if a run failed, 2 for wrong usage, 3 if the harness itself failed. */
 async function main(): Promise<0 | 1 | 2 | 3> {
@@ -124,6 +125,7 @@ function findRunner(name: string | undefined): SeedRunner {
   if (name === "collections") return runSeedCollections;
   if (name === "streams") return runSeedStreams;
   if (name === "hostile") return runSeedHostile;
+  if (name === "access") return runSeedAccess;
   if (name === "nodes") return runSeedNodes();
   const style = RUN_STYLES.find((one) => one === name);
   if (style !== undefined) return runSeedNodes(style);

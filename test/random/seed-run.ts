@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import type { RunReport } from "../../src/sim/report.ts";
 import { runScenario } from "../../src/sim/simulate.ts";
 import type { Story } from "../stories/story.ts";
+import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";
 import { runGossip } from "./gossip/index.ts";
 import type { RunStyle } from "./nodes/plan.ts";
@@ -69,6 +70,11 @@ export const runSeedStreams: SeedRunner = async (seed, keepTrace) => {
 /** Runs streams alone, with hostile peers in all seeds. */
 export const runSeedHostile: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runStreams(seed, { keepTrace, isHostile: true })), core: undefined };
+};
+
+/** Runs tickets, rules and secrets. They are not a part of `runSeed`. */
+export const runSeedAccess: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runAccess(seed, { keepTrace })), core: undefined };
 };
 
 /** @param style - default: drawn from the seed */

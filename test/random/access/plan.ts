@@ -1,0 +1,79 @@
+import type { SeededRandom } from "../../../src/env/index.ts";
+
+export const VOTERS = ["ada", "bob", "cyd"] as const;
+/** A member without a vote, so the group goes on while it is out. */
+export const GUEST = "dan";
+export const STRANGERS = ["eve", "fay"] as const;
+export const NEWCOMER = "gil";
+
+export const OLD_SECRET = "the old secret of this network";
+export const NEW_SECRET = "the new secret of this network";
+
+export const ACTS = ["revoke", "lapse", "rotate-secret", "rotate-keys", "key-server-away", "issuer-away"] as const;
+export type Act = (typeof ACTS)[number];
+
+/** What a stranger shows. With `wrong-secret` its ticket is genuine. */
+export const FORGERIES = ["none", "copied", "foreign-key", "expired", "wrong-secret"] as const;
+export type Forgery = (typeof FORGERIES)[number];
+
+export const FAULTS = ["cut", "cut-one-way", "reset", "half-open", "delay", "crash", "pause", "clock-jump"] as const;
+export type Fault = (typeof FAULTS)[number];
+
+/** A wall clock is wrong by this much at most. Peers refuse the entries of a clock that is further off. */
+export const JUMP_MS_MAX = 20_000;
+
+export interface AccessPlan {
+  readonly hasSecret: boolean;
+  /** `shared`: HS256. `given`: Ed25519 keys in the rule. `published`: Ed25519 keys from a key server. */
+  readonly keys: "shared" | "given" | "published";
+  /** The time that validators take. 0: they answer at once. */
+  readonly validatorMs: number;
+  readonly ticketLifeMs: number;
+  readonly toleranceMs: number;
+  /** The part of the rule that consults the list of revoked peers. */
+  readonly revokesBy: "where" | "validator";
+  /** The network starts without tickets and `require`, and gets them while it runs. */
+  readonly isRuleLate: boolean;
+  /** Producers ask for a ticket, too. */
+  readonly hasStreamRule: boolean;
+  /** The group has roles, and the guest is a reader. */
+  readonly hasRoles: boolean;
+  /** What each whole stranger shows. */
+  readonly strangers: readonly Forgery[];
+  /** What the peer that speaks by hand shows. */
+  readonly hand: Forgery;
+  readonly acts: readonly Act[];
+  /** Empty in a calm run. */
+  readonly faults: readonly Fault[];
+}
+
+export function drawAccessPlan(random: SeededRandom): AccessPlan {
+  const hasSecret = random.chance(1, 2);
+  const keys = random.pick(["shared", "given", "published", "published"] as const);
+  const isRuleLate = random.chance(1, 5);
+  const forgeries = FORGERIES.filter((forgery) => hasSecret || forgery !== "wrong-secret");
+  const acts = ACTS.filter(
+    (act) => (hasSecret || act !== "rotate-secret") && (keys === "published" || act !== "key-server-away"),
+  );
+  const faults = FAULTS.filter(() => random.chance(1, 2));
+  return {
+    hasSecret,
+    keys,
+    validatorMs: random.pick([0, 0, 0, 20, 300, 800]),
+    ticketLifeMs: random.between(10, 30) * 1_000,
+    toleranceMs: random.pick([0, 0, 2_000]),
+    revokesBy: random.pick(["where", "validator"] as const),
+    isRuleLate,
+    hasStreamRule: !isRuleLate && random.chance(1, 3),
+    hasRoles: !isRuleLate && random.chance(1, 3),
+    strangers: STRANGERS.slice(0, random.pick([1, 1, 2])).map(() => random.pick(forgeries)),
+    hand: random.pick(forgeries),
+    acts: shuffled(random, acts).slice(0, random.between(1, 2)),
+    faults: random.chance(2, 5) ? [] : faults,
+  };
+}
+
+export function shuffled<T>(random: SeededRandom, items: readonly T[]): T[] {
+  const left = [...items];
+  return items.flatMap(() => left.splice(random.below(left.length), 1));
+}
