@@ -13,6 +13,7 @@ import { STREAM_PROTOCOL } from "../../../src/streams/index.ts";
 import { createEndpoint, DialError, type Endpoint, LinkRefused } from "../../../src/transport/index.ts";
 import { ByteWriter, type Link, type LinkClose } from "../../../src/wire/index.ts";
 import { type Member, sleep } from "./member.ts";
+import type { Forgery } from "./plan.ts";
 import { type AccessStage, violate } from "./stage.ts";
 import { secretsOfStranger } from "./strangers.ts";
 import { NETWORK } from "./wiretap.ts";
@@ -30,6 +31,7 @@ export class HandPeer {
   readonly peerId: PeerId;
   readonly #stage: AccessStage;
   readonly #members: readonly Member[];
+  readonly #forgery: Forgery;
   readonly #env: Env;
   readonly #identity: Identity;
   readonly #signal = new AbortController().signal;
@@ -38,7 +40,8 @@ export class HandPeer {
   #endpoint!: Endpoint;
   #local!: LocalEntry;
 
-  constructor(stage: AccessStage, members: readonly Member[]) {
+  constructor(stage: AccessStage, members: readonly Member[], forgery: Forgery) {
+    this.#forgery = forgery;
     this.#stage = stage;
     this.#members = members;
     this.#env = stage.simulation.world.env("hand");
@@ -49,9 +52,9 @@ export class HandPeer {
   async start(): Promise<void> {
     const { simulation, plan, issuer, model, random } = this.#stage;
     const [env, identity] = [this.#env, this.#identity];
-    const secrets = secretsOfStranger(plan, plan.hand);
+    const secrets = secretsOfStranger(plan, this.#forgery);
     model.onSecrets(this.peerId, secrets);
-    const tickets = await issuer.forge(plan.hand, this.peerId, random.pick(this.#members).peerId);
+    const tickets = await issuer.forge(this.#forgery, this.peerId, random.pick(this.#members).peerId);
     const content = { tickets, addresses: [HAND_ADDRESS] };
     this.#local = new LocalEntry({ identity, network: NETWORK, startMs: env.clock.wallMs(), content });
     this.#endpoint = createEndpoint({

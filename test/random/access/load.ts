@@ -8,10 +8,11 @@ import { type Member, sleep } from "./member.ts";
 import { GUEST, NEWCOMER, VOTERS } from "./plan.ts";
 import { type AccessStage, violate } from "./stage.ts";
 
-const VALUE_EVERY_MS = 700;
-const COMMAND_EVERY_MS = { from: 1_000, to: 7_000 };
-/** Slow heartbeats keep a run of minutes cheap. No vote moves, so the voters of the plan stay those of the group. */
-export const GROUP = { maxVoters: 3, tuning: { heartbeatIntervalMs: 500, electionTimeoutMs: 2_000 } } as const;
+const VALUE_EVERY_MS = 1_000;
+/** All members send their commands together, since a group costs most in the second after a command. */
+const COMMANDS_EVERY_MS = { from: 2_000, to: 20_000 };
+/** Slow heartbeats keep a run of minutes cheap. The voters of the plan are all that the group takes. */
+export const GROUP = { maxVoters: 3, tuning: { heartbeatIntervalMs: 1_000, electionTimeoutMs: 4_000 } } as const;
 
 export const Ticks = defineStream<{ readonly number: number; readonly sentUs: number }>("ticks");
 export const Ledger = defineMachine("ledger", {
@@ -32,6 +33,8 @@ export class Load {
   readonly #servedUs = new Map<Member, number>();
   readonly #acknowledged = new Set<string>();
   readonly #unknown = new Set<string>();
+  /** The process of each member that waits for a command. */
+  readonly #busy = new Map<Member, number>();
   #commands = 0;
   #isOver = false;
 
@@ -44,21 +47,32 @@ export class Load {
     const { world } = this.#stage.simulation;
     const programs = [this.#consume(member)];
     if (member.name === VOTERS[0]) programs.push(this.#produce(member));
-    if (member.name !== NEWCOMER) programs.push(this.#command(member, this.#join(member)));
+    if (member.name !== NEWCOMER && this.#stage.plan.hasGroup) this.#groups.set(member, this.#join(member));
     for (const program of programs) program.catch((error: unknown) => world.fail(error));
     void member.node.network.closed.then((cause) => {
       world.fail(new RunViolation("no-bug", `${member.name} ended`, cause));
     });
   }
 
-  /** Says which members have got no value, or no answer of the group, that is newer than `sinceUs`. */
-  unserved(members: readonly Member[], sinceUs: number): string[] {
-    return members.flatMap((member) => [
-      ...((this.#heardUs.get(member) ?? 0) > sinceUs ? [] : [`${member.name} gets no value`]),
-      ...(member.name === NEWCOMER || (this.#servedUs.get(member) ?? 0) > sinceUs
-        ? []
-        : [`${member.name} gets no answer of its group, which is ${this.#groups.get(member)?.state}`]),
-    ]);
+  /** Sends commands until `finish`. */
+  async run(): Promise<void> {
+    const { simulation, random } = this.#stage;
+    for (;;) {
+      await simulation.sleep(random.between(COMMANDS_EVERY_MS.from, COMMANDS_EVERY_MS.to));
+      if (this.#isOver) return;
+      for (const member of this.#groups.keys()) this.#command(member);
+    }
+  }
+
+  /** Says which members have got no value, or no answer of the group, that is newer than `sinceUs`. Those without an answer send a command. */
+  serve(members: readonly Member[], sinceUs: number): string[] {
+    const deaf = members.filter((member) => (this.#heardUs.get(member) ?? -1) < sinceUs);
+    const waiting = [...this.#groups].filter(([member]) => (this.#servedUs.get(member) ?? -1) < sinceUs);
+    for (const [member] of waiting) this.#command(member);
+    return [
+      ...deaf.map(({ name }) => `${name} gets no value`),
+      ...waiting.map(([{ name }, { state }]) => `${name} gets no answer of its group, which is ${state}`),
+    ];
   }
 
   /** Stops the commands, and checks that each member has applied each acknowledged one once. @throws RunViolation */
@@ -71,20 +85,27 @@ export class Load {
       for (const id of (await group.query("ids", { consistency: "strong" })).result)
         counts.set(id, (counts.get(id) ?? 0) + 1);
       members.set(name, counts);
+      this.#checkReader(group, [...counts.keys()]);
     }
-    const read = [...members.values()].flatMap((counts) => [...counts.keys()]).find((id) => this.#isOfReader(id));
-    if (read !== undefined) throw new RunViolation("access-roles", `the reader's command ${read} was applied`);
     const unknown = new Set([...this.#unknown, ...this.#acknowledged]);
     const { lost, duplicated, phantom } = checkExactlyOnce({ acknowledged, unknown, members });
     if (lost.length + duplicated.length + phantom.length === 0) return;
     throw new RunViolation("exactly-once", `lost: ${lost}; twice: ${duplicated}; never sent or refused: ${phantom}`);
   }
 
+  /** With roles the guest asks for a vote, and would get that of a voter that is away for ten seconds. */
   #join(member: Member): Group<typeof Ledger> {
-    const role = member.name === GUEST ? ({ leadership: "observer" } as const) : { expect: VOTERS.length };
-    const group = member.node.network.groups.join(Ledger.name, { machine: Ledger, ...GROUP, ...role });
-    this.#groups.set(member, group);
-    return group;
+    const { groups } = member.node.network;
+    const common = { machine: Ledger, ...GROUP, expect: VOTERS.length };
+    if (this.#stage.plan.hasRoles) {
+      const writers = { ticket: member.validator("writer") };
+      // A reader without the rule sends its commands on, so the others have to refuse them.
+      const isLax = member.name === GUEST && this.#stage.random.chance(1, 2);
+      const tuning = { ...GROUP.tuning, removeDeadAfterMs: 10_000 };
+      return groups.join(Ledger.name, { ...common, tuning, require: isLax ? {} : { write: writers, vote: writers } });
+    }
+    if (member.name !== GUEST) return groups.join(Ledger.name, common);
+    return groups.join(Ledger.name, { machine: Ledger, ...GROUP, leadership: "observer" });
   }
 
   async #produce(member: Member): Promise<void> {
@@ -111,26 +132,31 @@ export class Load {
     }
   }
 
-  async #command(member: Member, group: Group<typeof Ledger>): Promise<void> {
-    const { random, simulation } = this.#stage;
-    const { env } = member.node.machine;
-    await sleep(env, 500);
-    while (!this.#isOver) {
-      const sinceUs = simulation.world.nowUs;
-      const isServed = await this.#execute(group, `${member.name}/${++this.#commands}`);
-      if (isServed) this.#servedUs.set(member, sinceUs);
-      if (isServed) await sleep(env, random.between(COMMAND_EVERY_MS.from, COMMAND_EVERY_MS.to));
-      else await sleep(env, 500);
-    }
+  /** Sends a command in an event of the member, unless its last one is under way. */
+  #command(member: Member): void {
+    const { world } = this.#stage.simulation;
+    const { env, life } = member.node.machine;
+    if (!member.isUp || this.#busy.get(member) === life) return;
+    this.#busy.set(member, life);
+    const send = async (): Promise<void> => {
+      const sinceUs = world.nowUs;
+      const group = this.#groups.get(member) as Group<typeof Ledger>;
+      if (await this.#execute(member, group)) this.#servedUs.set(member, sinceUs);
+      this.#checkReader(group, []);
+      this.#busy.delete(member);
+    };
+    env.after(0, () => void send().catch((error: unknown) => world.fail(error)));
   }
 
-  /** Returns true if the group has answered. */
-  async #execute(group: Group<typeof Ledger>, id: string): Promise<boolean> {
+  /** Returns true if the group has answered as it should. */
+  async #execute({ name }: Member, group: Group<typeof Ledger>): Promise<boolean> {
+    const id = `${name}/${++this.#commands}`;
     // The outcome stays unknown if the process dies.
     this.#unknown.add(id);
     try {
       await group.execute({ add: id }, { timeoutMs: 3_000 });
       this.#acknowledged.add(id);
+      this.#checkReader(group, [id]);
       this.operations.ok++;
       return true;
     } catch (error) {
@@ -138,11 +164,24 @@ export class Load {
       const isNotApplied = error.outcome === "not-applied";
       if (isNotApplied) this.#unknown.delete(id);
       this.operations[isNotApplied ? "notApplied" : "unknown"]++;
+      if (error.code !== "not-allowed") return false;
+      if (this.#stage.plan.hasRoles && name === GUEST) {
+        this.#stage.count("not-allowed");
+        return true;
+      }
+      if (this.#stage.spared.size > VOTERS.length) violate(this.#stage, "access-cuts-nothing", `${id} was not allowed`);
       return false;
     }
   }
 
-  #isOfReader(_id: string): boolean {
-    return false;
+  /** @param applied - ids of commands that the group has applied */
+  #checkReader(group: Group<typeof Ledger>, applied: readonly string[]): void {
+    const { plan, simulation } = this.#stage;
+    if (!plan.hasRoles) return;
+    const written = applied.find((id) => id.startsWith(`${GUEST}/`));
+    if (written !== undefined) violate(this.#stage, "access-roles", `the reader's command ${written} was applied`);
+    const { peerId } = simulation.node(GUEST);
+    if (group.members.some(({ id, role }) => id === peerId && role === "voter"))
+      violate(this.#stage, "access-roles", "the reader has a vote");
   }
 }

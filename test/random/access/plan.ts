@@ -3,8 +3,8 @@ import type { SeededRandom } from "../../../src/env/index.ts";
 export const VOTERS = ["ada", "bob", "cyd"] as const;
 /** A member without a vote, so the group goes on while it is out. */
 export const GUEST = "dan";
-export const STRANGERS = ["eve", "fay"] as const;
-export const NEWCOMER = "gil";
+export const STRANGER = "eve";
+export const NEWCOMER = "fay";
 
 export const OLD_SECRET = "the old secret of this network";
 export const NEW_SECRET = "the new secret of this network";
@@ -36,12 +36,14 @@ export interface AccessPlan {
   readonly isRuleLate: boolean;
   /** Producers ask for a ticket, too. */
   readonly hasStreamRule: boolean;
+  /** A group costs more than all the rest, so not every run has one. */
+  readonly hasGroup: boolean;
   /** The group has roles, and the guest is a reader. */
   readonly hasRoles: boolean;
-  /** What each whole stranger shows. */
-  readonly strangers: readonly Forgery[];
-  /** What the peer that speaks by hand shows. */
-  readonly hand: Forgery;
+  /** What the stranger that is a whole node shows. Undefined: there is none. */
+  readonly stranger: Forgery | undefined;
+  /** The same for the stranger that speaks by hand. */
+  readonly hand: Forgery | undefined;
   readonly acts: readonly Act[];
   /** Empty in a calm run. */
   readonly faults: readonly Fault[];
@@ -56,19 +58,22 @@ export function drawAccessPlan(random: SeededRandom): AccessPlan {
     (act) => (hasSecret || act !== "rotate-secret") && (keys === "published" || act !== "key-server-away"),
   );
   const faults = FAULTS.filter(() => random.chance(1, 2));
+  const hasGroup = random.chance(1, 3);
+  const strangers = random.pick(["whole", "whole", "hand", "hand", "both"] as const);
   return {
     hasSecret,
     keys,
     validatorMs: random.pick([0, 0, 0, 20, 300, 800]),
-    ticketLifeMs: random.between(10, 30) * 1_000,
+    ticketLifeMs: random.between(8, 20) * 1_000,
     toleranceMs: random.pick([0, 0, 2_000]),
     revokesBy: random.pick(["where", "validator"] as const),
     isRuleLate,
     hasStreamRule: !isRuleLate && random.chance(1, 3),
-    hasRoles: !isRuleLate && random.chance(1, 3),
-    strangers: STRANGERS.slice(0, random.pick([1, 1, 2])).map(() => random.pick(forgeries)),
-    hand: random.pick(forgeries),
-    acts: shuffled(random, acts).slice(0, random.between(1, 2)),
+    hasGroup,
+    hasRoles: hasGroup && !isRuleLate && random.chance(1, 2),
+    stranger: strangers === "hand" ? undefined : random.pick(forgeries),
+    hand: strangers === "whole" ? undefined : random.pick(forgeries),
+    acts: shuffled(random, acts).slice(0, random.pick([1, 1, 1, 2])),
     faults: random.chance(2, 5) ? [] : faults,
   };
 }

@@ -6,7 +6,7 @@ import { Issuer } from "./issuer.ts";
 import { Load } from "./load.ts";
 import { Member } from "./member.ts";
 import { AccessModel, type Settings } from "./model.ts";
-import { drawAccessPlan, GUEST, NEWCOMER, OLD_SECRET, STRANGERS, VOTERS } from "./plan.ts";
+import { drawAccessPlan, GUEST, NEWCOMER, OLD_SECRET, STRANGER, VOTERS } from "./plan.ts";
 import { type AccessStage, EFFECTS, type Effect, expectWithin } from "./stage.ts";
 import { Storm } from "./storm.ts";
 import { Stranger } from "./strangers.ts";
@@ -72,10 +72,8 @@ class AccessRun {
     this.load = new Load(this.stage);
     this.#wiretap = new Wiretap(this.stage);
     const memberOf = (name: string): Member | undefined => this.#members.find((member) => member.name === name);
-    const places = VOTERS.length + 1 + plan.strangers.length;
-    const bootstrap = [...Array.from({ length: places }, (_, place) => simulation.addressOf(place)), HAND_ADDRESS];
     simulation.optionsAtStart = ({ name, address }) => ({
-      bootstrap: bootstrap.filter((other) => other !== address),
+      bootstrap: this.#bootstrapOf(name).filter((other) => other !== address),
       ...memberOf(name)?.optionsAtStart(),
     });
     simulation.onTransport = (node, transport) => memberOf(node.name) && this.#wiretap.attach(node, transport);
@@ -89,6 +87,7 @@ class AccessRun {
     if (plan.faults.length === 0) for (const { peerId } of this.#members) spared.add(peerId);
     const storm = new Storm(this.stage, this.#members);
     const storming = storm.run();
+    this.load.run().catch((error: unknown) => simulation.world.fail(error));
     const addNewcomer = (): Promise<Member> => this.#add(NEWCOMER, (this.#members[0] as Member).settings);
     const scene: OperatorScene = { stage: this.stage, members: this.#members, addNewcomer };
     if (plan.isRuleLate) await requireTickets(scene);
@@ -104,18 +103,30 @@ class AccessRun {
   }
 
   async #gather(): Promise<void> {
-    const { plan } = this.stage;
+    const { plan, random } = this.stage;
     const secrets = plan.hasSecret ? [OLD_SECRET] : [];
     const settings = { secrets, hasTickets: !plan.isRuleLate, isRequired: !plan.isRuleLate, keys: [0], revoked: [] };
     for (const name of [...VOTERS, GUEST]) await this.#add(name, settings);
-    for (const [place, forgery] of plan.strangers.entries()) {
-      const stranger = new Stranger(this.stage, STRANGERS[place] as string, forgery);
-      this.#wiretap.forgeries.set(stranger.peerId, forgery);
-      await stranger.start((this.#members[place] as Member).peerId);
+    if (plan.stranger !== undefined) {
+      const stranger = new Stranger(this.stage, plan.stranger);
+      this.#wiretap.forgeries.set(stranger.peerId, plan.stranger);
+      await stranger.start(random.pick(this.#members).peerId);
     }
-    const hand = new HandPeer(this.stage, [...this.#members]);
-    this.#wiretap.forgeries.set(hand.peerId, plan.hand);
-    await hand.start();
+    if (plan.hand !== undefined) {
+      const hand = new HandPeer(this.stage, [...this.#members], plan.hand);
+      this.#wiretap.forgeries.set(hand.peerId, plan.hand);
+      await hand.start();
+    }
+  }
+
+  /** Members know the addresses of the voters. One of them also dials the strangers, and the whole stranger dials the producer. */
+  #bootstrapOf(name: string): readonly string[] {
+    const { simulation, plan } = this.stage;
+    if (name === STRANGER) return [simulation.addressOf(0)];
+    const voters = VOTERS.map((_, place) => simulation.addressOf(place));
+    if (name !== VOTERS[1]) return voters;
+    const whole = plan.stranger === undefined ? [] : [simulation.addressOf(VOTERS.length + 1)];
+    return [...voters, ...whole, ...(plan.hand === undefined ? [] : [HAND_ADDRESS])];
   }
 
   async #add(name: string, settings: Settings): Promise<Member> {
@@ -135,7 +146,7 @@ class AccessRun {
       ),
     );
     this.times.returnMs = Math.floor((world.nowUs - sinceUs) / 1_000);
-    await expectWithin(this.stage, "access-returns", SERVICE_MS, () => this.load.unserved(members, sinceUs));
+    await expectWithin(this.stage, "access-returns", SERVICE_MS, () => this.load.serve(members, sinceUs));
     this.times.serviceMs = Math.floor((world.nowUs - sinceUs) / 1_000);
   }
 }

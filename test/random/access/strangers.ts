@@ -2,7 +2,7 @@ import { Identity, type PeerId } from "../../../src/identity/index.ts";
 import type { NetworkOptions } from "../../../src/network-options.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
 import { GROUP, Ledger, Ticks } from "./load.ts";
-import { type AccessPlan, type Forgery, NEW_SECRET, OLD_SECRET, VOTERS } from "./plan.ts";
+import { type AccessPlan, type Forgery, NEW_SECRET, OLD_SECRET, STRANGER, VOTERS } from "./plan.ts";
 import { type AccessStage, violate } from "./stage.ts";
 
 /** A stranger knows every secret of the network, unless the secret is all that it lacks. */
@@ -15,13 +15,11 @@ export function secretsOfStranger({ hasSecret }: AccessPlan, forgery: Forgery): 
 export class Stranger {
   readonly peerId: PeerId;
   readonly #stage: AccessStage;
-  readonly #name: string;
   readonly #forgery: Forgery;
   readonly #identity: Uint8Array;
 
-  constructor(stage: AccessStage, name: string, forgery: Forgery) {
+  constructor(stage: AccessStage, forgery: Forgery) {
     this.#stage = stage;
-    this.#name = name;
     this.#forgery = forgery;
     this.#identity = stage.random.bytes(32);
     this.peerId = Identity.fromSeed(this.#identity).peerId;
@@ -39,21 +37,23 @@ export class Stranger {
       // An acceptor with a rule of its own makes a dialler speak first.
       ...(!plan.isRuleLate && random.chance(1, 2) && { require: { where: () => true } }),
     };
-    const node = await simulation.addNode(this.#name, options);
+    const node = await simulation.addNode(STRANGER, options);
     this.#pry(node).catch((error: unknown) => simulation.world.fail(error));
   }
 
   /** The wiretap sees more than this program does. The program shows that the wiretap misses no way in. */
   async #pry({ network }: SimulatedNode): Promise<void> {
-    const { isRuleLate } = this.#stage.plan;
+    const { isRuleLate, hasGroup } = this.#stage.plan;
     const role = isRuleLate ? ({ leadership: "observer" } as const) : { expect: VOTERS.length };
-    const group = network.groups.join(Ledger.name, { machine: Ledger, ...GROUP, ...role });
+    const group = hasGroup ? network.groups.join(Ledger.name, { machine: Ledger, ...GROUP, ...role }) : undefined;
     const values = network.streams.consume(Ticks);
     if (isRuleLate) {
       for await (const _ of values);
       return;
     }
-    const what = await Promise.race([values[Symbol.asyncIterator]().next().then(() => "a value"), group.when.online().then(() => "the log")]);
-    violate(this.#stage, "access-strangers", `${this.#name} got ${what}`);
+    const value = values[Symbol.asyncIterator]().next();
+    const log = group?.when.online() ?? value;
+    const what = await Promise.race([value.then(() => "a value"), log.then(() => "the log")]);
+    violate(this.#stage, "access-strangers", `${STRANGER} got ${what}`);
   }
 }
