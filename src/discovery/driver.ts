@@ -185,13 +185,14 @@ export class DiscoveryDriver implements LinkTableOwner {
 
   /** Dials the peers at once that have refused this node, since it has other tickets or secrets now. */
   retryRefused(): void {
+    this.admission.forgetRefusal();
     this.dialer.retryRefused();
     this.bootstrap.retryRefused();
   }
 
   /** As `PeerDirectory.introduce`. */
   introduce(id: PeerId): void {
-    this.#introductions.begin(id);
+    if (!this.admission.isRefusedBy(id)) this.#introductions.begin(id);
   }
 
   /**
@@ -248,6 +249,7 @@ export class DiscoveryDriver implements LinkTableOwner {
   onUp(neighbour: Neighbour): void {
     const { id } = neighbour;
     this.counters.linksUp += 1;
+    this.admission.forgetRefusal(id);
     this.dialer.forget(id);
     this.bootstrap.onLinked(id);
     this.checkOwnAddresses();

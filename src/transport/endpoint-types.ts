@@ -30,6 +30,8 @@ export interface Gate {
   /** False if the secret alone decides. */
   readonly isRequired: boolean;
   admits(peer: Link["remoteId"]): boolean;
+  /** True if the peer has just said that it does not admit this node. A dial to it then fails as the peer would let it, without a connection. */
+  isRefusedBy?(peer: Link["remoteId"]): boolean;
 }
 
 /** One of the two peers refused the other during the exchange of hellos. */

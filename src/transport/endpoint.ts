@@ -240,6 +240,9 @@ class LinkEndpoint implements CountingEndpoint {
   dial(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
     return this.#handshakes.run(options.signal, async (signal) => {
       if (peer.id === this.#options.selfId) throw new DialError("self", "this node dialled itself");
+      const isGated = this.#handlers.get(protocol)?.judgesItself !== true;
+      if (isGated && peer.id !== undefined && this.#gate.isRefusedBy?.(peer.id) === true)
+        throw new LinkRefused({ code: CLOSE.unknownPeer, reason: "this node is not admitted there", by: "peer" });
       return this.#dialInTurn(peer, protocol, { ...options, signal }).catch((cause: unknown) => {
         if (!signal.aborted) this.#unreached.onFailed(peer, cause);
         throw cause;

@@ -9,6 +9,12 @@ import { Entrance, refusalFor } from "./entrance.ts";
 import { Standings } from "./standings.ts";
 import { ADMITTED, bareCredentials, type Credentials, type Standing } from "./verdict.ts";
 
+/**
+ * After a peer has sent this node away, only discovery dials it for this time. Streams and groups take a refusal for an entry that is on its way,
+ * and would dial and introduce this node many times a second.
+ */
+const LEFT_ALONE_MS: Readonly<Record<number, number>> = { [CLOSE.notAdmitted]: 5_000, [CLOSE.undecided]: 1_000 };
+
 /** The network's `require`, as other parts of a node see it. */
 export interface NetworkGate extends Gate {
   /** Undefined if there is no rule, or if the peer has shown nothing. */
@@ -49,6 +55,8 @@ export class NetworkAdmission implements NetworkGate {
   readonly #refusals: RefusedPeers;
   /** The peers of the catalog that are not admitted. */
   readonly #hidden = new Set<PeerId>();
+  /** The peers that have sent this node away, each with the end of its `LEFT_ALONE_MS`. */
+  readonly #refusersUntilUs = new Map<PeerId, number>();
   /** The peer whose new entry is being judged. `onCatalog` tells its change. */
   #changing: PeerId | undefined;
 
@@ -93,6 +101,16 @@ export class NetworkAdmission implements NetworkGate {
 
   admits(id: PeerId): boolean {
     return !this.isRequired || this.#standings.get(id)?.type === "admitted";
+  }
+
+  isRefusedBy(id: PeerId): boolean {
+    return (this.#refusersUntilUs.get(id) ?? 0) > this.#init.env.clock.monotonicUs();
+  }
+
+  /** Forgets that a peer has sent this node away. @param id - default: all peers */
+  forgetRefusal(id?: PeerId): void {
+    if (id === undefined) this.#refusersUntilUs.clear();
+    else this.#refusersUntilUs.delete(id);
   }
 
   standingOf(id: PeerId): Standing | undefined {
@@ -210,6 +228,9 @@ export class NetworkAdmission implements NetworkGate {
 
   /** Reports a peer that does not admit this node. */
   #onClosed(link: Link, close: LinkClose): void {
+    const aloneMs = close.by === "peer" ? LEFT_ALONE_MS[close.code] : undefined;
+    if (aloneMs !== undefined)
+      this.#refusersUntilUs.set(link.remoteId, this.#init.env.clock.monotonicUs() + aloneMs * 1_000);
     if (close.code !== CLOSE.notAdmitted || close.by !== "peer") return;
     // The peer does not say why. Its rule is probably ours.
     const own = this.isRequired ? this.#standings.show(this.#init.local.entry) : undefined;
@@ -270,6 +291,7 @@ export class NetworkAdmission implements NetworkGate {
   sweep(): void {
     this.#standings.sweep();
     this.#bareStandings.sweep();
+    for (const id of this.#refusersUntilUs.keys()) if (!this.isRefusedBy(id)) this.#refusersUntilUs.delete(id);
   }
 }
 

@@ -1,0 +1,35 @@
+// Faults that the random runs of access have found.
+import { ok } from "node:assert/strict";
+import { defineStream, type Network } from "../../src/index.ts";
+import { Counter, scenario } from "../groups/nodes.ts";
+import { countersOf, Issuer, meet } from "./kit.ts";
+
+scenario(
+  "a revoked observer dials each member about once a second, and is back soon after its reinstatement",
+  async (nodes) => {
+    const issuer = new Issuer(nodes);
+    const [ada, bob] = [await nodes.start("ada", issuer.member()), await nodes.start("bob", issuer.member())];
+    const Ticks = defineStream("ticks");
+    ada.streams.produce(Ticks);
+    ada.groups.join("counter", { machine: Counter, expect: 1 });
+    const consumer = bob.streams.consume(Ticks);
+    const observer = bob.groups.join("counter", { machine: Counter, leadership: "observer" });
+    await nodes.within(10_000, observer.when.online());
+    issuer.revoked.add(bob.peerId);
+    await ada.update({});
+    const [dialsBefore, refusedBefore] = [countersOf(bob).dials, refusedBy(ada)];
+    await nodes.sleep(30_000);
+    const dials = countersOf(bob).dials - dialsBefore + refusedBy(ada) - refusedBefore;
+    ok(dials <= 45, `${dials} dials`);
+    issuer.revoked.clear();
+    await ada.update({});
+    await meet(nodes, [ada, bob]);
+    await nodes.within(10_000, Promise.all([observer.execute({ add: 1 }), consumer.when.online()]));
+  },
+);
+
+/** The hellos that a node has refused. */
+function refusedBy(network: Network): number {
+  const counts = network.metrics().matchAll(/^mosaik_\w*refused\w*\{.*\} (\d+)$/gm);
+  return [...counts].reduce((sum, [, count]) => sum + Number(count), 0);
+}
