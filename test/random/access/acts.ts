@@ -104,6 +104,8 @@ async function takeKeyServerAway({ stage, members, addNewcomer }: OperatorScene)
   const awayMs = random.chance(3, 4) ? random.between(3_000, HARMLESS_OUTAGE_MS) : random.between(40_000, 65_000);
   if (isRotating && awayMs > HARMLESS_OUTAGE_MS) stage.spared.clear();
   const admitted = members.filter(({ peerId }) => stage.spared.has(peerId));
+  // The rule of a stream has no grace, so it cuts when the last ticket that it could judge ends.
+  if (isRotating && plan.hasStreamRule) stage.spared.clear();
   issuer.setKeyServer(random.pick(["refusing", "silent"] as const));
   if (isRotating) issuer.signing++;
   const back = simulation.sleep(awayMs);
@@ -128,7 +130,7 @@ async function takeKeyServerAway({ stage, members, addNewcomer }: OperatorScene)
 async function takeIssuerAway({ stage }: OperatorScene): Promise<void> {
   const { issuer, simulation, random, plan } = stage;
   const isShort = random.chance(3, 4);
-  if (!isShort) stage.spared.clear();
+  if (!isShort || plan.hasStreamRule) stage.spared.clear();
   issuer.state = "refusing";
   await simulation.sleep(isShort ? random.between(8_000, HARMLESS_OUTAGE_MS) : plan.ticketLifeMs + 35_000);
   issuer.state = "up";

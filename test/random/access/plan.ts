@@ -58,7 +58,7 @@ export function drawAccessPlan(random: SeededRandom): AccessPlan {
     (act) => (hasSecret || act !== "rotate-secret") && (keys === "published" || act !== "key-server-away"),
   );
   const faults = FAULTS.filter(() => random.chance(1, 2));
-  const hasGroup = random.chance(1, 3);
+  const hasGroup = random.chance(1, 5);
   const strangers = random.pick(["whole", "whole", "hand", "hand", "both"] as const);
   return {
     hasSecret,

@@ -10,6 +10,8 @@ import { type AccessStage, violate } from "./stage.ts";
 
 export const NETWORK = UniqueId.from("simulated");
 const FRAME_BYTES_MAX = 1 << 24;
+/** More connections than these from one peer that is out, to one member, are a storm. */
+const STORM = { connections: 60, withinMs: 10_000 };
 const INVARIANTS = {
   stranger: "access-strangers",
   lapse: "access-ends",
@@ -46,7 +48,23 @@ export class Wiretap {
     const tap = (connection: Connection, isDialled: boolean): Connection =>
       this.#tap({ node, connection, isDialled, hasCarried: false });
     transport.dial = async (...call) => tap(await dial(...call), true);
-    transport.listen = (protocols, take) => listen(protocols, (connection) => take(tap(connection, false)));
+    const knocksUs = new Map<PeerId, number[]>();
+    transport.listen = (protocols, take) =>
+      listen(protocols, (connection) => {
+        this.#countKnock(node, connection, knocksUs);
+        take(tap(connection, false));
+      });
+  }
+
+  /** @param knocksUs - the times of the latest connections of each peer that is out */
+  #countKnock(node: SimulatedNode, { remoteId, remoteAddress }: Connection, knocksUs: Map<PeerId, number[]>): void {
+    const { model, simulation } = this.#stage;
+    if (model.exclusionOf(node, remoteId) === undefined) return;
+    const { nowUs } = simulation.world;
+    const times = [...(knocksUs.get(remoteId) ?? []).filter((atUs) => nowUs - atUs < STORM.withinMs * 1_000), nowUs];
+    knocksUs.set(remoteId, times);
+    if (times.length <= STORM.connections) return;
+    violate(this.#stage, "access-no-storm", `${remoteAddress} dialled ${node.name} ${times.length} times in a row`);
   }
 
   #tap(line: Line): Connection {
