@@ -1,6 +1,6 @@
 import { type Env, LIMITS, type Logger, MosaikError, type ProblemReporter, Scope, whenAborted } from "../env/index.ts";
 import type { Identity, PeerId, UniqueId } from "../identity/index.ts";
-import { DialError, type Endpoint, type PeerAddress } from "../transport/index.ts";
+import { DialError, type Endpoint, LinkRefused, type PeerAddress } from "../transport/index.ts";
 import { CLOSE, DecodeError, type Link, type LinkClose, type LinkHandlers } from "../wire/index.ts";
 import { NetworkAdmission, RuleWatches } from "./admission/index.ts";
 import {
@@ -205,7 +205,11 @@ export class DiscoveryDriver implements LinkTableOwner {
     const link = await this.#gate.run(address, signal, () => {
       if (!isWanted()) return Promise.reject(new DialError("unreachable", "no longer needed"));
       this.counters.dials += 1;
-      return this.#init.endpoint.dial(address, DISCOVERY_PROTOCOL, { signal, payload });
+      return this.#init.endpoint.dial(address, DISCOVERY_PROTOCOL, { signal, payload }).catch((cause: unknown) => {
+        if (address.id !== undefined && cause instanceof LinkRefused)
+          this.admission.noteRefusal(address.id, cause.close);
+        throw cause;
+      });
     });
     await this.admission.enter(link, isJudging(link), signal);
     return link;

@@ -28,6 +28,19 @@ scenario(
   },
 );
 
+scenario("an observer does not storm a member that refuses its hello, for lack of keys", async (nodes) => {
+  const issuer = new Issuer(nodes);
+  const [ada, bob] = [await nodes.start("ada", issuer.member()), await nodes.start("bob", issuer.member())];
+  ada.groups.join("counter", { machine: Counter, expect: 1 });
+  await nodes.within(10_000, bob.groups.join("counter", { machine: Counter, leadership: "observer" }).when.online());
+  issuer.revoked.add(bob.peerId);
+  await ada.update({});
+  issuer.isAway = true;
+  await ada.update({ require: { ticket: issuer.validator() } });
+  await nodes.sleep(30_000);
+  ok(refusedBy(ada) <= 120, `${refusedBy(ada)} dials`);
+});
+
 /** The hellos that a node has refused. */
 function refusedBy(network: Network): number {
   const counts = network.metrics().matchAll(/^mosaik_\w*refused\w*\{.*\} (\d+)$/gm);

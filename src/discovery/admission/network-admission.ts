@@ -107,6 +107,12 @@ export class NetworkAdmission implements NetworkGate {
     return (this.#refusersUntilUs.get(id) ?? 0) > this.#init.env.clock.monotonicUs();
   }
 
+  /** Called when a discovery link that this node has dialled is refused, in the hello or after it. */
+  noteRefusal(id: PeerId, close: LinkClose): void {
+    const aloneMs = close.by === "peer" ? LEFT_ALONE_MS[close.code] : undefined;
+    if (aloneMs !== undefined) this.#refusersUntilUs.set(id, this.#init.env.clock.monotonicUs() + aloneMs * 1_000);
+  }
+
   /** Forgets that a peer has sent this node away. @param id - default: all peers */
   forgetRefusal(id?: PeerId): void {
     if (id === undefined) this.#refusersUntilUs.clear();
@@ -228,9 +234,7 @@ export class NetworkAdmission implements NetworkGate {
 
   /** Reports a peer that does not admit this node. */
   #onClosed(link: Link, close: LinkClose): void {
-    const aloneMs = close.by === "peer" ? LEFT_ALONE_MS[close.code] : undefined;
-    if (aloneMs !== undefined)
-      this.#refusersUntilUs.set(link.remoteId, this.#init.env.clock.monotonicUs() + aloneMs * 1_000);
+    this.noteRefusal(link.remoteId, close);
     if (close.code !== CLOSE.notAdmitted || close.by !== "peer") return;
     // The peer does not say why. Its rule is probably ours.
     const own = this.isRequired ? this.#standings.show(this.#init.local.entry) : undefined;
