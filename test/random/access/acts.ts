@@ -54,7 +54,7 @@ async function revoke(scene: OperatorScene): Promise<void> {
   const others = members.filter((member) => member !== target);
   stage.spared.delete(target.peerId);
   await updateEach(stage, others, { revoked: [target.peerId] });
-  await simulation.sleep(random.between(2_000, 15_000));
+  await simulation.sleep(random.chance(3, 4) ? random.between(2_000, 15_000) : random.between(40_000, 90_000));
   await updateEach(stage, others, { revoked: [] });
 }
 

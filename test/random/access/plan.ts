@@ -21,6 +21,7 @@ export type Fault = (typeof FAULTS)[number];
 
 /** A wall clock is wrong by this much at most. Peers refuse the entries of a clock that is further off. */
 export const JUMP_MS_MAX = 20_000;
+export const SHORT_LIFE_MS_MAX = 20_000;
 
 export interface AccessPlan {
   readonly hasSecret: boolean;
@@ -28,6 +29,7 @@ export interface AccessPlan {
   readonly keys: "shared" | "given" | "published";
   /** The time that validators take. 0: they answer at once. */
   readonly validatorMs: number;
+  /** A renewal ends the back-off of a node that was refused. So only long lives show how long such a node can stay out. */
   readonly ticketLifeMs: number;
   readonly toleranceMs: number;
   /** The part of the rule that consults the list of revoked peers. */
@@ -54,9 +56,11 @@ export function drawAccessPlan(random: SeededRandom): AccessPlan {
   const keys = random.pick(["shared", "given", "published", "published"] as const);
   const isRuleLate = random.chance(1, 5);
   const forgeries = FORGERIES.filter((forgery) => hasSecret || forgery !== "wrong-secret");
-  const acts = ACTS.filter(
+  const possible = ACTS.filter(
     (act) => (hasSecret || act !== "rotate-secret") && (keys === "published" || act !== "key-server-away"),
   );
+  const acts = shuffled(random, possible).slice(0, random.pick([1, 1, 1, 2]));
+  const needsEnds = acts.includes("lapse") || acts.includes("issuer-away");
   const faults = FAULTS.filter(() => random.chance(1, 2));
   const hasGroup = random.chance(1, 5);
   const strangers = random.pick(["whole", "whole", "hand", "hand", "both"] as const);
@@ -64,7 +68,7 @@ export function drawAccessPlan(random: SeededRandom): AccessPlan {
     hasSecret,
     keys,
     validatorMs: random.pick([0, 0, 0, 20, 300, 800]),
-    ticketLifeMs: random.between(8, 20) * 1_000,
+    ticketLifeMs: needsEnds || random.chance(1, 2) ? random.between(8_000, SHORT_LIFE_MS_MAX) : 3_600_000,
     toleranceMs: random.pick([0, 0, 2_000]),
     revokesBy: random.pick(["where", "validator"] as const),
     isRuleLate,
@@ -73,7 +77,7 @@ export function drawAccessPlan(random: SeededRandom): AccessPlan {
     hasRoles: hasGroup && !isRuleLate && random.chance(1, 2),
     stranger: strangers === "hand" ? undefined : random.pick(forgeries),
     hand: strangers === "whole" ? undefined : random.pick(forgeries),
-    acts: shuffled(random, acts).slice(0, random.pick([1, 1, 1, 2])),
+    acts,
     faults: random.chance(2, 5) ? [] : faults,
   };
 }

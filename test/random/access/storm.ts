@@ -1,7 +1,7 @@
 import { WORLD_EPISODES } from "../nodes/episodes.ts";
 import type { EpisodeContext } from "../nodes/scene.ts";
 import type { Member } from "./member.ts";
-import { type Fault, JUMP_MS_MAX } from "./plan.ts";
+import { type Fault, JUMP_MS_MAX, SHORT_LIFE_MS_MAX } from "./plan.ts";
 import type { AccessStage } from "./stage.ts";
 
 const EPISODES_AT_ONCE = 2;
@@ -63,10 +63,10 @@ export class Storm {
     simulation.faults.count("restart");
   }
 
-  /** One pause in ten outlasts all tickets and their grace. */
+  /** One pause in ten outlasts short tickets and their grace. */
   async #pause({ node }: Member): Promise<void> {
-    const { simulation, random, model, plan } = this.#stage;
-    const pauseMs = random.chance(1, 10) ? plan.ticketLifeMs + 35_000 : random.between(20, 5_000);
+    const { simulation, random, model } = this.#stage;
+    const pauseMs = random.chance(1, 10) ? SHORT_LIFE_MS_MAX + 35_000 : random.between(20, 5_000);
     const before = node.machine.heldEvents;
     node.pause();
     await simulation.sleep(pauseMs);
