@@ -97,7 +97,7 @@ async function rotateKeys(scene: OperatorScene): Promise<void> {
   await guestOf(scene).update({ keys: [next] });
 }
 
-/** The issuer takes another key while its key server is away, and a newcomer starts. */
+/** The issuer takes another key while its key server is away. A member renews its ticket meanwhile, and a newcomer starts. */
 async function takeKeyServerAway({ stage, members, addNewcomer }: OperatorScene): Promise<void> {
   const { issuer, simulation, random, plan } = stage;
   const isRotating = random.chance(2, 3);
@@ -110,6 +110,7 @@ async function takeKeyServerAway({ stage, members, addNewcomer }: OperatorScene)
   if (isRotating) issuer.signing++;
   const back = simulation.sleep(awayMs);
   await simulation.sleep(random.below(2_000));
+  const renewing = random.pick(members).update({ hasTickets: true });
   const coming = addNewcomer();
   await back;
   issuer.setKeyServer("up");
@@ -123,7 +124,7 @@ async function takeKeyServerAway({ stage, members, addNewcomer }: OperatorScene)
     );
     stage.count("newcomer");
   }
-  await coming;
+  await Promise.all([renewing, coming]);
   await simulation.sleep(RECOVERY_MS);
 }
 

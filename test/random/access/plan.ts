@@ -52,14 +52,11 @@ export interface AccessPlan {
 }
 
 export function drawAccessPlan(random: SeededRandom): AccessPlan {
-  const hasSecret = random.chance(1, 2);
-  const keys = random.pick(["shared", "given", "published", "published"] as const);
+  const acts = shuffled(random, ACTS).slice(0, random.pick([1, 1, 1, 2]));
+  const hasSecret = acts.includes("rotate-secret") || random.chance(2, 5);
+  const keys = acts.includes("key-server-away") ? "published" : random.pick(["shared", "given", "published"] as const);
   const isRuleLate = random.chance(1, 5);
   const forgeries = FORGERIES.filter((forgery) => hasSecret || forgery !== "wrong-secret");
-  const possible = ACTS.filter(
-    (act) => (hasSecret || act !== "rotate-secret") && (keys === "published" || act !== "key-server-away"),
-  );
-  const acts = shuffled(random, possible).slice(0, random.pick([1, 1, 1, 2]));
   const needsEnds = acts.includes("lapse") || acts.includes("issuer-away");
   const faults = FAULTS.filter(() => random.chance(1, 2));
   const hasGroup = random.chance(1, 5);
@@ -72,7 +69,7 @@ export function drawAccessPlan(random: SeededRandom): AccessPlan {
     toleranceMs: random.pick([0, 0, 2_000]),
     revokesBy: random.pick(["where", "validator"] as const),
     isRuleLate,
-    hasStreamRule: !isRuleLate && random.chance(1, 3),
+    hasStreamRule: !isRuleLate && random.chance(1, 4),
     hasGroup,
     hasRoles: hasGroup && !isRuleLate && random.chance(1, 2),
     stranger: strangers === "hand" ? undefined : random.pick(forgeries),

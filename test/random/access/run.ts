@@ -12,10 +12,10 @@ import { Storm } from "./storm.ts";
 import { Stranger } from "./strangers.ts";
 import { Wiretap } from "./wiretap.ts";
 
-/** Once all faults are over, all members know each other within this time. */
-const RETURN_MS = 90_000;
-/** Values and commands flow within this time after that. */
-const SERVICE_MS = 90_000;
+/** Once all faults are over, all members know each other within this time: 5 s for a renewal, 30 s of back-off, and two dials of 5 s. */
+const RETURN_MS = 45_000;
+/** Values and commands flow within this time after that. A consumer that the rule of a stream has refused waits for up to a minute. */
+const SERVICE_MS = { usual: 15_000, withStreamRule: 60_000 };
 const VIRTUAL_MS_MAX = 500_000;
 
 export interface AccessRunReport extends RunReport {
@@ -146,7 +146,8 @@ class AccessRun {
       ),
     );
     this.times.returnMs = Math.floor((world.nowUs - sinceUs) / 1_000);
-    await expectWithin(this.stage, "access-returns", SERVICE_MS, () => this.load.serve(members, sinceUs));
+    const serviceMs = this.stage.plan.hasStreamRule ? SERVICE_MS.withStreamRule : SERVICE_MS.usual;
+    await expectWithin(this.stage, "access-returns", serviceMs, () => this.load.serve(members, sinceUs));
     this.times.serviceMs = Math.floor((world.nowUs - sinceUs) / 1_000);
   }
 }
