@@ -94,7 +94,7 @@ async function rotateKeys(scene: OperatorScene): Promise<void> {
   await updateEach(stage, renewed, { keys: [next] });
   await simulation.sleep(random.between(2_000, 5_000));
   issuer.denied.clear();
-  await guestOf(scene).update({ keys: [next] });
+  if (renewed.length < members.length) await guestOf(scene).update({ keys: [next], hasTickets: true });
 }
 
 /** The issuer takes another key while its key server is away. A member renews its ticket meanwhile, and a newcomer starts. */
