@@ -26,6 +26,8 @@ export interface MemberContext {
   readonly name: string;
   /** The largest number of voters. That of the leader is in force. */
   readonly maxVoters: number;
+  /** The number of members that found the group. Undefined for a member that never votes. */
+  readonly expect?: number | undefined;
   readonly snapshotEveryEntries: number;
   /** Whole states are compared this often. Default: ten minutes. */
   readonly compareEveryMs?: number | undefined;

@@ -49,7 +49,10 @@ export function whyOffline({ group, expect, voters, members, known, isUnfit }: O
   if (founders >= expect) return { code: "waiting", text: `group ${name} has its founders, and begins` };
   const waits = `group ${name} waits for its founders, and ${founders} of ${expect} are here (\`expect\`)${refused}`;
   if (isUnfit === true)
-    return { code: "waiting", text: `${waits}; this node does not fit \`require.vote\`, so start members that do` };
+    return {
+      code: "waiting",
+      text: `${waits}; \`require.vote\` has not admitted this node, so start members that it admits`,
+    };
   return { code: "waiting", text: `${waits}; start the others, with the same \`bootstrap\` and \`secret\`` };
 }
 

@@ -45,6 +45,9 @@ export class RoleProblems {
     const [refusing] = bonds().refusing;
     if (refusing !== undefined)
       return `${describe(refusing)} does not admit this node to group \`${group}\`: its problems say which ticket or tag this node lacks`;
+    const [serving] = bonds().refusedServing;
+    if (serving !== undefined)
+      return `${describe(serving)} serves group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, or leave the rule out until all have it`;
     const [undecided] = bonds().undecided;
     if (undecided === undefined) return undefined;
     return `group \`${group}\` waits until ${describe(undecided)} and this node have judged each other: if that takes long, their problems say why`;

@@ -157,3 +157,27 @@ scenario(
   },
   [1],
 );
+
+scenario("nodes that come with a rule found no second group beside members that lack its tag", async (nodes) => {
+  const { ada } = await founders(nodes, ["ada"], { require: undefined });
+  retag(nodes, "ada", []);
+  await ada.execute({ add: 7 });
+  const late = await member(nodes, "late", ALL, { expect: 1 });
+  await nodes.sleep(100_000);
+  equal(inspected(nodes, "late").incarnation, undefined);
+  await told(nodes, "late", "waiting", /serves group `counter`, and `require` of this node does not admit it/);
+  retag(nodes, "ada", ALL);
+  await nodes.within(10_000, late.when.online());
+  equal(await counted(late, "strong"), 7);
+});
+
+scenario(
+  "neither a refused node that waits, nor an observer with a stricter rule, keeps a group from beginning",
+  async (nodes) => {
+    await member(nodes, "strict", [], { expect: 3 });
+    await member(nodes, "lax", [], { expect: 3, require: undefined });
+    await member(nodes, "watcher", ALL, { leadership: "observer", require: { tags: "other" } });
+    const { ada } = await founders(nodes, ["ada", "bob", "cyd"]);
+    equal((await ada.execute({ add: 1 })).result, 1);
+  },
+);

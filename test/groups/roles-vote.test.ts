@@ -64,7 +64,7 @@ for (const count of [1, 3, 5]) {
       );
       equal(await untilVoters(nodes, ada, names), count);
       equal(ada.isLeader, count === 1);
-      await member(nodes, "new", ALL);
+      await member(nodes, "new", ALL, { expect: count });
       equal(await untilVoters(nodes, ada, [...names.slice(1), "new"]), count);
       await over(nodes, "ada", "unfit-voter");
       deepEqual([ada.isLeader, (await ada.execute({ add: 1 })).result], [false, 1]);
@@ -141,3 +141,17 @@ scenario("a member that may not vote founds no group from an export or a backup"
   retag(nodes, "cyd", ALL);
   equal(await counted(cyd, "strong"), 3);
 });
+
+for (const names of [
+  ["ada", "bob"],
+  ["ada", "bob", "cyd", "dan"],
+]) {
+  scenario(`a group that was founded by ${names.length} loses no voter without a successor`, async (nodes) => {
+    const groups = await founders(nodes, names);
+    for (const name of [...names].sort((a, b) => Number(groups[a]?.isLeader) - Number(groups[b]?.isLeader))) {
+      retag(nodes, name, WRITER);
+      await nodes.sleep(15_000);
+      deepEqual(votersAmong(nodes, groups["ada"] as Counters, names), names);
+    }
+  });
+}

@@ -142,21 +142,27 @@ export class Bonds {
   get untried(): readonly PeerId[] {
     const ids = this.#observerPeers === undefined ? this.#wanted() : [...this.#attempts.keys()];
     const untried = ids.filter((id) => !this.#bonds.has(id) && this.#attempts.get(id)?.wasTried !== true);
-    return [...new Set([...untried, ...this.undecided, ...this.refusing])];
+    return [...new Set([...untried, ...this.undecided, ...this.refusing, ...this.refusedServing])];
   }
 
-  /** Advertised members that have not judged this node yet, or that this node has not judged yet. */
+  /** Advertised members that have not judged this node yet, or that this node has not judged yet. A refused one counts until its hello is due. */
   get undecided(): readonly PeerId[] {
     const { roles, directory, group } = this.#o;
     const judging = [...this.#attempts].filter(([, { isJudging }]) => isJudging).map(([peer]) => peer);
     if (!roles.has("member")) return judging;
     const ids = directory.inGroup(group).map(({ id }) => id);
-    return [...judging, ...ids.filter((id) => roles.standingOf("member", id).type === "undecided")];
+    const ofType = (type: string): PeerId[] => ids.filter((id) => roles.standingOf("member", id).type === type);
+    return [...judging, ...ofType("undecided"), ...this.#refusals.unheard(ofType("refused"))];
   }
 
   /** Members whose `require` has refused this node lately. */
   get refusing(): readonly PeerId[] {
-    return this.#refusals.peers;
+    return this.#refusals.refusing;
+  }
+
+  /** Members that this node's `require` refuses, and that serve the group without it. */
+  get refusedServing(): readonly PeerId[] {
+    return this.#refusals.serving;
   }
 
   /** Disconnects the members that `require` does not admit any more, and reports those that it keeps out. @param peer - default: all */
@@ -208,6 +214,10 @@ export class Bonds {
     if (refusal?.refuse === CLOSE.unknownPeer) {
       // An earlier version would take this member for absent at once. It repeats the dial for a while if the store seems to open.
       return (hello.features & GROUP_FEATURE.roles) === 0 ? { ...refusal, refuse: CLOSE.groupNotFound } : refusal;
+    }
+    if (refusal?.refuse === CLOSE.groupNotAllowed && stream.remoteId !== this.#o.selfId) {
+      const { isOpen, isEligible } = decodeHello(hello.payload).status;
+      this.#refusals.onRefusedHello(stream.remoteId, isOpen && isEligible);
     }
     if (refusal !== undefined) {
       // A dial to this peer would fail for the same reason, so founding need not wait for one.
@@ -431,7 +441,9 @@ export class Bonds {
     const { code, reason, by } = close;
     // `objectionTo` has reported this member's own refusal, with its reason.
     if (code === CLOSE.groupNotAllowed && by === "us") return;
-    this.#refusals.note(peer, close);
+    // An observer with a stricter rule must not keep the members from beginning.
+    const isObserver = this.#o.directory.get(peer)?.groups.includes(this.#observers) === true;
+    if (close.code === CLOSE.groupNotAllowed && close.by === "peer" && !isObserver) this.#refusals.onRefusedBy(peer);
     this.#handshake.report(peer, code, reason);
     if (code === CLOSE.groupStaleStore && by === "peer") this.#o.handlers.onDoubted(peer);
   }

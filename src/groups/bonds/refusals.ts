@@ -1,35 +1,63 @@
 import { type Clock, LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { CLOSE, type LinkClose } from "../../wire/index.ts";
 
-/** A refusal counts for this long. A member that has refused this node may be restarting, and the group exists all the same. */
+/** A refusal counts for this long. The other member may be restarting, and the group exists all the same. */
 const REFUSED_US = 60_000_000;
+/** A member that this node refuses gets this long to dial. Its hello tells whether it serves the group. */
+const HELLO_US = 3_000_000;
 
-/** Members that have not admitted this node. While there is one, the group may exist without this node, so this node must not found it. */
+/** Members that a rule keeps apart from this node. While one of them may serve the group, this node must not found it. */
 export class Refusals {
   readonly #clock: Clock;
-  readonly #refusedUs = new Map<PeerId, number>();
+  readonly #refusingUs = new Map<PeerId, number>();
+  readonly #servingUs = new Map<PeerId, number>();
+  /** When this node first saw each member that it refuses. `-Infinity` once its hello came. */
+  #seenUs = new Map<PeerId, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** Members whose `require` has refused this node lately. */
-  get peers(): readonly PeerId[] {
-    if (this.#refusedUs.size === 0) return [];
-    const nowUs = this.#clock.monotonicUs();
-    for (const [peer, atUs] of this.#refusedUs) if (nowUs - atUs > REFUSED_US) this.#refusedUs.delete(peer);
-    return [...this.#refusedUs.keys()];
+  get refusing(): readonly PeerId[] {
+    return this.#recent(this.#refusingUs);
   }
 
-  /** Notes how a dial or a connection ended. */
-  note(peer: PeerId, { code, by }: LinkClose): void {
-    if (code !== CLOSE.groupNotAllowed || by !== "peer") return;
-    if (this.#refusedUs.has(peer) || this.#refusedUs.size < LIMITS.bondsMax)
-      this.#refusedUs.set(peer, this.#clock.monotonicUs());
+  /** Members that this node has refused lately, and whose group has begun. */
+  get serving(): readonly PeerId[] {
+    return this.#recent(this.#servingUs);
+  }
+
+  /** Those of the refused members whose hello may still come. @param refused - all advertised members that this node refuses */
+  unheard(refused: readonly PeerId[]): readonly PeerId[] {
+    const nowUs = this.#clock.monotonicUs();
+    this.#seenUs = new Map(refused.map((peer) => [peer, this.#seenUs.get(peer) ?? nowUs]));
+    return refused.filter((peer) => nowUs - (this.#seenUs.get(peer) ?? nowUs) < HELLO_US);
+  }
+
+  onRefusedBy(peer: PeerId): void {
+    this.#note(this.#refusingUs, peer);
+  }
+
+  /** Called with the hello of a member that this node refuses. @param isOpen - its incarnation takes commands */
+  onRefusedHello(peer: PeerId, isOpen: boolean): void {
+    if (this.#seenUs.size < LIMITS.bondsMax || this.#seenUs.has(peer)) this.#seenUs.set(peer, Number.NEGATIVE_INFINITY);
+    if (isOpen) this.#note(this.#servingUs, peer);
   }
 
   onBonded(peer: PeerId): void {
-    this.#refusedUs.delete(peer);
+    this.#refusingUs.delete(peer);
+    this.#servingUs.delete(peer);
+  }
+
+  #note(timesUs: Map<PeerId, number>, peer: PeerId): void {
+    if (timesUs.has(peer) || timesUs.size < LIMITS.bondsMax) timesUs.set(peer, this.#clock.monotonicUs());
+  }
+
+  #recent(timesUs: Map<PeerId, number>): readonly PeerId[] {
+    if (timesUs.size === 0) return [];
+    const nowUs = this.#clock.monotonicUs();
+    for (const [peer, atUs] of timesUs) if (nowUs - atUs > REFUSED_US) timesUs.delete(peer);
+    return [...timesUs.keys()];
   }
 }

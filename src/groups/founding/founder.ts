@@ -236,7 +236,7 @@ export class Founder {
     const standings = voters.map((voter) => roles.standingOf("vote", peerOf(voter)).type);
     this.#unjudged = undefined;
     // The founder may not know of the member that has refused this one, and that may serve the group.
-    if (standings.includes("refused") || bonds.refusing.length > 0) return;
+    if (standings.includes("refused") || bonds.refusing.length + bonds.refusedServing.length > 0) return;
     if (standings.includes("undecided") || bonds.undecided.length > 0) this.#unjudged = entry;
     if (this.#unjudged !== undefined) return;
     if (this.isRestoring) {
@@ -317,13 +317,13 @@ export class Founder {
   }
 
   #view(): FoundingView {
-    const { untried, undecided, refusing } = this.#o.context.bonds;
+    const { untried, undecided, refusing, refusedServing } = this.#o.context.bonds;
     return {
       self: this.#judged(this.#self()),
       expect: this.#o.expect,
       others: this.#others(),
       untried,
-      isKeptApart: undecided.length + refusing.length > 0,
+      isKeptApart: undecided.length + refusing.length + refusedServing.length > 0,
       isSurroundingsKnown: this.#o.directory.isBootstrapped && untried.length === 0,
       guides: this.#o.directory.bootstrapPeers,
       discarded: this.#o.discard,

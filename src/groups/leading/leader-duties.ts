@@ -239,6 +239,7 @@ export class LeaderDuties {
       commit,
       isLeaving: context.isLeaving(),
       maxVoters: context.maxVoters,
+      expect: context.expect,
       isFit: (peer) => this.#isFit(peer),
       roles: context.roles.bits === 0 ? undefined : context.roles,
       isVolatile: (member) => this.#volatile.has(member),

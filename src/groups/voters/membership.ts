@@ -26,6 +26,8 @@ export interface Succession {
   readonly unfit: ReadonlySet<MemberId>;
   /** The number of voters before a successor was added. */
   readonly votersBefore: number;
+  /** True if this leader has seen the successor come. Otherwise `votersBefore` is a guess. */
+  readonly isOwn?: boolean;
 }
 
 /** A change of the voters by one member. */
@@ -94,12 +96,15 @@ function resizing(view: MembershipView): MembershipChange | undefined {
   if (succession !== undefined && succession.unfit.size > 0) {
     if (!isEven) return addition(view);
     // An unfit leader hands over first, and the next leader removes it.
-    const unfit = others.find((voter) => succession.unfit.has(voter));
+    const unfit =
+      succession.unfit.has(self) && !succession.isOwn ? undefined : others.find((voter) => succession.unfit.has(voter));
     return voters.length > succession.votersBefore ? removal(voters, unfit) : growth(view);
   }
   // A successor was added, and then the voter that it was to replace fitted again.
-  const isSurplus =
+  const isTooMany =
     voters.length > LIMITS.votersMax || (succession !== undefined && isEven && voters.length > maxVoters);
+  // A leader that leaves has added one voter more on purpose.
+  const isSurplus = isTooMany && !view.leaving.has(self);
   return isSurplus ? removal(voters, others.find((voter) => !heard.has(voter)) ?? others.at(-1)) : growth(view);
 }
 

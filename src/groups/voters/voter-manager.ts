@@ -44,6 +44,8 @@ export interface GroupView {
   /** The leader itself wants to leave. */
   readonly isLeaving: boolean;
   readonly maxVoters: number;
+  /** The number of members that found the group. */
+  readonly expect?: number | undefined;
   /** True if the peer may vote, and its machine can apply all that the group agreed on. Undefined until both are known. */
   isFit(peer: PeerId): boolean | undefined;
   /** Undefined in a group without `require`. */
@@ -117,8 +119,12 @@ export class VoterManager {
       ),
       heard: new Set(living),
       maxVoters: view.maxVoters,
-      // A leader that finds an even number takes it for a succession that its predecessor began.
-      succession: view.roles && { unfit, votersBefore: this.#oddCount ?? view.voters.length - 1 },
+      // A leader that finds an even number takes it for a succession that its predecessor began, unless the group was founded with as many.
+      succession: view.roles && {
+        unfit,
+        votersBefore: this.#oddCount ?? Math.max(view.voters.length - 1, view.expect ?? 0),
+        isOwn: this.#oddCount !== undefined,
+      },
     });
   }
 
