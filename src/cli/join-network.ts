@@ -2,7 +2,7 @@ import type { Network, NetworkOptions } from "../index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure, wrongUsage } from "./failure.ts";
 import type { Settings } from "./settings.ts";
-import { HOW_TO_REQUIRE, tagsOf, ticketSources, ticketValidators, trustsWholeIssuer } from "./ticket-settings.ts";
+import { HOW_TO_REQUIRE, refuseWholeIssuer, tagsOf, ticketSources, ticketValidators } from "./ticket-settings.ts";
 import { adviceIfRefused } from "./visit-network.ts";
 
 interface JoinOptions {
@@ -59,11 +59,7 @@ async function accessOf(settings: Settings, { isBeacon }: { readonly isBeacon: b
     const danger = "this command would join with a ticket, and let in peers that have none";
     throw wrongUsage(`${danger}. Give it the rule of the network: ${HOW_TO_REQUIRE}`);
   }
-  if (trustsWholeIssuer(settings)) {
-    const mend =
-      "set MOSAIK_REQUIRE_SUBJECT or MOSAIK_REQUIRE_CLAIMS. If all are meant, set MOSAIK_REQUIRE_CLAIMS='{}'";
-    throw wrongUsage(`this command would let in everybody who gets a token of MOSAIK_REQUIRE_ISSUER: ${mend}`);
-  }
+  refuseWholeIssuer(settings, "MOSAIK_REQUIRE");
   const require = validators.length === 0 ? undefined : { ticket: validators };
   return { secret, tickets, require, tags: tagsOf(settings) } satisfies NetworkOptions;
 }

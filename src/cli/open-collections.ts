@@ -1,7 +1,7 @@
 import type { CollectionGroup, Network } from "../index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure } from "./failure.ts";
-import { ticketValidators } from "./ticket-settings.ts";
+import { refuseWholeIssuer, ticketValidators } from "./ticket-settings.ts";
 
 /**
  * Joins a service's group of collections as an observer, which gets a copy of the whole group. The first argument names
@@ -17,6 +17,7 @@ export async function openCollections(
   const [groupName, collection] = slash < 0 ? [name, undefined] : [name.slice(0, slash), name.slice(slash + 1)];
   const { timeoutMs, groupSecret: secret } = settings;
   // An observer passes the log on to other observers, so it needs the rule that says who may be in the group.
+  refuseWholeIssuer(settings, "MOSAIK_GROUP_REQUIRE");
   const ticket = await ticketValidators(settings, "MOSAIK_GROUP_REQUIRE");
   const require = ticket.length === 0 ? undefined : { ticket };
   const group = network.collections.join(groupName, { leadership: "observer", timeoutMs, secret, require });

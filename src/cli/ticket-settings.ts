@@ -44,6 +44,8 @@ export async function ticketSources(settings: Settings): Promise<readonly Ticket
   if (kubernetes !== undefined && isPod) sources.push([kubernetes, kubernetesTicket()]);
   if (issuerKey !== undefined) {
     const claims = claimsOf(settings, "MOSAIK_TICKET");
+    // A wrong file is wrong usage. Each renewal reads it again.
+    readKey(issuerKey);
     sources.push([
       issuerKey,
       (peer) => issueJwt({ ...claims, key: readKey(issuerKey), peer, expiresInMs: OWN_TOKEN_MS }),
@@ -96,10 +98,12 @@ export async function ticketValidators(
   return validators;
 }
 
-/** True if all tokens of an issuer that publishes its keys would do. Such an issuer may serve a whole cluster, or the world. */
-export function trustsWholeIssuer(settings: Settings): boolean {
-  const has = (name: string): boolean => settings.given(`MOSAIK_REQUIRE_${name}`) !== undefined;
-  return has("ISSUER") && !["KEYS_FILE", "SUBJECT", "CLAIMS"].some(has);
+/** Refuses a rule that all tokens of an issuer would pass. Such an issuer may serve a whole cluster, or the world. @throws `CliFailure` */
+export function refuseWholeIssuer(settings: Settings, prefix: "MOSAIK_REQUIRE" | "MOSAIK_GROUP_REQUIRE"): void {
+  const has = (name: string): boolean => settings.given(`${prefix}_${name}`) !== undefined;
+  if (!has("ISSUER") || ["KEYS_FILE", "SUBJECT", "CLAIMS"].some(has)) return;
+  const mend = `set ${prefix}_SUBJECT or ${prefix}_CLAIMS. If all are meant, set ${prefix}_CLAIMS='{}'`;
+  throw wrongUsage(`this command would let in everybody who gets a token of ${prefix}_ISSUER: ${mend}`);
 }
 
 /** The tags that this command shows. A rule may ask for them beside a ticket. */
@@ -127,11 +131,24 @@ export function claimsOf(settings: Settings, prefix: string, hasOptions = false)
   };
 }
 
-/** Reads a key: PEM and JSON as text, and all else as the bytes of a shared secret. @throws `CliFailure` */
+/**
+ * Reads a key as PEM or JSON. Only a JWK of the type `oct` is a shared secret. A public key in an unknown form must not count as one, since
+ * everybody could sign with it.
+ *
+ * @throws `CliFailure`
+ */
 export function readKey(file: Given): string | Uint8Array {
-  const bytes = readGiven(file);
-  const text = bytes.toString();
-  return text.includes("-----BEGIN ") || /^\s*\{\s*"/.test(text) ? text : bytes;
+  const text = readGiven(file).toString();
+  if (text.includes("-----BEGIN ")) return text;
+  let key: { readonly kty?: unknown; readonly k?: unknown } | null;
+  try {
+    key = JSON.parse(text);
+  } catch {
+    throw wrongUsage(
+      `${file.name} must have a key as PEM or as a JWK; a shared secret is \`{"kty":"oct","k":"<base64url>"}\``,
+    );
+  }
+  return key?.kty === "oct" && typeof key.k === "string" ? Buffer.from(key.k, "base64url") : text;
 }
 
 /** @throws `CliFailure`, without the path: a key or a token may have been given in its place */

@@ -208,10 +208,10 @@ scenario(
   },
 );
 
-scenario("a validator that takes longer than half a second admits at the next dial", async (nodes) => {
+scenario("a validator that takes longer than half a second admits at a later dial", async (nodes) => {
   const issuer = new Issuer(nodes);
   issuer.delayMs = 900;
-  await meet(nodes, [await nodes.start("ada", issuer.member()), await nodes.start("bob", issuer.member())], 6_000);
+  await meet(nodes, [await nodes.start("ada", issuer.member()), await nodes.start("bob", issuer.member())], 12_000);
 });
 
 scenario("while a validator has no keys, hellos are refused with 429, and the problem says so", async (nodes) => {

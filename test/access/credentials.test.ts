@@ -1,6 +1,6 @@
 // A verdict is about what was judged, and a peer gains nothing by showing less, more, or something else.
 import { deepEqual, equal, ok } from "node:assert/strict";
-import type { Network, Peer, Ticket, TicketValidator } from "../../src/index.ts";
+import { type Network, type Peer, type PeerId, type Ticket, type TicketValidator, UniqueId } from "../../src/index.ts";
 import { type NodeOptions, scenario } from "../groups/nodes.ts";
 import { countersOf, Issuer, knows, meet, ticking } from "./kit.ts";
 
@@ -114,3 +114,37 @@ scenario(
   },
   [1],
 );
+
+scenario("a rule that asks for a second ticket cuts nobody while its validator is slow", async (nodes) => {
+  const [first, second] = [new Issuer(nodes), new Issuer(nodes)];
+  const other = UniqueId.from("second ticket");
+  const tickets = [(self: PeerId) => first.ticket(self), (self: PeerId) => ({ ...second.ticket(self), class: other })];
+  const all = [
+    await nodes.start("ada", { ...first.member(), tickets }),
+    await nodes.start("bob", { ...first.member(), tickets }),
+  ];
+  await meet(nodes, all);
+  second.delayMs = 1_500;
+  await all[0]?.update({ require: { ticket: [first.validator(), { ...second.validator(), class: other }] } });
+  await nodes.sleep(3_000);
+  deepEqual(
+    all.map((network) => countersOf(network).linksDown),
+    [0, 0],
+  );
+});
+
+scenario("without a secret, a member gets in at a node that is admitted only with its attributes", async (nodes) => {
+  const issuer = new Issuer(nodes);
+  let special: PeerId | undefined;
+  const member = (): NodeOptions => ({
+    ...issuer.member(),
+    require: {
+      ticket: unless(issuer.validator(), (_, { id, attributes }) =>
+        id === special && !attributes["role"] ? no() : undefined,
+      ),
+    },
+  });
+  const ada = await nodes.start("ada", { ...member(), attributes: { role: "gateway" } });
+  special = ada.peerId;
+  await meet(nodes, [ada, await nodes.start("bob", member())]);
+});

@@ -93,7 +93,7 @@ console.log(signed + "." + require("node:crypto").sign(null, Buffer.from(signed)
 
   it("does not print a key that was given in place of its path", async () => {
     const ended = await mosaik(["status"], { ...NOWHERE, MOSAIK_ISSUER_KEY_FILE: key });
-    fails(ended, 3, /MOSAIK_ISSUER_KEY_FILE must be the path of a file/);
+    fails(ended, 2, /MOSAIK_ISSUER_KEY_FILE must be the path of a file/);
     doesNotMatch(ended.stderr, /PRIVATE/);
   });
 });
@@ -172,4 +172,13 @@ describe("mosaik ticket", { concurrency: 2 }, () => {
     }
     fails(await mosaik(args), 3, /cannot be judged/);
   });
+});
+
+it("a public key in an unknown form is no shared secret, and a JWK of the type `oct` is one", async () => {
+  writeFileSync(at("ssh.pub"), "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIPlaceholderOfAPublicKeyForThisTest ada\n");
+  writeFileSync(at("shared.json"), JSON.stringify({ kty: "oct", k: Buffer.alloc(32, 7).toString("base64url") }));
+  const check = (name: string): Promise<Ended> =>
+    mosaik(["ticket", "check"], { MOSAIK_ISSUER_KEY_FILE: at(name), MOSAIK_REQUIRE_KEYS_FILE: at(name) });
+  fails(await check("ssh.pub"), 2, /must have a key as PEM or as a JWK/);
+  equal((await check("shared.json")).exitCode, 0);
 });

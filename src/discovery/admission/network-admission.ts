@@ -82,9 +82,11 @@ export class NetworkAdmission implements NetworkGate {
     this.entrance = new Entrance({
       ...init,
       network: catalog.network,
-      decide: (shown) => this.decide(shown),
+      // A hidden peer may show a newer entry. The standing of a listed peer stays about the listed one.
+      decide: (shown) => this.#decide(this.get(shown.id) ?? shown),
       decideBare: (shown) => this.#bareStandings.decide(shown),
-      onBareAccepted: (link) => (link.isInitiator ? this.#sendEntry(link) : this.#sendTickets(link)),
+      onBareAccepted: (link) =>
+        link.isInitiator ? this.#sendEntry(link) : init.scope.spawn(() => this.#showLeast(link)),
       onRefused: (link, reason) => this.#reportRefusal(link, reason),
     });
     endpoint.guard(this);
@@ -124,9 +126,12 @@ export class NetworkAdmission implements NetworkGate {
   }
 
   decide(shown: Credentials): Standing | Promise<Standing> {
-    if (!this.isRequired) return ADMITTED;
-    // The standing of a listed peer is about its entry, whatever else it shows.
-    return this.#standings.decide(this.get(shown.id) ?? shown);
+    // A peer of the catalog that comes as a visitor is judged by its entry all the same.
+    return this.#decide(this.#init.catalog.get(shown.id) ?? shown);
+  }
+
+  #decide(shown: Credentials): Standing | Promise<Standing> {
+    return this.isRequired ? this.#standings.decide(shown) : ADMITTED;
   }
 
   // ── The admitted part of the catalog ──
@@ -245,11 +250,17 @@ export class NetworkAdmission implements NetworkGate {
 
   /** Without a secret anybody may answer at an address. Such an acceptor gets our tickets first, and our entry once it has shown valid ones. */
   async #showOurselves(link: Link): Promise<void> {
-    const { local, hasSecret } = this.#init;
-    const isStranger = !hasSecret() && !this.admits(link.remoteId) && asList(this.#standings.rule.ticket).length > 0;
-    if (!isStranger) return this.#sendEntry(link);
+    const isStranger =
+      !this.#init.hasSecret() && !this.admits(link.remoteId) && asList(this.#standings.rule.ticket).length > 0;
+    if (isStranger) await this.#showLeast(link);
+    else this.#sendEntry(link);
+  }
+
+  /** Sends our bare tickets, or our entry if they would not do. */
+  async #showLeast(link: Link): Promise<void> {
+    const { local } = this.#init;
     const bare = await this.#bareStandings.decide(bareCredentials(local.entry.id, local.entry.tickets));
-    // The acceptor's rule is probably ours, and may need our attributes or tags to accept our tickets.
+    // The peer's rule is probably ours, and may need our attributes or tags to accept our tickets.
     const needsEntry = bare.type === "refused" && (await this.#standings.decide(local.entry)).type === "admitted";
     if (needsEntry) this.#sendEntry(link);
     else this.#sendTickets(link);
@@ -283,7 +294,7 @@ export class NetworkAdmission implements NetworkGate {
     const { catalog, endpoint } = this.#init;
     const isFirst = !this.isRequired && isRestrictive(rule);
     if (isFirst) for (const entry of catalog.entries()) this.#standings.assume(entry);
-    void this.#bareStandings.replace(withoutTags(rule));
+    void this.#bareStandings.replace(rule === this.#standings.rule ? undefined : withoutTags(rule));
     const judged = this.#standings.replace(rule);
     // A peer without an entry, such as a visitor, has to come again and show its tickets.
     const linked = isFirst ? [...endpoint.links].map(({ remoteId }) => remoteId) : [];

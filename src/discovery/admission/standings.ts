@@ -54,6 +54,8 @@ interface Case {
   againMs: number;
   /** The `untilMs` at which the validators were asked again. They are asked once for each end. */
   askedAtEndMs: number | undefined;
+  /** The rule that admitted it last. */
+  admittedBy: AdmissionRule | undefined;
   /** Its admission ran out, and was not taken back. */
   hasLapsed: boolean;
   neededMs: number;
@@ -149,7 +151,10 @@ export class Standings {
       this.#preparation.close();
       this.#preparation = this.#prepare();
     }
-    for (const id of [...this.#cases.keys()]) if (!this.#init.isNeeded(id)) this.#cases.delete(id);
+    for (const [id, held] of [...this.#cases]) {
+      // A newcomer that was sent away finds a late admission at its next dial. Strangers that have gone are not judged again.
+      if (!this.#init.isNeeded(id) && !isOpen(held) && held.standing.type !== "admitted") this.#cases.delete(id);
+    }
     await Promise.all([...this.#cases.values()].map((held) => this.#rejudge(held)));
   }
 
@@ -195,6 +200,7 @@ export class Standings {
       answered: 0,
       againMs: Number.POSITIVE_INFINITY,
       askedAtEndMs: undefined,
+      admittedBy: undefined,
       hasLapsed: false,
       neededMs: nowMs,
       waiters: new Set(),
@@ -228,6 +234,8 @@ export class Standings {
     this.#ask(held, { hasGrace: false });
     if (isOpen(held)) await this.#answerOf(held);
     if (before.type !== "admitted" || before.tickets === undefined || held.standing !== before) return;
+    // Another rule may need other tickets than those that the former one accepted.
+    if (held.admittedBy !== this.#rule) return;
     // The admission holds for want of a verdict. A revoked peer must not stay by showing a ticket that nobody can judge.
     const basis = { ...held.shown, tickets: before.tickets };
     if (areSameCredentials(basis, held.shown)) return;
@@ -278,6 +286,7 @@ export class Standings {
   #set(held: Case, standing: Standing): void {
     const before = held.standing;
     held.standing = standing;
+    if (standing.type === "admitted") held.admittedBy = this.#rule;
     if (before.type === "admitted")
       held.hasLapsed = standing.type !== "admitted" && this.#init.env.clock.wallMs() >= before.untilMs;
     else held.hasLapsed &&= standing.type !== "admitted";

@@ -60,7 +60,11 @@ export function reportOf(node: ReportedNode, visitor: PeerId): NodeReport {
     upMs: Math.floor((clock.monotonicUs() - node.startedUs) / 1_000),
     memoryBytes: node.memoryBytes?.(),
     diskFreeBytes: node.disk?.freeBytes,
-    problems: problems.keyed.map((problem) => reportProblem(problem, directory.self.network)),
+    problems: problems.keyed.map((problem) => {
+      // The group may have got its rule or its secret after the problem began.
+      const isSecret = problem.isSecret || members.some(({ name, isHidden }) => isHidden && name === problem.group);
+      return reportProblem({ ...problem, isSecret }, directory.self.network);
+    }),
     groups: members.map((joined) => reportGroup(joined, node)),
     peers: reportPeers(node),
     admission: reportAdmission(node.admission),
