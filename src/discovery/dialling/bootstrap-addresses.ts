@@ -355,8 +355,10 @@ export class BootstrapAddresses {
     bootstrap.problem = fields.problem;
     // The problem `refused` says what to do then.
     if (isRefusedWith(cause, CLOSE.notAdmitted)) return this.#right(bootstrap);
-    const text =
-      typeof bootstrap.item === "function"
+    const undecided = `this node and the one at bootstrap address ${bootstrap.text} cannot judge each other's tickets yet: the problem \`ticket\` of one of them says why; this node keeps trying`;
+    const text = isRefusedWith(cause, CLOSE.undecided)
+      ? undecided
+      : typeof bootstrap.item === "function"
         ? `the function in \`bootstrap\` leads to nobody (${fields.problem}): mend it, or start a node where it says; this node keeps asking`
         : `bootstrap address ${bootstrap.text} cannot be reached (${fields.problem}): start a node there, or mend \`bootstrap\`; this node keeps trying`;
     this.#init.problems.begin("no-bootstrap", bootstrap.text, text, { quietMs: QUIET_MS });
