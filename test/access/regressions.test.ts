@@ -46,3 +46,14 @@ function refusedBy(network: Network): number {
   const counts = network.metrics().matchAll(/^mosaik_\w*refused\w*\{.*\} (\d+)$/gm);
   return [...counts].reduce((sum, [, count]) => sum + Number(count), 0);
 }
+
+scenario("a node that renews its ended ticket while it dials shows a stranger no entry", async (nodes) => {
+  const issuer = new Issuer(nodes);
+  issuer.delayMs = 100;
+  const eve = await nodes.start("eve", { require: { where: () => true } });
+  const ada = await nodes.start("ada", { ...issuer.member(-1), attributes: { url: "inside" } });
+  await nodes.sleep(50);
+  await ada.update({ tickets: (self) => issuer.ticket(self) });
+  await nodes.sleep(3_000);
+  ok(countersOf(eve).framesReceived === 0 && eve.status().peers === 0);
+});

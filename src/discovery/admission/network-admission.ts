@@ -7,7 +7,7 @@ import { DISCOVERY_PROTOCOL, encodeNews, encodeTickets, FRAME } from "../gossip/
 import { type AdmissionRule, asList, describePeer, isRestrictive } from "../options/index.ts";
 import { Entrance, refusalFor } from "./entrance.ts";
 import { Standings } from "./standings.ts";
-import { ADMITTED, bareCredentials, type Credentials, type Standing } from "./verdict.ts";
+import { ADMITTED, bareCredentials, type Credentials, judge, type Standing } from "./verdict.ts";
 
 /**
  * After a peer has sent this node away, only discovery dials it for this time. Streams and groups take a refusal for an entry that is on its way,
@@ -258,10 +258,14 @@ export class NetworkAdmission implements NetworkGate {
 
   /** Sends our bare tickets, or our entry if they would not do. */
   async #showLeast(link: Link): Promise<void> {
-    const { local } = this.#init;
-    const bare = await this.#bareStandings.decide(bareCredentials(local.entry.id, local.entry.tickets));
+    const { local, env, logger } = this.#init;
+    // Both verdicts are about one entry. After a renewal between them, an ended ticket would look like a rule that needs attributes.
+    const { entry } = local;
+    const bare = await this.#bareStandings.decide(bareCredentials(entry.id, entry.tickets));
     // The peer's rule is probably ours, and may need our attributes or tags to accept our tickets.
-    const needsEntry = bare.type === "refused" && (await this.#standings.decide(local.entry)).type === "admitted";
+    const whole = bare.type === "refused" ? judge(this.#standings.rule, entry, { clock: env.clock, logger }) : bare;
+    const needsEntry =
+      bare.type === "refused" && (await Promise.race([whole, link.closed.then(() => bare)])).type === "admitted";
     if (needsEntry) this.#sendEntry(link);
     else this.#sendTickets(link);
   }
