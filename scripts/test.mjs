@@ -41,7 +41,8 @@ process.on("SIGHUP", () => process.kill(process.pid, "SIGTERM"));
 
 const defaults = {
   "--test-concurrency": String(Math.max(2, availableParallelism())),
-  "--test-timeout": "300000",
+  // Node 20 applies it to a whole file, and the stories take minutes on a slow machine.
+  "--test-timeout": "900000",
   "--test-reporter": compiled === undefined ? "spec" : import.meta.resolve("./test-reporter.mjs"),
 };
 const settings = Object.entries(defaults)
