@@ -225,7 +225,7 @@ describe("the page of a network with tickets", () => {
   it("tells who is admitted by what, who is not, and what a rotation waits for", async () => {
     const folder = mkdtempSync(join(tmpdir(), "mosaik-page-"));
     const key = randomBytes(32);
-    writeFileSync(join(folder, "key"), key);
+    writeFileSync(join(folder, "key"), JSON.stringify({ kty: "oct", k: key.toString("base64url") }));
     const all: Network[] = [];
     const subjects = { ada: "orders", bob: `${HOSTILE}${"x".repeat(150)}`, cyd: "reports" };
     for (const [nodeName, subject] of Object.entries(subjects)) {
