@@ -118,7 +118,7 @@ interface Claims {
   readonly claims: Readonly<Record<string, unknown>> | undefined;
 }
 
-/** What a token says, or has to say. @param hasOptions - `--issuer` and its siblings come before the variables. @throws `CliFailure` */
+/** Reads the claims that a token has or needs. @param hasOptions - `--issuer` and its siblings come before the variables. @throws `CliFailure` */
 export function claimsOf(settings: Settings, prefix: string, hasOptions = false): Claims {
   const [issuer, subject, audience, claims] = ["issuer", "subject", "audience", "claims"].map((name) =>
     settings.given(`${prefix}_${name.toUpperCase()}`, hasOptions ? name : undefined),

@@ -5,7 +5,7 @@ import type { Output } from "./output.ts";
 import { HOW_TO_SHOW, tagsOf, ticketSources } from "./ticket-settings.ts";
 
 export interface CommandSurvey extends OpenSurvey {
-  /** What to do if a node does not admit this command. */
+  /** The advice for a command that a node does not admit. */
   readonly adviceIfRefused: string;
 }
 

@@ -3,7 +3,7 @@ import type { PictureAdmission } from "../../inspection/index.ts";
 
 const NAMES_MAX = 3;
 
-/** By what a node is admitted. Undefined if no node with a rule admits it, and one objects. */
+/** The tickets that admit a node. Undefined if no node with a rule admits it, and one objects. */
 export function admittedText({ by, admittedAt, objections }: PictureAdmission): string | undefined {
   if (by.length > 0) return by.join(" and ");
   if (admittedAt > 0) return "a rule that asks for no ticket";

@@ -68,7 +68,7 @@ function admissionRows(admission: PictureAdmission, atMs: number): readonly (rea
   return texts.map((text, at) => (at === 0 ? [name, endText(untilMs, atMs), text] : ["", "", text]));
 }
 
-/** As in `in 59 min` and `3 s ago`. Empty if there is no end. */
+/** The time to a ticket's end, as in `in 59 min` and `3 s ago`. Empty if there is no end. */
 export function endText(endMs: number | null, atMs: number): string {
   if (endMs === null) return "";
   return endMs >= atMs ? `in ${lengthOf(endMs - atMs)}` : `${lengthOf(atMs - endMs)} ago`;

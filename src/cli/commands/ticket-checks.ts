@@ -15,7 +15,7 @@ const TIME_MS_MAX = 253_402_300_799_000;
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
-/** What a ticket says of itself. Nothing in it is checked. */
+/** The content of a ticket. Nothing in it is checked. */
 export interface TicketContent {
   readonly kind: "token" | "certificate";
   /** The peer that it names. */

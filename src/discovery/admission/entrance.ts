@@ -16,7 +16,7 @@ export interface EntranceInit {
   readonly network: UniqueId;
   /** Resolves within `LIMITS.judgeMsMax`. */
   readonly decide: (shown: Credentials) => Standing | Promise<Standing>;
-  /** As `decide`, for tickets without an entry. An admission lets the exchange go on, and no more. */
+  /** Judges tickets that came without an entry. An admission lets the exchange go on, and no more. */
   readonly decideBare: (shown: Credentials) => Standing | Promise<Standing>;
   /** Called when the peer's bare tickets are accepted. This node shows more of itself then. */
   readonly onBareAccepted: (link: Link) => void;
@@ -88,7 +88,7 @@ export class Entrance {
     });
   }
 
-  /** As `Link.start`, for any link. Returns a function that hands the held frames on, to be called once the link is a neighbour. */
+  /** Starts a link, held or not. Returns a function that hands the held frames on, to be called once the link is a neighbour. */
   start(link: Link, handlers: LinkHandlers): () => void {
     const entrant = this.#passed.get(link);
     if (entrant === undefined) {

@@ -50,7 +50,7 @@ export class NetworkAdmission implements NetworkGate {
   readonly entrance: Entrance;
   readonly #init: NetworkAdmissionInit;
   readonly #standings: Standings;
-  /** What the rule says of tickets that came without an entry. These verdicts admit nobody. */
+  /** The verdicts on tickets that came without an entry. They admit nobody. */
   readonly #bareStandings: Standings;
   readonly #refusals: RefusedPeers;
   /** The peers of the catalog that are not admitted. */
@@ -96,7 +96,7 @@ export class NetworkAdmission implements NetworkGate {
     return isRestrictive(this.#standings.rule);
   }
 
-  /** As `Standings.prepared`. */
+  /** Resolves once each validator has its keys, or has failed to get them. */
   get prepared(): Promise<void> {
     return this.#standings.prepared;
   }
@@ -158,7 +158,7 @@ export class NetworkAdmission implements NetworkGate {
     return this.#hidden.size === 0 ? all : all.filter(({ id }) => !this.#hidden.has(id));
   }
 
-  /** As `Standings.hasLapsed`. */
+  /** True if the peer's tickets ran out. It may have newer ones, so it is worth a dial. */
   hasLapsed(id: PeerId): boolean {
     return this.#standings.hasLapsed(id);
   }

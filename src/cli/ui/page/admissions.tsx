@@ -5,7 +5,7 @@ import { byName, Sign, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 
-/** Who is admitted by what, and until when. The texts quote tickets, so no mark in them has a meaning. */
+/** The table of nodes, their tickets and the ends of those. The texts quote tickets, so no mark in them has a meaning. */
 export function Admissions({ admissions = [], atMs }: PagePicture) {
   const rows = admissions.map((one) => ({ ...one, admitted: admittedText(one), against: objectionTexts(one) }));
   const [shown, more] = useFirst(
