@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { decoded, encoded, Replicas } from "../../test/collections/replicas.ts";
+import fc from "../../test/property.ts";
 import type { ListChange } from "./list.ts";
 import { ListChanges } from "./list-changes.ts";
 import { KIND, type ListCollection, type Operation, type Splice } from "./state/index.ts";

@@ -2,7 +2,7 @@ import { deepEqual, equal, notEqual, throws } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { inspect } from "node:util";
-import fc from "fast-check";
+import fc from "../../test/property.ts";
 import { hash, ID_BYTES, Identity, type PeerId, Secret, UniqueId, verifySignature } from "./index.ts";
 
 interface KnownAnswer {

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import fc from "../../test/property.ts";
 import { Progress, Window } from "./progress.ts";
 import type { MemberId } from "./types.ts";
 

@@ -1,6 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import fc from "fast-check";
+import fc from "../../test/property.ts";
 import { addressBucket, formatAddress, parseAddress, parsePeerAddress } from "./address.ts";
 import { Admission, transportLimits } from "./admission.ts";
 

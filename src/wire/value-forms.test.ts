@@ -1,7 +1,7 @@
 import { deepStrictEqual, doesNotMatch, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import fc from "../../test/property.ts";
 import { LIMITS, MosaikError } from "../env/index.ts";
 import { ByteReader, DecodeError } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";

@@ -1,5 +1,4 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import fc from "fast-check";
 import { LIMITS, silentLogger } from "../../src/env/index.ts";
 import {
   type BondFrame,
@@ -18,6 +17,7 @@ import type { RaftMessage } from "../../src/raft/index.ts";
 import type { StoreId } from "../../src/storage/index.ts";
 import { createEndpoint } from "../../src/transport/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../../src/wire/index.ts";
+import fc from "../property.ts";
 import { arbitraryMessage, store } from "./kit.ts";
 import { Counter, type Counters, type Nodes, scenario } from "./nodes.ts";
 

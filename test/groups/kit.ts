@@ -1,5 +1,4 @@
 import { fail, ok } from "node:assert/strict";
-import fc from "fast-check";
 import { type Env, LIMITS } from "../../src/env/index.ts";
 import { checkGroupRule, GroupRoles } from "../../src/groups/access/index.ts";
 import { chunksOf, HASH_BYTES, type SnapshotFrame } from "../../src/groups/bonds/snapshot-frames.ts";
@@ -10,6 +9,7 @@ import type { Entry, LogPosition, MemberId, RaftMessage } from "../../src/raft/i
 import { type IncarnationId, MemoryStorage, type StoreId } from "../../src/storage/index.ts";
 import { StoreState } from "../../src/storage/store-state.ts";
 import { DecodeError } from "../../src/wire/index.ts";
+import fc from "../property.ts";
 
 // Helpers for tests: names, arbitrary values and damaged bytes.
 

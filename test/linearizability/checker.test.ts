@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { SeededRandom } from "../../src/env/index.ts";
+import fc from "../property.ts";
 import { checkLinearizability } from "./checker.ts";
 import { History, type Operation } from "./history.ts";
 

@@ -1,9 +1,9 @@
 // Crashes a store on files at each of its calls to the file system, and checks what it holds afterwards.
 import { equal, ok } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import type { Storage } from "../../src/storage/index.ts";
 import type { SimFileSystem } from "../../src/storage/sim/sim-file-system.ts";
+import fc from "../property.ts";
 import { FOLDER, factoryOn, GROUP, Model, type Operation, perform, STORY, simFiles } from "./bench.ts";
 
 interface Run {

@@ -1,5 +1,4 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import fc from "fast-check";
 import type { EntryVersion } from "../../src/discovery/index.ts";
 import { SeededRandom } from "../../src/env/index.ts";
 import {
@@ -8,6 +7,7 @@ import {
   type TicketVerdict,
 } from "../../src/streams/matching/index.ts";
 import { CLOSE } from "../../src/wire/index.ts";
+import fc from "../property.ts";
 import { candidate, idOf, NAMES, type Name, nameOf, scoreOf, versionOf } from "./matching-kit.ts";
 
 // For tests alone: drives a `ProducerSelection` among producers with random behaviour, and checks every effect.

@@ -1,7 +1,7 @@
 import { test } from "node:test";
-import fc from "fast-check";
 import { encoded, Replicas } from "../../../test/collections/replicas.ts";
 import { peer } from "../../../test/groups/kit.ts";
+import fc from "../../../test/property.ts";
 import { KIND } from "./collection.ts";
 import { expire, forgetClient, setBound } from "./duties.ts";
 import type { Operation } from "./operation.ts";

@@ -1,6 +1,6 @@
 import { test } from "node:test";
-import fc from "fast-check";
 import { Replicas } from "../../../test/collections/replicas.ts";
+import fc from "../../../test/property.ts";
 import { stayInLine } from "./duties.ts";
 
 test("copies of the state agree on whose turn it is, whatever calls need, and however often they try", () => {

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { decoded, encoded, Replicas } from "../../../test/collections/replicas.ts";
+import fc from "../../../test/property.ts";
 import { KIND } from "./collection.ts";
 import { itemBytes } from "./list.ts";
 import type { Splice, TakeItem } from "./list-operations.ts";

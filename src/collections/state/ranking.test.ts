@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { decoded, encoded, Replicas } from "../../../test/collections/replicas.ts";
+import fc from "../../../test/property.ts";
 import type { Key } from "../keys.ts";
 import { KIND } from "./collection.ts";
 import type { RankingCollection } from "./ranking.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { hashBytes, UniqueId } from "../../identity/index.ts";
 import { ByteWriter, DecodeError } from "../../wire/index.ts";

@@ -1,6 +1,5 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
 import {
   arbitraryCommands,
   arbitraryEntry,
@@ -20,6 +19,7 @@ import {
   record,
   statusOf,
 } from "../../../test/groups/kit.ts";
+import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { memberId } from "../entries/index.ts";

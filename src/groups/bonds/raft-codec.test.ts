@@ -1,6 +1,5 @@
 import { deepEqual, equal, notEqual, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
 import {
   arbitraryEntry,
   arbitraryMessage,
@@ -9,6 +8,7 @@ import {
   decodesOrRefuses,
   mutationsOf,
 } from "../../../test/groups/kit.ts";
+import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { Entry, RaftMessage } from "../../raft/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 import { batchOf, commandsOf } from "../testing.ts";

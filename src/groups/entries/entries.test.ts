@@ -1,6 +1,5 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
 import {
   arbitraryCommands,
   arbitraryIncarnation,
@@ -16,6 +15,7 @@ import {
   record,
   store,
 } from "../../../test/groups/kit.ts";
+import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { batchOf, commandsOf } from "../testing.ts";

@@ -1,7 +1,7 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
 import { incarnation, peer, store } from "../../../test/groups/kit.ts";
+import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { hash } from "../../identity/index.ts";
 import type { Entry } from "../../raft/index.ts";

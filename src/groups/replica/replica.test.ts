@@ -1,7 +1,7 @@
 import { deepEqual, equal, notDeepEqual, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
 import { incarnation, peer, store } from "../../../test/groups/kit.ts";
+import fc from "../../../test/property.ts";
 import { hash, type UniqueId } from "../../identity/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import {

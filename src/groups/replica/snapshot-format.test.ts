@@ -1,7 +1,7 @@
 import { deepEqual, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
 import { incarnation, peer } from "../../../test/groups/kit.ts";
+import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { ChunkList } from "../machine/index.ts";

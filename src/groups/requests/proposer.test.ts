@@ -1,8 +1,8 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { inspect } from "node:util";
-import fc from "fast-check";
 import { peer } from "../../../test/groups/kit.ts";
+import fc from "../../../test/property.ts";
 import { LIMITS, type MosaikError, mosaikError } from "../../env/index.ts";
 import type { NumberedBatch } from "../entries/batches.ts";
 import type { AppliedBatch } from "../replica/replica.ts";

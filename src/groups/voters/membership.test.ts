@@ -1,6 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import fc from "../../../test/property.ts";
+import { LIMITS } from "../../env/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import { decideMembership, type MembershipView, votersTarget } from "./membership.ts";
 
@@ -33,6 +34,11 @@ const rows: readonly (readonly [title: string, view: Partial<MembershipView>, ex
   ],
   ["an even number is completed", { voters: ids("a", "b", "c", "d"), spares: ids("e") }, "add e -> a b c d e"],
   ["no more than the most", { voters: ids("a", "b", "c", "d", "e"), spares: ids("f", "g") }, "none"],
+  [
+    "of more voters than any group may have, a silent one goes",
+    { voters: ids("a", "b", "c", "d", "e", "f"), heard: set("a", "d", "e") },
+    "remove b -> a c d e f",
+  ],
   ["a dead voter stays while nobody can follow it", { dead: set("c") }, "none"],
   ["a dead voter goes when a spare is there", { dead: set("c"), spares: ids("d") }, "remove c -> a b"],
   ["and the spare follows", { voters: ids("a", "b"), spares: ids("d") }, "add d -> a b d"],
@@ -101,8 +107,10 @@ describe("the voters of a group", () => {
         equal(change.voters.filter((voter) => given.heard.has(voter)).length * 2 > change.voters.length, true);
         equal(change.voters.includes("a" as MemberId), true);
         const isAsked = given.leaving.has(change.member) || given.writtenOff.has(change.member);
-        if (change.type === "remove") equal(isAsked || given.spares.length > 0, true);
+        const isSurplus = voters.length > LIMITS.votersMax;
+        if (change.type === "remove") equal(isAsked || isSurplus || given.spares.length > 0, true);
       }),
+      { numRuns: 5_000 },
     );
   });
 });

@@ -47,7 +47,7 @@ export interface MembershipChange {
  * 3. A dead voter is removed only when a spare can replace it. Failures alone never shrink a group, or a minority would become its own majority step by
  *    step.
  * 4. A voter that does not fit `require.vote` is alive, so its successor is added first, and then it is removed. Without a successor it stays: a wrong
- *    rule must not cost the quorum.
+ *    rule must not cost the quorum. If it fits again after its successor was added, one voter that is too many is removed, a silent one first.
  * 5. Voters are added up to the largest odd number that `maxVoters` and the connected members allow. An even number survives no more failures than the odd
  *    one below it, so spares wait for the next odd number. From an odd number voters are added only while none is missing.
  *

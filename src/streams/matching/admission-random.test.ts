@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { it } from "node:test";
-import fc from "fast-check";
+import fc from "../../../test/property.ts";
 import { candidate, NAMES, type Name, nameOf } from "../../../test/streams/matching-kit.ts";
 import { ConsumerAdmission } from "./admission.ts";
 

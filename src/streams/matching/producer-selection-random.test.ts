@@ -1,6 +1,6 @@
 import { equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import fc from "../../../test/property.ts";
 import { happening, SourcesWorld } from "../../../test/streams/matching-world.ts";
 
 /** The longest wait after a refusal, one more check of refused tickets, a validator that hangs, and three moves. */

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import fc from "../../../test/property.ts";
 import { candidate, idOf, NAMES, SourcesBench } from "../../../test/streams/matching-kit.ts";
 import { CLOSE } from "../../wire/index.ts";
 import { compareRanks, isClearlyBetter } from "./producer-selection.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import fc from "../../../test/property.ts";
 import type { TicketValidator } from "../../discovery/index.ts";
 import { hash } from "../../identity/index.ts";
 import { answerOf, questionsOf, type TicketVerdict, verdictOf } from "./tickets.ts";

@@ -1,7 +1,7 @@
 import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import fc from "../../../../test/property.ts";
 import { MosaikError } from "../../../env/index.ts";
 import { DecodeError, decodeMessagePack, encodeMessagePack, type ValueForm } from "../../../wire/index.ts";
 import { fromPlainChunks, PlainStateBuilder, plainChunks } from "./plain-chunks.ts";

@@ -1,7 +1,7 @@
 import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
 import { describe, test } from "node:test";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import fc from "../../../../test/property.ts";
 import { copyOf } from "./plain-copy.ts";
 
 class Thing {
