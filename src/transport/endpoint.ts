@@ -394,6 +394,8 @@ class LinkEndpoint implements CountingEndpoint {
     if (this.#options.transport.localAddresses.includes(address)) {
       throw new DialError("self", `${address} is an address of this node`);
     }
+    const refusal = id === undefined ? undefined : this.#secrets.recentRefusalOf(id);
+    if (refusal !== undefined) throw new LinkRefused(refusal);
     const link = await this.#dialInEachForm(protocol, options, (either) =>
       this.#connect(id, address, protocol, either),
     );
@@ -417,7 +419,9 @@ class LinkEndpoint implements CountingEndpoint {
         if (!(cause instanceof LinkRefused) || connection === undefined) throw cause;
         const { code, by } = cause.close;
         const isSecret = code === CLOSE.invalidProof && by === "peer";
-        if (isSecret && this.#secrets.proofs.onRefused(connection) && left > 1) continue;
+        const hasMore = isSecret && this.#secrets.proofs.onRefused(connection);
+        if (hasMore && left > 1) continue;
+        if (isSecret && !hasMore) this.#secrets.onAllRefused(connection.remoteId, cause.close);
         this.#refusals.onDialled(connection, cause.close);
         throw cause;
       }

@@ -1,10 +1,12 @@
 import type { Env, Timer } from "../env/index.ts";
 import { HeldProofs, type PeerId, type Secret, SecretProofs } from "../identity/index.ts";
-import { type ByteStream, CLOSE, type Link, type LinkProofs } from "../wire/index.ts";
+import { type ByteStream, CLOSE, type Link, type LinkClose, type LinkProofs } from "../wire/index.ts";
 
 const EXPORT_LABEL = "mosaik network";
 /** Peers that have proved only a forgotten secret are cut one after the other, so that they do not all dial again at once. */
 const CUTS = { firstMs: 500, everyMs: 100, lastMs: 30_000 };
+/** A peer that has refused all our proofs is not dialled for this time for each of them, however many groups and streams want it. */
+const REST_PER_PROOF_MS = 500;
 
 export interface LinkSecretsInit {
   readonly env: Env;
@@ -29,6 +31,8 @@ export class LinkSecrets {
   readonly #ofStreams = new WeakMap<ByteStream, HeldProofs>();
   readonly #ofLinks = new Map<Link, HeldProofs | undefined>();
   readonly #cuts = new Map<PeerId, Timer>();
+  /** The peers that have refused all our proofs lately. The oldest comes first. */
+  readonly #refusers = new Map<PeerId, { readonly close: LinkClose; readonly untilUs: number }>();
   #wereReplaced = false;
 
   constructor(init: LinkSecretsInit) {
@@ -49,7 +53,25 @@ export class LinkSecrets {
     };
   }
 
+  /** Called when a peer has refused the last proof that this node can show. */
+  onAllRefused(peer: PeerId, close: LinkClose): void {
+    const nowUs = this.#init.env.clock.monotonicUs();
+    for (const [id, { untilUs }] of this.#refusers) {
+      if (untilUs > nowUs) break;
+      this.#refusers.delete(id);
+    }
+    this.#refusers.delete(peer);
+    this.#refusers.set(peer, { close, untilUs: nowUs + this.proofs.choiceCount * REST_PER_PROOF_MS * 1_000 });
+  }
+
+  /** The refusal that a dial to this peer would get again. Undefined if a dial is worth it. */
+  recentRefusalOf(peer: PeerId): LinkClose | undefined {
+    const last = this.#refusers.get(peer);
+    return last !== undefined && last.untilUs > this.#init.env.clock.monotonicUs() ? last.close : undefined;
+  }
+
   add(link: Link, stream: ByteStream): void {
+    this.#refusers.delete(link.remoteId);
     this.#ofLinks.set(link, this.#ofStreams.get(stream));
     // The secrets may have changed during the handshake.
     if (this.proofs.secrets.length > 1 || this.#wereReplaced) this.#proveOn(link);
@@ -62,6 +84,7 @@ export class LinkSecrets {
 
   replace(secrets: readonly Secret[]): void {
     this.proofs.replace(secrets);
+    this.#refusers.clear();
     this.#wereReplaced = true;
     for (const link of this.#ofLinks.keys()) this.#proveOn(link);
     const left = this.#peers().filter((peer) => !this.#hasAny(peer));

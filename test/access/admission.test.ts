@@ -9,7 +9,7 @@ import { createEndpoint, type LinkRefused } from "../../src/transport/index.ts";
 import { CLOSE, type Link } from "../../src/wire/index.ts";
 import { Counter, type Nodes, scenario } from "../groups/nodes.ts";
 import { over, told } from "../groups/problem-kit.ts";
-import { countersOf, Issuer, knows, linksWith, meet, ticking } from "./kit.ts";
+import { countersOf, Issuer, knows, meet, ticking } from "./kit.ts";
 
 const secret = "the secret of this network";
 const ADA = "10.0.0.1:7000";
@@ -208,10 +208,19 @@ scenario(
   },
 );
 
-scenario("a validator that takes longer than half a second admits at a later dial", async (nodes) => {
+scenario("a validator that takes most of a second admits at the first dial", async (nodes) => {
   const issuer = new Issuer(nodes);
   issuer.delayMs = 900;
-  await meet(nodes, [await nodes.start("ada", issuer.member()), await nodes.start("bob", issuer.member())], 12_000);
+  const [ada, bob] = [await nodes.start("ada", issuer.member()), await nodes.start("bob", issuer.member())];
+  await meet(nodes, [ada, bob], 6_000);
+  equal(countersOf(bob).dials, 1);
+});
+
+scenario("a validator that takes longer than the entrance waits admits at a later dial", async (nodes) => {
+  const issuer = new Issuer(nodes);
+  issuer.delayMs = LIMITS.judgeSlowlyMsMax + 400;
+  const start = (name: string) => nodes.start(name, { ...issuer.member(), secret });
+  await meet(nodes, [await start("ada"), await start("bob")], 10_000);
 });
 
 scenario("while a validator has no keys, hellos are refused with 429, and the problem says so", async (nodes) => {
@@ -264,8 +273,12 @@ scenario("a validator that hangs holds a peer only until 30 s after its ticket's
   ok(knows(ada, bob));
   await nodes.within(
     7_000,
-    nodes.until(() => !knows(ada, bob) && linksWith(ada, bob) === 0),
+    nodes.until(() => !knows(ada, bob) && countersOf(ada).linksDown > 0),
   );
+  // Its later dials wait at the entrance, and none gets further.
+  const { framesReceived } = countersOf(ada);
+  await nodes.sleep(10_000);
+  deepEqual([knows(ada, bob), countersOf(ada).framesReceived], [false, framesReceived]);
 });
 
 scenario(

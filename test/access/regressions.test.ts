@@ -41,6 +41,36 @@ scenario("an observer does not storm a member that refuses its hello, for lack o
   ok(refusedBy(ada) <= 120, `${refusedBy(ada)} dials`);
 });
 
+scenario(
+  "an observer backs off from a member that has not judged it, though no introduction is refused",
+  async (nodes) => {
+    const issuer = new Issuer(nodes);
+    const ada = await nodes.start("ada");
+    const bob = await nodes.start("bob", { tickets: (self) => issuer.ticket(self) });
+    issuer.isAway = true;
+    ada.groups.join("counter", { machine: Counter, expect: 1, require: { ticket: issuer.validator() } });
+    bob.groups.join("counter", { machine: Counter, leadership: "observer" });
+    await nodes.sleep(10_000);
+    ok(refusedBy(ada) > 0 && refusedBy(ada) <= 30, `${refusedBy(ada)} dials`);
+  },
+);
+
+scenario("the groups of a node with a forgotten secret share one pause after a refusal", async (nodes) => {
+  const [old, next] = ["the old secret of this network", "the new secret of this network"];
+  const [ada, bob] = [await nodes.start("ada", { secret: old }), await nodes.start("bob", { secret: old })];
+  const names = Array.from({ length: 8 }, (_, at) => `counter ${at}`);
+  for (const name of names) ada.groups.join(name, { machine: Counter, expect: 1 });
+  const observers = names.map((name) => bob.groups.join(name, { machine: Counter, leadership: "observer" }));
+  const allOnline = () => Promise.all(observers.map((observer) => observer.execute({ add: 1 })));
+  await nodes.within(10_000, allOnline());
+  await ada.update({ secret: next });
+  await nodes.sleep(10_000);
+  // The bootstrap address has no id, so it has a back-off of its own.
+  ok(refusedBy(ada) > 0 && refusedBy(ada) <= 80, `${refusedBy(ada)} dials`);
+  await bob.update({ secret: next });
+  await nodes.within(10_000, allOnline());
+});
+
 /** The hellos that a node has refused. */
 function refusedBy(network: Network): number {
   const counts = network.metrics().matchAll(/^mosaik_\w*refused\w*\{.*\} (\d+)$/gm);

@@ -14,10 +14,9 @@ const FAREWELL_MS = 500;
 export interface EntranceInit {
   readonly scope: Scope;
   readonly network: UniqueId;
-  /** Resolves within `LIMITS.judgeMsMax`. */
-  readonly decide: (shown: Credentials) => Standing | Promise<Standing>;
+  readonly decide: (shown: Credentials, withinMs: number) => Standing | Promise<Standing>;
   /** Judges tickets that came without an entry. An admission lets the exchange go on, and no more. */
-  readonly decideBare: (shown: Credentials) => Standing | Promise<Standing>;
+  readonly decideBare: (shown: Credentials, withinMs: number) => Standing | Promise<Standing>;
   /** Called when the peer's bare tickets are accepted. This node shows more of itself then. */
   readonly onBareAccepted: (link: Link) => void;
   /** Called before a peer is sent away. */
@@ -29,7 +28,8 @@ interface Entrant {
   readonly link: Link;
   /** Copies of the frames that came so far. */
   readonly frames: { readonly kind: number; readonly payload: Uint8Array }[];
-  readonly timer: Timer;
+  /** Sends a silent peer away. It begins anew with each verdict. */
+  timer: Timer;
   hasShownTickets: boolean;
   readonly onPassed: () => void;
   readonly onFailed: (close: LinkClose) => void;
@@ -60,12 +60,11 @@ export class Entrance {
    */
   hold(link: Link): Promise<void> {
     return new Promise((onPassed, reject) => {
-      const timer = this.#init.scope.after(LIMITS.handshakeTimeoutMs, () => sendAway(link, "undecided"));
       const onFailed = (close: LinkClose): void => reject(new LinkRefused(close));
       const entrant: Entrant = {
         link,
         frames: [],
-        timer,
+        timer: this.#patienceWith(link),
         hasShownTickets: false,
         onPassed,
         onFailed,
@@ -124,7 +123,7 @@ export class Entrance {
         throw new DecodeError("too much before the own entry");
       return;
     }
-    this.#judge(link, this.#init.decide, shown, () => this.#pass(entrant));
+    this.#judge(entrant, this.#init.decide, shown, () => this.#pass(entrant));
   }
 
   /** @throws DecodeError */
@@ -132,7 +131,7 @@ export class Entrance {
     const { link } = entrant;
     if (entrant.hasShownTickets) throw new DecodeError("tickets for a second time");
     entrant.hasShownTickets = true;
-    this.#judge(link, this.#init.decideBare, bareCredentials(link.remoteId, decodeTickets(payload)), () => {
+    this.#judge(entrant, this.#init.decideBare, bareCredentials(link.remoteId, decodeTickets(payload)), () => {
       this.#init.onBareAccepted(link);
       link.resume();
     });
@@ -149,16 +148,23 @@ export class Entrance {
   }
 
   /** Pauses the link, and sends its peer away unless it is admitted. */
-  #judge(link: Link, decide: EntranceInit["decide"], shown: Credentials, onAdmitted: () => void): void {
+  #judge(entrant: Entrant, decide: EntranceInit["decide"], shown: Credentials, onAdmitted: () => void): void {
+    const { link } = entrant;
     const onVerdict = (standing: Standing): void => {
       if (standing.type === "refused") this.#init.onRefused(link, standing.reason);
       if (standing.type === "admitted") onAdmitted();
       else sendAway(link, standing.type);
     };
     link.pause();
-    const standing = decide(shown);
+    entrant.timer.cancel();
+    entrant.timer = this.#patienceWith(link);
+    const standing = decide(shown, knowsAdmission(link.features) ? LIMITS.judgeSlowlyMsMax : LIMITS.judgeMsMax);
     if (isThenable(standing)) this.#init.scope.spawn(async () => onVerdict(await standing));
     else onVerdict(standing);
+  }
+
+  #patienceWith(link: Link): Timer {
+    return this.#init.scope.after(LIMITS.handshakeTimeoutMs, () => sendAway(link, "undecided"));
   }
 
   #pass(entrant: Entrant): void {
@@ -180,8 +186,12 @@ export class Entrance {
 export function refusalFor(features: number, type: "refused" | "undecided"): Pick<LinkClose, "code" | "reason"> {
   const reason = type === "refused" ? "this peer is not admitted" : "this peer is not admitted yet: come again";
   // After any other code a peer of 988204b dials again at once, for ever.
-  if ((features & FEATURE.admission) === 0) return { code: CLOSE.overloaded, reason };
+  if (!knowsAdmission(features)) return { code: CLOSE.overloaded, reason };
   return { code: type === "refused" ? CLOSE.notAdmitted : CLOSE.undecided, reason };
+}
+
+function knowsAdmission(features: number): boolean {
+  return (features & FEATURE.admission) !== 0;
 }
 
 function sendAway(link: Link, type: "refused" | "undecided"): void {

@@ -83,8 +83,8 @@ export class NetworkAdmission implements NetworkGate {
       ...init,
       network: catalog.network,
       // A hidden peer may show a newer entry. The standing of a listed peer stays about the listed one.
-      decide: (shown) => this.#decide(this.get(shown.id) ?? shown),
-      decideBare: (shown) => this.#bareStandings.decide(shown),
+      decide: (shown, withinMs) => this.#decide(this.get(shown.id) ?? shown, withinMs),
+      decideBare: (shown, withinMs) => this.#bareStandings.decide(shown, withinMs),
       onBareAccepted: (link) =>
         link.isInitiator ? this.#sendEntry(link) : init.scope.spawn(() => this.#showLeast(link)),
       onRefused: (link, reason) => this.#reportRefusal(link, reason),
@@ -130,8 +130,8 @@ export class NetworkAdmission implements NetworkGate {
     return this.#decide(this.#init.catalog.get(shown.id) ?? shown);
   }
 
-  #decide(shown: Credentials): Standing | Promise<Standing> {
-    return this.isRequired ? this.#standings.decide(shown) : ADMITTED;
+  #decide(shown: Credentials, withinMs?: number): Standing | Promise<Standing> {
+    return this.isRequired ? this.#standings.decide(shown, withinMs) : ADMITTED;
   }
 
   // ── The admitted part of the catalog ──

@@ -126,15 +126,15 @@ export class Standings {
     return held.standing;
   }
 
-  /** As `show`, for a peer that waits at the entrance. An old refusal is judged again. Resolves within `LIMITS.judgeMsMax`. */
-  decide(shown: Credentials): Standing | Promise<Standing> {
+  /** As `show`, for a peer that waits at the entrance. An old refusal is judged again. Resolves within `withinMs`. */
+  decide(shown: Credentials, withinMs: number = LIMITS.judgeMsMax): Standing | Promise<Standing> {
     this.show(shown);
     const held = this.#cases.get(shown.id);
     if (held === undefined) return NOT_ANSWERED;
     if (held.standing.type === "admitted") return held.standing;
     if (!isOpen(held) && this.#nowMs - held.question.sinceMs >= UNDECIDED_AGAIN_MS) this.#ask(held);
     if (!isOpen(held)) return held.standing;
-    return this.#answerOf(held).then(() =>
+    return this.#answerOf(held, withinMs).then(() =>
       !isOpen(held) || held.standing.type === "admitted" ? held.standing : NOT_ANSWERED,
     );
   }
@@ -294,12 +294,12 @@ export class Standings {
       this.#init.onChange(held.shown.id, standing);
   }
 
-  /** Resolves when the open question is answered, or after `LIMITS.judgeMsMax`. */
-  async #answerOf({ waiters }: Case): Promise<void> {
+  /** Resolves when the open question is answered, or after `withinMs`. */
+  async #answerOf({ waiters }: Case, withinMs: number = LIMITS.judgeMsMax): Promise<void> {
     const answered = new AbortController();
     const wake = (): void => answered.abort();
     waiters.add(wake);
-    await this.#init.scope.sleep(LIMITS.judgeMsMax, answered.signal).catch(() => {});
+    await this.#init.scope.sleep(withinMs, answered.signal).catch(() => {});
     waiters.delete(wake);
   }
 }

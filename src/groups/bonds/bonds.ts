@@ -30,6 +30,8 @@ const RETRY_MAX_MS = 5_000;
  */
 const RETRY_OPENING_MS = 100;
 const RETRIES_OPENING_MAX = 20;
+/** A member that has not judged this node yet is dialled again this often with the usual back-off, before a dial counts as failed. */
+const RETRIES_JUDGING_MAX = 5;
 /** A member without an incarnation asks this many observers whether the group exists already. */
 const WITNESSES = 2;
 
@@ -42,7 +44,7 @@ export type LinkDecision = { readonly payload: Uint8Array } | BondRefusal;
 
 interface DialState {
   failures: number;
-  /** Refusals of a peer that advertises the group, but has not opened its store yet, or has left. */
+  /** Refusals of a peer that advertises the group, but has not opened its store yet, has not judged this node yet, or has left. */
   absences: number;
   timer: Timer | undefined;
   controller: AbortController | undefined;
@@ -415,14 +417,14 @@ export class Bonds {
     // The peer may lack this node's entry, which its rule needs.
     if (attempt.isJudging) this.#o.directory.introduce(peer);
     const isOpening = error instanceof LinkRefused && error.close.code === CLOSE.groupNotFound;
-    if ((isOpening || attempt.isJudging) && ++attempt.absences <= RETRIES_OPENING_MAX)
-      return this.#armWithin(peer, attempt, RETRY_OPENING_MS);
+    if (isOpening && ++attempt.absences <= RETRIES_OPENING_MAX) return this.#armWithin(peer, attempt, RETRY_OPENING_MS);
+    if (attempt.isJudging && ++attempt.absences <= RETRIES_JUDGING_MAX)
+      return this.#armWithin(peer, attempt, backoffMs(attempt.absences));
     attempt.failures++;
     attempt.wasTried = true;
     if (error instanceof LinkRefused) this.#onRefused(peer, error.close);
     if (this.#observerPeers !== undefined) this.#giveUp(peer, error, this.#observerPeers);
-    else
-      this.#armWithin(peer, attempt, Math.min(RETRY_MAX_MS, RETRY_FIRST_MS * 2 ** Math.min(attempt.failures - 1, 10)));
+    else this.#armWithin(peer, attempt, backoffMs(attempt.failures));
     this.#o.handlers.onAttempted(peer, error);
   }
 
@@ -533,6 +535,10 @@ export class StatusSender {
     if (this.#told !== undefined && !isSameProgress(status, this.#told)) this.#told = undefined;
     this.sendChanges(status);
   }
+}
+
+function backoffMs(failures: number): number {
+  return Math.min(RETRY_MAX_MS, RETRY_FIRST_MS * 2 ** Math.min(failures - 1, 10));
 }
 
 function turnAway(link: Link, code: number, reason: string): void {

@@ -100,6 +100,11 @@ export class AccessModel {
     return this.#bySecret(running, peer, lateMs + SECRET_CUT_MS) ?? this.#byRule(node, peer, lateMs);
   }
 
+  /** As `exclusionOf`, whatever secrets the two have. */
+  exclusionByRuleOf(node: SimulatedNode, peer: PeerId): Exclusion | undefined {
+    return this.#byRule(node, peer, this.#lateMsOf(this.#processOf(node)));
+  }
+
   /** As `exclusionOf`, without the time that a member has to act. */
   reasonToCut(node: SimulatedNode, peer: PeerId): Exclusion | undefined {
     return this.#bySecret(this.#processOf(node), peer, 0) ?? this.#byRule(node, peer, 0);

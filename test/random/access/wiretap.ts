@@ -88,10 +88,11 @@ export class Wiretap {
     // The hello of discovery tells a clock. The hellos of other protocols tell of groups and streams.
     const isHello = frame.kind === KIND.hello && protocol !== DISCOVERY_PROTOCOL;
     if (frame.kind < KIND.first && !isHello) return;
-    const exclusion = this.#stage.model.exclusionOf(node, remoteId);
+    const { model } = this.#stage;
+    // A dialler sends its hello before it can know whether a member of its catalog still has one of its secrets.
+    const isBlind = isHello && line.isDialled && !this.forgeries.has(remoteId);
+    const exclusion = isBlind ? model.exclusionByRuleOf(node, remoteId) : model.exclusionOf(node, remoteId);
     if (this.#isIntroduction(line, frame, exclusion)) return;
-    // A dialler sends its hello before it can know whether the acceptor has the secret.
-    if (isHello && line.isDialled && this.#stage.plan.hasSecret && exclusion === "forgotten-secret") return;
     line.hasCarried ||= !isHello;
     if (exclusion === undefined) return;
     const what = `${node.name} sent a frame of kind ${frame.kind} of ${protocol} to ${connection.remoteAddress}`;
