@@ -141,7 +141,7 @@ export class Compatibility {
   }
 
   /** True if this peer can apply all that the group agreed on. Undefined until it has told its machine. */
-  isFit(bond: Bond | undefined): boolean | undefined {
+  canApplyLog(bond: Bond | undefined): boolean | undefined {
     const agreed = this.#o.raftNode()?.replica.agreed;
     return agreed === undefined || (bond?.machine && canApply(bond.machine, agreed));
   }
@@ -204,7 +204,8 @@ export class Compatibility {
     for (const bond of bonds.all) {
       const { peer, status, machine } = bond;
       const isSpare = status.isEligible && status.role === "reader" && status.incarnation === raftNode.incarnation;
-      if (isSpare && !voters.has(peer) && this.isFit(bond)) fellows.push({ peer, support: machine, isInSight: true });
+      if (isSpare && !voters.has(peer) && this.canApplyLog(bond))
+        fellows.push({ peer, support: machine, isInSight: true });
     }
     return fellows;
   }

@@ -240,7 +240,7 @@ export class LeaderDuties {
       isLeaving: context.isLeaving(),
       maxVoters: context.maxVoters,
       expect: context.expect,
-      isFit: (peer) => this.#isFit(peer),
+      canVote: (peer) => this.#canVote(peer),
       roles: context.roles.bits === 0 ? undefined : context.roles,
       isVolatile: (member) => this.#volatile.has(member),
       isDiscovered: (peer) => context.directory.get(peer) !== undefined,
@@ -248,13 +248,13 @@ export class LeaderDuties {
   }
 
   /** True if a member can apply the log, and may vote. Undefined while either is not known. */
-  #isFit(peer: PeerId): boolean | undefined {
+  #canVote(peer: PeerId): boolean | undefined {
     const { roles, compatibility, bonds } = this.#o.context;
     const bond = bonds.get(peer);
     const { type } = roles.standingOf("vote", peer);
     if (type === "refused") return false;
     // A member whose own rule is undecided says that it is unfit, and may want a vote in a moment.
-    return type === "undecided" || bond?.status.isUnfit === true ? undefined : compatibility.isFit(bond);
+    return type === "undecided" || bond?.status.isUnfit === true ? undefined : compatibility.canApplyLog(bond);
   }
 
   #changeVoters(count: number, change: MembershipChange, appender: LeaderAppender, voterManager: VoterManager): void {

@@ -32,7 +32,7 @@ function view(change: Partial<GroupView>): GroupView {
     incarnation: INCARNATION,
     commit: 100,
     isLeaving: false,
-    isFit: () => true,
+    canVote: () => true,
     isVolatile: () => false,
     isDiscovered: () => true,
     maxVoters: 5,
@@ -201,9 +201,9 @@ describe("a leader knows for whom a vote is vacant", () => {
   });
 
   it("says nothing to a newcomer that has not told its machine yet", () => {
-    const isFit = (one: string): boolean | undefined => (one === peer("dan") ? undefined : true);
+    const canVote = (one: string): boolean | undefined => (one === peer("dan") ? undefined : true);
     const others = [...voters, seen("dan"), seen("eve")];
-    const given = { others, isFit, voters: [ada, bob].sort(), progress: [follower(bob)] };
+    const given = { others, canVote, voters: [ada, bob].sort(), progress: [follower(bob)] };
     equal(isVacant("dan", given), undefined);
     equal(isVacant("eve", given), true);
   });
@@ -257,7 +257,7 @@ describe("a leader knows for whom a vote is vacant", () => {
   it("for no observer, and for none that cannot take part", () => {
     const others = [seen("bob", { role: "voter" }), seen("dan"), seen("eve", { isEligible: false })];
     equal(isVacant("eve", { others }), false);
-    equal(isVacant("dan", { others, isFit: () => false }), false);
+    equal(isVacant("dan", { others, canVote: () => false }), false);
   });
 });
 

@@ -47,7 +47,7 @@ export interface GroupView {
   /** The number of members that found the group. */
   readonly expect?: number | undefined;
   /** True if the peer may vote, and its machine can apply all that the group agreed on. Undefined until both are known. */
-  isFit(peer: PeerId): boolean | undefined;
+  canVote(peer: PeerId): boolean | undefined;
   /** Undefined in a group without `require`. */
   readonly roles?: Pick<GroupRoles, "refuses"> | undefined;
   /** True while discovery finds the peer, which takes a killed process for gone after some 10 s. */
@@ -168,8 +168,8 @@ export class VoterManager {
    * Readers that are caught up, the most useful first. A peer whose former store still has a vote is among them. That store counts as dead and loses its
    * vote first, so that no peer ever has two.
    */
-  #readersOf({ others, incarnation, commit, voters, isFit }: GroupView): MemberId[] {
-    return candidatesOf({ others, incarnation, isFit })
+  #readersOf({ others, incarnation, commit, voters, canVote }: GroupView): MemberId[] {
+    return candidatesOf({ others, incarnation, canVote })
       .filter(({ status }) => status.role === "reader")
       .filter(({ peer }) => this.#isCaughtUp(peer, commit))
       .filter((seen) => !voters.includes(memberOf(seen)))
@@ -199,7 +199,7 @@ export class VoterManager {
     this.#isGrowing = hasRoomFor(spares.length);
     if (roles !== undefined || this.#barred.size > 0)
       this.#barred = new Set(view.others.map(({ peer }) => peer).filter((peer) => roles?.refuses("vote", peer)));
-    this.#unknown = new Set(view.others.map(({ peer }) => peer).filter((peer) => view.isFit(peer) === undefined));
+    this.#unknown = new Set(view.others.map(({ peer }) => peer).filter((peer) => view.canVote(peer) === undefined));
     this.#vacancies = new Set(candidates.filter((seen) => isVacant(memberOf(seen))).map(({ peer }) => peer));
   }
 
@@ -302,9 +302,9 @@ export class VoterManager {
 }
 
 /** Members that may get a vote. */
-function candidatesOf({ others, incarnation, isFit }: Pick<GroupView, "others" | "incarnation" | "isFit">) {
+function candidatesOf({ others, incarnation, canVote }: Pick<GroupView, "others" | "incarnation" | "canVote">) {
   return others.filter(({ peer, status }) => {
-    return status.incarnation === incarnation && status.isEligible && !status.isLeaving && isFit(peer) === true;
+    return status.incarnation === incarnation && status.isEligible && !status.isLeaving && canVote(peer) === true;
   });
 }
 
