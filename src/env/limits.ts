@@ -106,8 +106,8 @@ export const LIMITS = {
   ticketGraceMs: 30_000,
   /** A newcomer is judged within this time, or told to come again. A member of 988204b founds a group of its own after two seconds of silence. */
   judgeMsMax: 500,
-  /** The same at the entrance, for a peer that founds nothing while it waits. A link takes four verdicts, and each that is late costs a dial. */
-  judgeSlowlyMsMax: 2_000,
+  /** The entrance waits this long for a verdict on a newer peer, which founds nothing meanwhile. A link takes four verdicts, and each that is late costs a dial. */
+  entranceJudgeMsMax: 2_000,
   /** Peers on which one rule keeps a verdict. It is above `catalogEntriesMax`, and the rest is for strangers. */
   standingsMax: 16_384,
   /** Links of peers that are not admitted yet. The oldest one gives way. */

@@ -48,6 +48,9 @@ export class RoleProblems {
     const [serving] = bonds().refusedServing;
     if (serving !== undefined)
       return `${describe(serving)} serves group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, or leave the rule out until all have it`;
+    const [unheard] = bonds().refusedUnheard;
+    if (unheard !== undefined)
+      return `${describe(unheard)} may serve group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, or stop it`;
     const [undecided] = bonds().undecided;
     if (undecided === undefined) return undefined;
     return `group \`${group}\` waits until ${describe(undecided)} and this node have judged each other: if that takes long, their problems say why`;

@@ -1,10 +1,10 @@
 // Who gets into a network with `require`, and what the others learn. Numbers are those of the faults in the design of access.
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
-import { DISCOVERY_PROTOCOL, encodeTickets, FRAME } from "../../src/discovery/index.ts";
+import { DISCOVERY_PROTOCOL, encodeTickets, FRAME, TicketObjection } from "../../src/discovery/index.ts";
 import { LIMITS, silentLogger } from "../../src/env/index.ts";
 import { GROUP_PROTOCOL } from "../../src/groups/index.ts";
 import { hashBytes, Identity, secretsOf, UniqueId } from "../../src/identity/index.ts";
-import { defineStream, type Network } from "../../src/index.ts";
+import { defineStream, type Network, type TicketValidator } from "../../src/index.ts";
 import { createEndpoint, type LinkRefused } from "../../src/transport/index.ts";
 import { CLOSE, type Link } from "../../src/wire/index.ts";
 import { Counter, type Nodes, scenario } from "../groups/nodes.ts";
@@ -218,7 +218,7 @@ scenario("a validator that takes most of a second admits at the first dial", asy
 
 scenario("a validator that takes longer than the entrance waits admits at a later dial", async (nodes) => {
   const issuer = new Issuer(nodes);
-  issuer.delayMs = LIMITS.judgeSlowlyMsMax + 400;
+  issuer.delayMs = LIMITS.entranceJudgeMsMax + 400;
   const start = (name: string) => nodes.start(name, { ...issuer.member(), secret });
   await meet(nodes, [await start("ada"), await start("bob")], 10_000);
 });
@@ -300,3 +300,36 @@ scenario(
   },
   [1],
 );
+
+scenario("a slow validator that needs attributes admits without a secret", async (nodes) => {
+  const issuer = new Issuer(nodes);
+  issuer.delayMs = 900;
+  const start = (name: string): Promise<Network> => {
+    const plain = issuer.validator();
+    const validate: TicketValidator["validate"] = async (ticket, peer) => {
+      const end = await plain.validate(ticket, peer);
+      if (peer.attributes["role"] === undefined) throw new TicketObjection("it has no role");
+      return end;
+    };
+    return nodes.start(name, {
+      ...issuer.member(),
+      require: { ticket: { ...plain, validate } },
+      attributes: { role: "x" },
+    });
+  };
+  await meet(nodes, [await start("ada"), await start("bob")], 6_000);
+});
+
+scenario("a node whose ticket becomes valid between two dials shows a stranger no entry", async (nodes) => {
+  const issuer = new Issuer(nodes);
+  const plain = issuer.validator();
+  const validFromMs = nodes.nowMs() + 200;
+  const validate: TicketValidator["validate"] = (ticket, peer) => {
+    if (nodes.nowMs() < validFromMs) throw new TicketObjection("its ticket is not valid yet");
+    return plain.validate(ticket, peer);
+  };
+  const eve = await nodes.start("eve", { require: { where: () => true } });
+  await nodes.start("ada", { ...issuer.member(), require: { ticket: { ...plain, validate } } });
+  await nodes.sleep(3_000);
+  deepEqual([countersOf(eve).framesReceived, eve.status().peers], [0, 0]);
+});

@@ -215,3 +215,37 @@ scenario(
   },
   [1],
 );
+
+scenario("a new rule cuts a revoked peer that shows a ticket which nobody can judge", async (nodes) => {
+  const issuer = new Issuer(nodes);
+  const require = { ticket: issuer.validator() };
+  const [ada, bob] = [
+    await nodes.start("ada", { ...issuer.member(), require }),
+    await nodes.start("bob", issuer.member()),
+  ];
+  await meet(nodes, [ada, bob]);
+  issuer.isAway = true;
+  issuer.key = 2;
+  await bob.update({ tickets: (self) => issuer.ticket(self) });
+  await nodes.sleep(2_000);
+  issuer.revoked.add(bob.peerId);
+  await ada.update({ require: { ...require } });
+  await nodes.sleep(1_000);
+  equal(knows(ada, bob), false);
+});
+
+scenario("a peer that has left does not return by the admission of a former rule", async (nodes) => {
+  const [issuer, other] = [new Issuer(nodes), new Issuer(nodes)];
+  const secret = "a secret of this network";
+  const ada = await nodes.start("ada", { ...issuer.member(), secret });
+  const options = { tickets: issuer.member().tickets, identitySeed: new Uint8Array(32).fill(5), secret };
+  const bob = await nodes.start("bob", options);
+  await meet(nodes, [ada, bob]);
+  await bob.close();
+  await nodes.sleep(5_000);
+  other.isAway = true;
+  await ada.update({ require: { ticket: other.validator() } });
+  const again = await nodes.start("bob", options);
+  await nodes.sleep(10_000);
+  equal(knows(ada, again), false);
+});

@@ -1,6 +1,6 @@
-import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
+import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { THIS_CODE } from "../../src/groups/index.ts";
-import { Counter, counted, scenario } from "./nodes.ts";
+import { Counter, type Counters, counted, scenario } from "./nodes.ts";
 import { over, told } from "./problem-kit.ts";
 import {
   ALL,
@@ -181,3 +181,43 @@ scenario(
     equal((await ada.execute({ add: 1 })).result, 1);
   },
 );
+
+scenario(
+  "a newcomer founds no second group beside a member that it refuses, and that cannot judge it",
+  async (nodes) => {
+    const ticket = new BadgeValidator();
+    const ada = await member(nodes, "ada", [], { expect: 1, require: { ticket } }, { tickets: badge });
+    await ada.execute({ add: 7 });
+    ticket.isAway = true;
+    await member(nodes, "late", ALL, { expect: 1 }, { tickets: badge });
+    await nodes.sleep(70_000);
+    equal(inspected(nodes, "late").incarnation, undefined);
+  },
+);
+
+scenario(
+  "a deploy that swaps tag and rule in one step founds no second group, and says why it waits",
+  async (nodes) => {
+    const ada = await member(nodes, "ada", ["old"], { expect: 1, require: { tags: "old" } });
+    await ada.execute({ add: 7 });
+    const late = await member(nodes, "late", ["new"], { expect: 1, require: { tags: "new" } });
+    await nodes.sleep(70_000);
+    equal(inspected(nodes, "late").incarnation, undefined);
+    await told(nodes, "late", "waiting", /may serve group `counter`, and `require` of this node does not admit it/);
+    for (const name of ["ada", "late"]) retag(nodes, name, ["old", "new"]);
+    await nodes.within(10_000, late.when.online());
+    equal(await counted(late, "strong"), 7);
+  },
+);
+
+scenario("a refused node that may serve the group lets `recover` go on only with `force`", async (nodes) => {
+  const { ada } = (await founders(nodes, ["ada", "bob", "cyd"])) as { ada: Counters };
+  const out = await member(nodes, "out", ALL, { require: undefined });
+  await nodes.within(10_000, out.when.online());
+  retag(nodes, "out", []);
+  await nodes.sleep(10_000);
+  for (const name of ["bob", "cyd"]) nodes.kill(name);
+  await nodes.sleep(120_000);
+  await rejects(ada.recover({ acceptDataLoss: true }), { code: "recover-refused", message: /kept apart by `require`/ });
+  await ada.recover({ acceptDataLoss: true, force: true });
+});

@@ -64,7 +64,7 @@ for (const count of [1, 3, 5]) {
       );
       equal(await untilVoters(nodes, ada, names), count);
       equal(ada.isLeader, count === 1);
-      await member(nodes, "new", ALL, { expect: count });
+      await member(nodes, "new", ALL);
       equal(await untilVoters(nodes, ada, [...names.slice(1), "new"]), count);
       await over(nodes, "ada", "unfit-voter");
       deepEqual([ada.isLeader, (await ada.execute({ add: 1 })).result], [false, 1]);

@@ -28,7 +28,7 @@ interface Entrant {
   readonly link: Link;
   /** Copies of the frames that came so far. */
   readonly frames: { readonly kind: number; readonly payload: Uint8Array }[];
-  /** Sends a silent peer away. It begins anew with each verdict. */
+  /** Sends a silent peer away. It begins anew with each question. */
   timer: Timer;
   hasShownTickets: boolean;
   readonly onPassed: () => void;
@@ -158,7 +158,7 @@ export class Entrance {
     link.pause();
     entrant.timer.cancel();
     entrant.timer = this.#patienceWith(link);
-    const standing = decide(shown, knowsAdmission(link.features) ? LIMITS.judgeSlowlyMsMax : LIMITS.judgeMsMax);
+    const standing = decide(shown, knowsAdmission(link.features) ? LIMITS.entranceJudgeMsMax : LIMITS.judgeMsMax);
     if (isThenable(standing)) this.#init.scope.spawn(async () => onVerdict(await standing));
     else onVerdict(standing);
   }

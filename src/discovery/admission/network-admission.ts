@@ -1,4 +1,4 @@
-import { type Env, type Logger, type ProblemReporter, type Scope, whenAborted } from "../../env/index.ts";
+import { type Env, LIMITS, type Logger, type ProblemReporter, type Scope, whenAborted } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type Endpoint, type Gate, LinkRefused, RefusedPeers } from "../../transport/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../../wire/index.ts";
@@ -261,11 +261,15 @@ export class NetworkAdmission implements NetworkGate {
     const { local, env, logger } = this.#init;
     // Both verdicts are about one entry. After a renewal between them, an ended ticket would look like a rule that needs attributes.
     const { entry } = local;
-    const bare = await this.#bareStandings.decide(bareCredentials(entry.id, entry.tickets));
-    // The peer's rule is probably ours, and may need our attributes or tags to accept our tickets.
-    const whole = bare.type === "refused" ? judge(this.#standings.rule, entry, { clock: env.clock, logger }) : bare;
-    const needsEntry =
-      bare.type === "refused" && (await Promise.race([whole, link.closed.then(() => bare)])).type === "admitted";
+    const bare = bareCredentials(entry.id, entry.tickets);
+    const isRefused = (await this.#bareStandings.decide(bare, LIMITS.entranceJudgeMsMax)).type === "refused";
+    // The peer's rule is probably ours, and may need our attributes or tags to accept our tickets. A kept refusal may be a second old, and the
+    // tickets valid by now, so both verdicts are asked for anew.
+    const { rule } = this.#standings;
+    const context = { clock: env.clock, logger };
+    const asked = isRefused ? Promise.all([judge(withoutTags(rule), bare, context), judge(rule, entry, context)]) : [];
+    const [ofBare, ofEntry] = await Promise.race([asked, link.closed.then(() => [])]);
+    const needsEntry = ofBare?.type === "refused" && ofEntry?.type === "admitted";
     if (needsEntry) this.#sendEntry(link);
     else this.#sendTickets(link);
   }

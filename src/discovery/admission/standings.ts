@@ -54,8 +54,6 @@ interface Case {
   againMs: number;
   /** The `untilMs` at which the validators were asked again. They are asked once for each end. */
   askedAtEndMs: number | undefined;
-  /** The rule that admitted it last. */
-  admittedBy: AdmissionRule | undefined;
   /** Its admission ran out, and was not taken back. */
   hasLapsed: boolean;
   neededMs: number;
@@ -146,14 +144,17 @@ export class Standings {
 
   /** Asks about all peers again, by another rule or the same one. Resolves when all answers are in, or after `LIMITS.judgeMsMax`. */
   async replace(rule: AdmissionRule = this.#rule): Promise<void> {
-    if (rule !== this.#rule) {
+    const isNew = rule !== this.#rule;
+    if (isNew) {
       this.#rule = rule;
       this.#preparation.close();
       this.#preparation = this.#prepare();
     }
     for (const [id, held] of [...this.#cases]) {
-      // A newcomer that was sent away finds a late admission at its next dial. Strangers that have gone are not judged again.
-      if (!this.#init.isNeeded(id) && !isOpen(held) && held.standing.type !== "admitted") this.#cases.delete(id);
+      if (this.#init.isNeeded(id)) continue;
+      // A newcomer that was sent away finds a late admission at its next dial, unless that was by another rule. Strangers that have gone are not
+      // judged again.
+      if (isNew || (!isOpen(held) && held.standing.type !== "admitted")) this.#cases.delete(id);
     }
     await Promise.all([...this.#cases.values()].map((held) => this.#rejudge(held)));
   }
@@ -200,7 +201,6 @@ export class Standings {
       answered: 0,
       againMs: Number.POSITIVE_INFINITY,
       askedAtEndMs: undefined,
-      admittedBy: undefined,
       hasLapsed: false,
       neededMs: nowMs,
       waiters: new Set(),
@@ -235,9 +235,10 @@ export class Standings {
     if (isOpen(held)) await this.#answerOf(held);
     if (before.type !== "admitted" || before.tickets === undefined || held.standing !== before) return;
     // Another rule may need other tickets than those that the former one accepted.
-    if (held.admittedBy !== this.#rule) return;
+    const { tickets } = before;
+    if (!asList(this.#rule.ticket).every((one) => tickets.some((ticket) => ticket.class === one.class))) return;
     // The admission holds for want of a verdict. A revoked peer must not stay by showing a ticket that nobody can judge.
-    const basis = { ...held.shown, tickets: before.tickets };
+    const basis = { ...held.shown, tickets };
     if (areSameCredentials(basis, held.shown)) return;
     this.#judge(basis, (verdict) => verdict.type === "refused" && held.standing === before && this.#set(held, verdict));
   }
@@ -286,7 +287,6 @@ export class Standings {
   #set(held: Case, standing: Standing): void {
     const before = held.standing;
     held.standing = standing;
-    if (standing.type === "admitted") held.admittedBy = this.#rule;
     if (before.type === "admitted")
       held.hasLapsed = standing.type !== "admitted" && this.#init.env.clock.wallMs() >= before.untilMs;
     else held.hasLapsed &&= standing.type !== "admitted";

@@ -355,13 +355,7 @@ export class BootstrapAddresses {
     bootstrap.problem = fields.problem;
     // The problem `refused` says what to do then.
     if (isRefusedWith(cause, CLOSE.notAdmitted)) return this.#right(bootstrap);
-    const undecided = `this node and the one at bootstrap address ${bootstrap.text} cannot judge each other's tickets yet: the problem \`ticket\` of one of them says why; this node keeps trying`;
-    const text = isRefusedWith(cause, CLOSE.undecided)
-      ? undecided
-      : typeof bootstrap.item === "function"
-        ? `the function in \`bootstrap\` leads to nobody (${fields.problem}): mend it, or start a node where it says; this node keeps asking`
-        : `bootstrap address ${bootstrap.text} cannot be reached (${fields.problem}): start a node there, or mend \`bootstrap\`; this node keeps trying`;
-    this.#init.problems.begin("no-bootstrap", bootstrap.text, text, { quietMs: QUIET_MS });
+    this.#init.problems.begin("no-bootstrap", bootstrap.text, problemText(bootstrap, cause), { quietMs: QUIET_MS });
   }
 
   // ── Waits ──
@@ -446,6 +440,14 @@ export class BootstrapAddresses {
     const chosen = candidates[candidates.length > 1 ? env.random.below(candidates.length) : 0];
     if (chosen !== undefined) this.#dial(...chosen, true);
   }
+}
+
+function problemText({ item, text }: BootstrapItem, cause: unknown): string {
+  if (isRefusedWith(cause, CLOSE.undecided))
+    return `this node and the one at bootstrap address ${text} cannot judge each other's tickets yet: look for a slow validator, and for the problem \`ticket\` on both; this node keeps trying`;
+  return typeof item === "function"
+    ? `the function in \`bootstrap\` leads to nobody (${describeFailure(cause)}): mend it, or start a node where it says; this node keeps asking`
+    : `bootstrap address ${text} cannot be reached (${describeFailure(cause)}): start a node there, or mend \`bootstrap\`; this node keeps trying`;
 }
 
 function newItem(item: BootstrapItem["item"], place: number): BootstrapItem {

@@ -140,21 +140,27 @@ export class Bonds {
     return this.#o.isObserver;
   }
 
-  /** Advertised members without a connection whose first dial has not ended yet, or that a rule keeps apart from this one, though they may serve. */
+  /** Advertised members without a connection whose first dial has not ended yet, and those of `keptApart`. */
   get untried(): readonly PeerId[] {
     const ids = this.#observerPeers === undefined ? this.#wanted() : [...this.#attempts.keys()];
     const untried = ids.filter((id) => !this.#bonds.has(id) && this.#attempts.get(id)?.wasTried !== true);
-    return [...new Set([...untried, ...this.undecided, ...this.refusing, ...this.refusedServing])];
+    return [...new Set([...untried, ...this.keptApart])];
   }
 
-  /** Advertised members that have not judged this node yet, or that this node has not judged yet. A refused one counts until its hello is due. */
+  /** Members that a rule keeps apart from this node, and that may serve the group. */
+  get keptApart(): readonly PeerId[] {
+    return [...this.undecided, ...this.refusing, ...this.refusedServing, ...this.refusedUnheard];
+  }
+
+  /** Advertised members that have not judged this node yet, or that this node has not judged yet. */
   get undecided(): readonly PeerId[] {
-    const { roles, directory, group } = this.#o;
     const judging = [...this.#attempts].filter(([, { isJudging }]) => isJudging).map(([peer]) => peer);
-    if (!roles.has("member")) return judging;
-    const ids = directory.inGroup(group).map(({ id }) => id);
-    const ofType = (type: string): PeerId[] => ids.filter((id) => roles.standingOf("member", id).type === type);
-    return [...judging, ...ofType("undecided"), ...this.#refusals.unheard(ofType("refused"))];
+    return [...judging, ...this.#advertised("undecided")];
+  }
+
+  /** Advertised members that this node's `require` refuses, and that have not told whether they serve the group. No member dials an observer. */
+  get refusedUnheard(): readonly PeerId[] {
+    return this.#o.isObserver ? [] : this.#refusals.unheard(this.#advertised("refused"));
   }
 
   /** Members whose `require` has refused this node lately. */
@@ -211,14 +217,15 @@ export class Bonds {
 
   /** Decides on an incoming link. Its peer has proved before that it is in the network. @throws DecodeError */
   accept(hello: Hello, stream: ProvenLink): LinkDecision {
-    const refusal = this.#refusal(decodeHello(hello.payload), stream, "dial");
+    const said = decodeHello(hello.payload);
+    const refusal = this.#refusal(said, stream, "dial");
     const attempt = this.#attempts.get(stream.remoteId);
     if (refusal?.refuse === CLOSE.unknownPeer) {
       // An earlier version would take this member for absent at once. It repeats the dial for a while if the store seems to open.
       return (hello.features & GROUP_FEATURE.roles) === 0 ? { ...refusal, refuse: CLOSE.groupNotFound } : refusal;
     }
     if (refusal?.refuse === CLOSE.groupNotAllowed && stream.remoteId !== this.#o.selfId) {
-      const { isOpen, isEligible } = decodeHello(hello.payload).status;
+      const { isOpen, isEligible } = said.status;
       this.#refusals.onRefusedHello(stream.remoteId, isOpen && isEligible);
     }
     if (refusal !== undefined) {
@@ -227,7 +234,7 @@ export class Bonds {
       return refusal;
     }
     const bond = this.#bonds.get(stream.remoteId);
-    if (this.#isCrowded(stream.remoteId, decodeHello(hello.payload).status)) return CROWDED;
+    if (this.#isCrowded(stream.remoteId, said.status)) return CROWDED;
     if (this.#o.selfId < stream.remoteId) {
       const crossed = bond?.link.isInitiator === true && this.#ageMs(bond) < LIMITS.handshakeTimeoutMs;
       if (attempt?.controller !== undefined || crossed) {
@@ -286,6 +293,15 @@ export class Bonds {
     const observers = admitted(this.#observers);
     const later = observers.filter((id) => id > selfId);
     return [...members, ...later, ...observers.filter((id) => id < selfId)].slice(0, members.length + WITNESSES);
+  }
+
+  #advertised(standing: "undecided" | "refused"): readonly PeerId[] {
+    const { roles, directory, group } = this.#o;
+    if (!roles.has("member")) return [];
+    return directory
+      .inGroup(group)
+      .map(({ id }) => id)
+      .filter((id) => roles.standingOf("member", id).type === standing);
   }
 
   #isAdmitted(peer: PeerId): boolean {
@@ -445,7 +461,7 @@ export class Bonds {
     if (code === CLOSE.groupNotAllowed && by === "us") return;
     // An observer with a stricter rule must not keep the members from beginning.
     const isObserver = this.#o.directory.get(peer)?.groups.includes(this.#observers) === true;
-    if (close.code === CLOSE.groupNotAllowed && close.by === "peer" && !isObserver) this.#refusals.onRefusedBy(peer);
+    if (code === CLOSE.groupNotAllowed && by === "peer" && !isObserver) this.#refusals.onRefusedBy(peer);
     this.#handshake.report(peer, code, reason);
     if (code === CLOSE.groupStaleStore && by === "peer") this.#o.handlers.onDoubted(peer);
   }

@@ -317,13 +317,13 @@ export class Founder {
   }
 
   #view(): FoundingView {
-    const { untried, undecided, refusing, refusedServing } = this.#o.context.bonds;
+    const { untried, keptApart } = this.#o.context.bonds;
     return {
       self: this.#judged(this.#self()),
       expect: this.#o.expect,
       others: this.#others(),
       untried,
-      isKeptApart: undecided.length + refusing.length + refusedServing.length > 0,
+      isKeptApart: keptApart.length > 0,
       isSurroundingsKnown: this.#o.directory.isBootstrapped && untried.length === 0,
       guides: this.#o.directory.bootstrapPeers,
       discarded: this.#o.discard,

@@ -28,7 +28,7 @@ const REASONS: Readonly<Record<RecoverRefusal, string>> = {
   "newer-log": "a connected member has a newer log; recover there",
   recovered: "a connected member has already begun the group anew",
   "no-answer":
-    "no bootstrap address answered, or a member has not answered yet, so the others may be up; check, then use `force: true`, or `--force` in a shell",
+    "no bootstrap address answered, or a member has not answered yet or is kept apart by `require`, so the others may be up; check, then use `force: true`, or `--force` in a shell",
   observer: "an observer never votes, so no group begins with it",
   "no-log": "this member has no store of a group that is open",
   "no-snapshot": "the machine gives no snapshot that the group could begin with",

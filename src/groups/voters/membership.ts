@@ -26,7 +26,7 @@ export interface Succession {
   readonly unfit: ReadonlySet<MemberId>;
   /** The number of voters before a successor was added. */
   readonly votersBefore: number;
-  /** True if this leader has seen the successor come. Otherwise `votersBefore` is a guess. */
+  /** True if this leader has seen an odd number of voters. Otherwise `votersBefore` is a guess. */
   readonly isOwn?: boolean;
 }
 

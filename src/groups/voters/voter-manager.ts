@@ -44,7 +44,7 @@ export interface GroupView {
   /** The leader itself wants to leave. */
   readonly isLeaving: boolean;
   readonly maxVoters: number;
-  /** The number of members that found the group. */
+  /** The option `expect` of this leader. It is probably the number of founders. */
   readonly expect?: number | undefined;
   /** True if the peer may vote, and its machine can apply all that the group agreed on. Undefined until both are known. */
   canVote(peer: PeerId): boolean | undefined;
@@ -122,7 +122,7 @@ export class VoterManager {
       // A leader that finds an even number takes it for a succession that its predecessor began, unless the group was founded with as many.
       succession: view.roles && {
         unfit,
-        votersBefore: this.#oddCount ?? Math.max(view.voters.length - 1, view.expect ?? 0),
+        votersBefore: this.#oddCount ?? (view.voters.length === view.expect ? view.expect : view.voters.length - 1),
         isOwn: this.#oddCount !== undefined,
       },
     });
