@@ -1,16 +1,33 @@
-// npm test [-- [--update] [node options] [files or folders]]
+// npm test [-- [--update] [--long] [node options] [files or folders]]
 //
-// Without paths, runs every *.test.ts under src/ and test/, in order of their names. `--update` writes the snapshots anew.
+// Without paths, runs every *.test.ts under src/ and test/ but those of `LONG`, in order of their names. `--long` runs the others. `--update` writes
+// the snapshots anew.
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { join, resolve } from "node:path";
+import { join, resolve, sep } from "node:path";
 import { compileTests } from "./compile-tests.mjs";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
 import { runNode } from "./run.mjs";
 
+/** Exhaustive searches, random runs, and most tests with real processes. Without them `npm test` takes less than 10 minutes on two cores. */
+const LONG = [
+  "test/abuse",
+  "test/cli",
+  "test/collections/programs.test.ts",
+  "test/demo",
+  "test/e2e",
+  "test/examples",
+  "test/groups/many-groups.test.ts",
+  "test/house/package.test.ts",
+  "test/model",
+  "test/operate",
+  "test/random",
+  "test/stories",
+].map((path) => join(ROOT, path));
+
 const given = process.argv.slice(2);
 const paths = given.filter((argument) => !argument.startsWith("-"));
-const options = given.filter((argument) => argument.startsWith("-") && argument !== "--update");
+const options = given.filter((argument) => argument.startsWith("-") && !["--update", "--long"].includes(argument));
 const update = given.includes("--update");
 
 for (const path of paths) {
@@ -19,7 +36,11 @@ for (const path of paths) {
   process.exit(2);
 }
 const folders = paths.length > 0 ? paths.map((path) => resolve(path)) : [join(ROOT, "src"), join(ROOT, "test")];
-const files = folders.flatMap(testFiles).sort();
+const isLong = (file) => LONG.some((path) => file === path || file.startsWith(path + sep));
+const files = folders
+  .flatMap(testFiles)
+  .filter((file) => paths.length > 0 || isLong(file) === given.includes("--long"))
+  .sort();
 if (files.length === 0) {
   console.error("no *.test.ts file found");
   process.exit(2);
