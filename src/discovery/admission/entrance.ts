@@ -2,7 +2,7 @@ import { LIMITS, type Scope, type Timer } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
 import { LinkRefused } from "../../transport/index.ts";
 import { CLOSE, DecodeError, type Link, type LinkClose, type LinkHandlers } from "../../wire/index.ts";
-import { decodeSignedEntry, isKnownForm, peekEntry } from "../catalog/index.ts";
+import { decodeEntry, isKnownForm, peekEntry } from "../catalog/index.ts";
 import { decodeNews, decodeTickets, FEATURE, FRAME } from "../gossip/index.ts";
 import { bareCredentials, type Credentials, isThenable, type Standing } from "./verdict.ts";
 
@@ -137,12 +137,12 @@ export class Entrance {
     });
   }
 
-  /** The entries of strangers stay out of the cache of verified ones. @throws DecodeError */
+  /** TLS has proved that the entry comes from its peer. So only the catalog verifies the signature, after the admission. @throws DecodeError */
   #ownEntryIn({ remoteId }: Link, payload: Uint8Array): Credentials | undefined {
     const { network } = this.#init;
     for (const news of decodeNews(payload, network)) {
       if (news.type !== "entry" || !isKnownForm(news.bytes) || peekEntry(news.bytes).id !== remoteId) continue;
-      return decodeSignedEntry(news.bytes, news.signature, network).entry;
+      return decodeEntry(news.bytes, network);
     }
     return undefined;
   }

@@ -109,7 +109,8 @@ export function encodeEntry(entry: PeerEntry): Uint8Array {
   return writer.varint(1).varint(SECTION_NAME).bytes(name).finish();
 }
 
-function decodeEntry(bytes: Uint8Array, network: UniqueId): PeerEntry {
+/** Decodes an entry whose signature is not verified. @throws DecodeError */
+export function decodeEntry(bytes: Uint8Array, network: UniqueId): PeerEntry {
   const reader = new ByteReader(bytes);
   if (reader.u8() !== FORM) throw new DecodeError("an entry of an unknown form");
   if (reader.id() !== network) throw new DecodeError("another network's entry");

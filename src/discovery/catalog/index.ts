@@ -4,6 +4,7 @@ export { answerDigest, type DigestItem, type DigestRange, openDigest, splitRange
 export {
   attributesBytes,
   checkDeparture,
+  decodeEntry,
   decodeSignedEntry,
   differOnlyInUpdate,
   isKnownForm,

@@ -11,6 +11,9 @@ export interface ParsedCertificate extends CertificateFields {
   readonly key: KeyObject | undefined;
 }
 
+/** The issuers whose signature of a certificate was verified. It helps for certificates that are kept: roots and intermediates. */
+const signers = new WeakMap<ParsedCertificate, WeakSet<ParsedCertificate>>();
+
 /** @throws DecodeError */
 export function readCertificate(der: Uint8Array): ParsedCertificate {
   const fields = readFields(der);
@@ -34,8 +37,11 @@ export function isSignedBy(certificate: ParsedCertificate, issuer: ParsedCertifi
   const { scheme, signed, signature } = certificate;
   const { key } = issuer;
   if (key === undefined || scheme === undefined || scheme.keyType !== key.asymmetricKeyType) return false;
+  if (signers.get(certificate)?.has(issuer) === true) return true;
   const padding = scheme.isPss ? { padding: constants.RSA_PKCS1_PSS_PADDING } : {};
-  return namesIssuer(certificate, issuer) && verify(scheme.hash, signed, { key, ...padding }, signature);
+  if (!namesIssuer(certificate, issuer) || !verify(scheme.hash, signed, { key, ...padding }, signature)) return false;
+  signers.set(certificate, (signers.get(certificate) ?? new WeakSet()).add(issuer));
+  return true;
 }
 
 function soundKeyOf({ jwk }: CertificateFields): KeyObject | undefined {

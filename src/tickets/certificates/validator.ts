@@ -1,4 +1,4 @@
-import { type Ticket, TicketObjection, type TicketValidator } from "../../discovery/index.ts";
+import { TicketObjection, type TicketValidator } from "../../discovery/index.ts";
 import { checkFields, type OneOrMore, type Options, runningEnv } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";
@@ -6,6 +6,7 @@ import { CLOCK_TOLERANCE_MS, checkOptionalTexts } from "../values.ts";
 import { readCertificate } from "./certificate.ts";
 import { type CertificatePath, endOfChain, flawOfLeaf } from "./chain.ts";
 import { type CertificateFields, readFields } from "./fields.ts";
+import { Intermediates } from "./intermediates.ts";
 import { CERTIFICATE_CLASS, type CertificateProof, decodeProof, isProofFor } from "./proof.ts";
 import { rootReader, type TrustedRoots } from "./roots.ts";
 
@@ -27,9 +28,10 @@ export function certificateValidator(
   checkFields(rule, "rule", ["roots", "names"], { ca: "it is called `roots`" });
   const readRoots = rootReader(rule.roots);
   const names = checkOptionalTexts("names", rule.names);
+  const intermediates = new Intermediates();
   return {
     class: CERTIFICATE_CLASS,
-    validate: (ticket, peer) => validate(ticket, peer.id, names, readRoots),
+    validate: (ticket, peer) => validate(decode(ticket.data, intermediates), peer.id, names, readRoots),
     async prepare() {
       const { failure } = readRoots();
       if (failure !== undefined) throw failure;
@@ -42,14 +44,18 @@ export function certificateValidator(
   };
 }
 
+interface Decoded {
+  readonly proof: CertificateProof;
+  readonly chain: CertificatePath;
+}
+
 function validate(
-  ticket: Ticket,
+  { proof, chain }: Decoded,
   peer: PeerId,
   names: readonly string[] | undefined,
   readRoots: () => TrustedRoots,
 ): Date {
   const nowMs = runningEnv().clock.wallMs();
-  const { proof, chain } = decode(ticket.data);
   const [leaf] = chain;
   const flaw = flawOfLeaf(leaf, nowMs);
   if (flaw !== undefined) throw new TicketObjection(`its certificate ${flaw}`);
@@ -65,10 +71,13 @@ function validate(
   return new Date(Math.min(endMs, proof.untilMs) + CLOCK_TOLERANCE_MS);
 }
 
-function decode(data: Uint8Array): { readonly proof: CertificateProof; readonly chain: CertificatePath } {
+function decode(data: Uint8Array, intermediates: Intermediates): Decoded {
   try {
     const proof = decodeProof(data);
-    return { proof, chain: [readCertificate(proof.leaf), ...proof.intermediates.map(readCertificate)] };
+    return {
+      proof,
+      chain: [readCertificate(proof.leaf), ...proof.intermediates.map((der) => intermediates.read(der))],
+    };
   } catch (cause) {
     throw cause instanceof DecodeError ? new TicketObjection("its certificate cannot be read", { cause }) : cause;
   }
