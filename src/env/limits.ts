@@ -106,7 +106,7 @@ export const LIMITS = {
   ticketGraceMs: 30_000,
   /** A newcomer is judged within this time, or told to come again. A member of 988204b founds a group of its own after two seconds of silence. */
   judgeMsMax: 500,
-  /** The entrance waits this long for a verdict on a newer peer, which founds nothing meanwhile. A link takes four verdicts, and each that is late costs a dial. */
+  /** The entrance waits this long for a verdict on a peer with the feature `admission`, which founds nothing meanwhile. A link takes four verdicts, and each that is late costs a dial. */
   entranceJudgeMsMax: 2_000,
   /** Peers on which one rule keeps a verdict. It is above `catalogEntriesMax`, and the rest is for strangers. */
   standingsMax: 16_384,

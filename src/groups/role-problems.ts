@@ -50,7 +50,7 @@ export class RoleProblems {
       return `${describe(serving)} serves group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, or leave the rule out until all have it`;
     const [unheard] = bonds().refusedUnheard;
     if (unheard !== undefined)
-      return `${describe(unheard)} may serve group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, or stop it`;
+      return `${describe(unheard)} may serve group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, stop it, or keep it out of the network by \`require\``;
     const [undecided] = bonds().undecided;
     if (undecided === undefined) return undefined;
     return `group \`${group}\` waits until ${describe(undecided)} and this node have judged each other: if that takes long, their problems say why`;

@@ -5,7 +5,7 @@ import { type ByteStream, CLOSE, type Link, type LinkClose, type LinkProofs } fr
 const EXPORT_LABEL = "mosaik network";
 /** Peers that have proved only a forgotten secret are cut one after the other, so that they do not all dial again at once. */
 const CUTS = { firstMs: 500, everyMs: 100, lastMs: 30_000 };
-/** A peer that has refused all our proofs is not dialled for this time for each of them, however many groups and streams want it. */
+/** A peer that has refused all our proofs is not dialled for a while, this long for each proof, however many groups and streams want it. */
 const REST_PER_PROOF_MS = 500;
 
 export interface LinkSecretsInit {

@@ -1,6 +1,7 @@
 // `network.update`: secrets, rules, tickets and addresses. Numbers are those of the faults in the design of access.
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { defineStream, type Network, type Ticket } from "../../src/index.ts";
+import { TicketObjection } from "../../src/discovery/index.ts";
+import { defineStream, type Network, type Ticket, type TicketValidator, UniqueId } from "../../src/index.ts";
 import { Counter, scenario } from "../groups/nodes.ts";
 import { over, told } from "../groups/problem-kit.ts";
 import { countersOf, Issuer, knows, linksWith, meet, ticking } from "./kit.ts";
@@ -248,4 +249,24 @@ scenario("a peer that has left does not return by the admission of a former rule
   const again = await nodes.start("bob", options);
   await nodes.sleep(10_000);
   equal(knows(ada, again), false);
+});
+
+scenario("a change of the issuer cuts no peer that shows both tickets, while the new keys are away", async (nodes) => {
+  const ticketClass = UniqueId.from("one class, as all tokens have");
+  const tickets = [1, 2].map((issuer) => ({ class: ticketClass, data: Uint8Array.of(issuer) }));
+  const validatorOf = (issuer: number, isAway: boolean): TicketValidator => ({
+    class: ticketClass,
+    validate({ data }) {
+      if (data[0] !== issuer) throw new TicketObjection("its token is of another issuer");
+      if (isAway) throw new TicketObjection("the key server does not answer", { isUndecided: true });
+      return undefined;
+    },
+  });
+  const secret = "a secret of this network";
+  const ada = await nodes.start("ada", { secret, tickets, require: { ticket: validatorOf(1, false) } });
+  await meet(nodes, [ada, await nodes.start("bob", { secret, tickets })]);
+  const { linksDown } = countersOf(ada);
+  await ada.update({ require: { ticket: validatorOf(2, true) } });
+  await nodes.sleep(10_000);
+  deepEqual([ada.status().peers, countersOf(ada).linksDown], [1, linksDown]);
 });

@@ -54,6 +54,8 @@ interface Case {
   againMs: number;
   /** The `untilMs` at which the validators were asked again. They are asked once for each end. */
   askedAtEndMs: number | undefined;
+  /** The rule that admitted it last. */
+  admittedBy: AdmissionRule | undefined;
   /** Its admission ran out, and was not taken back. */
   hasLapsed: boolean;
   neededMs: number;
@@ -152,9 +154,9 @@ export class Standings {
     }
     for (const [id, held] of [...this.#cases]) {
       if (this.#init.isNeeded(id)) continue;
-      // A newcomer that was sent away finds a late admission at its next dial, unless that was by another rule. Strangers that have gone are not
-      // judged again.
-      if (isNew || (!isOpen(held) && held.standing.type !== "admitted")) this.#cases.delete(id);
+      // A late admission is kept for the newcomer's next dial, but a new rule discards it. Strangers that have gone are not judged again.
+      const isKept = held.standing.type === "admitted" ? !isNew : isOpen(held);
+      if (!isKept) this.#cases.delete(id);
     }
     await Promise.all([...this.#cases.values()].map((held) => this.#rejudge(held)));
   }
@@ -201,6 +203,7 @@ export class Standings {
       answered: 0,
       againMs: Number.POSITIVE_INFINITY,
       askedAtEndMs: undefined,
+      admittedBy: undefined,
       hasLapsed: false,
       neededMs: nowMs,
       waiters: new Set(),
@@ -234,11 +237,10 @@ export class Standings {
     this.#ask(held, { hasGrace: false });
     if (isOpen(held)) await this.#answerOf(held);
     if (before.type !== "admitted" || before.tickets === undefined || held.standing !== before) return;
-    // Another rule may need other tickets than those that the former one accepted.
-    const { tickets } = before;
-    if (!asList(this.#rule.ticket).every((one) => tickets.some((ticket) => ticket.class === one.class))) return;
+    // A new validator may need another ticket than the one that admitted the peer.
+    if (!asList(this.#rule.ticket).every((one) => asList(held.admittedBy?.ticket).includes(one))) return;
     // The admission holds for want of a verdict. A revoked peer must not stay by showing a ticket that nobody can judge.
-    const basis = { ...held.shown, tickets };
+    const basis = { ...held.shown, tickets: before.tickets };
     if (areSameCredentials(basis, held.shown)) return;
     this.#judge(basis, (verdict) => verdict.type === "refused" && held.standing === before && this.#set(held, verdict));
   }
@@ -287,6 +289,7 @@ export class Standings {
   #set(held: Case, standing: Standing): void {
     const before = held.standing;
     held.standing = standing;
+    if (standing.type === "admitted") held.admittedBy = this.#rule;
     if (before.type === "admitted")
       held.hasLapsed = standing.type !== "admitted" && this.#init.env.clock.wallMs() >= before.untilMs;
     else held.hasLapsed &&= standing.type !== "admitted";

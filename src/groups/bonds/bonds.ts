@@ -30,7 +30,7 @@ const RETRY_MAX_MS = 5_000;
  */
 const RETRY_OPENING_MS = 100;
 const RETRIES_OPENING_MAX = 20;
-/** A member that has not judged this node yet is dialled again this often with the usual back-off, before a dial counts as failed. */
+/** A member that has not judged this node yet is dialled again up to this many times, with the usual back-off, before a dial counts as failed. */
 const RETRIES_JUDGING_MAX = 5;
 /** A member without an incarnation asks this many observers whether the group exists already. */
 const WITNESSES = 2;
@@ -158,7 +158,7 @@ export class Bonds {
     return [...judging, ...this.#advertised("undecided")];
   }
 
-  /** Advertised members that this node's `require` refuses, and that have not told whether they serve the group. No member dials an observer. */
+  /** Advertised members that this node's `require` refuses, and that have not told whether they serve the group. No member dials an observer, so it would wait for ever. */
   get refusedUnheard(): readonly PeerId[] {
     return this.#o.isObserver ? [] : this.#refusals.unheard(this.#advertised("refused"));
   }
@@ -228,6 +228,8 @@ export class Bonds {
       const { isOpen, isEligible } = said.status;
       this.#refusals.onRefusedHello(stream.remoteId, isOpen && isEligible);
     }
+    // Whoever lacks the secret serves no group that this node could join.
+    if (refusal?.refuse === CLOSE.groupInvalidProof) this.#refusals.onRefusedHello(stream.remoteId, false);
     if (refusal !== undefined) {
       // A dial to this peer would fail for the same reason, so founding need not wait for one.
       if (attempt !== undefined) attempt.wasTried ||= refusal.refuse !== CLOSE.groupNotFound;

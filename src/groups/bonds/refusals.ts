@@ -1,7 +1,7 @@
 import { type Clock, LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 
-/** A refusal counts for this long. The other member may be restarting, and the group exists all the same. */
+/** A refusal or a hello counts for this long. The other member may be restarting, and the group exists all the same. */
 const REFUSED_US = 60_000_000;
 
 /** Members that a rule keeps apart from this node. While one of them may serve the group, this node must not found it. */

@@ -237,7 +237,7 @@ export class Founder {
     this.#unjudged = undefined;
     // The founder may not know of the member that has refused this one, and that may serve the group.
     if (standings.includes("refused") || bonds.refusing.length + bonds.refusedServing.length > 0) return;
-    if (standings.includes("undecided") || bonds.undecided.length > 0) this.#unjudged = entry;
+    if (standings.includes("undecided") || bonds.keptApart.length > 0) this.#unjudged = entry;
     if (this.#unjudged !== undefined) return;
     if (this.isRestoring) {
       if (!this.#declined.includes(incarnation)) this.#declined = [...this.#declined, incarnation].slice(-LEFT_MAX);

@@ -11,7 +11,7 @@ export interface ParsedCertificate extends CertificateFields {
   readonly key: KeyObject | undefined;
 }
 
-/** The issuers whose signature of a certificate was verified. It helps for certificates that are kept: roots and intermediates. */
+/** Caches verified signatures, so a kept intermediate is verified once for each issuer. */
 const signers = new WeakMap<ParsedCertificate, WeakSet<ParsedCertificate>>();
 
 /** @throws DecodeError */
