@@ -9,7 +9,7 @@ import { compileTests } from "./compile-tests.mjs";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
 import { runNode } from "./run.mjs";
 
-/** Exhaustive searches, random runs, and most tests with real processes. Without them `npm test` takes less than 10 minutes on two cores. */
+/** Exhaustive searches, random runs, and most tests with real processes. They take as long as all the others. */
 const LONG = [
   "test/abuse",
   "test/cli",
