@@ -126,7 +126,7 @@ export class Standings {
     return held.standing;
   }
 
-  /** As `show`, for a peer that waits at the entrance. An old refusal is judged again. Resolves within `withinMs`. */
+  /** Judges a peer that waits at the entrance, as `show` does. An old refusal is judged again. Resolves within `withinMs`. */
   decide(shown: Credentials, withinMs: number = LIMITS.judgeMsMax): Standing | Promise<Standing> {
     this.show(shown);
     const held = this.#cases.get(shown.id);

@@ -228,7 +228,7 @@ export class Bonds {
       const { isOpen, isEligible } = said.status;
       this.#refusals.onRefusedHello(stream.remoteId, isOpen && isEligible);
     }
-    // Whoever lacks the secret serves no group that this node could join.
+    // A peer without the secret serves no group that this node could join.
     if (refusal?.refuse === CLOSE.groupInvalidProof) this.#refusals.onRefusedHello(stream.remoteId, false);
     if (refusal !== undefined) {
       // A dial to this peer would fail for the same reason, so founding need not wait for one.

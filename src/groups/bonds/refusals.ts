@@ -26,7 +26,7 @@ export class Refusals {
     return this.#recent(this.#servingUs);
   }
 
-  /** Those of the refused members that have not said hello lately. Only a hello tells whether a member serves the group. */
+  /** Returns the refused members that have not said hello lately. Only a hello tells whether a member serves the group. */
   unheard(refused: readonly PeerId[]): readonly PeerId[] {
     const heard = new Set(this.#recent(this.#heardUs));
     return refused.filter((peer) => !heard.has(peer));

@@ -100,7 +100,7 @@ export class AccessModel {
     return this.#bySecret(running, peer, lateMs + SECRET_CUT_MS) ?? this.#byRule(node, peer, lateMs);
   }
 
-  /** As `exclusionOf`, whatever secrets the two have. */
+  /** Says why the rule alone keeps the peer out. A dialler cannot know yet which secrets the peer has. */
   exclusionByRuleOf(node: SimulatedNode, peer: PeerId): Exclusion | undefined {
     return this.#byRule(node, peer, this.#lateMsOf(this.#processOf(node)));
   }
