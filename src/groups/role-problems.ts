@@ -1,7 +1,7 @@
 import type { GroupProblems } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { type GroupRole, type GroupRoles, RULE_BIT } from "./access/index.ts";
-import { type Bond, type Bonds, GROUP_FEATURE } from "./bonds/index.ts";
+import { type Bond, type Bonds, GROUP_FEATURE, type KeptApart } from "./bonds/index.ts";
 import { peerOf } from "./entries/index.ts";
 import type { RaftNode } from "./node/index.ts";
 
@@ -42,18 +42,8 @@ export class RoleProblems {
     const { roles, selfId, group, bonds, describe } = this.#o;
     const own = roles.standingOf("member", selfId);
     if (own.type === "refused") return this.#notAdmitted(own.reason);
-    const [refusing] = bonds().refusing;
-    if (refusing !== undefined)
-      return `${describe(refusing)} does not admit this node to group \`${group}\`: its problems say which ticket or tag this node lacks`;
-    const [serving] = bonds().refusedServing;
-    if (serving !== undefined)
-      return `${describe(serving)} serves group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, or leave the rule out until all have it`;
-    const [unheard] = bonds().refusedUnheard;
-    if (unheard !== undefined)
-      return `${describe(unheard)} may serve group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, stop it, or keep it out of the network by \`require\``;
-    const [undecided] = bonds().undecided;
-    if (undecided === undefined) return undefined;
-    return `group \`${group}\` waits until ${describe(undecided)} and this node have judged each other: if that takes long, their problems say why`;
+    const [first] = bonds().keptApart;
+    return first && whyApart(first, describe(first.peer), group);
   }
 
   /** Updates the problems. Called once a second. */
@@ -112,5 +102,18 @@ export class RoleProblems {
       const text = `group \`${group}\` does not enforce ${options}, since voter ${describe(bond.peer)} ${mend}`;
       return [[bond.peer, text]];
     });
+  }
+}
+
+function whyApart({ why }: KeptApart, who: string, group: string): string {
+  switch (why) {
+    case "refusing":
+      return `${who} does not admit this node to group \`${group}\`: its problems say which ticket or tag this node lacks`;
+    case "serving":
+      return `${who} serves group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, or leave the rule out until all have it`;
+    case "unheard":
+      return `${who} may serve group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, stop it, or keep it out of the network by \`require\``;
+    case "undecided":
+      return `group \`${group}\` waits until ${who} and this node have judged each other: if that takes long, their problems say why`;
   }
 }

@@ -59,7 +59,7 @@ export function foundingChoices(state: State, self: number, expect: number): rea
       self: own,
       expect,
       others,
-      untried: [],
+      awaited: [],
       isSurroundingsKnown: true,
       guides: [],
       extinct,

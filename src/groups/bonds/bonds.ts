@@ -1,4 +1,4 @@
-import type { PeerDirectory } from "../../discovery/index.ts";
+import { backoffMs, type PeerDirectory } from "../../discovery/index.ts";
 import { type Env, LIMITS, type Timer, withAnySignal } from "../../env/index.ts";
 import type { PeerId, UniqueId } from "../../identity/index.ts";
 import { DialError, type Endpoint, LinkRefused } from "../../transport/index.ts";
@@ -10,7 +10,7 @@ import { type BondHello, decodeHello } from "./frames.ts";
 import { BondHandshake, type BondHandshakeOptions, type BondRefusal } from "./handshake.ts";
 import { MemberVersions } from "./member-versions.ts";
 import { ObserverPeers, observersOf } from "./observer-peers.ts";
-import { Refusals } from "./refusals.ts";
+import { type KeptApart, Refusals } from "./refusals.ts";
 import { GROUP_FEATURE, type SharedLinks } from "./shared-links.ts";
 import { isSameProgress, isSameStatus, type MemberStatus } from "./status.ts";
 import { KnownStores } from "./store-history.ts";
@@ -23,12 +23,11 @@ const HIGHER_ID_WAITS_MS = 300;
  * as much as any other.
  */
 const DIALLING_WAITS_MS = 2_000;
-const RETRY_FIRST_MS = 100;
-const RETRY_MAX_MS = 5_000;
+const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 /**
  * A member whose store is still opening is dialled again within this time, up to `RETRIES_OPENING_MAX` times. After that the usual back-off applies.
  */
-const RETRY_OPENING_MS = 100;
+const RETRY_OPENING_MS = { firstMs: 100, maxMs: 100 };
 const RETRIES_OPENING_MAX = 20;
 /** A member that has not judged this node yet is dialled again up to this many times, with the usual back-off, before a dial counts as failed. */
 const RETRIES_JUDGING_MAX = 5;
@@ -140,37 +139,20 @@ export class Bonds {
     return this.#o.isObserver;
   }
 
-  /** Advertised members without a connection whose first dial has not ended yet, and those of `keptApart`. */
-  get untried(): readonly PeerId[] {
+  /** Members that a founder must wait for: those whose first dial has not ended yet, and those of `keptApart`. */
+  get awaited(): readonly PeerId[] {
     const ids = this.#observerPeers === undefined ? this.#wanted() : [...this.#attempts.keys()];
     const untried = ids.filter((id) => !this.#bonds.has(id) && this.#attempts.get(id)?.wasTried !== true);
-    return [...new Set([...untried, ...this.keptApart])];
+    return [...new Set([...untried, ...this.keptApart.map(({ peer }) => peer)])];
   }
 
-  /** Members that a rule keeps apart from this node, and that may serve the group. */
-  get keptApart(): readonly PeerId[] {
-    return [...this.undecided, ...this.refusing, ...this.refusedServing, ...this.refusedUnheard];
-  }
-
-  /** Advertised members that have not judged this node yet, or that this node has not judged yet. */
-  get undecided(): readonly PeerId[] {
+  /** Members that a rule keeps apart from this node, and that may serve the group. Those with the surest reason come first. */
+  get keptApart(): readonly KeptApart[] {
+    // No member dials an observer, so it would wait for ever for the hello of a refused one.
+    const refused = this.#o.isObserver ? [] : this.#advertised("refused");
     const judging = [...this.#attempts].filter(([, { isJudging }]) => isJudging).map(([peer]) => peer);
-    return [...judging, ...this.#advertised("undecided")];
-  }
-
-  /** Advertised members that this node's `require` refuses, and that have not told whether they serve the group. No member dials an observer, so it would wait for ever. */
-  get refusedUnheard(): readonly PeerId[] {
-    return this.#o.isObserver ? [] : this.#refusals.unheard(this.#advertised("refused"));
-  }
-
-  /** Members whose `require` has refused this node lately. */
-  get refusing(): readonly PeerId[] {
-    return this.#refusals.refusing;
-  }
-
-  /** Members that this node's `require` refuses, and that serve the group without it. */
-  get refusedServing(): readonly PeerId[] {
-    return this.#refusals.serving;
+    const undecided = [...judging, ...this.#advertised("undecided")];
+    return [...this.#refusals.keptApart(refused), ...undecided.map((peer) => ({ peer, why: "undecided" }) as const)];
   }
 
   /** Disconnects the members that `require` does not admit any more, and reports those that it keeps out. @param peer - default: all */
@@ -435,14 +417,15 @@ export class Bonds {
     // The peer may lack this node's entry, which its rule needs.
     if (attempt.isJudging) this.#o.directory.introduce(peer);
     const isOpening = error instanceof LinkRefused && error.close.code === CLOSE.groupNotFound;
-    if (isOpening && ++attempt.absences <= RETRIES_OPENING_MAX) return this.#armWithin(peer, attempt, RETRY_OPENING_MS);
+    if (isOpening && ++attempt.absences <= RETRIES_OPENING_MAX)
+      return this.#backOff(peer, attempt, attempt.absences, RETRY_OPENING_MS);
     if (attempt.isJudging && ++attempt.absences <= RETRIES_JUDGING_MAX)
-      return this.#armWithin(peer, attempt, backoffMs(attempt.absences));
+      return this.#backOff(peer, attempt, attempt.absences);
     attempt.failures++;
     attempt.wasTried = true;
     if (error instanceof LinkRefused) this.#onRefused(peer, error.close);
     if (this.#observerPeers !== undefined) this.#giveUp(peer, error, this.#observerPeers);
-    else this.#armWithin(peer, attempt, backoffMs(attempt.failures));
+    else this.#backOff(peer, attempt, attempt.failures);
     this.#o.handlers.onAttempted(peer, error);
   }
 
@@ -453,8 +436,8 @@ export class Bonds {
     this.refresh();
   }
 
-  #armWithin(peer: PeerId, attempt: DialState, ceilingMs: number): void {
-    this.#arm(peer, attempt, ceilingMs / 2 + this.#o.env.random.below(Math.ceil(ceilingMs / 2) + 1));
+  #backOff(peer: PeerId, attempt: DialState, failures: number, bounds = RETRY_MS): void {
+    this.#arm(peer, attempt, backoffMs(this.#o.env.random, failures, bounds));
   }
 
   #onRefused(peer: PeerId, close: LinkClose): void {
@@ -553,10 +536,6 @@ export class StatusSender {
     if (this.#told !== undefined && !isSameProgress(status, this.#told)) this.#told = undefined;
     this.sendChanges(status);
   }
-}
-
-function backoffMs(failures: number): number {
-  return Math.min(RETRY_MAX_MS, RETRY_FIRST_MS * 2 ** Math.min(failures - 1, 10));
 }
 
 function turnAway(link: Link, code: number, reason: string): void {

@@ -4,6 +4,17 @@ import type { PeerId } from "../../identity/index.ts";
 /** A refusal or a hello counts for this long. The other member may be restarting, and the group exists all the same. */
 const REFUSED_US = 60_000_000;
 
+export interface KeptApart {
+  readonly peer: PeerId;
+  /**
+   * - `refusing`: its `require` has refused this node lately.
+   * - `serving`: this node has refused it lately, and its group has begun.
+   * - `unheard`: this node refuses it, and it has not said hello lately. Only a hello tells whether a member serves the group.
+   * - `undecided`: one of the two has not judged the other yet.
+   */
+  readonly why: "refusing" | "serving" | "unheard" | "undecided";
+}
+
 /** Members that a rule keeps apart from this node. While one of them may serve the group, this node must not found it. */
 export class Refusals {
   readonly #clock: Clock;
@@ -16,20 +27,14 @@ export class Refusals {
     this.#clock = clock;
   }
 
-  /** Members whose `require` has refused this node lately. */
-  get refusing(): readonly PeerId[] {
-    return this.#recent(this.#refusingUs);
-  }
-
-  /** Members that this node has refused lately, and whose group has begun. */
-  get serving(): readonly PeerId[] {
-    return this.#recent(this.#servingUs);
-  }
-
-  /** Returns the refused members that have not said hello lately. Only a hello tells whether a member serves the group. */
-  unheard(refused: readonly PeerId[]): readonly PeerId[] {
+  /** @param refused - the advertised members that this node refuses */
+  keptApart(refused: readonly PeerId[]): readonly KeptApart[] {
     const heard = new Set(this.#recent(this.#heardUs));
-    return refused.filter((peer) => !heard.has(peer));
+    return [
+      ...this.#recent(this.#refusingUs).map((peer): KeptApart => ({ peer, why: "refusing" })),
+      ...this.#recent(this.#servingUs).map((peer): KeptApart => ({ peer, why: "serving" })),
+      ...refused.filter((peer) => !heard.has(peer)).map((peer): KeptApart => ({ peer, why: "unheard" })),
+    ];
   }
 
   onRefusedBy(peer: PeerId): void {

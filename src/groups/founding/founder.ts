@@ -236,8 +236,9 @@ export class Founder {
     const standings = voters.map((voter) => roles.standingOf("vote", peerOf(voter)).type);
     this.#unjudged = undefined;
     // The founder may not know of the member that has refused this one, and that may serve the group.
-    if (standings.includes("refused") || bonds.refusing.length + bonds.refusedServing.length > 0) return;
-    if (standings.includes("undecided") || bonds.keptApart.length > 0) this.#unjudged = entry;
+    const apart = bonds.keptApart.map(({ why }) => why);
+    if (standings.includes("refused") || apart.includes("refusing") || apart.includes("serving")) return;
+    if (standings.includes("undecided") || apart.length > 0) this.#unjudged = entry;
     if (this.#unjudged !== undefined) return;
     if (this.isRestoring) {
       if (!this.#declined.includes(incarnation)) this.#declined = [...this.#declined, incarnation].slice(-LEFT_MAX);
@@ -317,14 +318,14 @@ export class Founder {
   }
 
   #view(): FoundingView {
-    const { untried, keptApart } = this.#o.context.bonds;
+    const { awaited, keptApart } = this.#o.context.bonds;
     return {
       self: this.#judged(this.#self()),
       expect: this.#o.expect,
       others: this.#others(),
-      untried,
+      awaited,
       isKeptApart: keptApart.length > 0,
-      isSurroundingsKnown: this.#o.directory.isBootstrapped && untried.length === 0,
+      isSurroundingsKnown: this.#o.directory.isBootstrapped && awaited.length === 0,
       guides: this.#o.directory.bootstrapPeers,
       discarded: this.#o.discard,
       extinct: this.#extinct,
@@ -349,7 +350,7 @@ export class Founder {
   #follow(storage: Storage, incarnation: IncarnationId): void {
     this.#followingSinceUs ??= this.#nowUs();
     const { bonds, groupId } = this.#o.context;
-    const { untried } = bonds;
+    const { awaited } = bonds;
     const { directory } = this.#o;
     // A dial that was refused because another one crossed it is no answer yet.
     const isAwaited = (peer: PeerId): boolean =>
@@ -360,7 +361,7 @@ export class Founder {
     const areGuidesKnown = isGuided || (directory.isBootstrapped && !guides.some(isAwaited));
     // The operator gave it up for another one, whose members may just not be connected yet.
     const isAnotherAwaited = !areGuidesKnown || incarnation === this.#o.discard;
-    const waitMs = isAnotherAwaited ? GUIDES_WAIT_MS : untried.length > 0 ? LOOK_AROUND_MS : 0;
+    const waitMs = isAnotherAwaited ? GUIDES_WAIT_MS : awaited.length > 0 ? LOOK_AROUND_MS : 0;
     const leftMs = waitMs - (this.#nowUs() - this.#followingSinceUs) / 1_000;
     if (leftMs <= 0) this.#bind(storage, incarnation, [], this.#termMaxIn(incarnation));
     else this.#timer = this.#o.context.scope.after(leftMs, () => this.evaluate());

@@ -18,7 +18,7 @@ export interface FoundingView {
   /** All connected members, in any order. */
   readonly others: readonly Seen[];
   /** Members that discovery knows, and that may still connect. */
-  readonly untried: readonly PeerId[];
+  readonly awaited: readonly PeerId[];
   /** A member has refused this one, or one of the two has not judged the other yet. That member may serve the group. Default: false. */
   readonly isKeptApart?: boolean;
   /** A bootstrap address answered (or there is none), and each known member was connected or refused. A lone founder waits for this. */
@@ -83,7 +83,7 @@ export function decideFounding(view: FoundingView): FoundingStep {
   if (free.length < view.expect) return { type: "wait" };
   // A member with a lower id that has an incarnation already may be about to name this one, so it counts too.
   const eligible = [view.self, ...view.others.filter(({ status }) => status.isEligible)];
-  const rank = rankOf(view.self, eligible) + view.untried.filter((peer) => peer < view.self.peer).length;
+  const rank = rankOf(view.self, eligible) + view.awaited.filter((peer) => peer < view.self.peer).length;
   const founders = free.slice(0, view.expect);
   // A founder votes. If it is not among the lowest ids, it takes the place of the last one.
   const voters = founders.includes(view.self) ? founders : [...founders.slice(0, -1), view.self];
@@ -94,9 +94,9 @@ export function decideFounding(view: FoundingView): FoundingStep {
  * True if so many founders are connected that they would have seen an existing group. All others wait for a member with a backup, so it must not wait for a
  * bootstrap address that leads to nobody.
  */
-function areFoundersHere({ others, untried, declined }: FoundingView, expect: number, free: number): boolean {
+function areFoundersHere({ others, awaited, declined }: FoundingView, expect: number, free: number): boolean {
   const bound = others.filter(({ status }) => isDeclined(status, declined)).length;
-  return untried.length === 0 && free + bound >= expect;
+  return awaited.length === 0 && free + bound >= expect;
 }
 
 /**

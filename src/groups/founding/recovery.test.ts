@@ -62,7 +62,7 @@ class Bench {
     networkId: peer("network"),
     runtime,
     compatibility: { own: { format: LOG_FORMAT } },
-    bonds: { untried: [] },
+    bonds: { awaited: [] },
     roles: NO_ROLES,
     isLeaving: () => false,
   } as unknown as MemberContext;

@@ -169,14 +169,14 @@ export class Recovery {
           return raftNode;
       }
       if (nowUs >= deadlineUs && isLoaded() && force === "no-answer") return this.#recoverable(false);
-      if (nowUs >= deadlineUs) throw isLoaded() ? refused("no-answer", context.bonds.untried) : refused("no-log");
+      if (nowUs >= deadlineUs) throw isLoaded() ? refused("no-answer", context.bonds.awaited) : refused("no-log");
       await context.scope.sleep(LOOK_EVERY_MS, signal);
     }
   }
 
   /** True once a bootstrap address answered (or there is none), and each known member was connected or refused. */
   get #isSurroundingsKnown(): boolean {
-    return this.#o.directory.isBootstrapped && this.#o.context.bonds.untried.length === 0;
+    return this.#o.directory.isBootstrapped && this.#o.context.bonds.awaited.length === 0;
   }
 
   /** @throws `recover-refused`, `not-allowed`; the reason of the member's end */
