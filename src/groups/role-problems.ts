@@ -112,7 +112,7 @@ function whyApart({ why }: KeptApart, who: string, group: string): string {
     case "serving":
       return `${who} serves group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, or leave the rule out until all have it`;
     case "unheard":
-      return `${who} may serve group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, stop it, or keep it out of the network by \`require\``;
+      return `${who} may serve group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, or stop it if it is a stray node`;
     case "undecided":
       return `group \`${group}\` waits until ${who} and this node have judged each other: if that takes long, their problems say why`;
   }

@@ -2,7 +2,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { TicketObjection } from "../../src/discovery/index.ts";
 import { defineStream, type Network, type Ticket, type TicketValidator, UniqueId } from "../../src/index.ts";
-import { Counter, scenario } from "../groups/nodes.ts";
+import { Counter, type Nodes, scenario } from "../groups/nodes.ts";
 import { over, told } from "../groups/problem-kit.ts";
 import { countersOf, Issuer, knows, linksWith, meet, ticking } from "./kit.ts";
 
@@ -269,4 +269,38 @@ scenario("a change of the issuer cuts no peer that shows both tickets, while the
   await ada.update({ require: { ticket: validatorOf(2, true) } });
   await nodes.sleep(10_000);
   deepEqual([ada.status().peers, countersOf(ada).linksDown], [1, linksDown]);
+});
+
+/** `ada` has admitted `bob`, who now shows a ticket of a key that no validator can fetch. */
+async function showUnjudgeableTicket(nodes: Nodes) {
+  const issuer = new Issuer(nodes);
+  const [validator, another] = [issuer.validator(), issuer.validator()];
+  const ada = await nodes.start("ada", { ...issuer.member(), require: { ticket: validator } });
+  const bob = await nodes.start("bob", issuer.member());
+  await meet(nodes, [ada, bob]);
+  await another.prepare?.();
+  issuer.isAway = true;
+  issuer.key = 2;
+  await bob.update({ tickets: (self) => issuer.ticket(self) });
+  await nodes.sleep(2_000);
+  return { issuer, validator, another, ada, bob };
+}
+
+scenario("a revoked peer with a ticket that nobody can judge is cut when the validator is replaced", async (nodes) => {
+  const { issuer, another, ada, bob } = await showUnjudgeableTicket(nodes);
+  issuer.revoked.add(bob.peerId);
+  await ada.update({ require: { ticket: another } });
+  await nodes.sleep(1_000);
+  equal(knows(ada, bob), false);
+});
+
+scenario("a revoked peer with a ticket that nobody can judge is cut after a validator was added", async (nodes) => {
+  const { issuer, validator, another, ada, bob } = await showUnjudgeableTicket(nodes);
+  await ada.update({ require: { ticket: [validator, another] } });
+  await nodes.sleep(10_000);
+  equal(knows(ada, bob), true);
+  issuer.revoked.add(bob.peerId);
+  await ada.update({});
+  await nodes.sleep(1_000);
+  equal(knows(ada, bob), false);
 });

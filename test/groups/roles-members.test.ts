@@ -1,6 +1,5 @@
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { THIS_CODE } from "../../src/groups/index.ts";
-import type { Peer } from "../../src/index.ts";
 import { Counter, type Counters, counted, scenario } from "./nodes.ts";
 import { over, told } from "./problem-kit.ts";
 import {
@@ -221,21 +220,4 @@ scenario("a refused node that may serve the group lets `recover` go on only with
   await nodes.sleep(120_000);
   await rejects(ada.recover({ acceptDataLoss: true }), { code: "recover-refused", message: /kept apart by `require`/ });
   await ada.recover({ acceptDataLoss: true, force: true });
-});
-
-scenario("a refused node without the group's secret does not keep the group from beginning", async (nodes) => {
-  await member(nodes, "eve", [], { require: undefined, secret: "not the secret of this group" });
-  const ada = await member(nodes, "ada", ALL, { expect: 1, secret: "the secret of this group" });
-  await nodes.within(15_000, ada.execute({ add: 1 }));
-});
-
-scenario("a node accepts no genesis beside a refused member that its founder does not see", async (nodes) => {
-  await (await member(nodes, "old", ["old"], { expect: 1, require: { tags: "old" } })).execute({ add: 7 });
-  const options = { expect: 2, require: { tags: "new" } };
-  await member(nodes, "bob", ["new"], options);
-  await nodes.sleep(1_000);
-  const blind = { bootstrap: "10.0.0.2:7000", require: { where: (peer: Peer) => !peer.tags.has("old") } };
-  await member(nodes, "cyd", ["new"], options, blind);
-  await nodes.sleep(30_000);
-  equal(inspected(nodes, "bob").incarnation, undefined);
 });

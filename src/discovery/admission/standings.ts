@@ -54,7 +54,7 @@ interface Case {
   againMs: number;
   /** The `untilMs` at which the validators were asked again. They are asked once for each end. */
   askedAtEndMs: number | undefined;
-  /** The rule that admitted it last. */
+  /** The rule that admitted the peer last. */
   admittedBy: AdmissionRule | undefined;
   /** Its admission ran out, and was not taken back. */
   hasLapsed: boolean;
@@ -237,12 +237,13 @@ export class Standings {
     this.#ask(held, { hasGrace: false });
     if (isOpen(held)) await this.#answerOf(held);
     if (before.type !== "admitted" || before.tickets === undefined || held.standing !== before) return;
-    // A new validator may need another ticket than the one that admitted the peer.
-    if (!asList(this.#rule.ticket).every((one) => asList(held.admittedBy?.ticket).includes(one))) return;
     // The admission holds for want of a verdict. A revoked peer must not stay by showing a ticket that nobody can judge.
     const basis = { ...held.shown, tickets: before.tickets };
     if (areSameCredentials(basis, held.shown)) return;
-    this.#judge(basis, (verdict) => verdict.type === "refused" && held.standing === before && this.#set(held, verdict));
+    // The validators that accepted these tickets are asked, since a new one may need another of the peer's tickets.
+    this.#judge({ ticket: held.admittedBy?.ticket }, basis, (verdict) => {
+      if (verdict.type === "refused" && held.standing === before) this.#set(held, verdict);
+    });
   }
 
   #ask(held: Case, { hasGrace } = { hasGrace: true }): void {
@@ -252,15 +253,17 @@ export class Standings {
     const question = { number: held.question.number + 1, about: shown, sinceMs: this.#nowMs };
     held.question = question;
     // The answer to an earlier question counts, too. Updates may come faster than a validator answers.
-    this.#judge(shown, (verdict) => question.number > held.answered && this.#settle(held, question, verdict, hasGrace));
+    this.#judge(this.#rule, shown, (verdict) => {
+      if (question.number > held.answered) this.#settle(held, question, verdict, hasGrace);
+    });
   }
 
-  /** Calls back with the verdict, at once if the validators allow it. A verdict of a rule that was replaced meanwhile is dropped. */
-  #judge(shown: Credentials, onVerdict: (verdict: Standing) => unknown): void {
+  /** Calls back with the verdict, at once if the validators allow it. The verdict is dropped if the rule was replaced meanwhile. */
+  #judge(by: AdmissionRule, shown: Credentials, onVerdict: (verdict: Standing) => void): void {
     const { env, logger, scope } = this.#init;
     const rule = this.#rule;
-    const verdict = isRestrictive(rule) ? judge(rule, shown, { clock: env.clock, logger }) : ADMITTED;
-    if (!isThenable(verdict)) return void onVerdict(verdict);
+    const verdict = isRestrictive(by) ? judge(by, shown, { clock: env.clock, logger }) : ADMITTED;
+    if (!isThenable(verdict)) return onVerdict(verdict);
     // Not a task of the scope, since a scope waits for its tasks, and a validator may never answer.
     void Promise.resolve(verdict).then((later) =>
       scope.after(0, () => rule === this.#rule && !this.#isClosed && onVerdict(later)),

@@ -29,8 +29,11 @@ const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
  */
 const RETRY_OPENING_MS = { firstMs: 100, maxMs: 100 };
 const RETRIES_OPENING_MAX = 20;
-/** A member that has not judged this node yet is dialled again up to this many times, with the usual back-off, before a dial counts as failed. */
-const RETRIES_JUDGING_MAX = 5;
+/**
+ * A member that has not judged this node yet, or whose own dial crossed ours, is dialled again up to this many times, with the usual back-off. Only then
+ * a dial counts as failed, since a lone founder would begin a second group.
+ */
+const RETRIES_UNANSWERED_MAX = 5;
 /** A member without an incarnation asks this many observers whether the group exists already. */
 const WITNESSES = 2;
 
@@ -43,7 +46,7 @@ export type LinkDecision = { readonly payload: Uint8Array } | BondRefusal;
 
 interface DialState {
   failures: number;
-  /** Refusals of a peer that advertises the group, but has not opened its store yet, has not judged this node yet, or has left. */
+  /** Refusals of a peer that advertises the group, but has not opened its store yet, has not judged this node yet, is dialling, or has left. */
   absences: number;
   timer: Timer | undefined;
   controller: AbortController | undefined;
@@ -148,7 +151,7 @@ export class Bonds {
 
   /** Members that a rule keeps apart from this node, and that may serve the group. Those with the surest reason come first. */
   get keptApart(): readonly KeptApart[] {
-    // No member dials an observer, so it would wait for ever for the hello of a refused one.
+    // No member dials an observer, so an observer would wait for ever for the hello of a refused member.
     const refused = this.#o.isObserver ? [] : this.#advertised("refused");
     const judging = [...this.#attempts].filter(([, { isJudging }]) => isJudging).map(([peer]) => peer);
     const undecided = [...judging, ...this.#advertised("undecided")];
@@ -210,11 +213,11 @@ export class Bonds {
       const { isOpen, isEligible } = said.status;
       this.#refusals.onRefusedHello(stream.remoteId, isOpen && isEligible);
     }
-    // A peer without the secret serves no group that this node could join.
-    if (refusal?.refuse === CLOSE.groupInvalidProof) this.#refusals.onRefusedHello(stream.remoteId, false);
     if (refusal !== undefined) {
-      // A dial to this peer would fail for the same reason, so founding need not wait for one.
-      if (attempt !== undefined) attempt.wasTried ||= refusal.refuse !== CLOSE.groupNotFound;
+      // A dial to this peer would fail for the same reason, so founding need not wait for one. But its store may still open, and a hello proves
+      // only one of its secrets.
+      const mayPass = refusal.refuse === CLOSE.groupNotFound || refusal.refuse === CLOSE.groupInvalidProof;
+      if (attempt !== undefined) attempt.wasTried ||= !mayPass;
       return refusal;
     }
     const bond = this.#bonds.get(stream.remoteId);
@@ -413,13 +416,13 @@ export class Bonds {
   }
 
   #onDialFailed(peer: PeerId, attempt: DialState, error: DialError | LinkRefused | DecodeError): void {
-    attempt.isJudging = error instanceof LinkRefused && error.close.code === CLOSE.unknownPeer;
+    const code = error instanceof LinkRefused ? error.close.code : undefined;
+    attempt.isJudging = code === CLOSE.unknownPeer;
     // The peer may lack this node's entry, which its rule needs.
     if (attempt.isJudging) this.#o.directory.introduce(peer);
-    const isOpening = error instanceof LinkRefused && error.close.code === CLOSE.groupNotFound;
-    if (isOpening && ++attempt.absences <= RETRIES_OPENING_MAX)
+    if (code === CLOSE.groupNotFound && ++attempt.absences <= RETRIES_OPENING_MAX)
       return this.#backOff(peer, attempt, attempt.absences, RETRY_OPENING_MS);
-    if (attempt.isJudging && ++attempt.absences <= RETRIES_JUDGING_MAX)
+    if ((attempt.isJudging || code === CLOSE.groupAlreadyBonded) && ++attempt.absences <= RETRIES_UNANSWERED_MAX)
       return this.#backOff(peer, attempt, attempt.absences);
     attempt.failures++;
     attempt.wasTried = true;

@@ -79,8 +79,8 @@ export class Founder {
   #extinct: readonly IncarnationId[] = [];
   /** Incarnations that named this member while it had a backup to restore. */
   #declined: readonly IncarnationId[] = [];
-  /** A first entry that names this member, and waits until the rules have judged all members. */
-  #unjudged: Entry | undefined;
+  /** A first entry that names this member. It waits until the rules have judged all members, and those that they admit have answered. */
+  #held: Entry | undefined;
   /** The incarnations of the last warning that the bootstrap addresses lead to two groups. */
   #undecided = "";
   /** Since then a lone leader sees free members, and no other incarnation. */
@@ -189,8 +189,8 @@ export class Founder {
     if (this.#storage === undefined || this.#isBusy || this.#o.context.scope.isClosed) return;
     this.merging.update();
     if (this.#imported !== undefined && this.#refuseImport()) return;
-    const offered = this.#unjudged;
-    this.#unjudged = undefined;
+    const offered = this.#held;
+    this.#held = undefined;
     if (offered !== undefined) this.onGenesis(offered);
     if (this.#isBusy) return;
     if (this.#raftNode !== undefined) this.#giveUpIfLost(this.#raftNode);
@@ -234,12 +234,14 @@ export class Founder {
     if (!voters.includes(memberId(this.#o.context.selfId, storage.storeId))) return;
     const { roles, bonds } = this.#o.context;
     const standings = voters.map((voter) => roles.standingOf("vote", peerOf(voter)).type);
-    this.#unjudged = undefined;
+    this.#held = undefined;
     // The founder may not know of the member that has refused this one, and that may serve the group.
     const apart = bonds.keptApart.map(({ why }) => why);
     if (standings.includes("refused") || apart.includes("refusing") || apart.includes("serving")) return;
-    if (standings.includes("undecided") || apart.length > 0) this.#unjudged = entry;
-    if (this.#unjudged !== undefined) return;
+    // A member that was admitted just now may serve the group, and is not connected yet.
+    const isAnotherAwaited = roles.has("member") && (bonds.awaited.length > 0 || this.#decide().type === "follow");
+    if (standings.includes("undecided") || isAnotherAwaited) this.#held = entry;
+    if (this.#held !== undefined) return;
     if (this.isRestoring) {
       if (!this.#declined.includes(incarnation)) this.#declined = [...this.#declined, incarnation].slice(-LEFT_MAX);
       return this.evaluate();

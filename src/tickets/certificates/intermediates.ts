@@ -4,7 +4,7 @@ import { type ParsedCertificate, readCertificate } from "./certificate.ts";
 const KEPT_MAX = 16;
 
 /**
- * Keeps the latest intermediates as they were parsed, since most peers show the same ones. That saves a third of a check. It keeps no verdict: times
+ * Keeps the latest intermediates as they were parsed, since most peers show the same ones. The cache saves a third of a check. It keeps no verdict: times
  * and roots are looked at for each ticket.
  */
 export class Intermediates {

@@ -1,0 +1,73 @@
+// No group begins beside a member that may serve it, whatever rule or secret keeps the two apart.
+import { deepEqual, equal } from "node:assert/strict";
+import type { Peer } from "../../src/index.ts";
+import { type Nodes, scenario } from "./nodes.ts";
+import { ALL, idOf, inspected, member, retag } from "./roles-kit.ts";
+
+const [OLD, NEXT] = ["the old secret of this group", "the next secret of this group"];
+
+/** `old` serves the group, and refuses `bob`, who refuses it too. `cyd` does not see `old`, and offers `bob` a genesis. */
+async function offerGenesis(nodes: Nodes) {
+  await (await member(nodes, "old", ["old"], { expect: 1, require: { tags: "old" } })).execute({ add: 7 });
+  const options = { expect: 2, require: { tags: "new" } };
+  const bob = await member(nodes, "bob", ["new"], options);
+  await nodes.sleep(1_000);
+  const oldId = idOf(nodes, "old");
+  const blind = { bootstrap: "10.0.0.2:7000", require: { where: (peer: Peer) => peer.id !== oldId } };
+  await member(nodes, "cyd", ["new"], options, blind);
+  await nodes.sleep(30_000);
+  return bob;
+}
+
+scenario("a node accepts no genesis beside a refused member that its founder does not see", async (nodes) => {
+  await offerGenesis(nodes);
+  equal(inspected(nodes, "bob").incarnation, undefined);
+});
+
+scenario("a node accepts no genesis when it admits a member that still refuses it", async (nodes) => {
+  await offerGenesis(nodes);
+  retag(nodes, "old", ["old", "new"]);
+  await nodes.sleep(30_000);
+  equal(inspected(nodes, "bob").incarnation, undefined);
+});
+
+scenario("a node that holds a genesis follows the serving member once they admit each other", async (nodes) => {
+  const bob = await offerGenesis(nodes);
+  for (const name of ["bob", "old"]) retag(nodes, name, ["old", "new"]);
+  equal((await nodes.within(30_000, bob.execute({ add: 100 }))).result, 107);
+});
+
+/** `ada` serves the group, and proves the next secret before the old one. All messages take this much longer from now on. */
+async function serveInRotation(nodes: Nodes, slownessMs: number): Promise<void> {
+  await (await member(nodes, "ada", [], { expect: 1, require: undefined, secret: [NEXT, OLD] })).execute({ add: 7 });
+  nodes.slownessUs = slownessMs * 1_000;
+}
+
+scenario(
+  "newcomers found nothing between the two proofs of a refused member that rotates its secret",
+  async (nodes) => {
+    await serveInRotation(nodes, 300);
+    for (const name of ["bob", "cyd"]) await member(nodes, name, ALL, { expect: 2, secret: OLD });
+    await nodes.sleep(30_000);
+    deepEqual([inspected(nodes, "bob").incarnation, inspected(nodes, "cyd").incarnation], [undefined, undefined]);
+  },
+  [1, 2, 3, 4],
+);
+
+scenario(
+  "a lone founder with the old secret waits for a distant member whose first proof and dial have crossed its own",
+  async (nodes) => {
+    await serveInRotation(nodes, 600);
+    const bob = await member(nodes, "bob", [], { expect: 1, require: undefined, secret: OLD });
+    await nodes.within(60_000, bob.when.online());
+    equal(inspected(nodes, "bob").incarnation, inspected(nodes, "ada").incarnation);
+  },
+  [1, 2, 3, 4],
+);
+
+scenario("a deploy that adds a rule and a secret in one step founds no second group", async (nodes) => {
+  await (await member(nodes, "ada", [], { expect: 1, require: undefined })).execute({ add: 7 });
+  await member(nodes, "bob", ALL, { expect: 1, secret: OLD });
+  await nodes.sleep(30_000);
+  equal(inspected(nodes, "bob").incarnation, undefined);
+});
