@@ -1,4 +1,4 @@
-/** Measures what admission costs: the check of one ticket beside `jose`, and new links with `require` beside links without. */
+/** Measures what admission costs: the check of one ticket beside `jose` and beside its signature alone, and new links with `require` beside links without. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,9 +7,12 @@ import { type Case, measure, type Plan, type Row, WrongResult } from "./harness.
 import type { Hosts, Part } from "./hosts.ts";
 
 export const JOSE = "jose";
+const BARE = "node:crypto";
 const CERTIFICATE = "certificate";
 /** The target of each kind of ticket, in microseconds a check. */
 const CHECK_US = { HS256: 200, RS256: 200, PS256: 200, ES256: 200, EdDSA: 200, ES384: 1_500, [CERTIFICATE]: 1_500 };
+/** Most of a check of these is the verification of the signature, which no validator can make faster. */
+const CURVE_KINDS = ["ES256", "EdDSA", "ES384"];
 const LINK_KINDS = ["RS256", "EdDSA", CERTIFICATE];
 const CHECKS_MS = { usual: 1_000, quick: 50 };
 const LINKS = { usual: 100, quick: 10 };
@@ -23,7 +26,12 @@ export async function* access(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
     for (const [kind, targetUs] of Object.entries(CHECK_US)) {
       if (!isChosen(`check-${kind}`, "one-process", kind !== CERTIFICATE)) continue;
       const checks = await hosts.start().make("access", "Checks", { kind, folder });
-      yield await warmAndMeasure(checkCase(plan, kind, checks, targetUs), plan);
+      const what = checkCase(plan, kind, checks, targetUs);
+      yield await warmAndMeasure(what, plan);
+      if (CURVE_KINDS.includes(kind) && plan.peer === undefined) {
+        const peer = (): Promise<number> => checks.call("signature", durationOf(plan));
+        yield await warmAndMeasure({ ...what, peerName: BARE, target: undefined, peer }, plan);
+      }
       await hosts.stop();
     }
     for (const kind of LINK_KINDS) {
@@ -49,8 +57,10 @@ async function warmAndMeasure(what: Case, plan: Plan): Promise<Row> {
   return measure(what, plan.repeats);
 }
 
+const durationOf = (plan: Plan): number => (plan.isQuick ? CHECKS_MS.quick : CHECKS_MS.usual);
+
 function checkCase(plan: Plan, kind: string, checks: Part, targetUs: number): Case {
-  const durationMs = plan.isQuick ? CHECKS_MS.quick : CHECKS_MS.usual;
+  const durationMs = durationOf(plan);
   return {
     ...{ bench: "access", case: `check-${kind}`, metric: "check of one ticket", unit: "us", better: "lower" },
     ...{ layout: "one-process", peerName: kind === CERTIFICATE ? "the target" : JOSE, target: { ours: targetUs } },

@@ -1,5 +1,5 @@
 // Tickets of one kind: their checks, and nodes that require them of each other.
-import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes } from "node:crypto";
+import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, verify } from "node:crypto";
 import { join } from "node:path";
 import { importJWK, jwtVerify } from "jose";
 import { built, medianOf } from "./measure.mjs";
@@ -80,6 +80,19 @@ export class Checks {
     const check = ({ ticket, peer }) =>
       jwtVerify(ticket.data, key, { issuer: ISSUER, subject: SUBJECT, audience: `mosaik:${peer.id}` });
     return this.#median(check, durationMs);
+  }
+
+  /** Verifies the signatures of a curve, and reads nothing of the tokens. */
+  signature(durationMs) {
+    const { publicKey } = this.#scheme;
+    const key = { key: createPublicKey({ key: publicKey, format: "jwk" }), dsaEncoding: "ieee-p1363" };
+    const hash = publicKey.alg === "EdDSA" ? null : publicKey.alg.replace("ES", "sha");
+    return this.#median(({ ticket }) => {
+      const token = Buffer.from(ticket.data);
+      const end = token.lastIndexOf(".");
+      if (!verify(hash, token.subarray(0, end), key, Buffer.from(token.toString("latin1", end + 1), "base64url")))
+        throw new Error("a wrong signature");
+    }, durationMs);
   }
 
   #median(check, durationMs) {

@@ -228,6 +228,8 @@ export class DiscoveryDriver implements LinkTableOwner {
       // A peer of 988204b takes only some codes for a refusal. After any other one it dials again at once, for ever.
       void link.close(isWanted ? CLOSE.protocolViolation : CLOSE.overloaded, "not welcome");
     }
+    // A dialler at the entrance waits for our entry. It judges that one while this node verifies the dialler's.
+    if (!link.isInitiator && this.admission.isRequired) this.links.flushTo(link.remoteId);
     release();
   }
 

@@ -106,6 +106,10 @@ export class FramedLink implements Link, ChannelSink {
     if (this.#onProofs !== undefined) this.#channel.send(KIND.proofs, proofs);
   }
 
+  flush(): void {
+    this.#channel.flush();
+  }
+
   pause(): void {
     assert(this.#handlers !== undefined, "a link is started before it is paused");
     this.#channel.pause();

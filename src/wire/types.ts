@@ -121,6 +121,8 @@ export interface Link {
   sendEncoded(frame: Uint8Array, tail?: Uint8Array): boolean;
   /** Sends further proofs of secrets, which the peer gets in `LinkProofs.onLater`. Does nothing for a peer of 988204b. */
   sendProofs(proofs: Uint8Array): void;
+  /** Writes the frames that were sent in this turn now, and not at its end. */
+  flush(): void;
   /** Bytes of all frames sent since the link began, headers included. */
   readonly sentBytes: number;
   /** The part of `sentBytes` that has not left yet. 0 once the link is closed. */

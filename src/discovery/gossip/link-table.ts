@@ -129,6 +129,14 @@ export class LinkTable {
     this.#hurried.add(neighbour);
   }
 
+  /** Writes what is pending for a neighbour now, and not at the end of the turn. */
+  flushTo(id: PeerId): void {
+    const neighbour = this.#neighbours.get(id);
+    if (neighbour === undefined) return;
+    this.#flushOne(neighbour);
+    neighbour.link.flush();
+  }
+
   /**
    * Sends the newest record of peer `id` to all neighbours except that peer and `from`.
    *

@@ -1,4 +1,4 @@
-import { TicketObjection, type TicketValidator } from "../../discovery/index.ts";
+import { type Ticket, TicketObjection, type TicketValidator } from "../../discovery/index.ts";
 import { checkFields, type OneOrMore, type Options, runningEnv } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";
@@ -29,15 +29,21 @@ export function certificateValidator(
   const readRoots = rootReader(rule.roots);
   const names = checkOptionalTexts("names", rule.names);
   const intermediates = new Intermediates();
+  // `describe` follows each admission, and would parse the same leaf again.
+  const leaves = new WeakMap<Ticket, CertificateFields>();
   return {
     class: CERTIFICATE_CLASS,
-    validate: (ticket, peer) => validate(decode(ticket.data, intermediates), peer.id, names, readRoots),
+    validate(ticket, peer) {
+      const decoded = decode(ticket.data, intermediates);
+      leaves.set(ticket, decoded.chain[0]);
+      return validate(decoded, peer.id, names, readRoots);
+    },
     async prepare() {
       const { failure } = readRoots();
       if (failure !== undefined) throw failure;
     },
     describe(ticket) {
-      const leaf = readFields(decodeProof(ticket.data).leaf);
+      const leaf = leaves.get(ticket) ?? readFields(decodeProof(ticket.data).leaf);
       const name = names?.find((one) => hasName(leaf, one)) ?? leaf.uris[0] ?? leaf.dnsNames[0] ?? leaf.commonName;
       return name === undefined ? "a certificate" : `a certificate for ${name}`;
     },
