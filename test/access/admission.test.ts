@@ -1,6 +1,13 @@
 // Who gets into a network with `require`, and what the others learn. Numbers are those of the faults in the design of access.
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
-import { DISCOVERY_PROTOCOL, encodeTickets, FRAME, TicketObjection } from "../../src/discovery/index.ts";
+import {
+  DISCOVERY_PROTOCOL,
+  encodeNews,
+  encodeTickets,
+  FRAME,
+  LocalEntry,
+  TicketObjection,
+} from "../../src/discovery/index.ts";
 import { LIMITS, silentLogger } from "../../src/env/index.ts";
 import { GROUP_PROTOCOL } from "../../src/groups/index.ts";
 import { hashBytes, Identity, secretsOf, UniqueId } from "../../src/identity/index.ts";
@@ -52,7 +59,7 @@ function byHand(
       () => undefined,
       ({ close }: LinkRefused) => close,
     );
-  return { id: identity.peerId, endpoint, frames, dial, refusal };
+  return { id: identity.peerId, identity, endpoint, frames, dial, refusal };
 }
 
 for (const [title, given] of [
@@ -143,6 +150,24 @@ scenario("a stranger that stays silent or talks on is sent away, and hears nothi
   equal((await talking.closed).code, CLOSE.protocolViolation);
   equal((await nodes.within(6_000, silent.closed)).code, CLOSE.overloaded);
   deepEqual(stranger.frames, []);
+});
+
+scenario("a peer with a valid ticket is listed only if its entry has the right signature", async (nodes) => {
+  const issuer = new Issuer(nodes);
+  const ada = await nodes.start("ada", issuer.member());
+  const { id, identity, dial } = byHand(nodes);
+  const content = { tickets: [issuer.ticket(id)], addresses: [OUTSIDE] };
+  const startMs = nodes.world.env("hand").clock.wallMs();
+  const { signed } = new LocalEntry({ identity, network: UniqueId.from("test"), startMs, content });
+  const show = async (signature: Uint8Array): Promise<Link> => {
+    const link = await dial(DISCOVERY_PROTOCOL);
+    link.send(FRAME.news, encodeNews([{ type: "entry", ageMs: 0, signed: { ...signed, signature } }]));
+    return link;
+  };
+  equal((await nodes.within(1_000, (await show(new Uint8Array(64))).closed)).code, CLOSE.protocolViolation);
+  equal(ada.discovery.get(id), undefined);
+  await show(signed.signature);
+  await nodes.within(1_000, ada.discovery.when.found());
 });
 
 scenario("with a secret a stranger cannot tell whether its name of the network was right", async (nodes) => {

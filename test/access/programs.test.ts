@@ -162,3 +162,22 @@ it(`${GUIDE}: An issuer of your own`, async () => {
   await using reader = await Reader.open();
   await reader.follow(stepsOf(GUIDE, "An issuer of your own"));
 });
+
+it("docs/guides/roles.md: writers restock, and a reader gets its value back", async (t) => {
+  const [, example] = /^```ts\n(.*?)^```$/ms.exec(readFileSync(join(ROOT, "docs/guides/roles.md"), "utf8")) ?? [];
+  const service = `import { Network as Node } from "mosaik";
+    import { issueJwt, jwtValidator } from "mosaik/tickets";
+    const key = crypto.getRandomValues(new Uint8Array(32));
+    const nodes = [];
+    for (const subject of ["orders", "orders", "orders", "reports"]) {
+      const tickets = (peer) => issueJwt({ key, peer, subject, expiresInMs: 3_600_000 });
+      nodes.push(await Node.create("shop", { listen: "127.0.0.1:0", bootstrap: nodes[0]?.status().addresses, tickets }));
+    }
+    const [inShop, orders] = [jwtValidator({ keys: key }), jwtValidator({ keys: key, subject: "orders" })];
+    await Promise.all(nodes.map((node) => restock(node, inShop, orders)));
+    const shop = nodes[3].collections.join("orders", { expect: 3 });
+    await shop.sync();
+    console.log("apples:", shop.collection(defineMap("stock")).get("apples"));`;
+  const lines = await run(t, `${example}\n${service}`, { folders: {}, hosts: [], ports: {} }, {});
+  deepEqual(lines, ["its token has another subject [ 3 ]", "apples: 3"]);
+});
