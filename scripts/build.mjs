@@ -243,12 +243,11 @@ async function writeTypes() {
   }
 }
 
-/** Writes the declarations, and checks the types, which esbuild only removes. */
+/** Writes the declarations, and checks the types, which esbuild only removes. An installation from git skips the check, which takes most of the time. */
 function declare(folder) {
   const tsc = join(ROOT, "node_modules", "typescript", "bin", "tsc");
-  const { status } = spawnSync(process.execPath, [tsc, "-p", join(ROOT, "tsconfig.build.json"), "--outDir", folder], {
-    stdio: "inherit",
-  });
+  const options = ["-p", join(ROOT, "tsconfig.build.json"), "--outDir", folder, ...(isPreparing ? ["--noCheck"] : [])];
+  const { status } = spawnSync(process.execPath, [tsc, ...options], { stdio: "inherit" });
   if (status !== 0) process.exit(status ?? 3);
 }
 

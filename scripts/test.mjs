@@ -9,20 +9,34 @@ import { compileTests } from "./compile-tests.mjs";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
 import { runNode } from "./run.mjs";
 
-/** Exhaustive searches, random runs, and most tests with real processes. They take as long as all the others. */
+/** Exhaustive searches, random runs, tests that run the compiler, and most of those with real processes. They take longer than all the others. */
 const LONG = [
   "test/abuse",
+  "test/access/issuers.test.ts",
+  "test/access/programs.test.ts",
+  "test/adapters",
   "test/cli",
   "test/collections/programs.test.ts",
   "test/demo",
+  "test/docs/compiled.test.ts",
+  "test/docs/programs.test.ts",
+  "test/docs/reference.test.ts",
   "test/e2e",
   "test/examples",
   "test/groups/many-groups.test.ts",
+  "test/groups/scenarios-sync.test.ts",
   "test/house/package.test.ts",
+  "test/house/public-types.test.ts",
+  "test/house/runner.test.ts",
+  "test/house/types.test.ts",
+  "test/house/unawaited.test.ts",
+  "test/inspection/survey.test.ts",
   "test/model",
   "test/operate",
   "test/random",
+  "test/storage/crash.test.ts",
   "test/stories",
+  "test/streams/random.test.ts",
 ].map((path) => join(ROOT, path));
 
 const given = process.argv.slice(2);

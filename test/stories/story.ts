@@ -10,7 +10,7 @@ export interface Story {
 const told = new Map<string, Story>();
 
 /**
- * Defines a story: certain members, a fault, and what is expected, for a case that is known to be delicate. `stories.test.ts` runs each story under
+ * Defines a story: certain members, a fault, and what is expected, for a case that is known to be delicate. `npm run test:long` runs each story under
  * several seeds, and `npm run sim -- --story NAME` runs one under any seed.
  */
 export function story(name: string, scenario: StoryScenario, options: { readonly faults?: Faults } = {}): void {
