@@ -304,3 +304,28 @@ scenario("a revoked peer with a ticket that nobody can judge is cut after a vali
   await nodes.sleep(1_000);
   equal(knows(ada, bob), false);
 });
+
+scenario("a validator of a class that the rule no longer needs cuts no peer", async (nodes) => {
+  const issuer = new Issuer(nodes);
+  const kept = issuer.validator();
+  const badge = { class: UniqueId.from("badge"), data: Uint8Array.of(1) };
+  let isShut = false;
+  const removed: TicketValidator = {
+    class: badge.class,
+    validate() {
+      if (isShut) throw new Error("its database is closed");
+      return undefined;
+    },
+  };
+  const ada = await nodes.start("ada", { require: { ticket: [kept, removed] } });
+  const bob = await nodes.start("bob", { tickets: [(self) => issuer.ticket(self), badge] });
+  await meet(nodes, [ada, bob]);
+  issuer.isAway = true;
+  issuer.key = 2;
+  await bob.update({ tickets: [(self) => issuer.ticket(self), badge] });
+  await nodes.sleep(2_000);
+  isShut = true;
+  await ada.update({ require: { ticket: kept } });
+  await nodes.sleep(5_000);
+  equal(knows(ada, bob), true);
+});

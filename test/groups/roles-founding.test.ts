@@ -1,7 +1,7 @@
 // No group begins beside a member that may serve it, whatever rule or secret keeps the two apart.
 import { deepEqual, equal } from "node:assert/strict";
-import type { Peer } from "../../src/index.ts";
-import { type Nodes, scenario } from "./nodes.ts";
+import type { Network, Peer } from "../../src/index.ts";
+import { Counter, type Nodes, scenario } from "./nodes.ts";
 import { ALL, idOf, inspected, member, retag } from "./roles-kit.ts";
 
 const [OLD, NEXT] = ["the old secret of this group", "the next secret of this group"];
@@ -71,3 +71,59 @@ scenario("a deploy that adds a rule and a secret in one step founds no second gr
   await nodes.sleep(30_000);
   equal(inspected(nodes, "bob").incarnation, undefined);
 });
+
+scenario("founders that admit a serving member at the same moment follow it", async (nodes) => {
+  await (await member(nodes, "old", [], { expect: 1, require: undefined })).execute({ add: 7 });
+  let isAdmitted = false;
+  const options = { expect: 2, require: { where: (peer: Peer) => isAdmitted || peer.id !== idOf(nodes, "old") } };
+  // `old` cannot say hello, so nothing shows that it serves the group.
+  const [bob, cyd] = [await nodes.start("bob"), await nodes.start("cyd")];
+  await nodes.sleep(1_000);
+  nodes.cut(["old"], ["bob", "cyd"]);
+  const join = (network: Network) => network.groups.join("counter", { ...options, machine: Counter });
+  const [ofBob, ofCyd] = [join(bob), join(cyd)];
+  await nodes.sleep(1_000);
+  isAdmitted = true;
+  await Promise.all([ofBob.update({}), ofCyd.update({})]);
+  await nodes.sleep(1_000);
+  nodes.heal();
+  equal((await nodes.within(30_000, ofBob.execute({ add: 100 }))).result, 107);
+});
+
+for (const laterMs of [200, 2_000]) {
+  scenario(
+    `founders with a rule make one group beside a dead member, if half of them come ${laterMs} ms later`,
+    async (nodes) => {
+      const names = ["ada", "bob", "cyd", "dan"];
+      const options = { expect: 2, require: { tags: "in" } };
+      for (const name of names) await nodes.start(name, { tags: ALL });
+      await member(nodes, "dead", ALL, options);
+      await nodes.sleep(1_000);
+      nodes.kill("dead", { silent: true });
+      // Those that come later have the lower ids, and so choose each other.
+      names.sort((a, b) => (idOf(nodes, a) < idOf(nodes, b) ? 1 : -1));
+      const join = (name: string) => nodes.network(name).groups.join("counter", { ...options, machine: Counter });
+      const groups = names.slice(0, 2).map(join);
+      nodes.slownessUs = 20_000;
+      await nodes.sleep(laterMs);
+      groups.push(...names.slice(2).map(join));
+      const results = await Promise.all(groups.map(async (group) => (await group.execute({ add: 1 })).result));
+      deepEqual(results.sort(), [1, 2, 3, 4]);
+    },
+    [1, 2, 3, 4],
+  );
+}
+
+scenario(
+  "a lone founder waits for a serving member whose own dial hangs",
+  async (nodes) => {
+    await (await member(nodes, "ada", [], { expect: 1, require: undefined })).execute({ add: 7 });
+    await nodes.start("hole");
+    nodes.kill("hole", { silent: true });
+    const unreachable = { bootstrap: "10.0.0.1:7000", advertise: "10.0.0.2:7000" };
+    const bob = await member(nodes, "bob", [], { expect: 1, require: undefined }, unreachable);
+    await nodes.within(120_000, bob.when.online());
+    equal((await bob.execute({ add: 100 })).result, 107);
+  },
+  [1, 2, 3, 4],
+);

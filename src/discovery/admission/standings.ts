@@ -241,7 +241,9 @@ export class Standings {
     const basis = { ...held.shown, tickets: before.tickets };
     if (areSameCredentials(basis, held.shown)) return;
     // The validators that accepted these tickets are asked, since a new one may need another of the peer's tickets.
-    this.#judge({ ticket: held.admittedBy?.ticket }, basis, (verdict) => {
+    const classes = asList(this.#rule.ticket).map((validator) => validator.class);
+    const former = asList(held.admittedBy?.ticket).filter((validator) => classes.includes(validator.class));
+    this.#judge({ ticket: former }, basis, (verdict) => {
       if (verdict.type === "refused" && held.standing === before) this.#set(held, verdict);
     });
   }

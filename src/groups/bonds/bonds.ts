@@ -29,11 +29,8 @@ const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
  */
 const RETRY_OPENING_MS = { firstMs: 100, maxMs: 100 };
 const RETRIES_OPENING_MAX = 20;
-/**
- * A member that has not judged this node yet, or whose own dial crossed ours, is dialled again up to this many times, with the usual back-off. Only then
- * a dial counts as failed, since a lone founder would begin a second group.
- */
-const RETRIES_UNANSWERED_MAX = 5;
+/** A member that has not judged this node yet is dialled again up to this many times, with the usual back-off, before a dial counts as failed. */
+const RETRIES_JUDGING_MAX = 5;
 /** A member without an incarnation asks this many observers whether the group exists already. */
 const WITNESSES = 2;
 
@@ -46,7 +43,7 @@ export type LinkDecision = { readonly payload: Uint8Array } | BondRefusal;
 
 interface DialState {
   failures: number;
-  /** Refusals of a peer that advertises the group, but has not opened its store yet, has not judged this node yet, is dialling, or has left. */
+  /** Refusals of a peer that advertises the group, but has not opened its store yet, has not judged this node yet, or has left. */
   absences: number;
   timer: Timer | undefined;
   controller: AbortController | undefined;
@@ -216,8 +213,8 @@ export class Bonds {
     if (refusal !== undefined) {
       // A dial to this peer would fail for the same reason, so founding need not wait for one. But its store may still open, and a hello proves
       // only one of its secrets.
-      const mayPass = refusal.refuse === CLOSE.groupNotFound || refusal.refuse === CLOSE.groupInvalidProof;
-      if (attempt !== undefined) attempt.wasTried ||= !mayPass;
+      const isTemporary = refusal.refuse === CLOSE.groupNotFound || refusal.refuse === CLOSE.groupInvalidProof;
+      if (attempt !== undefined) attempt.wasTried ||= !isTemporary;
       return refusal;
     }
     const bond = this.#bonds.get(stream.remoteId);
@@ -422,10 +419,11 @@ export class Bonds {
     if (attempt.isJudging) this.#o.directory.introduce(peer);
     if (code === CLOSE.groupNotFound && ++attempt.absences <= RETRIES_OPENING_MAX)
       return this.#backOff(peer, attempt, attempt.absences, RETRY_OPENING_MS);
-    if ((attempt.isJudging || code === CLOSE.groupAlreadyBonded) && ++attempt.absences <= RETRIES_UNANSWERED_MAX)
+    if (attempt.isJudging && ++attempt.absences <= RETRIES_JUDGING_MAX)
       return this.#backOff(peer, attempt, attempt.absences);
     attempt.failures++;
-    attempt.wasTried = true;
+    // A member whose own dial has crossed ours is alive, and may serve the group. So founding waits on.
+    attempt.wasTried ||= code !== CLOSE.groupAlreadyBonded;
     if (error instanceof LinkRefused) this.#onRefused(peer, error.close);
     if (this.#observerPeers !== undefined) this.#giveUp(peer, error, this.#observerPeers);
     else this.#backOff(peer, attempt, attempt.failures);

@@ -7,9 +7,9 @@ const REFUSED_US = 60_000_000;
 export interface KeptApart {
   readonly peer: PeerId;
   /**
-   * - `refusing`: its `require` has refused this node lately.
-   * - `serving`: this node has refused it lately, and its group has begun.
-   * - `unheard`: this node refuses it, and it has not said hello lately. Only a hello tells whether a member serves the group.
+   * - `refusing`: the member's `require` has refused this node lately.
+   * - `serving`: this node has refused the member lately, whose group has begun.
+   * - `unheard`: this node refuses the member, which has not said hello lately. Only a hello tells whether a member serves the group.
    * - `undecided`: one of the two has not judged the other yet.
    */
   readonly why: "refusing" | "serving" | "unheard" | "undecided";

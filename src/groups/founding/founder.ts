@@ -191,7 +191,7 @@ export class Founder {
     if (this.#imported !== undefined && this.#refuseImport()) return;
     const offered = this.#held;
     this.#held = undefined;
-    if (offered !== undefined) this.onGenesis(offered);
+    if (offered !== undefined) this.#consider(offered, true);
     if (this.#isBusy) return;
     if (this.#raftNode !== undefined) this.#giveUpIfLost(this.#raftNode);
     else this.#take(this.#decide());
@@ -228,6 +228,11 @@ export class Founder {
   /** @throws DecodeError */
   onGenesis(entry: Entry): void {
     if (entry.kind !== ENTRY_GENESIS || entry.term !== GENESIS_TERM) throw new DecodeError("not a first entry");
+    this.#consider(entry, this.#held !== undefined);
+  }
+
+  /** Accepts, holds or drops a first entry. @throws DecodeError */
+  #consider(entry: Entry, wasHeld: boolean): void {
     const { incarnation, voters } = decodeGenesis(entry.data);
     const storage = this.#storage;
     if (storage === undefined || this.#raftNode !== undefined || this.#o.expect === undefined) return;
@@ -238,9 +243,9 @@ export class Founder {
     // The founder may not know of the member that has refused this one, and that may serve the group.
     const apart = bonds.keptApart.map(({ why }) => why);
     if (standings.includes("refused") || apart.includes("refusing") || apart.includes("serving")) return;
-    // A member that was admitted just now may serve the group, and is not connected yet.
-    const isAnotherAwaited = roles.has("member") && (bonds.awaited.length > 0 || this.#decide().type === "follow");
-    if (standings.includes("undecided") || isAnotherAwaited) this.#held = entry;
+    // A member that was admitted while the entry was held may serve the group. A new entry does not wait for dials, since others would found a rival.
+    const mayBeServed = wasHeld && (bonds.awaited.length > 0 || this.#decide().type === "follow");
+    if (standings.includes("undecided") || apart.length > 0 || mayBeServed) this.#held = entry;
     if (this.#held !== undefined) return;
     if (this.isRestoring) {
       if (!this.#declined.includes(incarnation)) this.#declined = [...this.#declined, incarnation].slice(-LEFT_MAX);
@@ -320,13 +325,15 @@ export class Founder {
   }
 
   #view(): FoundingView {
-    const { awaited, keptApart } = this.#o.context.bonds;
+    const { bonds, roles } = this.#o.context;
+    const { awaited } = bonds;
     return {
       self: this.#judged(this.#self()),
       expect: this.#o.expect,
       others: this.#others(),
       awaited,
-      isKeptApart: keptApart.length > 0,
+      // Founders may be connected long before their rule admits a member that serves the group. So they wait for its first dial, too.
+      isKeptApart: (roles.has("member") ? awaited : bonds.keptApart).length > 0,
       isSurroundingsKnown: this.#o.directory.isBootstrapped && awaited.length === 0,
       guides: this.#o.directory.bootstrapPeers,
       discarded: this.#o.discard,

@@ -17,9 +17,9 @@ export interface FoundingView {
   readonly expect: number | undefined;
   /** All connected members, in any order. */
   readonly others: readonly Seen[];
-  /** Members that discovery knows, and that may still connect. */
+  /** Members that discovery knows, and that may still connect. Those that a rule keeps apart from this one are among them. */
   readonly awaited: readonly PeerId[];
-  /** A member has refused this one, or one of the two has not judged the other yet. That member may serve the group. Default: false. */
+  /** A rule keeps a member apart from this one, or may have done so until now. That member may serve the group. Default: false. */
   readonly isKeptApart?: boolean;
   /** A bootstrap address answered (or there is none), and each known member was connected or refused. A lone founder waits for this. */
   readonly isSurroundingsKnown: boolean;
