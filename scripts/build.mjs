@@ -243,7 +243,10 @@ async function writeTypes() {
   }
 }
 
-/** Writes the declarations, and checks the types, which esbuild only removes. An installation from git skips the check, which takes most of the time. */
+/**
+ * Writes the declarations, and checks the types, which esbuild only removes. `prepare` skips the check, since it would slow each installation from git.
+ * `npm pack` and `npm publish` run `prepare` too, so they rely on the check in CI.
+ */
 function declare(folder) {
   const tsc = join(ROOT, "node_modules", "typescript", "bin", "tsc");
   const options = ["-p", join(ROOT, "tsconfig.build.json"), "--outDir", folder, ...(isPreparing ? ["--noCheck"] : [])];

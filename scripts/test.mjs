@@ -9,7 +9,10 @@ import { compileTests } from "./compile-tests.mjs";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
 import { runNode } from "./run.mjs";
 
-/** Exhaustive searches, random runs, tests that run the compiler, and most of those with real processes. They take longer than all the others. */
+/**
+ * Exhaustive searches, random runs, tests that run the compiler, and most of those with real processes. `npm test` leaves them out, since it must take
+ * less than 10 minutes on two cores.
+ */
 const LONG = [
   "test/abuse",
   "test/access/issuers.test.ts",

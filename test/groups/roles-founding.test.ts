@@ -100,7 +100,7 @@ for (const laterMs of [200, 2_000]) {
       await member(nodes, "dead", ALL, options);
       await nodes.sleep(1_000);
       nodes.kill("dead", { silent: true });
-      // Those that come later have the lower ids, and so choose each other.
+      // The nodes that come later have the lower ids, and so choose each other.
       names.sort((a, b) => (idOf(nodes, a) < idOf(nodes, b) ? 1 : -1));
       const join = (name: string) => nodes.network(name).groups.join("counter", { ...options, machine: Counter });
       const groups = names.slice(0, 2).map(join);

@@ -146,7 +146,7 @@ export class Bonds {
     return [...new Set([...untried, ...this.keptApart.map(({ peer }) => peer)])];
   }
 
-  /** Members that a rule keeps apart from this node, and that may serve the group. Those with the surest reason come first. */
+  /** Members that a rule keeps apart from this node, and that may serve the group. The surest reasons come first. */
   get keptApart(): readonly KeptApart[] {
     // No member dials an observer, so an observer would wait for ever for the hello of a refused member.
     const refused = this.#o.isObserver ? [] : this.#advertised("refused");

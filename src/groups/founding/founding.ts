@@ -17,7 +17,7 @@ export interface FoundingView {
   readonly expect: number | undefined;
   /** All connected members, in any order. */
   readonly others: readonly Seen[];
-  /** Members that discovery knows, and that may still connect. Those that a rule keeps apart from this one are among them. */
+  /** Members that discovery knows, and that may still connect. The list includes members that a rule keeps apart from this one. */
   readonly awaited: readonly PeerId[];
   /** A rule keeps a member apart from this one, or may have done so until now. That member may serve the group. Default: false. */
   readonly isKeptApart?: boolean;
