@@ -149,7 +149,12 @@ function metricsOf({ exportsOf }) {
   );
   return [
     ...["## All metrics", "", "| Name | Kind | Labels | What |", "|---|---|---|---|", ...names, ""],
-    ...["## Old names", "", "Version 988204b had these. They go on, and their help text says what to use instead.", ""],
+    ...[
+      "## Old names",
+      "",
+      "Version 0.1.0 had these. They are still exported, and their help text says what to use instead.",
+      "",
+    ],
     ...["| Name | What |", "|---|---|", ...released],
   ];
 }

@@ -42,7 +42,7 @@ const REFUSALS: Readonly<Record<string, readonly number[]>> = {
 /** Reads the metrics of a node from its parts. */
 export class NetworkMetrics {
   readonly #registry: MetricsRegistry;
-  /** The metrics of 988204b, whose labels have the first digits of ids. */
+  /** The metrics of version 0.1.0, whose labels have the first digits of ids. */
   readonly #released: MetricsRegistry;
   readonly #disk: DiskFigures | undefined;
 

@@ -225,7 +225,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     if (isWanted && this.#checkOpening(link)) this.links.adopt(link, start);
     else {
       start({ onFrame: () => {}, onClose: () => {} });
-      // A peer of 988204b takes only some codes for a refusal. After any other one it dials again at once, for ever.
+      // A 0.1.0 peer treats only some codes as a rejection. After any other code, it redials immediately and never stops.
       void link.close(isWanted ? CLOSE.protocolViolation : CLOSE.overloaded, "not welcome");
     }
     // A dialler at the entrance waits for our entry. It judges that one while this node verifies the dialler's.

@@ -60,7 +60,7 @@ test("a node with too many links asks neighbours to leave, and they go once they
   });
 });
 
-test("peers of 988204b do not know that question: some of their links are closed", async () => {
+test("0.1.0 peers do not know that question: some of their links are closed", async () => {
   const bench = new Bench(3);
   await bench.world.run(async () => {
     const hub = await bench.open(1, { settings: { neighboursMax: 1, linksMax: 3 } });

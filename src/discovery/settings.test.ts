@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { announceMsOf, antiEntropyMsOf, DEFAULT_SETTINGS } from "./settings.ts";
 
-test("peers of a large network announce themselves less often, but before those of 988204b forget them", () => {
+test("peers of a large network announce themselves less often, but before 0.1.0 peers forget them", () => {
   const rows: readonly [peers: number, announceMs: number][] = [
     [0, 45_000],
     [64, 45_000],

@@ -29,7 +29,7 @@ export const DEFAULT_SETTINGS: DiscoverySettings = {
 };
 
 /**
- * The interval of announcements. It grows with the network from 64 to 170 peers. It must not grow further, since peers of 988204b forget a peer
+ * The interval of announcements. It grows with the network from 64 to 170 peers. It must not grow further, because 0.1.0 peers forget a peer
  * that is silent for 300 s.
  */
 export function announceMsOf({ announceMs }: DiscoverySettings, peers: number): number {

@@ -104,7 +104,7 @@ export const LIMITS = {
   ticketSourceBytesMax: 1024 * KiB,
   /** An admitted peer stays for this time after the end of its ticket. Its next ticket may be on its way, and clocks differ. */
   ticketGraceMs: 30_000,
-  /** A newcomer is judged within this time, or told to come again. A member of 988204b founds a group of its own after two seconds of silence. */
+  /** A newcomer is judged within this time, or told to come again. A 0.1.0 member forms its own group after two seconds without a reply. */
   judgeMsMax: 500,
   /** The entrance waits this long for a verdict on a peer with the feature `admission`, which founds nothing meanwhile. A link takes four verdicts, and each that is late costs a dial. */
   entranceJudgeMsMax: 2_000,

@@ -205,7 +205,7 @@ export class ClientCalls {
     return (isLate) => compatibility.supportOf(names, isLate);
   }
 
-  /** As `#supportOf`, for values that members of 988204b cannot read. They need a newer log format, on which the group has to agree. */
+  /** As `#supportOf`, for values that 0.1.0 members cannot read. They need a newer log format, on which the group has to agree. */
   #supportOfForm2(values: readonly unknown[]): Submission["support"] {
     const { compatibility } = this.#member;
     const support = this.#supportOf(values);

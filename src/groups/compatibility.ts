@@ -14,8 +14,8 @@ import {
 } from "./entries/index.ts";
 
 /*
- * 988204b, which many comments name, is the commit of the first release. Its members and peers may run beside newer ones, which have to serve them:
- * see `docs/internals/compatibility.md`.
+ * Members and peers of older releases may run next to newer ones, which must stay compatible with them. In identifiers, "released" means 0.1.0.
+ * See `docs/internals/compatibility.md`.
  */
 
 export interface CompatibilityOptions {
@@ -167,12 +167,12 @@ export class Compatibility {
     this.#isComplete = agreed !== undefined && this.own.commands.every((name) => names.has(name));
   }
 
-  /** This member behaves as one of 988204b, for tests of upgrades. */
+  /** This member behaves like a 0.1.0 member, for upgrade tests. */
   get #isReleased(): boolean {
     return this.own.format === RELEASED_FORMAT;
   }
 
-  /** The commands of members of 988204b. They send nothing before the agreement, so it cannot wait for them. */
+  /** The commands of 0.1.0 members. They send nothing before the agreement, so it cannot wait for them. */
   #silentWishes(): readonly string[] {
     const supports = this.#o.bonds().all.map(({ machine }) => machine);
     return [this.own, ...supports].flatMap((support) => (support?.format === RELEASED_FORMAT ? support.commands : []));

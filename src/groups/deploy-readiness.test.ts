@@ -78,7 +78,7 @@ describe("a member is ready once it is online and there is no vacant vote that i
     equal(readiness.isReached, true);
   });
 
-  it("a leader of 988204b does not tell: what is in sight decides, for a limited time", () => {
+  it("a 0.1.0 leader reports nothing, so reachability decides, for a limited time", () => {
     const all = ["ada", "bob", "cyd"].map((name) => bondOf(name, 1));
     const whole = readinessOf(all).readiness;
     whole.update(raftNodeOf(), true);

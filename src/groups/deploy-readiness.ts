@@ -3,7 +3,7 @@ import { RELEASED_FORMAT } from "./entries/index.ts";
 import type { RaftNode } from "./node/index.ts";
 import { votersTarget } from "./voters/index.ts";
 
-/** A leader of 988204b replaces a dead voter within this time, once it counts as dead. */
+/** A 0.1.0 leader replaces a dead voter within this time, once it counts as dead. */
 const REPLACE_MS = 15_000;
 
 export interface DeployReadinessOptions {
@@ -68,7 +68,7 @@ export class DeployReadiness {
     return this.#seemsVacant(raftNode);
   }
 
-  /** A leader of 988204b tells nothing. So this member judges by its own connections, for as long as such a leader may need. */
+  /** A 0.1.0 leader reports nothing, so this member relies on its own connections, for as long as such a leader may need. */
   #seemsVacant({ voters, incarnation, role }: RaftNode): boolean {
     if (role === "voter") return false;
     const waitedMs = (this.#o.nowUs() - (this.#onlineSinceUs ?? 0)) / 1_000;

@@ -29,7 +29,7 @@ interface Stream {
  *
  * A node accepts every form of every secret in its list. It proves its first secret as it was typed, until the peer has
  * proved something else. After a refusal the next dial proves the next choice. So two nodes link as long as they have
- * one secret in common, and a peer of 988204b gets the one form that it accepts.
+ * one secret in common, and a 0.1.0 peer gets the one form that it accepts.
  */
 export class SecretProofs {
   readonly #selfId: PeerId;

@@ -13,7 +13,7 @@ export const PROOF_BYTES = 32;
  *
  * A secret that was read from a file ends in a line end, and the same secret from a variable does not. So a secret has
  * several forms: first the text as it was typed, then the text with each other line end. Each form gives another proof.
- * Peers of 988204b know only the form that was typed on their side.
+ * 0.1.0 peers know only the form that was typed on their side.
  */
 export class Secret {
   readonly #keys: readonly Uint8Array[];

@@ -39,7 +39,7 @@ export type VisitFailure =
   | "not-admitted"
   /** The node is in another network. */
   | "network"
-  /** The node is of 988204b, or has `inspection: false`. */
+  /** The node runs 0.1.0, or has `inspection: false`. */
   | "cannot-be-asked"
   /** Another node has its address now, as after a restart without `dataDir`. */
   | "replaced"

@@ -13,7 +13,7 @@ function helpOf(help: string, now: NetworkMetric | undefined): string {
 }
 
 /**
- * The metrics that version 988204b exported, for the dashboards and alerts that use them. In their labels `network` and
+ * The metrics that version 0.1.0 exported, for the dashboards and alerts that use them. In their labels `network` and
  * `group` are the first digits of an id, as they were.
  */
 export const RELEASED_METRICS = {

@@ -21,7 +21,7 @@ export interface LeaderNote {
   readonly leaseMs: number;
 }
 
-/** The first byte of a no-op's data if the rest is a `LeaderNote`. Members of 988204b write no data, and ignore all. */
+/** The first byte of a no-op's data if the rest is a `LeaderNote`. Version 0.1.0 members write no data, and ignore all. */
 export const NOOP_LEADER = 1;
 /** The longest lease. A longer announced one counts as this. */
 const LEASE_MS_MAX = 3_600_000;

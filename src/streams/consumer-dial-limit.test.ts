@@ -91,7 +91,7 @@ describe("the turns of dials", () => {
     equal(await next, 17);
   });
 
-  it("leave a peer of 988204b connections for other things, and go on when links to it end", async () => {
+  it("leave a 0.1.0 peer connections for other uses, and continue when links to it close", async () => {
     const { begun, dial, full } = dialling(new Map());
     const dials = Array.from({ length: 700 }, (_, name) => dial(ONE, name));
     for (let i = 0; i < begun.length; i++) {

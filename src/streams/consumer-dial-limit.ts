@@ -13,7 +13,7 @@ const DIALS = { first: 16, min: 2, max: 64 } as const;
  * must end within five seconds.
  */
 const QUICK_MS = 1_000;
-/** A peer of 988204b accepts 512 connections from one address. Groups and discovery need some of them. */
+/** A 0.1.0 peer accepts 512 connections from one address. Groups and discovery need some of them. */
 const RELEASED_LINKS_MAX = 448;
 
 type DialledLink = Pick<Link, "remoteSections" | "closed">;
@@ -25,7 +25,7 @@ interface PeerDials {
   dialsMax: number;
   /** Open links. */
   links: number;
-  /** Whether the peer runs 988204b, whose hellos have no sections. */
+  /** Whether the peer runs 0.1.0, whose hellos have no sections. */
   isReleased: boolean;
   /** First come, first served. */
   readonly waiting: Set<() => void>;
@@ -42,7 +42,7 @@ export class ConsumerDialLimit {
   readonly #onFull: (id: PeerId) => void;
 
   /**
-   * @param onFull - called when a peer of 988204b has reached its limit of connections. More consumers wait until a
+   * @param onFull - called when a 0.1.0 peer has reached its limit of connections. More consumers wait until a
    * link to it ends
    */
   constructor(clock: Env["clock"], onFull: (id: PeerId) => void) {

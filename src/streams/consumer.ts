@@ -268,7 +268,7 @@ export class LocalConsumer {
     return isUnderstood ? link : this.#turnAway(link);
   }
 
-  /** A producer of 988204b ignores these criteria, and would send all values. */
+  /** A 0.1.0 producer ignores these criteria, and would send all values. */
   #turnAway(link: StreamLink): never {
     const close = { code: CLOSE.streamMismatch, reason: "the producer cannot read such criteria" };
     link.start({ onFrame: () => {}, onClose: () => {} });

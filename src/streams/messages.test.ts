@@ -18,7 +18,7 @@ const ACCEPT = { lane: "ab".repeat(16), next: 7 };
 describe("what a consumer asks for", () => {
   const opening = { stream: hash("stream"), codec: "msgpack/1", criteria: Uint8Array.of(7) };
 
-  it("stays what 988204b reads, unless that version has no form for it", () => {
+  it("stays what 0.1.0 reads, unless that version has no form for it", () => {
     const old = encodeConsumerHello({ ...opening, criteriaForm: 1 });
     deepEqual(old, { payload: encodeHelloPayload(opening), sections: OUR_SECTIONS });
     deepEqual(decodeConsumerHello(old.payload, old.sections), opening);

@@ -2,7 +2,7 @@ import { LIMITS } from "../env/index.ts";
 import type { UniqueId } from "../identity/index.ts";
 import { ByteReader, ByteWriter, DecodeError, type HelloSections, type ValueForm } from "../wire/index.ts";
 
-// docs/internals/compatibility.md tells how each message may grow. test/released/streams.json records what 988204b sends and
+// docs/internals/compatibility.md tells how each message may grow. test/released/streams.json records what 0.1.0 sends and
 // reads.
 
 /** The protocol of the link between a consumer and a producer. The consumer dials. */
@@ -31,7 +31,7 @@ const SECTION = {
   criteria: 17,
 } as const;
 
-/** What a peer can do that 988204b cannot. A hello of 988204b does not have this section. */
+/** What a peer can do that 0.1.0 cannot. A 0.1.0 hello does not have this section. */
 export interface Abilities {
   /** The highest `ValueForm` that the peer reads. */
   readonly valueForm: number;
@@ -54,7 +54,7 @@ export function decodeAbilities(sections: HelloSections): Abilities {
 }
 
 /**
- * The payload of a consumer's hello. The consumer does not know the version of the producer yet, so 988204b must be
+ * The payload of a consumer's hello. The consumer does not know the version of the producer yet, so 0.1.0 must be
  * able to read every byte.
  */
 export interface ConsumerHello {
@@ -64,7 +64,7 @@ export interface ConsumerHello {
   /** Encoded. Undefined: the consumer wants all values. */
   readonly criteria: Uint8Array | undefined;
   /**
-   * The form of the criteria. Criteria in form 2 travel in a section, since 988204b refuses them in the payload.
+   * The form of the criteria. Criteria in form 2 travel in a section, because 0.1.0 rejects them in the payload.
    * Default: 1.
    */
   readonly criteriaForm?: ValueForm;

@@ -78,7 +78,7 @@ export interface Endpoint {
    * after 250 ms while the first attempt continues. Each address has `LIMITS.handshakeTimeoutMs`.
    *
    * `payload` and `sections` of our hello are called when the connection is open, since they may need `exportKey`. The
-   * peer's version is unknown at that time. So the payload keeps the layout that 988204b reads, and new fields go into
+   * peer's version is unknown at that time. So the payload keeps the layout that 0.1.0 reads, and new fields go into
    * sections.
    * @throws DialError, LinkRefused, the reason of `signal`
    */

@@ -18,7 +18,7 @@ const NETWORK = UniqueId.from("prices");
 const LONG = "a secret that is long enough";
 const ROTATED = "the secret that comes after it";
 
-/** The secret of a node of 988204b, which uses the text exactly as it was typed, including a line end. */
+/** The secret of a 0.1.0 node, which uses the text exactly as it was typed, including a line end. */
 class ReleasedSecret extends Secret {
   override get formCount(): number {
     return 1;
@@ -97,7 +97,7 @@ interface ChatOptions {
   readonly identity?: Identity;
   readonly network?: UniqueId;
   readonly secrets?: readonly string[];
-  /** The node treats its secret as 988204b does. */
+  /** The node treats its secret as version 0.1.0 does. */
   readonly isReleased?: boolean;
   readonly advertise?: readonly string[];
   readonly handler?: Partial<ProtocolHandler>;
@@ -237,7 +237,7 @@ check("secrets rotate one node at a time", async (bench) => {
 });
 
 for (const isReleased of [true, false]) {
-  const peer = isReleased ? "a peer of 988204b" : "another peer";
+  const peer = isReleased ? "a 0.1.0 peer" : "another peer";
   check(`a secret with any line end is the same one to ${peer}, whoever dials`, async (bench) => {
     const typed = [LONG, `${LONG}\n`, `${LONG}\r\n`];
     for (const [ours, theirs] of typed.flatMap((one) => typed.map((other) => [one, other] as const))) {

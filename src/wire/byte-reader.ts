@@ -33,7 +33,7 @@ const OWN_BYTES_MIN = 4 * 1024;
  * @throws DecodeError from every method
  */
 export class ByteReader {
-  /** The highest form that the default codec reads here. Form 1 is exactly what peers of 988204b accept. */
+  /** The highest form that the default codec reads here. Form 1 is exactly what 0.1.0 peers accept. */
   valueForm: ValueForm = 1;
   /**
    * The highest form that was read. To learn the form of one value among several, set this to 1 before that value is

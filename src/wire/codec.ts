@@ -40,7 +40,7 @@ export interface InlineCodec<T> {
  * exceptions. A `Buffer` is decoded as a `Uint8Array`, and an object without a prototype as a plain object. Only own,
  * enumerable fields with text keys are data.
  *
- * Peers of 988204b refuse some of these values. So `encode` and `decode` take form 1 only, which is exactly what those
+ * 0.1.0 peers reject some of these values. So `encode` and `decode` take form 1 only, which is exactly what those
  * peers take. `encodeMessagePack`, `decodeMessagePack` and `ByteWriter.valueForm` take form 2 as well (see
  * `ValueForm`).
  *

@@ -35,7 +35,7 @@ const hello: fc.Arbitrary<ReceivedHello> = fc
   })
   .map(({ range, ...rest }) => ({ ...range, ...rest }));
 
-/** The hello of a peer of 988204b. */
+/** The hello of a 0.1.0 peer. */
 const RELEASED = {
   hex: "01ac02d86ec90a21034096602389cb4de70a54e5ee462e590b6b7299a1f49683289b64800000050301020312612072656c6561736564207061796c6f6164",
   hello: {
@@ -76,11 +76,11 @@ describe("Hello", () => {
     fc.assert(fc.property(damaged(hello.map(encodeHello)), (bytes) => valueOrDecodeError(() => decodeHello(bytes))));
   });
 
-  it("of a released peer has no sections, and is read as ever", () => {
+  it("of a 0.1.0 peer has no sections, and is still accepted", () => {
     deepEqual(decodeHello(Buffer.from(RELEASED.hex, "hex")), { ...RELEASED.hello, sections: new Map() });
   });
 
-  it("begins with all that a released peer reads; that peer skips what follows", () => {
+  it("begins with all that a 0.1.0 peer reads; that peer skips what follows", () => {
     fc.assert(
       fc.property(sections, (sections) => {
         const bytes = Buffer.from(encodeHello({ ...RELEASED.hello, sections })).toString("hex");

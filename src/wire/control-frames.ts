@@ -14,7 +14,7 @@ const CLOSE_CODE_MAX = 0xffffff;
 
 /**
  * Layout: versionMin and versionMax (varint), network (32 bytes), features (u32), proof and payload (length and bytes).
- * Sections follow up to the end, in ascending order: number, length and bytes of each. 988204b reads no further than
+ * Sections follow up to the end, in ascending order: number, length and bytes of each. Version 0.1.0 reads no further than
  * the payload.
  */
 export function encodeHello(hello: Hello): Uint8Array {

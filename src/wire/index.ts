@@ -20,7 +20,7 @@
  * default codec, `messagePack`, takes plain data and returns equal data. Schemas check values where they enter and
  * leave (`validate`).
  *
- * A value has a form (`ValueForm`). Peers of 988204b read form 1 only. Form 2 is for values that those peers refuse,
+ * A value has a form (`ValueForm`). Version 0.1.0 peers read form 1 only. Form 2 is for values that those peers refuse,
  * such as -0, a `Set` or a long array. Writers and readers take form 1 only, unless the caller allows form 2. Each
  * value is written in the lowest form that it has:
  *
@@ -31,7 +31,7 @@
  *   value.
  *
  * The bytes of a value do not tell its form, so the message around them has to. Bytes that were sent or stored as form
- * 1 are read as form 1. 988204b refuses form 2 there, and every replica has to refuse the same bytes.
+ * 1 are read as form 1. Version 0.1.0 rejects form 2 there, and every replica has to refuse the same bytes.
  *
  * Files: `byte-writer`, `byte-reader` and `frames` do no I/O. `channel` sends and receives frames over one stream, with
  * batches (`outbox`) and `keep-alive`. `handshake` exchanges the hellos and makes a `link` of a channel. `codec` is

@@ -31,7 +31,7 @@ export interface KeepAliveHandlers {
  * counter (`receivedBytes`).
  *
  * On a slow line a ping waits behind megabytes of data, and so does its pong. So two things count as signs of life:
- * bytes that arrived, and bytes that the peer took while others were waiting. A peer of 988204b counts only the bytes
+ * bytes that arrived, and bytes that the peer took while others were waiting. A 0.1.0 peer counts only the bytes
  * that it receives. So a side that receives data and sends nothing also sends pongs that nobody asked for.
  *
  * A side that has paused reading cannot tell a silent peer from a talking one, so it does not judge. It cannot see

@@ -284,7 +284,7 @@ describe("keep-alive", () => {
     const { bench, ada, bob } = await openSlowly();
     await bench.world.advance(41_000);
     deepEqual([ada.log, bob.log], [[], [`${DATA}: 400000 bytes`]]);
-    // A peer of 988204b does so, since it counts only received bytes.
+    // A 0.1.0 peer does so, because it counts only received bytes.
     const signs = kindsWritten(bench.bob).filter((kind) => kind === KIND.pong).length;
     ok(signs >= 19, `${signs} signs of life`);
   });

@@ -10,13 +10,13 @@ export const CLOSE = {
   gracefulShutdown: 204,
   protocolViolation: 400,
   unknownPeer: 401,
-  /** The peer does not fit the network's `require`. A peer of 988204b gets `overloaded` instead. */
+  /** The peer does not fit the network's `require`. A 0.1.0 peer gets `overloaded` instead. */
   notAdmitted: 403,
   invalidProof: 405,
   handshakeTimeout: 408,
   /** The peer reads too slowly for what it asked for. */
   tooSlow: 413,
-  /** The peer's tickets cannot be judged now, so it should come again soon. A peer of 988204b gets `overloaded` instead. */
+  /** The peer's tickets cannot be judged now, so it should come again soon. A 0.1.0 peer gets `overloaded` instead. */
   undecided: 425,
   versionMismatch: 426,
   overloaded: 429,
@@ -56,7 +56,7 @@ export interface LinkClose {
 
 /**
  * Additional fields of a hello, by number. Numbers 0 to 15 belong to the link, and higher ones to the protocol. A peer
- * skips numbers that it does not know, and a peer of 988204b skips all sections. So new fields of a protocol go here,
+ * skips numbers that it does not know, and a 0.1.0 peer skips all sections. So new fields of a protocol go here,
  * since its released payload cannot grow.
  */
 export type HelloSections = ReadonlyMap<number, Uint8Array>;
@@ -98,7 +98,7 @@ export interface Link {
   readonly features: number;
   /** The peer's `Hello.payload`. */
   readonly remotePayload: Uint8Array;
-  /** The peer's `Hello.sections`. Empty for a peer of 988204b. */
+  /** The peer's `Hello.sections`. Empty for a 0.1.0 peer. */
   readonly remoteSections: HelloSections;
   exportKey(label: string, context: Uint8Array, length: number): Uint8Array;
   /**
@@ -119,7 +119,7 @@ export interface Link {
    * @param tail - the end of the payload, if it lies in another buffer. The length in the frame's header includes it
    */
   sendEncoded(frame: Uint8Array, tail?: Uint8Array): boolean;
-  /** Sends further proofs of secrets, which the peer gets in `LinkProofs.onLater`. Does nothing for a peer of 988204b. */
+  /** Sends further proofs of secrets, which the peer gets in `LinkProofs.onLater`. Does nothing for a 0.1.0 peer. */
   sendProofs(proofs: Uint8Array): void;
   /** Writes the frames that were sent in this turn now, and not at its end. */
   flush(): void;

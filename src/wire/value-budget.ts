@@ -24,7 +24,7 @@ export const MEMORY = {
 } as const;
 
 /**
- * If a value has no more keys of maps and items of sets than this, usual numbers among them are not checked. 988204b
+ * If a value has no more keys of maps and items of sets than this, usual numbers among them are not checked. Version 0.1.0
  * accepts values up to this size with any numbers.
  */
 const UNCHECKED_KEYS_MAX = FORM_1.itemsMax / 2;

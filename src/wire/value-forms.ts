@@ -1,10 +1,10 @@
 // The tokens of MessagePack that mosaik writes and reads. They never change, since logs and snapshots contain them.
 
 /**
- * Tells which peers can read the encoded value. All peers read form 1. Peers of 988204b refuse form 2, and a replica of
+ * Tells which peers can read the encoded value. All peers read form 1. Version 0.1.0 peers reject form 2, and a replica of
  * that version halts there. So form 2 is used only where all readers are known to accept it.
  *
- * A value has exactly one encoding. A value that 988204b accepts is written in form 1, and form 2 is for all others.
+ * A value has exactly one encoding. A value that 0.1.0 accepts is written in form 1, and form 2 is for all others.
  */
 export type ValueForm = 1 | 2;
 

@@ -22,7 +22,7 @@ const secret = "the secret of this network";
 const ADA = "10.0.0.1:7000";
 const OUTSIDE = "10.0.9.9:7000";
 
-/** A peer that speaks by hand, at `OUTSIDE`. With no features it is like a peer of 988204b. */
+/** A peer that speaks by hand, at `OUTSIDE`. With no features it is like a 0.1.0 peer. */
 function byHand(
   nodes: Nodes,
   {
@@ -123,7 +123,7 @@ scenario("both sides say that a node is not admitted, until it has a ticket", as
   for (const name of ["ada", "eve"]) await over(nodes, name, "refused", 1);
 });
 
-scenario("a stranger gets 429 if it is of 988204b, and 401 for each other protocol", async (nodes) => {
+scenario("an unauthenticated peer gets 429 if it runs 0.1.0, and 401 for each other protocol", async (nodes) => {
   await nodes.start("ada", new Issuer(nodes).member());
   for (const [features, code] of [
     [0, CLOSE.overloaded],

@@ -1,4 +1,4 @@
-// The bytes that access added between peers, and those of 988204b beside them.
+// The bytes that access control added between peers, compared with those of version 0.1.0.
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -12,7 +12,7 @@ import { HeldProofs, type PeerId, Secret, SecretProofs, type UniqueId } from "..
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "hex"));
 
-test("the hello of discovery is that of 988204b, unless its sender judges", () => {
+test("the discovery hello is the same as in 0.1.0, unless its sender validates tickets", () => {
   deepEqual([hex(encodeDiscoveryHello(300)), hex(encodeDiscoveryHello(300, true))], ["ac02", "ac0201"]);
   deepEqual(decodeDiscoveryHello(bytes("ac02")), { wallMs: 300, isJudging: false });
   deepEqual(decodeDiscoveryHello(bytes("ac0203ff")), { wallMs: 300, isJudging: true });

@@ -87,7 +87,7 @@ scenario("a ticket that is no function is a problem before it ends, until an upd
   deepEqual(ada.status().problems, []);
 });
 
-scenario("a function whose ticket does not say when it expires is called once, as in 988204b", async (nodes) => {
+scenario("a function whose ticket does not say when it expires is called once, as in 0.1.0", async (nodes) => {
   const issuer = new Issuer(nodes);
   await nodes.start("ada", { tickets: (self) => ({ ...issuer.ticket(self, 1_000), expires: undefined }) });
   await nodes.sleep(60_000);

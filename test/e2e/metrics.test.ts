@@ -19,7 +19,7 @@ const Counter = defineMachine("counter", {
 const Prices = defineStream<number>("prices");
 const Carts = defineMap<string, number>("carts");
 
-/** What a node of 988204b with a group and a stream exports, with the type that `promtool` accepts for that name. */
+/** What a 0.1.0 node with a group and a stream exports, with the type that `promtool` accepts for that name. */
 const RELEASED = `
   discovery_catalog_size gauge, discovery_gossip_neighbors gauge, groups_bonds_active gauge, groups_position gauge,
   groups_raft_committed gauge, groups_raft_committee_non_voters gauge, groups_raft_committee_size gauge,
@@ -88,7 +88,7 @@ describe("the metrics of a live node", () => {
     }
   });
 
-  it("have all that 988204b exported, with the labels of then, and nothing beside the two lists", () => {
+  it("include all that 0.1.0 exported, with the same labels, and nothing outside the two lists", () => {
     deepEqual(
       RELEASED.filter((type) => !typesIn(text).includes(type)),
       [],

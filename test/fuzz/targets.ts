@@ -153,7 +153,7 @@ function value(chance: FuzzRandom, depth: number, more?: (chance: FuzzRandom) =>
   return chance.isOneIn(2) ? new Map(entries) : Object.fromEntries(entries);
 }
 
-/** Makes a value that peers of 988204b refuse. */
+/** Makes a value that 0.1.0 peers reject. */
 function simpleOfForm2(chance: FuzzRandom): unknown {
   const half = "\ud83d";
   const bytes = chance.bytes(8 * chance.size(8));

@@ -89,7 +89,7 @@ scenario("connections that many groups share break, and no acknowledged command 
 });
 
 scenario(
-  "a released member has a connection for each of many groups, also with members that share theirs",
+  "a 0.1.0 member has a connection for each of many groups, also with members that share theirs",
   async (nodes) => {
     await nodes.start("ada");
     await nodes.start("bob");

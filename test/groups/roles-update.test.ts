@@ -44,7 +44,7 @@ scenario("a group's secret is rotated in three steps under load, and no bond is 
 
 for (const [who, node] of [
   ["a member", {}],
-  ["a released member", { code: { ...THIS_CODE, features: 0, logFormat: 1 } }],
+  ["a 0.1.0 member", { code: { ...THIS_CODE, features: 0, logFormat: 1 } }],
 ] as const) {
   scenario(`\`inspect()\` names ${who} that has only the old secret, and the last step cuts it`, async (nodes) => {
     const options = { expect: 1, require: undefined };

@@ -116,7 +116,7 @@ scenario("while `write` is undecided a call waits, and its deadline hands the co
 });
 
 scenario(
-  "the calls of a released member that may not write end by their deadline, and add nothing to the log",
+  "the calls of a 0.1.0 member that may not write end by their deadline, and add nothing to the log",
   async (nodes) => {
     const released = { code: { ...THIS_CODE, features: 0, logFormat: 1 } };
     const first = await member(nodes, "first", ALL, { expect: 1, require: undefined }, released);

@@ -51,7 +51,7 @@ const TUNING = {
 /** The time after which no deploy is taken back. It is shorter here than in the product. */
 const SETTLE_MS = 3_000;
 const CODE: GroupCode = { ...THIS_CODE, settleMs: SETTLE_MS };
-/** Code that sends, reads and agrees to what 988204b does. */
+/** Code that sends, reads and agrees to what 0.1.0 does. */
 const RELEASED: GroupCode = { ...CODE, logFormat: RELEASED_FORMAT };
 
 /** Nodes that come back with other code. On disk they are the same peers, in memory they are new ones. */
@@ -444,7 +444,7 @@ scenario(
 );
 
 scenario(
-  "members of 988204b and new ones make one group, whoever leads; what the former can apply is agreed on at once",
+  "0.1.0 members and newer ones form one group under any leader; what 0.1.0 can apply is agreed on immediately",
   async (nodes) => {
     const deploys = new Deploys(nodes);
     const groups: Group<typeof Wider>[] = [];
@@ -484,7 +484,7 @@ const Shop = defineMachine("shop", {
   queries: { all: ({ balance, values }) => ({ balance, values }) },
 });
 
-/** Values of form 2, all of which members of 988204b refuse. */
+/** Values of form 2, all of which 0.1.0 members reject. */
 const everyday = (): (object | string | bigint)[] => [
   { change: Math.round(-0.3), average: 0 / 0 },
   "Thanks! 👍👍".slice(0, 9),
@@ -528,7 +528,7 @@ scenario(
 );
 
 scenario(
-  "beside a member of 988204b such values are refused with their place; the log is kept for a state that has them, until its snapshot can be read by all",
+  "next to a 0.1.0 member such values are rejected with their path; the log is kept for a state that has them, until its snapshot can be read by all",
   async (nodes) => {
     const deploys = new Deploys(nodes);
     const groups: Group<typeof Shop>[] = [];

@@ -34,7 +34,7 @@ class Looks {
 const REFUSED_MAX = LIMITS.streamRefusedBeforeRestMax;
 const short = (count: number): number[] => new Array<number>(count).fill(1);
 
-it("a consumer leaves a producer that saw nothing of its criteria, as 988204b sees none in a section", () =>
+it("a consumer leaves a producer that saw nothing of its criteria, because 0.1.0 sees none in a section", () =>
   underSeeds(async (simulation) => {
     const host = await simulation.addNode("host");
     const Selective = defineStream<unknown, unknown, unknown>("selective", { matches: () => true });

@@ -16,7 +16,7 @@ export interface Operation {
 export interface OperationType<O extends Operation = Operation> {
   readonly code: number;
   /**
-   * The name of the commands that hold it, `write` for those of the first release. A later type gets a name of its own. Then members refuse such
+   * The name of the commands that hold it, `write` for those of version 0.2.0. A later type gets a name of its own. Then members refuse such
    * commands until all of them know the type.
    */
   readonly command: string;

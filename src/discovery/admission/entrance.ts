@@ -185,7 +185,7 @@ export class Entrance {
 /** How a discovery link is closed for a peer that is not admitted. The reason tells a stranger nothing about the rule. */
 export function refusalFor(features: number, type: "refused" | "undecided"): Pick<LinkClose, "code" | "reason"> {
   const reason = type === "refused" ? "this peer is not admitted" : "this peer is not admitted yet: come again";
-  // After any other code a peer of 988204b dials again at once, for ever.
+  // After any other code, a 0.1.0 peer redials immediately and never stops.
   if (!knowsAdmission(features)) return { code: CLOSE.overloaded, reason };
   return { code: type === "refused" ? CLOSE.notAdmitted : CLOSE.undecided, reason };
 }

@@ -208,7 +208,7 @@ export class NetworkAdmission implements NetworkGate {
   // ── Links ──
 
   /**
-   * The refusal of a hello, while a validator has no keys. A peer of 988204b takes a hello for the answer of its bootstrap address, and would found
+   * The refusal of a hello, while a validator has no keys. A 0.1.0 peer takes a hello for the answer of its bootstrap address, and would found
    * a group of its own if it were sent away after it.
    */
   refusalOfHello(id: PeerId, features: number): Pick<LinkClose, "code" | "reason"> | undefined {

@@ -167,7 +167,7 @@ test("sections of a later version are skipped, and still signed", () => {
   assert.throws(() => decodeSignedEntry(unsorted, sign(unsorted), NETWORK), /sections/);
 });
 
-test("the name of a node is in a section, which 988204b skips", () => {
+test("the name of a node is in a section, which 0.1.0 skips", () => {
   assert.equal(decode(signedOf(1, { name: "orders-0" })).entry.name, "orders-0");
   assert.deepEqual(
     encodeEntry(entryOf(1, { name: "orders-0" })),

@@ -23,7 +23,7 @@ export interface PeerEntry {
   readonly network: UniqueId;
   readonly id: PeerId;
   readonly version: EntryVersion;
-  /** The node's name for people. Empty if the node has none, and for a node of 988204b. */
+  /** The node's name for people. Empty if the node has none, and for a 0.1.0 node. */
   readonly name: string;
   /** Others dial them in this order. */
   readonly addresses: readonly Address[];

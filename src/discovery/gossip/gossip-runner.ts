@@ -58,7 +58,7 @@ export interface GossipRunnerInit {
   readonly onProgress: () => void;
 }
 
-/** In a network of more peers, a suspicion keeps a peer of 988204b from looking for neighbours. So such peers get none there. */
+/** In a network of more peers, a suspicion keeps a 0.1.0 peer from looking for neighbours. So such peers get none there. */
 const RELEASED_SUSPICIONS_MAX = 64;
 
 /** Runs `Gossip` over links: it decodes frames, and carries the effects out. */

@@ -62,7 +62,7 @@ export class LinkLimit {
 
   /**
    * Asks some neighbours to leave if there are more than `linksMax`. Only a few are asked at a time, so that they find other neighbours. They leave
-   * once they have enough, so no peer is cut off. Peers of 988204b do not know the question, so their links are closed.
+   * once they have enough, so no peer is cut off. Version 0.1.0 peers do not know the question, so their links are closed.
    */
   #askSome(): void {
     const { links, random, nowMs, linksMax } = this.#init;

@@ -27,7 +27,7 @@ export const FRAME = {
   tickets: 23,
 } as const;
 
-/** Bits of the hello. Each stands for a message that peers of 988204b do not know. */
+/** Bits of the hello. Each stands for a message that 0.1.0 peers do not know. */
 export const FEATURE = {
   /** The peer knows `leave`: it closes the link once it has enough others. */
   leave: 1,

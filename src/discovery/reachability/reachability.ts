@@ -168,7 +168,7 @@ export class Reachability {
 
   #ask(): void {
     const { env, links, peerCount } = this.#init;
-    // Peers of 988204b do not know the question.
+    // 0.1.0 peers do not know the question.
     const able = links.all().filter(({ link }) => link.isOpen && (link.features & FEATURE.dialBack) !== 0);
     const payload = encodeDialBack([...this.#judgements.keys()].slice(0, ADDRESSES_MAX));
     if (able.length > 0) this.#rounds += 1;

@@ -4,7 +4,7 @@ import { type ByteReader, type ByteWriter, cutText } from "../../wire/index.ts";
 const REASON_BYTES_MAX = 240;
 const PROOFS_BYTES_MAX = 32 * LIMITS.secretProofsMax;
 
-/** Frames about who may do what. Members of 988204b skip them. */
+/** Frames about who may do what. Version 0.1.0 members skip them. */
 export type AccessFrame =
   /** The leader takes no session and no command of the receiver, and ends the sessions that it has. `reason` is what the leader's rule says. */
   | { readonly type: "write-refused"; readonly reason: string }

@@ -43,7 +43,7 @@ export class Bond {
   #bindings: Bindings | undefined;
   #isOpen = true;
 
-  /** @param isReleased - for tests of upgrades: this member knows only the frames of 988204b */
+  /** @param isReleased - for tests of upgrades: this member knows only the frames of version 0.1.0 */
   constructor(link: Link, status: MemberStatus, sinceUs: number, isReleased = false) {
     this.#kindMax = isReleased ? RELEASED_KIND_MAX : 0xff;
     this.peer = link.remoteId;

@@ -18,7 +18,7 @@ export interface Digest {
   readonly digest: number;
 }
 
-/** Frames by which the leader finds replicas that differ. Released members (988204b) skip these kinds. */
+/** Frames by which the leader finds replicas that differ. Version 0.1.0 members skip these kinds. */
 export type ComparisonFrame =
   /** Sent to the leader once a second. */
   | {

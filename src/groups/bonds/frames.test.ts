@@ -333,7 +333,7 @@ describe("frames of a bond", () => {
     equal(decodeFrame(200, Uint8Array.of(1, 2, 3)), undefined);
   });
 
-  it("a status may grow fields, and so may kinds that 988204b does not know; its other frames are exact", () => {
+  it("a status may grow fields, and so may kinds that 0.1.0 does not know; its other frames are exact", () => {
     const grown = (value: BondFrame): BondFrame | undefined => {
       const { kind, payload } = encodeFrame(value);
       return decodeFrame(kind, Uint8Array.of(...payload, 7));

@@ -78,7 +78,7 @@ export const FRAME = {
   ...ACCESS_FRAMES,
 } as const;
 
-/** The highest number that 988204b knows. It skips later kinds. Those may get more fields, since their readers ignore what follows the known ones. */
+/** The highest number that 0.1.0 knows. It skips later kinds. Those may get more fields, since their readers ignore what follows the known ones. */
 export const RELEASED_KIND_MAX = 47;
 
 /**

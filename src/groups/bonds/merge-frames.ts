@@ -2,7 +2,7 @@ import type { Term } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 
-/** Frames by which lone founders that met late become one group. Released members (988204b) skip these kinds. */
+/** Frames by which lone founders that met late become one group. Version 0.1.0 members skip these kinds. */
 export type MergeFrame =
   /**
    * Asks whether the sender's members may follow the receiver's incarnation. The sender leads the incarnation of a lone founder, and promises

@@ -12,7 +12,7 @@ export interface ThrownCommand extends CommandPlace {
   readonly cause: unknown;
 }
 
-/** Frames by which members agree on which commands failed. Released members (988204b) skip these kinds. */
+/** Frames by which members agree on which commands failed. Version 0.1.0 members skip these kinds. */
 export type OutcomeFrame =
   /** Lists commands that threw at the sender or at another member. A receiver that has not applied them yet leaves them out. */
   | {

@@ -68,7 +68,7 @@ test("the link of the first group that rests carries the heartbeats of all", () 
   deepEqual(carriersOf(), [0, 1, 0]);
   jobs.link.queuedBytes = 0;
   jobs.link.features = 0;
-  deepEqual(carriersOf(), [0, 1, 0], "988204b would skip the frame");
+  deepEqual(carriersOf(), [0, 1, 0], "Version 0.1.0 would skip the frame");
   links.remove(LOCKS, locks as unknown as Bond);
   maps.unansweredShared = 0;
   equal(links.send(MAPS, maps as unknown as Bond, HEARTBEAT), false, "nobody else is left");

@@ -39,9 +39,9 @@ export interface MemberStatus {
   readonly isReluctant: boolean;
   /** Its disk has no room for entries. A leader reports this also if so many voters have no room that nothing can be committed. */
   readonly isFull: boolean;
-  /** Its store is in memory, and ends with its process. Such a voter cannot return with its vote. 988204b does not report this. */
+  /** Its store is in memory, and ends with its process. Such a voter cannot return with its vote. Version 0.1.0 does not report this. */
   readonly isVolatile: boolean;
-  /** It votes, and never leads. It reports `isReluctant` as well, for members of 988204b, which do not know this flag. */
+  /** It votes, and never leads. It reports `isReluctant` as well, for 0.1.0 members, which do not know this flag. */
   readonly neverLeads: boolean;
   /** Number of user commands applied. Progress alone is reported at most once a second. */
   readonly position: number;

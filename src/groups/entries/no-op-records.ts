@@ -17,8 +17,8 @@ export const PLACES_MAX = 4_096;
 const writer = new ByteWriter(64);
 
 /**
- * The data of a no-op that names commands before it that failed. They have no effect on any member, even if they do not throw there. 988204b skips
- * no-ops.
+ * The data of a no-op that names commands before it that failed. They have no effect on any member, even if they do not throw there. Version 0.1.0
+ * skips no-ops.
  *
  * @param places - 1 to `PLACES_MAX`
  */
@@ -38,7 +38,7 @@ export function failuresIn({ kind, data }: Entry): readonly CommandPlace[] {
 
 const NONE: readonly CommandPlace[] = [];
 
-/** The data of a no-op that says: all commands up to `index` took effect, except those that the log names as failed. 988204b skips no-ops. */
+/** The data of a no-op that says: all commands up to `index` took effect, except those that the log names as failed. Version 0.1.0 skips no-ops. */
 export function encodeApplied(index: Index): Uint8Array {
   return writer.u8(NOOP_APPLIED).varint(index).finish();
 }
@@ -53,7 +53,7 @@ export function appliedIn(entries: readonly Entry[]): Index {
   return applied;
 }
 
-/** The data of a no-op after which each member takes a digest of its machine's state. 988204b skips no-ops. */
+/** The data of a no-op after which each member takes a digest of its machine's state. Version 0.1.0 skips no-ops. */
 export const COMPARISON: Uint8Array = Uint8Array.of(NOOP_COMPARISON);
 
 export function isComparison({ kind, data }: Entry): boolean {

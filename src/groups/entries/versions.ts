@@ -8,10 +8,10 @@ export type CommandSupport = "agreed" | "waiting" | readonly PeerId[];
 /**
  * The log format that this code can read. It rises whenever a kind of entries is added or changes.
  *
- * 1: 988204b. 2: commands may hold the values that only form 2 of the codec has.
+ * 1: version 0.1.0. 2 (since 0.2.0): commands may hold the values that only form 2 of the codec has.
  */
 export const LOG_FORMAT = 2;
-/** The log format of 988204b. Its members agree on a command as soon as all have it, and do not send it before. They cannot ask for it. */
+/** The log format of version 0.1.0. Its members agree on a command as soon as all have it, and do not send it before. They cannot ask for it. */
 export const RELEASED_FORMAT = 1;
 
 /** The highest form that values of commands may have once the group has agreed on this. */

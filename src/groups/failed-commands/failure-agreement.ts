@@ -143,7 +143,7 @@ export class FailureAgreement {
     this.#onApplied(appliedIn(entries));
     this.#lookAtTerm(entries.at(-1)?.term);
     const { replica, context } = this.#o;
-    // A leader applies its entries before it says that they are committed. Members of 988204b do not understand which commands failed.
+    // A leader applies its entries before it says that they are committed. Version 0.1.0 members do not understand which commands failed.
     const isReleased = context.bonds.all.some(({ machine }) => machine?.format === RELEASED_FORMAT);
     replica.firstApplierTerm = this.#isLeader && !isReleased ? this.#term : undefined;
   }

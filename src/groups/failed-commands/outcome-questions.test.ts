@@ -91,7 +91,7 @@ it("asks who came back again, though it had answered", () => {
   ]);
 });
 
-it("sees by its position whether a member of 988204b applied a command", () => {
+it("sees by its position whether a 0.1.0 member applied a command", () => {
   const bench = new Bench();
   const released = bondOf("cyd", RELEASED_FORMAT, 4);
   bench.inquiries.begin([failure(5)], [released]);
@@ -106,7 +106,7 @@ it("sees by its position whether a member of 988204b applied a command", () => {
   deepEqual(bench.heard, ["applied 5", "agreed 6"]);
 });
 
-it("waits once for a member of 988204b that halted, and again when it goes on", () => {
+it("waits once for a 0.1.0 member that halted, and again when it continues", () => {
   const bench = new Bench();
   const released = bondOf("cyd", RELEASED_FORMAT, 4);
   bench.inquiries.begin([failure(5)], [released]);

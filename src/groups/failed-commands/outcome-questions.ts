@@ -5,7 +5,7 @@ import type { FailedCommand } from "../replica/index.ts";
 
 /** A member is unreachable if it does not answer within this time. */
 export const ANSWER_TICKS = 1_000 / TICK_MS;
-/** Members of 988204b do not answer. Their position, reported once a second, shows whether they applied a command. */
+/** 0.1.0 members do not answer. Their position, reported once a second, shows whether they applied a command. */
 const RELEASED_ANSWER_TICKS = 1_500 / TICK_MS;
 
 export interface OutcomeQuestionsOptions<F extends FailedCommand> {
@@ -27,7 +27,7 @@ interface Inquiry<F> {
 export class OutcomeQuestions<F extends FailedCommand> {
   readonly #o: OutcomeQuestionsOptions<F>;
   readonly #underWay = new Map<number, Inquiry<F>>();
-  /** Members of 988204b that stopped at a position. Most have halted, so no further question waits for them there. */
+  /** 0.1.0 members that stopped at a position. Most have halted, so no further question waits for them there. */
   readonly #stuck = new Map<Bond, number>();
   #lastRequest = 0;
   #tick = 0;

@@ -110,8 +110,8 @@ export class LogServer {
     const { log, incarnation } = this.#o;
     // A follower that does not read gets nothing more until it does.
     if (log.commit <= commit || bond.isSlow) return;
-    // After a restart of all members, both logs may end in entries that are not committed yet. A member of 988204b takes an answer without entries for a lie, so
-    // it gets none until they are committed.
+    // After a restart of all members, both logs may end in entries that are not committed yet. A 0.1.0 member treats an empty answer as invalid,
+    // so it gets none until they are committed.
     if (log.commit < after.index) return;
     if (after.index < log.begin) {
       this.#waiting.delete(bond);

@@ -431,7 +431,7 @@ export class Founder {
     return decideFounding({ ...this.#view(), isSurroundingsKnown: true }).type === "found";
   }
 
-  /** The latest term in which a newcomer may begin. A later one would depose a leader of 988204b again and again. */
+  /** The latest term in which a newcomer may begin. A later one would depose a 0.1.0 leader again and again. */
   #termMaxIn(incarnation: IncarnationId): Term {
     const members = this.#o.context.bonds.all.filter(({ status }) => status.incarnation === incarnation);
     if (!members.some(isReleased)) return Number.POSITIVE_INFINITY;

@@ -16,7 +16,7 @@ type Reply = Extract<BondFrame, { type: "merge-reply" }>;
 const ASK_EVERY_MS = 100;
 /** A leader with users stops for at most this long. */
 const OPEN_PATIENCE_MS = 1_000;
-/** A leader without an open incarnation gives way without an answer after this time, as it would to a member of 988204b. */
+/** A leader without an open incarnation gives way without an answer after this time, as it would to a 0.1.0 member. */
 const PROVISIONAL_PATIENCE_MS = 10_000;
 /** A leader that refused or was silent is asked again after this time. Each question stops the group for a moment. */
 const ASK_AGAIN_MS = 10_000;
@@ -64,7 +64,7 @@ export class Merging {
   #requests = 0;
   #notBeforeUs = 0;
   #timer: Timer | undefined;
-  /** A member of 988204b followed this incarnation. It could not follow a merge. */
+  /** A 0.1.0 member followed this incarnation. It could not follow a merge. */
   #bound: RaftNode | undefined;
 
   constructor(options: MergingOptions) {
@@ -263,7 +263,7 @@ function standingOf({ incarnation, term, isOpen, hasAnswered, isUsed }: RaftNode
   return { incarnation, term, isOpen, hasAnswered, isUsed };
 }
 
-/** True for a member of 988204b, which cannot merge. A member that has not told its version yet counts as newer. */
+/** True for a 0.1.0 member, which cannot merge. A member that has not reported its version yet counts as newer. */
 export function isReleased(bond: Bond | undefined): boolean {
   return bond?.machine !== undefined && bond.machine.format <= RELEASED_FORMAT;
 }

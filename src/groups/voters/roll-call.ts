@@ -20,7 +20,7 @@ interface Call {
  * Checks before a change of the voters that enough of the new ones are alive. Earlier answers prove nothing, since the connection to a machine without
  * power looks open for seconds. If a dead member got a vote, the group might never commit again, not even its removal.
  *
- * The question is a strong read that only a leader confirms. Members of 988204b answer it as well.
+ * The question is a strong read that only a leader confirms. Version 0.1.0 members answer it as well.
  */
 export class RollCall {
   readonly #self: MemberId;

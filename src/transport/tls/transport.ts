@@ -214,7 +214,7 @@ class TlsTransport implements Transport {
 
 /**
  * Addresses at which peers can reach a listener. A specific address is the only one. For `0.0.0.0` and `::` these are
- * the addresses of this machine, with loopback last. IPv4 comes first, since peers of 988204b try addresses one after
+ * the addresses of this machine, with loopback last. IPv4 comes first, because 0.1.0 peers try addresses one after
  * the other, with 5 s for each. Link-local addresses are left out, since they mean nothing on other machines.
  */
 function reachableAddresses(

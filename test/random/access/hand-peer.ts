@@ -20,13 +20,13 @@ import { NETWORK } from "./wiretap.ts";
 
 export const HAND_ADDRESS = "10.9.9.9:7000";
 const OTHER_PROTOCOLS = [GROUP_PROTOCOL, STREAM_PROTOCOL, PROBE_PROTOCOL];
-/** After a link that ends with another code, 988204b forgets its failures and dials at once. */
+/** After a link that ends with another code, a 0.1.0 peer forgets its failures and dials immediately. */
 const CALMING_CODES = [200, 400, 426, 429];
 const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 /** More dials than these within the time are a storm. */
 const STORM = { dials: 20, withinMs: 10_000 };
 
-/** A stranger that speaks by hand, with the habits of 988204b: no feature bits, its own entry first, and dials at once after most codes. */
+/** A scripted unauthenticated peer that acts like 0.1.0: no feature bits, its own entry first, and an immediate redial after most codes. */
 export class HandPeer {
   readonly peerId: PeerId;
   readonly #stage: AccessStage;
@@ -125,6 +125,6 @@ export class HandPeer {
     this.#stage.count("hand-dial");
     this.#dialsUs = [...this.#dialsUs.filter((atUs) => nowUs - atUs < STORM.withinMs * 1_000), nowUs];
     if (this.#dialsUs.length <= STORM.dials) return;
-    violate(this.#stage, "access-no-storm", `a peer of 988204b dialled ${this.#dialsUs.length} times in a row`);
+    violate(this.#stage, "access-no-storm", `a 0.1.0 peer dialled ${this.#dialsUs.length} times in a row`);
   }
 }

@@ -31,7 +31,7 @@ interface Last {
 export class ConsumerRecord {
   readonly lagging: Lagging;
   readonly parity: Parity | undefined;
-  /** The consumer has version 988204b, and misses the values that this version does not read. */
+  /** The consumer runs 0.1.0, and misses the values that this version does not read. */
   readonly isReleased: boolean;
   readonly last = new Map<number, Last>();
 

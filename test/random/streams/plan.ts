@@ -11,7 +11,7 @@ export interface Parcel {
   readonly odd?: unknown;
 }
 
-/** Values that peers of 988204b do not read. */
+/** Values that 0.1.0 peers do not read. */
 const ODD: readonly unknown[] = [
   -0,
   Number.NaN,

@@ -94,7 +94,7 @@ class StreamRun {
       const attributes = { weight: String(weightOf(plan, name)) };
       this.#startPrograms(await simulation.addNode(name, { attributes }));
     }
-    // Where places are few, the released peer would take that of another consumer.
+    // If slots are scarce, the 0.1.0 peer would take another consumer's slot.
     if (plan.maxConsumers === undefined) await this.#startReleased();
     for (let i = 0; i < plan.hostiles; i++) this.#hostiles.push(await this.#startHostile(i));
     if (plan.isStormy) await this.#sufferFaults();

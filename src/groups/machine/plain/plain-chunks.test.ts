@@ -122,7 +122,7 @@ describe("a plain state in pieces", () => {
     }
   });
 
-  it("that members of 988204b cannot read is refused as long as they may have to, with its place", () => {
+  it("that 0.1.0 members cannot read is rejected, with its path, as long as they may have to read it", () => {
     const orders = Array.from({ length: 400 }, (_, id) => ({ id, total: 1 }));
     const late = orders.with(399, { id: 399, total: -0 });
     deepEqual(

@@ -8,7 +8,7 @@ import { kindOf } from "./plain-kinds.ts";
  * however
  * large the state is.
  *
- * Members of 988204b know neither sets nor holes. Pieces that have them hold a value of form 2, so the codec refuses
+ * 0.1.0 members know neither sets nor holes. Pieces that have them hold a value of form 2, so the codec refuses
  * them where such members may read.
  */
 type PlainPiece =

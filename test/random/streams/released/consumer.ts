@@ -31,7 +31,7 @@ export interface ReleasedConsumerOptions {
 }
 
 /**
- * A consumer of version 988204b, which does not announce what it can read. That version ends a link for anything that it does not know. Here that is
+ * A 0.1.0 consumer, which does not announce what it can read. That version ends a link for anything that it does not know. Here that is
  * a violation.
  */
 export class ReleasedConsumer {

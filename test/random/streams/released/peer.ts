@@ -75,11 +75,11 @@ export class ReleasedPeer {
     producer?.admit(link, criteria);
   }
 
-  /** Reports errors of a task. Bytes that 988204b does not read are a violation. A handshake may fail. */
+  /** Reports errors of a task. Bytes that 0.1.0 does not read are a violation. A handshake may fail. */
   #watch(task: Promise<void>): void {
     task.catch((cause: unknown) => {
       if (cause instanceof HandshakeError) return;
-      const problem = cause instanceof DecodeError ? `988204b does not read this: ${cause.message}` : undefined;
+      const problem = cause instanceof DecodeError ? `Version 0.1.0 does not read this: ${cause.message}` : undefined;
       this.#stage.simulation.world.fail(
         problem === undefined ? cause : new RunViolation("stream-released", problem, cause),
       );

@@ -17,7 +17,7 @@ interface Lane {
 }
 
 /**
- * A producer of version 988204b, with one value in each frame and without a queue. If a link is full, the stream's `lagging` decides: the value is
+ * A 0.1.0 producer, with one value in each frame and without a queue. If a link is full, the stream's `lagging` decides: the value is
  * left out, the link ends, or the producer waits.
  */
 export class ReleasedProducer {

@@ -3,7 +3,7 @@ import { ByteReader, messagePack } from "../../../../src/wire/index.ts";
 
 const LANE_BYTES = 16;
 
-/** Reads a consumer's request as 988204b does. @throws DecodeError */
+/** Reads a consumer's request as 0.1.0 does. @throws DecodeError */
 export function readOpening(payload: Uint8Array): { readonly stream: UniqueId; readonly criteria: unknown } {
   const reader = new ByteReader(payload);
   const stream = reader.id();
@@ -13,7 +13,7 @@ export function readOpening(payload: Uint8Array): { readonly stream: UniqueId; r
   return { stream, criteria };
 }
 
-/** Checks that nothing follows the sequence, since 988204b refuses that. @throws DecodeError */
+/** Checks that nothing follows the sequence, because 0.1.0 rejects that. @throws DecodeError */
 export function checkAccept(payload: Uint8Array): void {
   const reader = new ByteReader(payload);
   reader.fixed(LANE_BYTES);
