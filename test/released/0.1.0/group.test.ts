@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import * as mosaik from "../../src/index.ts";
+import * as mosaik from "../../../src/index.ts";
 import { HALTED_COMMANDS, RECORDED, RECORDED_STATE, stockOf, ticketsOf } from "./stock.ts";
 
-/** A group of one, as 988204b left it: `files` of its data directory, and an export; gzip in Base64. */
+/** A group of one, as 0.1.0 left it: `files` of its data directory, and an export; gzip in Base64. */
 const GROUP: { readonly peerId: string; readonly files: Readonly<Record<string, string>>; readonly export: string } =
   JSON.parse(readFileSync(join(import.meta.dirname, "group.json"), "utf8"));
 const HALTED: Pick<typeof GROUP, "files"> = JSON.parse(readFileSync(join(import.meta.dirname, "halted.json"), "utf8"));
@@ -38,7 +38,7 @@ async function withFiles(files: typeof GROUP.files, use: (dataDir: string) => Pr
   }
 }
 
-test("a data directory of 988204b opens whole, with its identity, state and log", () =>
+test("a data directory of 0.1.0 opens whole, with its identity, state and log", () =>
   withFiles(GROUP.files, async (dataDir) => {
     const network = await mosaik.Network.create(name, { ...BARE, dataDir });
     equal(network.peerId, GROUP.peerId);
@@ -46,7 +46,7 @@ test("a data directory of 988204b opens whole, with its identity, state and log"
     await network.close();
   }));
 
-test("a group that a command halted under 988204b goes on without that command, also with mended code later", () =>
+test("a group that a command halted under 0.1.0 goes on without that command, also with mended code later", () =>
   withFiles(HALTED.files, async (dataDir) => {
     const { before, together } = HALTED_COMMANDS;
     const names = [...before, ...together].flatMap(({ sell }) => ("guest" in sell ? [sell.guest?.name] : []));
@@ -60,7 +60,7 @@ test("a group that a command halted under 988204b goes on without that command, 
     }
   }));
 
-test("an export of 988204b makes a group", async () => {
+test("an export of 0.1.0 makes a group", async () => {
   const network = await mosaik.Network.create(name, BARE);
   await assertWhole(network.groups.join(groupName, { machine, expect: 1, from: [unpack(GROUP.export)] }));
   await network.close();

@@ -1,4 +1,4 @@
-import type * as Mosaik from "../../src/index.ts";
+import type * as Mosaik from "../../../src/index.ts";
 
 /** Names that the recorded group was made with. */
 export const RECORDED = { network: "released", group: "orders", secret: "a secret of sixteen" } as const;

@@ -1,12 +1,12 @@
-import type { BondFrame, BondHello } from "../../src/groups/bonds/frames.ts";
-import type { MemberStatus } from "../../src/groups/bonds/status.ts";
-import type { CommandBatch, Support } from "../../src/groups/entries/index.ts";
-import type { SessionRecord } from "../../src/groups/sessions/index.ts";
-import { hash, type PeerId, type UniqueId } from "../../src/identity/index.ts";
-import type { Entry, LogPosition, MemberId, RaftMessage } from "../../src/raft/index.ts";
-import type { IncarnationId, StoreId } from "../../src/storage/index.ts";
+import type { BondFrame, BondHello } from "../../../src/groups/bonds/frames.ts";
+import type { MemberStatus } from "../../../src/groups/bonds/status.ts";
+import type { CommandBatch, Support } from "../../../src/groups/entries/index.ts";
+import type { SessionRecord } from "../../../src/groups/sessions/index.ts";
+import { hash, type PeerId, type UniqueId } from "../../../src/identity/index.ts";
+import type { Entry, LogPosition, MemberId, RaftMessage } from "../../../src/raft/index.ts";
+import type { IncarnationId, StoreId } from "../../../src/storage/index.ts";
 
-// One value for each message of 988204b. `record.ts` has that build write them down; `messages.test.ts` has this one do the same.
+// One value for each message of 0.1.0. `record.ts` has that build write them down; `messages.test.ts` has this one do the same.
 
 type Id = UniqueId & PeerId & StoreId & IncarnationId;
 const id = (name: string): Id => hash(name) as Id;
@@ -130,7 +130,7 @@ export const FRAMES: Readonly<Record<string, BondFrame>> = {
   "snapshot-chunk": { type: "snapshot-chunk", ...bound, index: 64, chunk: 1, data: bytes(1, 2, 3) },
 };
 
-type EntryCodec = typeof import("../../src/groups/entries/entries.ts");
+type EntryCodec = typeof import("../../../src/groups/entries/entries.ts");
 
 /** How each kind of entry is written and read. */
 export const ENTRIES: Readonly<
@@ -200,7 +200,7 @@ function commandsOf({ bytes: all, start, end }: CommandBatch): number[][] {
   return commands;
 }
 
-/** What a replica of 988204b has in its snapshot. */
+/** What a replica of 0.1.0 has in its snapshot. */
 export const SNAPSHOT = {
   facts: {
     incarnation: id("incarnation"),
@@ -223,8 +223,8 @@ export const SNAPSHOT = {
 /** Its bytes, as a build writes them. */
 export function snapshotOf(
   { facts, sessions, chunks }: typeof SNAPSHOT,
-  { encodeSnapshot }: Pick<typeof import("../../src/groups/replica/snapshot-format.ts"), "encodeSnapshot">,
-  { SessionTable }: Pick<typeof import("../../src/groups/sessions/index.ts"), "SessionTable">,
+  { encodeSnapshot }: Pick<typeof import("../../../src/groups/replica/snapshot-format.ts"), "encodeSnapshot">,
+  { SessionTable }: Pick<typeof import("../../../src/groups/sessions/index.ts"), "SessionTable">,
 ): Uint8Array {
   const table = new SessionTable({ open: new Map(sessions.open), ended: new Map(sessions.ended) });
   return Buffer.concat([...encodeSnapshot(facts, table, chunks)]);

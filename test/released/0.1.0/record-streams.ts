@@ -1,5 +1,5 @@
-// node --import tsx test/released/record-streams.ts BUILD
-// Has a built checkout of a released version write down what its producers and consumers say: `streams.json`, for the tests of this folder.
+// node --import tsx test/released/0.1.0/record-streams.ts BUILD
+// Records `streams.json` with a built checkout of 0.1.0. It never overwrites the recording.
 import { writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -8,12 +8,12 @@ import { ACCEPTS, FIRST_SEQUENCE, OPENINGS, VALUES } from "./stream-samples.ts";
 const build = resolve(process.argv[2] ?? "");
 const load = (path: string): Promise<never> => import(pathToFileURL(join(build, "dist", path)).href) as Promise<never>;
 // The released build has other names.
-type Messages = typeof import("../../src/streams/messages.ts");
-type Values = typeof import("../../src/streams/delivery/value-batch.ts");
+type Messages = typeof import("../../../src/streams/messages.ts");
+type Values = typeof import("../../../src/streams/delivery/value-batch.ts");
 const messages: Pick<Messages, "encodeAccept"> & { readonly encodeOpening: Messages["encodeHelloPayload"] } =
   await load("streams/messages.js");
 const { ChunkWriter }: { readonly ChunkWriter: Values["ValueBatchWriter"] } = await load("streams/delivery/chunk.js");
-const wire: typeof import("../../src/wire/index.ts") = await load("wire/index.js");
+const wire: typeof import("../../../src/wire/index.ts") = await load("wire/index.js");
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const written = <T>(samples: Readonly<Record<string, T>>, write: (sample: T) => Uint8Array): object =>
@@ -27,4 +27,6 @@ const recorded = {
   accepts: written(ACCEPTS, messages.encodeAccept),
   values: hex(chunk.take(1)?.frame ?? new Uint8Array(0)),
 };
-await writeFile(join(import.meta.dirname, "streams.json"), `${JSON.stringify(recorded, undefined, 2)}\n`);
+await writeFile(join(import.meta.dirname, "streams.json"), `${JSON.stringify(recorded, undefined, 2)}\n`, {
+  flag: "wx",
+});

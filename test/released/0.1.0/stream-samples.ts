@@ -1,7 +1,7 @@
-import { hash } from "../../src/identity/index.ts";
-import type { Accept, ConsumerHello } from "../../src/streams/messages.ts";
+import { hash } from "../../../src/identity/index.ts";
+import type { Accept, ConsumerHello } from "../../../src/streams/messages.ts";
 
-// One value for each message between a producer and a consumer of 988204b. `record-streams.ts` has that build write them down.
+// One value for each message between a producer and a consumer of 0.1.0. `record-streams.ts` has that build write them down.
 
 const stream = hash("a stream");
 
@@ -16,7 +16,7 @@ export const ACCEPTS: Readonly<Record<string, Accept>> = {
   later: { lane: "ff".repeat(16), next: 2 ** 40 },
 };
 
-/** Of every kind that 988204b sends, in one frame. */
+/** Of every kind that 0.1.0 sends, in one frame. */
 export const VALUES: readonly unknown[] = [
   null,
   undefined,

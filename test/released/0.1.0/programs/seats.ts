@@ -1,4 +1,4 @@
-// A program of the README of version 988204b. Later versions must compile and run it.
+// A program of the README of version 0.1.0. Later versions must compile and run it.
 import { command, defineMachine, Rejection } from "mosaik";
 import { z } from "zod";
 

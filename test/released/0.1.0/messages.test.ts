@@ -2,15 +2,15 @@ import { deepEqual, equal } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { decodeFrame, decodeHello, encodeFrame, encodeHello } from "../../src/groups/bonds/frames.ts";
-import * as entries from "../../src/groups/entries/entries.ts";
-import { ChunkList } from "../../src/groups/machine/plain/plain-chunks.ts";
-import * as format from "../../src/groups/replica/snapshot-format.ts";
-import * as sessions from "../../src/groups/sessions/index.ts";
-import { commandsOf } from "../../src/groups/testing.ts";
+import { decodeFrame, decodeHello, encodeFrame, encodeHello } from "../../../src/groups/bonds/frames.ts";
+import * as entries from "../../../src/groups/entries/entries.ts";
+import { ChunkList } from "../../../src/groups/machine/plain/plain-chunks.ts";
+import * as format from "../../../src/groups/replica/snapshot-format.ts";
+import * as sessions from "../../../src/groups/sessions/index.ts";
+import { commandsOf } from "../../../src/groups/testing.ts";
 import { ENTRIES, FRAMES, HELLO, SNAPSHOT, snapshotOf } from "./samples.ts";
 
-/** Hex digits, as 988204b wrote them (`record.ts`). */
+/** Hex digits, as 0.1.0 wrote them (`record.ts`). */
 const RECORDED: {
   readonly hello: string;
   readonly frames: Readonly<Record<string, { readonly kind: number; readonly payload: string }>>;
@@ -26,10 +26,10 @@ const shown = (value: unknown): unknown =>
     ? { ...value, batches: (value.batches as Parameters<typeof commandsOf>[0][]).map(commandsOf) }
     : value;
 
-/** Later versions append a second byte of flags to a status, which is the end of its message. 988204b skips it. */
+/** Later versions append a second byte of flags to a status, which is the end of its message. 0.1.0 skips it. */
 const APPENDED = "00";
 
-describe("messages of 988204b", () => {
+describe("messages of 0.1.0", () => {
   it("a bond's hello is read, and written to the byte", () => {
     deepEqual(decodeHello(bytesOf(RECORDED.hello)), HELLO);
     equal(hex(encodeHello(HELLO)), RECORDED.hello + APPENDED);

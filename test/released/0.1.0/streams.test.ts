@@ -2,20 +2,20 @@ import { deepEqual, equal } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { hash, type PeerId } from "../../src/identity/index.ts";
-import { StreamDecoder } from "../../src/streams/delivery/index.ts";
-import { ValueBatchWriter } from "../../src/streams/delivery/value-batch.ts";
+import { hash, type PeerId } from "../../../src/identity/index.ts";
+import { StreamDecoder } from "../../../src/streams/delivery/index.ts";
+import { ValueBatchWriter } from "../../../src/streams/delivery/value-batch.ts";
 import {
   decodeAbilities,
   decodeAccept,
   decodeHelloPayload,
   encodeAccept,
   encodeHelloPayload,
-} from "../../src/streams/messages.ts";
-import { FRAME_HEADER_BYTES, inlineMessagePack } from "../../src/wire/index.ts";
+} from "../../../src/streams/messages.ts";
+import { FRAME_HEADER_BYTES, inlineMessagePack } from "../../../src/wire/index.ts";
 import { ACCEPTS, FIRST_SEQUENCE, OPENINGS, VALUES } from "./stream-samples.ts";
 
-/** Hex digits, as 988204b wrote them (`record-streams.ts`). */
+/** Hex digits, as 0.1.0 wrote them (`record-streams.ts`). */
 const RECORDED: {
   readonly openings: Readonly<Record<string, string>>;
   readonly accepts: Readonly<Record<string, string>>;
@@ -26,7 +26,7 @@ const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const bytesOf = (digits: string | undefined): Uint8Array => Uint8Array.from(Buffer.from(digits ?? "", "hex"));
 
 // What is written to the byte as that version writes it is what that version reads: it reads each of these messages to its last byte.
-describe("streams of 988204b", () => {
+describe("streams of 0.1.0", () => {
   for (const [name, opening] of Object.entries(OPENINGS)) {
     it(`the opening ${name} is read, and written to the byte`, () => {
       deepEqual(decodeHelloPayload(bytesOf(RECORDED.openings[name])), opening);

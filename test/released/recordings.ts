@@ -1,0 +1,19 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { gunzipSync, gzipSync } from "node:zlib";
+
+export function recording<T>(version: string, name: string): T {
+  return JSON.parse(readFileSync(join(import.meta.dirname, version, `${name}.json`), "utf8"), unpackBytes);
+}
+
+export const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
+export const fromHex = (digits: string): Uint8Array => Uint8Array.from(Buffer.from(digits, "hex"));
+
+/** A replacer for `JSON.stringify` that stores bytes as gzip in Base64, because log segments are mostly zeros. */
+export function packBytes(_key: string, value: unknown): unknown {
+  return value instanceof Uint8Array ? { gzip: gzipSync(value, { level: 9 }).toString("base64") } : value;
+}
+
+function unpackBytes(_key: string, value: { readonly gzip?: string } | null): unknown {
+  return value?.gzip === undefined ? value : gunzipSync(Buffer.from(value.gzip, "base64"));
+}
