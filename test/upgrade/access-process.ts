@@ -4,9 +4,9 @@ import type * as Tickets from "../../src/tickets/index.ts";
 
 /** The tickets of a node in a trial of access. */
 export interface AccessSettings {
-  /** The file of `mosaik/tickets` in the next build. The former build has none. */
+  /** The file of `mosaik/tickets` in the next build. Version 0.1.0 has none. */
   readonly module: string;
-  /** The id that a former build had in its last run. That build does not tell a function its id, and never renews. */
+  /** The id that a former build had in its last run. Version 0.1.0 neither passes its id to a ticket function nor renews tickets. */
   readonly knownId?: string;
 }
 

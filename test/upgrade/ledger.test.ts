@@ -1,6 +1,7 @@
 import { deepEqual } from "node:assert/strict";
 import { describe, it } from "node:test";
 import * as mosaik from "../../src/index.ts";
+import { Tally } from "./counters.ts";
 import { ledgerOf, type Page } from "./ledger.ts";
 import { differences } from "./rolling.ts";
 
@@ -28,6 +29,18 @@ describe("a check of upgrades", () => {
   for (const [what, numbers, acknowledged, expected] of rows) {
     it(what, async () => deepEqual(differences(await pagesOf(numbers), new Map([["ada", acknowledged]])), expected));
   }
+
+  it("reports counters that differ from the writes that all nodes had acknowledged", () => {
+    const tally = new Tally();
+    tally.add({ ada: 2, shared: 3 });
+    tally.add({ bob: 1, shared: 4 });
+    deepEqual(tally.differences({ ada: 2, bob: 1, shared: 7 }), []);
+    deepEqual(tally.differences({ ada: 3, shared: 6 }), [
+      'the counter "ada" is 3 after 2 acknowledged writes',
+      'the counter "shared" is 6 after 7 acknowledged writes',
+      'the counter "bob" is 0 after 1 acknowledged writes',
+    ]);
+  });
 
   it("a client of whom nothing is there", () => {
     deepEqual(differences({}, new Map([["bob", 2]])), ["of 2 commands of bob all up to 0, 0 beyond, 0 again"]);

@@ -1,6 +1,7 @@
 import { pathToFileURL } from "node:url";
 import type * as Mosaik from "../../src/index.ts";
 import { type AccessSettings, accessOf } from "./access-process.ts";
+import { Counters } from "./counters.ts";
 import { type Entry, ledgerOf } from "./ledger.ts";
 
 // A node of a given build, in a process of its own. Its parent says when it begins and when it stops sending commands and stream values.
@@ -23,6 +24,8 @@ export interface NodeSettings {
   readonly voters?: number;
   /** A voter has both ends of the stream, too. */
   readonly hasStream?: boolean;
+  /** The node also writes to a group of collections, which version 0.1.0 does not have. */
+  readonly hasCollections: boolean;
   /** Default: the node has no tickets. */
   readonly access?: AccessSettings | undefined;
 }
@@ -55,24 +58,26 @@ const role = isVoter ? ({ expect: voters } as const) : ({ leadership: "observer"
 // Snapshots come often, since they outlive the build that took them.
 const tuning = { snapshotEveryEntries: 200 };
 const group = network.groups.join("ledger", { ...role, tuning, machine: ledgerOf(mosaik, settings.isNext) });
+const shop = settings.hasCollections ? network.collections.join("shop", { ...role, tuning }) : undefined;
+const counters = shop && new Counters(mosaik, shop, { timeoutMs: TIMEOUT_MS });
+const groups = shop === undefined ? [group] : [group, shop];
 
 let isSending = false;
 let sent = 0;
 let workers: readonly Promise<void>[] = [];
 const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
 
-async function work(): Promise<void> {
-  for (; isSending; await pause()) await group.execute({ note: { client, number: ++sent } }, { timeoutMs: TIMEOUT_MS });
+async function repeat(step: () => Promise<unknown>): Promise<void> {
+  for (; isSending; await pause()) await step();
 }
+
+const work = (): Promise<void> =>
+  repeat(() => group.execute({ note: { client, number: ++sent } }, { timeoutMs: TIMEOUT_MS }));
 
 const Parcels = mosaik.defineStream<Entry>("parcels");
 const producer = hasStream ? network.streams.produce(Parcels, { lagging: "wait" }) : undefined;
 const arrivals: Record<string, Arrivals> = {};
 let parcels = 0;
-
-async function produce(to: Mosaik.Producer<Entry>): Promise<void> {
-  for (; isSending; await pause()) await to.send({ client, number: ++parcels });
-}
 
 async function consume(from: Mosaik.Consumer<Entry>): Promise<void> {
   for await (const { value, missed } of from.messages()) {
@@ -89,18 +94,20 @@ const ORDERS = {
   peer: async () => ({ peerId: network.peerId, address: network.status().addresses[0] }),
   /** Resolves once the node is online, and connected with all voters. */
   settled: async () => {
-    await group.when.online();
-    const isWhole = (): boolean =>
-      group.members.filter((one) => one.role === "voter" && one.isConnected).length === voters;
-    while (!isWhole()) await pause();
+    for (const joined of groups) {
+      await joined.when.online();
+      while (joined.members.filter((one) => one.role === "voter" && one.isConnected).length !== voters) await pause();
+    }
   },
   /** Makes this node the leader, so that each build leads members of the other one. */
-  lead: async () => group.transferLeadership(network.peerId),
+  lead: async () => void (await Promise.all(groups.map((joined) => joined.transferLeadership(network.peerId)))),
   subscribed: async (count: number) => producer?.when.subscribed({ minimumOf: count }),
   start: async () => {
     isSending = true;
     workers = Array.from({ length: IN_FLIGHT }, work);
-    if (producer !== undefined) workers = [...workers, produce(producer)];
+    if (producer !== undefined) workers = [...workers, repeat(() => producer.send({ client, number: ++parcels }))];
+    if (counters !== undefined)
+      workers = [...workers, repeat(() => counters.increment(client)), repeat(() => counters.incrementUnderLock())];
     // The parent hears of a failed worker when it calls `stop`.
     for (const worker of workers) worker.catch(() => {});
   },
@@ -108,10 +115,11 @@ const ORDERS = {
   stop: async () => {
     isSending = false;
     await Promise.all(workers);
-    return { commands: sent, parcels };
+    return { commands: sent, parcels, counters: counters?.acknowledged };
   },
   pages: async () => (await group.query("pages", { timeoutMs: TIMEOUT_MS })).result,
-  agreed: async () => (network.inspect().groups[0] as { agreed?: unknown }).agreed,
+  counters: async () => (await counters?.read()) ?? {},
+  agreed: async () => network.inspect().groups.map((joined) => (joined as { agreed?: unknown }).agreed),
   arrivals: async () => arrivals,
   require: async () => network.update({ require: access?.require }),
   secret: async (secret: readonly string[]) => network.update({ secret }),

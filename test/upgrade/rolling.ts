@@ -2,6 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Tally } from "./counters.ts";
 import type { Page } from "./ledger.ts";
 import { Node } from "./node.ts";
 import type { Arrivals } from "./node-process.ts";
@@ -11,6 +12,8 @@ export interface RollingOptions {
   /** The main files of the two builds. */
   readonly former: string;
   readonly next: string;
+  /** Both builds have collections, so the load also uses a map and a lock. */
+  readonly hasCollections: boolean;
   /** Each member has a data directory. Otherwise it is in memory, and its successor is another peer. */
   readonly isDurable: boolean;
   /** Each build serves alone for so long. */
@@ -52,6 +55,7 @@ class Rolling {
   /** The number of acknowledged commands by client. */
   readonly #acknowledged = new Map<string, number>();
   readonly #parcels = new Map<string, number>();
+  readonly #tally = new Tally();
 
   constructor(options: RollingOptions, folder: string) {
     this.#o = options;
@@ -94,7 +98,10 @@ class Rolling {
       // Members of both builds read their own replicas.
       const pages = (await within("a strong read", node.tell("pages")))[0] as Record<string, Page>;
       problems.push(...differences(pages, this.#acknowledged).map((what) => `${node.client} reads: ${what}`));
+      const [counters = {}] = await within("a strong read of collections", node.tell("counters"));
+      problems.push(...this.#tally.differences(counters).map((what) => `${node.client} reads: ${what}`));
     }
+    if (this.#o.hasCollections) this.#o.tell(this.#tally.summary);
     for (const node of this.#observers) problems.push(...(await this.#arrivalsAt(node)));
     const sum = (counts: Map<string, number>): number => [...counts.values()].reduce((all, count) => all + count, 0);
     return { commands: sum(this.#acknowledged), values: sum(this.#parcels), problems };
@@ -107,12 +114,12 @@ class Rolling {
 
   /** @param place - the place of a member. Undefined for an observer */
   async #start(place: number | undefined, isNext: boolean): Promise<Node> {
-    const { former, next, isDurable } = this.#o;
+    const { former, next, isDurable, hasCollections } = this.#o;
     const isVoter = place !== undefined;
     const client = `${isNext ? "new" : "old"} ${isVoter ? `member ${place}` : "observer"} #${this.#acknowledged.size + this.#all.size}`;
     const bootstrap = [...this.#all].map(({ address }) => address);
     const network = isDurable && isVoter ? { bootstrap, dataDir: join(this.#folder, `${place}`) } : { bootstrap };
-    const starting = Node.start({ build: isNext ? next : former, isNext, client, network, isVoter });
+    const starting = Node.start({ build: isNext ? next : former, isNext, client, network, isVoter, hasCollections });
     const [node] = (await within(`${client} starts`, starting)) as [Node];
     this.#all.add(node);
     return node;
@@ -122,6 +129,7 @@ class Rolling {
   async #stop(node: Node): Promise<void> {
     const [sent] = await within(`all that ${node.client} sent is acknowledged`, node.tell("stop"));
     this.#acknowledged.set(node.client, sent?.commands ?? 0);
+    this.#tally.add(sent?.counters);
     if (this.#observers.includes(node)) this.#parcels.set(node.client, sent?.parcels ?? 0);
   }
 

@@ -2,6 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Tally } from "./counters.ts";
 import { Node } from "./node.ts";
 import type { NodeSettings } from "./node-process.ts";
 import { differences, type Outcome, type RollingOptions } from "./rolling.ts";
@@ -36,6 +37,7 @@ class Rotation {
   readonly #started = new Set<Node>();
   readonly #acknowledged = new Map<string, number>();
   readonly #parcels = new Map<string, number>();
+  readonly #tally = new Tally();
   readonly #problems: string[] = [];
   #former: Node | undefined;
   /** The values that the former member got in its earlier runs. */
@@ -85,7 +87,10 @@ class Rotation {
     for (const node of this.#all) {
       const [pages = {}] = await within("a strong read", node.tell("pages"));
       this.#problems.push(...differences(pages, this.#acknowledged).map((what) => `${node.client} reads: ${what}`));
+      const [counters = {}] = await within("a strong read of collections", node.tell("counters"));
+      this.#problems.push(...this.#tally.differences(counters).map((what) => `${node.client} reads: ${what}`));
     }
+    if (this.#o.hasCollections) this.#o.tell(this.#tally.summary);
     for (const node of this.#updated) await this.#checkArrivals(node);
     const values = this.#updated.reduce((sum, { client }) => sum + (this.#parcels.get(client) ?? 0), 0);
     const received = this.#formerReceived + (await this.#receivedBy(this.#former as Node));
@@ -115,6 +120,7 @@ class Rotation {
       client: `${name} #${this.#started.size}`,
       network: { bootstrap, secret, dataDir: join(this.#folder, name) },
       access: { module: this.#tickets },
+      hasCollections: this.#o.hasCollections,
       ...settings,
     });
     const [node] = (await within(`${name} starts`, starting)) as [Node];
@@ -155,6 +161,7 @@ class Rotation {
   async #stop(node: Node): Promise<void> {
     const [sent] = await within(`all that ${node.client} sent is acknowledged`, node.tell("stop"));
     this.#acknowledged.set(node.client, sent?.commands ?? 0);
+    this.#tally.add(sent?.counters);
     this.#parcels.set(node.client, sent?.parcels ?? 0);
   }
 
