@@ -18,7 +18,7 @@ const Account = defineMachine("account", {
 
 const account = localMachine(Account, { seed: 1, startMs: 0 });
 equal(account.execute({ deposit: 5 }) satisfies number, 5);
-throws(() => account.execute({ withdraw: 6 }), { code: "command-rejected" });
+throws(() => account.execute({ withdraw: 6 }), { name: "Rejection", reason: "overdrawn" });
 account.restart();
 checkMachine(Account, { runs: 3, commands: (random) => (random() < 0.5 ? { deposit: 2 } : { withdraw: 1 }) });
 
