@@ -1,16 +1,17 @@
 // Runs Node with TypeScript support, from any folder, and ends with the exit code of the child.
 import { spawn } from "node:child_process";
 import { join } from "node:path";
+import { Compiled } from "./compile.mjs";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
 
 /**
  * @param args - the arguments after `node --import tsx`: options, a file, its arguments
- * @param options.typeScript - false if only JavaScript runs, with source maps
+ * @param options.typeScript - false if only JavaScript runs
  */
 export function runNode(args, { env = {}, cwd = process.cwd(), typeScript = true } = {}) {
   ensureDependencies();
   // Resolved only here, since a fresh checkout did not have tsx before.
-  const language = typeScript ? ["--import", import.meta.resolve("tsx")] : ["--enable-source-maps"];
+  const language = typeScript ? ["--import", import.meta.resolve("tsx")] : [];
   const child = spawn(process.execPath, [...language, "--import", import.meta.resolve("./broken-pipe.mjs"), ...args], {
     cwd,
     stdio: "inherit",
@@ -28,4 +29,19 @@ export function runNode(args, { env = {}, cwd = process.cwd(), typeScript = true
 
 export function runTypeScript(file, args) {
   runNode([join(ROOT, file), ...args]);
+}
+
+/** Like `runTypeScript`, but faster. Only for programs that start no other TypeScript file. */
+export async function runCompiled(file, args) {
+  ensureDependencies();
+  const source = join(ROOT, file);
+  const compiled = new Compiled();
+  // If this fails, esbuild has printed the errors.
+  await compiled.add([source]).catch(() => process.exit(3));
+  runNode(["--enable-source-maps", compiled.pathOf(source), ...args], { typeScript: false });
+}
+
+/** Turns signals into a normal exit, so that `exit` listeners can remove files and stop child processes. */
+export function exitOnSignals() {
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(3));
 }

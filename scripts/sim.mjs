@@ -1,20 +1,13 @@
-// npm run sim -- [--seed BASE] [--seeds COUNT] [--story NAME] [--mutation NAME | --mutations] [--trace FILE] [--json] [--help]
-import { existsSync } from "node:fs";
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
-import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
+// npm run sim -- [--seed BASE] [--seeds COUNT] [--story NAME] [--mutation NAME | --mutations] [--pin] [--trace FILE] [--json] [--help]
+import "./broken-pipe.mjs";
+import { ensureDependencies } from "./ensure-dependencies.mjs";
 import { runMutations } from "./mutations.mjs";
-import { runNode } from "./run.mjs";
+import { exitOnSignals, runCompiled } from "./run.mjs";
 
 const args = process.argv.slice(2);
-const isFlag = (name) => args.some((argument) => argument === name || argument.startsWith(`${name}=`));
 
-if (isFlag("--mutation") || isFlag("--mutations")) {
+if (args.some((argument) => /^--mutations?(=|$)/.test(argument))) {
   ensureDependencies();
-  process.exitCode = await runMutations(args);
-} else {
-  const stories = join(ROOT, "test", "stories", "all.ts");
-  const needsStories = isFlag("--story") || isFlag("--help");
-  const imports = needsStories && existsSync(stories) ? ["--import", pathToFileURL(stories).href] : [];
-  runNode([...imports, join(ROOT, "test", "random", "main.ts"), ...args]);
-}
+  exitOnSignals();
+  process.exit(await runMutations(args));
+} else await runCompiled("test/random/main.ts", args);

@@ -1,5 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import "../stories/all.ts";
 import { stories } from "../stories/story.ts";
 import { RUN_STYLES } from "./nodes/plan.ts";
 import { ownShare, resultsOfProcesses, type SeedResult, tellResult } from "./processes.ts";
@@ -29,12 +30,13 @@ interface Wanted {
 
 class UsageError extends Error {}
 
-const USAGE = `npm run sim -- [--seed BASE=1] [--seeds COUNT=1] [--story NAME] [--mutation NAME | --mutations] [--trace FILE] [--json] [--help]
+const USAGE = `npm run sim -- [--seed BASE=1] [--seeds COUNT=1] [--story NAME] [--mutation NAME | --mutations] [--pin] [--trace FILE] [--json] [--help]
 
 Each seed is run four times: bare Raft members, and bare gossip, whose messages are lost, doubled and reordered, then whole nodes on byte
 streams under all other faults, and at last their collections. --story runs one of test/stories instead, or only a part of that: core, gossip,
 nodes or collections; streams, which no seed has otherwise, or hostile, the same with hostile peers; access, with tickets and secrets that change;
-or node runs of one style: ${RUN_STYLES.join(", ")}. --mutations puts known flaws back, one at a time, and wants each of them caught.`;
+or node runs of one style: ${RUN_STYLES.join(", ")}. --mutations puts known bugs back, one at a time, and fails unless an
+invariant catches each. With --pin it also writes the seed that caught each into the mutation's file.`;
 
 const PARTS = ["core", "gossip", "nodes", "collections", "streams", "hostile", "access"];
 
@@ -117,7 +119,6 @@ async function* resultsOf(runner: SeedRunner, wanted: Wanted, first = 0, step = 
   }
 }
 
-/** Stories are tests, and no part of the package. `scripts/sim.mjs` has loaded them before. */
 function findRunner(name: string | undefined): SeedRunner {
   if (name === undefined) return runSeed;
   if (name === "core") return runSeedCore;
