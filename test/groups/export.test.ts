@@ -72,6 +72,8 @@ scenario(
     await nodes.within(20_000, ada.when.noQuorum());
     const later = await bytesOf(ada.export());
 
+    // Each import forms the group again, while the original still exists.
+    nodes.invariants.allowRivals();
     const then = await importing(nodes, "dan", chunks);
     await nodes.within(20_000, then.when.online());
     deepEqual([then.position, await countOf(then)], [1, 5]);

@@ -16,8 +16,10 @@ import { hashBytes, Identity } from "../../src/identity/index.ts";
 import { asNetwork, type Network } from "../../src/network.ts";
 import type { NetworkOptions } from "../../src/network-options.ts";
 import { createNode } from "../../src/node.ts";
+import { GroupInvariants } from "../../src/sim/group-invariants.ts";
 import { memoryStorageFactory, type NodeDisk, type StorageFactory } from "../../src/storage/index.ts";
 import { MemoryNetwork } from "../../src/transport/index.ts";
+import { SEEDS } from "../seeds.ts";
 
 /** The machine of most scenarios. */
 export const Counter = defineMachine("counter", {
@@ -55,16 +57,23 @@ export interface NodeOptions extends NetworkOptions {
   readonly disk?: NodeDisk;
   /** Backups that groups begin with. */
   readonly backups?: WaitingBackups;
+  /** The disk holds a history that the invariants have not seen, such as a recording, so they cannot check this node. */
+  readonly hasUnseenHistory?: boolean;
 }
 
-/** Whole nodes on virtual time, over a wire that delays messages and can be cut. */
+/**
+ * Whole nodes on virtual time, over a network that delays messages and can be partitioned. The simulator's invariants watch every group, so a
+ * scenario also fails if it breaks the safety of Raft.
+ */
 export class Nodes {
   readonly world: VirtualWorld;
   readonly wire: MemoryNetwork;
+  readonly invariants: GroupInvariants;
   readonly log: LogLine[] = [];
   /** The additional delay of each message. */
   slownessUs = 0;
   readonly #addresses = new Map<string, string>();
+  readonly #names = new Map<string, string>();
   readonly #networks = new Map<string, Network>();
   /** The current process of each name. */
   readonly #lives = new Map<string, { isOver: boolean }>();
@@ -80,6 +89,11 @@ export class Nodes {
         isBlocked: (from, to) => this.#blocked.has(`${from}>${to}`),
       },
     });
+    this.invariants = new GroupInvariants({
+      nowUs: () => this.world.nowUs,
+      onViolation: (violation) => this.world.fail(violation),
+      nameOf: ({ peer, member }) => `${this.#names.get(peer)}/${member.slice(-6)}`,
+    });
   }
 
   /** Starts a node that knows the addresses of all earlier ones. After a close, the same name is another peer at the same address. */
@@ -88,9 +102,18 @@ export class Nodes {
     const bootstrap = [...this.#addresses.values()].filter((other) => other !== address);
     this.#addresses.set(name, address);
     const env = this.world.env(name);
-    const { network = "test", disk, identitySeed = disk?.identitySeed, code, backups, ...given } = options;
+    const {
+      network = "test",
+      disk,
+      identitySeed = disk?.identitySeed,
+      code,
+      backups,
+      hasUnseenHistory,
+      ...given
+    } = options;
     const { storage = disk?.storage(env) ?? memoryStorageFactory(env), ...rest } = given;
     const identity = Identity.fromSeed(identitySeed ?? hashBytes(`${name}/${env.random.uint32()}`));
+    this.#names.set(identity.peerId, name);
     const life = { isOver: false };
     this.#lives.set(name, life);
     const node = await createNode(
@@ -103,6 +126,7 @@ export class Nodes {
           this.wire.transport({ env: own, identity: self, address: listen }),
         storage,
         hasLastingIdentity: identitySeed !== undefined,
+        probe: hasUnseenHistory ? undefined : this.invariants,
         groupCode: code,
         backups,
         logger: this.#logger(name, life),
@@ -226,11 +250,7 @@ const QUIET_WITHIN_MS = 30_000;
  * A scenario of whole nodes. All that it started is closed at the end. Then no timer and no connection may be left, so that a real process could
  * exit.
  */
-export function scenario(
-  title: string,
-  play: (nodes: Nodes) => Promise<void>,
-  seeds: readonly number[] = [1, 2],
-): void {
+export function scenario(title: string, play: (nodes: Nodes) => Promise<void>, seeds: readonly number[] = SEEDS): void {
   for (const seed of seeds) {
     test(`${title} (seed ${seed})`, async () => {
       const nodes = new Nodes(seed);

@@ -234,6 +234,7 @@ scenario("an observer whose incarnation is gone starts over in another, and says
     nodes.until(() => dan.state === "no-quorum"),
   );
   nodes.cut(["dan"], names);
+  nodes.invariants.onExtinct();
   const again = await nodes.online(names);
   await again[0]?.execute({ add: 7 });
   nodes.heal();

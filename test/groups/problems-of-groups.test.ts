@@ -47,6 +47,7 @@ scenario(
   async (nodes) => {
     const error = "rival-incarnation: this group exists twice, and both serve; set one aside with `discard`";
     expectErrors(nodes, error, error);
+    nodes.invariants.allowRivals();
     const groups: Counters[] = [];
     for (const name of ["ada", "bob"]) {
       const disk = new SimDisk(name, nodes.world.random.fork(name));

@@ -48,6 +48,7 @@ async function backupOf(nodes: Nodes, value: number): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of group.export()) chunks.push(chunk);
   await network.close();
+  nodes.invariants.onExtinct();
   return Buffer.concat(chunks);
 }
 
@@ -295,6 +296,7 @@ scenario(
     deepEqual(await stateOf(nodes, ada), [1, 7]);
     // The only voter ends with all that it had, so the group begins anew.
     nodes.kill("bob");
+    nodes.invariants.onExtinct();
     await nodes.start("bob", { network: "shop" });
     await nodes.until(() => ada.state !== "online");
     await nodes.sleep(30_000);

@@ -123,6 +123,7 @@ scenario("a member that may not vote founds no group from an export or a backup"
   const from: Uint8Array[] = [];
   for await (const piece of ada.export()) from.push(piece);
   await nodes.network("ada").close();
+  nodes.invariants.onExtinct();
 
   expectErrors(nodes, "the group's member stopped");
   const bob = await member(nodes, "bob", WRITER, { expect: 1, from }, { bootstrap: [] });

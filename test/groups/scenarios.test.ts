@@ -206,6 +206,7 @@ scenario(
   "5 rivals_with_different_log_pos: what was acknowledged is never given up, so they stay two, and say so",
   async (nodes) => {
     const names = ["n0", "n1", "n2"];
+    nodes.invariants.allowRivals();
     const [g0, g1, g2] = (await apart(nodes, names)) as [Counters, Counters, Counters];
     for (let i = 0; i < 3; i++) await g0.execute({ add: 1 });
     await g1.execute({ add: 10 });
@@ -269,6 +270,7 @@ scenario(
   "who discards a group joins the other one, though it reaches a member of the discarded one first",
   async (nodes) => {
     expectErrors(nodes, ...[1, 2, 3, 4].map(() => RIVAL_MESSAGE));
+    nodes.invariants.allowRivals();
     const [ada] = await nodes.join(["ada"], { expect: 1 }, { bootstrap: [] });
     await nodes.within(10_000, ada?.execute({ add: 1 }) ?? Promise.reject());
     const [bob] = await nodes.join(["bob"], { expect: 1 }, { bootstrap: [] });

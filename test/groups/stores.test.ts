@@ -1,7 +1,9 @@
 import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
 import { MosaikError, type Receipt } from "../../src/env/index.ts";
+import { memberId } from "../../src/groups/entries/member-id.ts";
 import { hashBytes, type UniqueId } from "../../src/identity/index.ts";
 import type { Network } from "../../src/network.ts";
+import type { StoreId } from "../../src/storage/index.ts";
 import { SimDisk, type StorageFactory, simStorageFactory } from "../../src/storage/index.ts";
 import { Counter, type Counters, type Nodes, scenario } from "./nodes.ts";
 
@@ -63,6 +65,7 @@ for (const openingMs of [0, 400]) {
       const { id, storeId } = own(nodes.network("cyd"));
       const disk = durables.diskOf("cyd");
       const older = disk.image(id)?.clone();
+      const member = memberId(nodes.network("cyd").peerId, storeId as StoreId);
 
       await durables.kill("cyd");
       await nodes.within(20_000, (await durables.start("cyd")).when.online());
@@ -71,6 +74,7 @@ for (const openingMs of [0, 400]) {
 
       await durables.kill("cyd");
       disk.setImage(id, older);
+      nodes.invariants.distrust(member);
       await durables.start("cyd", openingMs);
       await nodes.within(
         20_000,

@@ -223,6 +223,7 @@ scenario("two that founded apart are rivals when they meet: both serve, and both
   const [ada] = (await nodes.online(["ada"], { expect: 1 })) as [Counters];
   await ada.execute({ add: 1 });
   // Bob knows no address, so he founds alone.
+  nodes.invariants.allowRivals();
   const [bob] = (await nodes.join(["bob"], { expect: 1 }, { bootstrap: [] })) as [Counters];
   await nodes.within(30_000, bob.when.online());
   await bob.execute({ add: 10 });

@@ -21,7 +21,7 @@ function restart(nodes: Nodes, { identitySeed, files }: RecordedNode): Promise<N
   const disk = new FileDisk(nodes.world.random.fork("disk"));
   for (const folder of new Set(["/data/groups", ...Object.keys(files).map(posix.dirname)])) disk.files.furnish(folder);
   for (const [path, content] of Object.entries(files)) disk.files.place(path, content);
-  return nodes.start("ada", { disk, identitySeed: fromHex(identitySeed) });
+  return nodes.start("ada", { disk, identitySeed: fromHex(identitySeed), hasUnseenHistory: true });
 }
 
 async function assertCollections(shop: CollectionGroup): Promise<void> {
