@@ -1,4 +1,4 @@
-// npm run build [-- --out FOLDER]
+// npm run build [-- [--out FOLDER] [--no-check]]
 //
 // Writes dist/ (or FOLDER): each entry point as an ES module and as CommonJS, with types for both. Code that several entry points use is in files of
 // its own (`shared-*`), so a process has one copy of it. A program of `bin` is an ES module alone, which nobody imports. `ui.html` is the page of
@@ -33,7 +33,7 @@ const TOOLS = ["esbuild", "preact", "rollup", "rollup-plugin-dts", "typescript"]
 const SLOW_TO_IMPORT = new Set(["node:crypto", "node:process"]);
 /** The name of a generated module that loads modules of Node. */
 const LOADER = "\0loader";
-const DIST = outFolder();
+const { out: DIST, skipsCheck } = parseOptions();
 
 const isPreparing = process.env.npm_lifecycle_event === "prepare";
 if (isPreparing && /\bdev\b/.test(process.env.npm_config_omit ?? "")) {
@@ -55,10 +55,15 @@ const bundled = [...(await writeCode()), ...(await buildPage(DIST))];
 await writeTypes();
 writeLicences(bundled);
 
-function outFolder() {
+function parseOptions() {
   try {
-    const { values } = parseArgs({ options: { out: { type: "string", default: join(ROOT, "dist") } } });
-    return resolve(values.out);
+    const { values } = parseArgs({
+      options: {
+        out: { type: "string", default: join(ROOT, "dist") },
+        "no-check": { type: "boolean", default: false },
+      },
+    });
+    return { out: resolve(values.out), skipsCheck: values["no-check"] };
   } catch (error) {
     console.error(error.message);
     process.exit(2);
@@ -245,11 +250,17 @@ async function writeTypes() {
 
 /**
  * Writes the declarations, and checks the types, which esbuild only removes. `prepare` skips the check, since it would slow each installation from git.
- * `npm pack` and `npm publish` run `prepare` too, so they rely on the check in CI.
+ * `npm pack` and `npm publish` run `prepare` too, so they rely on `npm run typecheck` in CI, which builds with `--no-check` to check types only once.
  */
 function declare(folder) {
   const tsc = join(ROOT, "node_modules", "typescript", "bin", "tsc");
-  const options = ["-p", join(ROOT, "tsconfig.build.json"), "--outDir", folder, ...(isPreparing ? ["--noCheck"] : [])];
+  const options = [
+    "-p",
+    join(ROOT, "tsconfig.build.json"),
+    "--outDir",
+    folder,
+    ...(isPreparing || skipsCheck ? ["--noCheck"] : []),
+  ];
   const { status } = spawnSync(process.execPath, [tsc, ...options], { stdio: "inherit" });
   if (status !== 0) process.exit(status ?? 3);
 }

@@ -1,4 +1,4 @@
-// Makes docs/reference/ from the comments of the public types. `npm test -- --update test/docs/reference.test.ts` writes the pages anew.
+// Makes docs/reference/ from the comments of the public types. `npm test -- --update test/docs/reference.long.test.ts` writes the pages anew.
 //
 // A page has two parts. The text above the mark is written by hand, and the text below it is generated. The mark stays, so the upper part can be
 // edited in the page.
@@ -8,7 +8,7 @@ import ts from "typescript";
 import { ROOT } from "./ensure-dependencies.mjs";
 
 const MARK =
-  "<!-- Made from the comments in src/. To change it, change them, and run: npm test -- --update test/docs/reference.test.ts -->";
+  "<!-- Made from the comments in src/. To change it, change them, and run: npm test -- --update test/docs/reference.long.test.ts -->";
 const ENTRIES = {
   mosaik: "src/index.ts",
   "mosaik/adapters": "src/adapters/index.ts",

@@ -1,67 +1,27 @@
-// npm test [-- [--update] [--long] [node options] [files or folders]]
+// npm test [-- [--lint | --long | --full] [--isolate] [--update] [node options] [files or folders]]
 //
-// Without paths, runs every *.test.ts under src/ and test/ but those of `LONG`, in order of their names. `--long` runs the others. `--update` writes
-// the snapshots anew.
-import { existsSync, readdirSync, statSync } from "node:fs";
+// Without paths, runs one tier of test-files.mjs. With paths, runs the tests there, whatever their tier.
+//
+// --isolate  gives every file its own process, to find out whether a failure comes from an earlier file
+// --update   rewrites the snapshots
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { join, resolve, sep } from "node:path";
-import { compileTests } from "./compile-tests.mjs";
+import { join, relative, resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import { Compiled } from "./compile.mjs";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
 import { runNode } from "./run.mjs";
+import { filesAt, filesOfTier, tierOf } from "./test-files.mjs";
 
-/**
- * Exhaustive searches, random runs, tests that run the compiler, and most of those with real processes. `npm test` leaves them out, since it must take
- * less than 10 minutes on two cores.
- */
-const LONG = [
-  "test/abuse",
-  "test/access/issuers.test.ts",
-  "test/access/programs.test.ts",
-  "test/adapters",
-  "test/cli",
-  "test/collections/programs.test.ts",
-  "test/demo",
-  "test/docs/compiled.test.ts",
-  "test/docs/programs.test.ts",
-  "test/docs/reference.test.ts",
-  "test/e2e",
-  "test/examples",
-  "test/groups/many-groups.test.ts",
-  "test/groups/scenarios-sync.test.ts",
-  "test/house/package.test.ts",
-  "test/house/public-types.test.ts",
-  "test/house/runner.test.ts",
-  "test/house/types.test.ts",
-  "test/house/unawaited.test.ts",
-  "test/inspection/survey.test.ts",
-  "test/model",
-  "test/operate",
-  "test/random",
-  "test/storage/crash.test.ts",
-  "test/stories",
-  "test/streams/random.test.ts",
-].map((path) => join(ROOT, path));
+const TIER_FLAGS = ["--lint", "--long", "--full"];
+/** One more than there are cores, because some tests wait for real time. */
+const PROCESSES = availableParallelism() + 1;
+/** The tests keep all cores busy, so V8's helper threads only add overhead. Simulations allocate many short-lived objects. */
+const V8_OPTIONS = ["--single-threaded-gc", "--min-semi-space-size=32", "--max-semi-space-size=32"];
 
 const given = process.argv.slice(2);
-const paths = given.filter((argument) => !argument.startsWith("-"));
-const options = given.filter((argument) => argument.startsWith("-") && !["--update", "--long"].includes(argument));
-const update = given.includes("--update");
-
-for (const path of paths) {
-  if (existsSync(path)) continue;
-  console.error(`no such file or folder: ${path}`);
-  process.exit(2);
-}
-const folders = paths.length > 0 ? paths.map((path) => resolve(path)) : [join(ROOT, "src"), join(ROOT, "test")];
-const isLong = (file) => LONG.some((path) => file === path || file.startsWith(path + sep));
-const files = folders
-  .flatMap(testFiles)
-  .filter((file) => paths.length > 0 || isLong(file) === given.includes("--long"))
-  .sort();
-if (files.length === 0) {
-  console.error("no *.test.ts file found");
-  process.exit(2);
-}
+const options = given.filter((one) => one.startsWith("-") && ![...TIER_FLAGS, "--isolate", "--update"].includes(one));
+const files = wantedFiles();
 
 ensureDependencies();
 // Coverage and watching need the sources themselves. Files outside of the repository have no place in the folder of compiled files.
@@ -71,44 +31,100 @@ const needsSources =
 // An interrupted run deletes the compiled files, but only after nothing writes them any more.
 let isInterrupted = false;
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => (isInterrupted = true));
-const compiled = needsSources ? undefined : await compileTests(files).catch(tellWhy);
-process.on("exit", () => compiled?.remove());
+const compiled = needsSources ? undefined : await compileTests().catch(reportWhy);
 if (isInterrupted) process.exit(3);
 // A closed terminal ends the run as a supervisor does.
 process.on("SIGHUP", () => process.kill(process.pid, "SIGTERM"));
 
 const defaults = {
-  "--test-concurrency": String(Math.max(2, availableParallelism())),
-  // Node 20 applies it to a whole file, and the stories take minutes on a slow machine.
+  "--test-concurrency": String(PROCESSES),
+  // Node 20 applies this to a whole process.
   "--test-timeout": "900000",
   "--test-reporter": compiled === undefined ? "spec" : import.meta.resolve("./test-reporter.mjs"),
 };
 const settings = Object.entries(defaults)
   .filter(([name]) => !options.some((option) => option.startsWith(name)))
   .map(([name, value]) => `${name}=${value}`);
-runNode(["--test", ...settings, ...options, ...(compiled?.files ?? files)], {
-  cwd: ROOT,
-  env: {
-    ...(update && { MOSAIK_UPDATE_SNAPSHOTS: "1" }),
-    ...(compiled !== undefined && { MOSAIK_COMPILED_TESTS: compiled.folder }),
+// The reporter of this repository translates stacks itself.
+const sourceMaps = settings.some((one) => one.endsWith("test-reporter.mjs")) ? [] : ["--enable-source-maps"];
+runNode(
+  [
+    "--test",
+    ...V8_OPTIONS,
+    ...sourceMaps,
+    ...settings,
+    ...options,
+    ...(compiled === undefined ? files : batches().map(writeWorker)),
+  ],
+  {
+    cwd: ROOT,
+    env: {
+      ...(given.includes("--update") && { MOSAIK_UPDATE_SNAPSHOTS: "1" }),
+      MOSAIK_COMPILED_TESTS: compiled?.folder,
+    },
+    typeScript: compiled === undefined,
   },
-  typeScript: compiled === undefined,
-});
+);
 
-/** Reports why compiling failed. The runner then runs the sources, so that only the broken file fails. */
-function tellWhy(error) {
+function wantedFiles() {
+  const paths = given.filter((argument) => !argument.startsWith("-"));
+  const tiers = TIER_FLAGS.filter((flag) => given.includes(flag)).map((flag) => flag.slice(2));
+  for (const path of paths) if (!existsSync(path)) exitWithUsage(`no such file or folder: ${path}`);
+  const found =
+    paths.length > 0
+      ? paths.flatMap((path) => filesAt(resolve(path)))
+      : (tiers.length > 0 ? tiers : ["quick"]).flatMap(filesOfTier);
+  if (found.length === 0) exitWithUsage("no *.test.ts file found");
+  return [...new Set(found)].sort();
+}
+
+function exitWithUsage(message) {
+  console.error(message);
+  process.exit(2);
+}
+
+/** Compiles the test files, and then the programs that they start with `program()` of test/program.ts. */
+async function compileTests() {
+  const result = new Compiled();
+  const programs = new Set();
+  await result.add(files, (path) => {
+    const text = readFileSync(path, "utf8");
+    if (!/from "[./]+(test\/)?program\.ts"/.test(text)) return text;
+    for (const [, name] of text.matchAll(/"((?:demo|examples|src|test)\/[\w/.-]+\.ts)"/g))
+      programs.add(join(ROOT, name));
+    return text;
+  });
+  if (programs.size > 0) await result.add([...programs].filter((path) => existsSync(path)));
+  return result;
+}
+
+/** The runner then runs the sources, so that only the broken file fails. */
+function reportWhy(error) {
   if (!isInterrupted)
-    console.error(`tests run from their sources, since compiling them failed: ${error.message.split("\n")[0]}`);
+    console.error(`tests run from their sources, because compiling them failed: ${error.message.split("\n")[0]}`);
   return undefined;
 }
 
-function testFiles(path) {
-  if (!statSync(path).isDirectory()) return [path];
-  return readdirSync(path, { withFileTypes: true })
-    .filter((entry) => entry.name !== "node_modules" && entry.name !== "dist")
-    .flatMap((entry) => {
-      const inner = join(path, entry.name);
-      if (entry.isDirectory()) return testFiles(inner);
-      return entry.name.endsWith(".test.ts") ? [inner] : [];
-    });
+/**
+ * Returns, for each process, the files that it may run. The quick tests are shared by several processes, each of which claims the next file when it is
+ * free. The lint tests run in one process, which parses the sources once. Every other file has its own.
+ */
+function batches() {
+  if (given.includes("--isolate")) return files.map((file) => [file]);
+  const [quick, lint] = ["quick", "lint"].map((tier) => files.filter((file) => tierOf(file) === tier));
+  const others = files.filter((file) => !quick.includes(file) && !lint.includes(file));
+  const shared = Array.from({ length: Math.min(PROCESSES, quick.length) }, () => quick);
+  return [...shared, lint, ...others.map((file) => [file])].filter((batch) => batch.length > 0);
+}
+
+/** Writes the program that runs a batch, and returns its path. Node runs the programs in the order of their names. */
+function writeWorker(batch, number) {
+  const path = join(compiled.folder, `worker-${String(number).padStart(3, "0")}.mjs`);
+  const entries = batch.map((file) => ({ name: relative(ROOT, file), url: pathToFileURL(compiled.pathOf(file)).href }));
+  writeFileSync(
+    path,
+    `import { runFiles } from ${JSON.stringify(import.meta.resolve("./test-worker.mjs"))};
+await runFiles(${JSON.stringify(entries)}, ${JSON.stringify(compiled.folder)});\n`,
+  );
+  return path;
 }

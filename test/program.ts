@@ -1,8 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-
-const ROOT = fileURLToPath(new URL("..", import.meta.url));
+import { ROOT } from "./root.ts";
 
 /** A TypeScript file that runs in a process of its own. */
 export interface Program {
@@ -12,13 +10,14 @@ export interface Program {
 }
 
 /**
- * `npm test` has compiled the programs that tests start often (`scripts/compile-tests.mjs`): they begin several times as fast as with tsx.
+ * Returns the arguments that make Node run a TypeScript file. The test runner compiles every such file whose path appears as a string in a module that
+ * imports this one, because a compiled program starts several times faster. Any other file runs with tsx.
  *
  * @param file - relative to the repository
  */
 export function program(file: string): Program {
   const folder = process.env["MOSAIK_COMPILED_TESTS"];
   const compiled = folder === undefined ? undefined : join(folder, file.replace(/\.ts$/, ".mjs"));
-  if (compiled !== undefined && existsSync(compiled)) return { options: ["--enable-source-maps"], path: compiled };
+  if (compiled !== undefined && existsSync(compiled)) return { options: [], path: compiled };
   return { options: ["--import", import.meta.resolve("tsx")], path: join(ROOT, file) };
 }

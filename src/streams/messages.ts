@@ -2,7 +2,7 @@ import { LIMITS } from "../env/index.ts";
 import type { UniqueId } from "../identity/index.ts";
 import { ByteReader, ByteWriter, DecodeError, type HelloSections, type ValueForm } from "../wire/index.ts";
 
-// docs/internals/compatibility.md tells how each message may grow. test/released/streams.json records what 0.1.0 sends and
+// docs/internals/compatibility.md tells how each message may grow. test/released/0.1.0/streams.json records what 0.1.0 sends and
 // reads.
 
 /** The protocol of the link between a consumer and a producer. The consumer dials. */

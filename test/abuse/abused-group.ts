@@ -1,8 +1,8 @@
 import { deepEqual, ok } from "node:assert/strict";
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
-import { fileURLToPath } from "node:url";
 import { Network } from "../../src/index.ts";
+import { program } from "../program.ts";
 import { endAll, flood, hello, peer } from "./attacker.ts";
 import type { Attack, Ports } from "./attacks.ts";
 import { MEMBERS, NETWORK, type Report, SECRET, type VictimMessage } from "./protocol.ts";
@@ -39,9 +39,8 @@ export class AbusedGroup {
   }
 
   static async begin(): Promise<AbusedGroup> {
-    const child = fork(fileURLToPath(new URL("victim.ts", import.meta.url)), {
-      execArgv: ["--expose-gc", "--import", import.meta.resolve("tsx")],
-    });
+    const { path, options } = program("test/abuse/victim.ts");
+    const child = fork(path, { execArgv: ["--expose-gc", ...options] });
     const ready = await nextMessage(child);
     ok(ready.type === "ready");
     // Memory that the first connections take for good is no leak, so it is part of the baseline.

@@ -8,7 +8,7 @@ import { COMMANDS } from "../../src/cli/commands/index.ts";
 import { optionLines, paragraphsOf, wrap } from "../../src/cli/help.ts";
 import { usageOf } from "../../src/cli/parse.ts";
 import { NETWORK_OPTIONS } from "../../src/cli/settings.ts";
-import { ROOT } from "../house/source.ts";
+import { ROOT } from "../root.ts";
 
 const PAGE = join(ROOT, "docs/reference/command.md");
 /** Above this line the page is written by hand. */

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { build } from "esbuild";
-import { ROOT } from "../house/source.ts";
+import { ROOT } from "../root.ts";
 
 const FOLDER = join(ROOT, "test/types/programs/collections");
 const LINE_MS_MAX = 120_000;

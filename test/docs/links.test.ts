@@ -3,7 +3,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { ROOT } from "../house/source.ts";
+import { ROOT } from "../root.ts";
 import { anchorsOf, brokenLinks, pagesLinkedBy, readPages } from "./pages.ts";
 
 const LINE_CHARACTERS_MAX = 150;

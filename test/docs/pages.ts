@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
-import { ROOT } from "../house/source.ts";
+import { ROOT } from "../root.ts";
 
-/** The README, CONTRIBUTING, the changelog and all pages under `docs/`: their paths within the repository, and their texts. */
+/** The README, CONTRIBUTING, the changelog, the security policy and all pages under `docs/`: their paths within the repository, and their texts. */
 export function readPages(): ReadonlyMap<string, string> {
   const inner = readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" }).filter((path) =>
     path.endsWith(".md"),
@@ -11,6 +11,7 @@ export function readPages(): ReadonlyMap<string, string> {
     "README.md",
     "CONTRIBUTING.md",
     "CHANGELOG.md",
+    "SECURITY.md",
     ...inner.sort().map((path) => `docs/${path.replaceAll("\\", "/")}`),
   ];
   return new Map(paths.map((path) => [path, readFileSync(join(ROOT, path), "utf8")]));

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Writable } from "node:stream";
 import { build } from "esbuild";
-import { ROOT } from "../house/source.ts";
+import { ROOT } from "../root.ts";
 
 /** What a reader types, and the lines that the page says it prints. Processes run side by side, so their lines may come in any order. */
 export interface Typed {

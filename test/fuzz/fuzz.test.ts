@@ -5,6 +5,7 @@ import { fuzz } from "./fuzz.ts";
 import type { FuzzTarget } from "./target.ts";
 import { TARGETS } from "./targets.ts";
 
+/** Enough to show that each target reaches both outcomes. The search for bugs is `npm run fuzz`, in `.ci/run` and `npm run test:full`. */
 const INPUTS = 20_000;
 
 test("every decoder gives a value or refuses, whatever comes", (t) => {
@@ -19,7 +20,7 @@ test("every decoder gives a value or refuses, whatever comes", (t) => {
 });
 
 test("one seed, one report", () => {
-  deepEqual(fuzz(TARGETS, 2_000, 7), fuzz(TARGETS, 2_000, 7));
+  deepEqual(fuzz(TARGETS, 500, 7), fuzz(TARGETS, 500, 7));
 });
 
 test("a decoder that does what it must not is caught", () => {

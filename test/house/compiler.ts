@@ -1,6 +1,6 @@
 import { join, relative } from "node:path";
 import ts from "typescript";
-import { ROOT } from "./source.ts";
+import { ROOT } from "../root.ts";
 
 const configuration = readConfiguration();
 

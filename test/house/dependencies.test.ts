@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ROOT } from "./source.ts";
+import { ROOT } from "../root.ts";
 
 interface LockEntry {
   readonly version?: string;

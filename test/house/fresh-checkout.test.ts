@@ -12,7 +12,7 @@ test("what the commands are made of loads where nothing is installed yet, since 
   const folder = mkdtempSync(join(tmpdir(), "mosaik-fresh-"));
   try {
     cpSync(SCRIPTS, join(folder, "scripts"), { recursive: true });
-    for (const file of ["run.mjs", "mutations.mjs", "compile-tests.mjs"]) {
+    for (const file of ["run.mjs", "mutations.mjs", "test-files.mjs"]) {
       const url = pathToFileURL(join(folder, "scripts", file)).href;
       const source = `await import(${JSON.stringify(url)})`;
       const { status, stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", source], {

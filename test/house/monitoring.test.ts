@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 // @ts-expect-error: a plain script has no types
 import { dashboard, dashboardText } from "../../observability/grafana.mjs";
 import { METRICS } from "../../src/metrics/index.ts";
-import { ROOT } from "./source.ts";
+import { ROOT } from "../root.ts";
 
 const RULES = "observability/mosaik.rules.yml";
 const DASHBOARD = "observability/grafana.json";

@@ -1,9 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join, relative, sep } from "node:path";
-import { fileURLToPath } from "node:url";
 import ts from "typescript";
-
-export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+import { ROOT } from "../root.ts";
 
 /** A parsed file. `path` is relative to the repository, with slashes. */
 export interface Source {
@@ -29,9 +27,16 @@ export function parse(path: string, text: string): Source {
 /** All TypeScript files and scripts in these folders, sorted. */
 export function readSources(...folders: readonly string[]): readonly Source[] {
   const paths = folders.flatMap((folder) => listFiles(join(ROOT, folder))).sort();
-  return paths
-    .filter((path) => /\.(ts|mjs)$/.test(path) && !path.endsWith(".d.ts"))
-    .map((path) => parse(relative(ROOT, path).split(sep).join("/"), readFileSync(path, "utf8")));
+  return paths.filter((path) => /\.(ts|mjs)$/.test(path) && !path.endsWith(".d.ts")).map(readSource);
+}
+
+/** All lint tests run in one process, so each file is parsed once. */
+const parsed = new Map<string, Source>();
+
+function readSource(path: string): Source {
+  const source = parsed.get(path) ?? parse(relative(ROOT, path).split(sep).join("/"), readFileSync(path, "utf8"));
+  parsed.set(path, source);
+  return source;
 }
 
 function listFiles(folder: string): readonly string[] {

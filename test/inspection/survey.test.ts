@@ -15,6 +15,7 @@ import {
 } from "../../src/inspection/index.ts";
 import { Simulation } from "../../src/sim/simulation.ts";
 import { defineStream, type Producer, type StreamRegistry } from "../../src/streams/index.ts";
+import { SEEDS } from "../seeds.ts";
 
 const SECRET = "a secret that is long enough";
 const Counter = defineMachine("counter", {
@@ -34,8 +35,8 @@ interface Looking {
   visit(name: string): Promise<Visit>;
 }
 
-/** Runs a story on three nodes that have founded `orders`, under several seeds. */
-function check(title: string, story: (looking: Looking) => Promise<void>, seeds = [1, 2, 3]): void {
+/** Runs a story on three nodes that have founded `orders`, once for each seed. */
+function check(title: string, story: (looking: Looking) => Promise<void>, seeds = SEEDS): void {
   for (const seed of seeds) {
     it(`${title} (seed ${seed})`, async () => {
       const simulation = new Simulation({ seed, usualDelay: { fromUs: 500, toUs: 5_000 } });

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { npmPackage } from "../../bench/installed.ts";
-import { ROOT } from "../house/source.ts";
+import { ROOT } from "../root.ts";
 import { copyProject, installWithNpm, runPrograms } from "./project.ts";
 import { run } from "./run.ts";
 import type { Trial } from "./trial.ts";

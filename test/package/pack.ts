@@ -1,6 +1,6 @@
 import { cpSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { ROOT } from "../house/source.ts";
+import { ROOT } from "../root.ts";
 import { run } from "./run.ts";
 
 export interface Pack {
@@ -18,10 +18,11 @@ export interface Pack {
 export async function pack(folder: string): Promise<Pack> {
   const unpacked = join(folder, "package");
   mkdirSync(unpacked);
-  for (const file of ["package.json", "README.md", "LICENSE", "CHANGELOG.md"])
+  for (const file of ["package.json", "README.md", "LICENSE", "CHANGELOG.md", "SECURITY.md"])
     cpSync(join(ROOT, file), join(unpacked, file));
   const built = process.env["MOSAIK_BUILT"];
-  if (built === undefined) await run(ROOT, process.execPath, ["scripts/build.mjs", "--out", join(unpacked, "dist")]);
+  if (built === undefined)
+    await run(ROOT, process.execPath, ["scripts/build.mjs", "--no-check", "--out", join(unpacked, "dist")]);
   else cpSync(built, join(unpacked, "dist"), { recursive: true });
   const { stdout } = await run(folder, "npm", ["pack", "./package", "--json", "--ignore-scripts"]);
   const [packed] = JSON.parse(stdout) as [{ filename: string; files: readonly { path: string }[] }];

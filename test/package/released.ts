@@ -1,6 +1,6 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { ROOT } from "../house/source.ts";
+import { ROOT } from "../root.ts";
 import { copyProject, installWithNpm } from "./project.ts";
 import { run } from "./run.ts";
 import type { Trial } from "./trial.ts";

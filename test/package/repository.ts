@@ -1,6 +1,6 @@
 import { cpSync, existsSync } from "node:fs";
 import { join } from "node:path";
-import { ROOT } from "../house/source.ts";
+import { ROOT } from "../root.ts";
 import { run } from "./run.ts";
 
 const AUTHOR = ["-c", "user.name=mosaik", "-c", "user.email=mosaik@localhost", "-c", "commit.gpgsign=false"];

@@ -5,6 +5,7 @@ import { MosaikError } from "../../src/env/index.ts";
 import { hash } from "../../src/identity/index.ts";
 import type { IncarnationId, Storage, Successor } from "../../src/storage/index.ts";
 import type { SimFileSystem } from "../../src/storage/sim/sim-file-system.ts";
+import { SEEDS } from "../seeds.ts";
 import { contentOf, factoryOn, GROUP, simFiles } from "./bench.ts";
 
 const FORMER = hash("former") as IncarnationId;
@@ -99,7 +100,7 @@ test("a crash at each call leaves the store that was there, or the one that take
   for (let at = 1; at <= steps; at++) {
     for (const end of ["power", "kill"] as const) {
       for (const again of [0, 1, 2, 3, 4, 6, 9]) {
-        for (const seed of [1, 2, 3]) {
+        for (const seed of SEEDS) {
           try {
             if (await crashedAt(at, 100 * at + seed, end, again)) later++;
             else earlier++;

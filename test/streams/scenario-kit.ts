@@ -8,17 +8,18 @@ import {
   type Producer,
 } from "../../src/index.ts";
 import { Simulation } from "../../src/sim/simulation.ts";
+import { SEEDS as ALL_SEEDS } from "../seeds.ts";
 
 // For tests alone: whole nodes with streams, and helpers that observe them.
 
 export const Words = defineStream<string>("words");
 /** The options for scenarios under `simulate`. */
-export const SEEDS = { seeds: 2 };
+export const SEEDS = { seeds: ALL_SEEDS.length };
 
 /** Like `simulate`, for scenarios that need the internals of the simulation. */
 export async function underSeeds(scenario: (simulation: Simulation) => Promise<void>): Promise<void> {
   const only = replaySeed();
-  for (const seed of only === undefined ? [1, 2] : [only]) {
+  for (const seed of only === undefined ? ALL_SEEDS : [only]) {
     const simulation = new Simulation({ seed });
     try {
       await simulation.world.run(() => scenario(simulation));

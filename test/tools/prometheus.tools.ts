@@ -10,8 +10,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ended, freePorts } from "../../bench/installed.ts";
 // @ts-expect-error: a plain script has no types
 import { dashboard } from "../../observability/grafana.mjs";
-import { ROOT } from "../house/source.ts";
 import { program } from "../program.ts";
+import { ROOT } from "../root.ts";
 import { Prometheus } from "./prometheus.ts";
 
 const DEADLINE_MS = 250_000;

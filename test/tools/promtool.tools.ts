@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 import { defineLocks, defineMachine, defineStream, Network } from "../../src/index.ts";
-import { ROOT } from "../house/source.ts";
+import { ROOT } from "../root.ts";
 import { tool } from "./programs.ts";
 
 const DEADLINE_MS = 20_000;

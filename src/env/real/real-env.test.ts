@@ -17,12 +17,21 @@ describe("the real environment", () => {
     deepEqual(fired, []);
   });
 
-  it("goes on while a test suite mocks timers and clocks", async ({ mock }) => {
+  it("goes on while a test suite mocks timers and clocks", async (t) => {
+    const { mock } = t;
     const env = realEnv();
     const scope = new Scope(env, () => {});
     mock.timers.enable({ apis: ["setTimeout", "setInterval", "setImmediate", "Date"], now: 1_000 });
-    mock.method(globalThis, "queueMicrotask", () => {});
-    mock.method(process, "nextTick", () => {});
+    // The test runner's own streams use these too, so their calls are held back until the end instead of dropped.
+    const held: (() => void)[] = [];
+    const hold = (callback: (...args: unknown[]) => void, ...args: unknown[]) =>
+      void held.push(() => callback(...args));
+    mock.method(globalThis, "queueMicrotask", hold);
+    mock.method(process, "nextTick", hold);
+    t.after(() => {
+      mock.reset();
+      for (const callback of held) process.nextTick(callback);
+    });
     mock.method(performance, "now", () => 7);
     const [startUs, seen] = [env.clock.monotonicUs(), [] as string[]];
     await new Promise<void>((resolve) => queueMicrotask(resolve));
@@ -40,6 +49,5 @@ describe("the real environment", () => {
     ok(env.clock.monotonicUs() > startUs);
     ok(env.clock.wallMs() > 1_000_000);
     equal(Date.now(), 1_000, "it is mocked for others");
-    mock.timers.reset();
   });
 });

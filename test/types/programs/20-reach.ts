@@ -1,4 +1,4 @@
-// Access, as people type it, from the simplest case on. `test/access/programs.test.ts` runs it.
+// Access, as people type it, from the simplest case on. `test/access/programs.long.test.ts` runs it.
 import { defineMap, defineStream, MosaikError, Network, type PeerId, type Ticket, UniqueId } from "mosaik";
 import {
   certificateTicket,

@@ -12,7 +12,7 @@ import { build } from "esbuild";
 import { defineMap, Network, type NetworkOptions } from "../../src/index.ts";
 import { certificateTicket, certificateValidator, jwtTicket, jwtValidator } from "../../src/tickets/index.ts";
 import { ENTRY_POINTS, Reader, stepsOf, textOf } from "../docs/programs.ts";
-import { ROOT } from "../house/source.ts";
+import { ROOT } from "../root.ts";
 import { Certificate } from "./authority.ts";
 import { ACCOUNT_FOLDER, KubernetesApi } from "./kubernetes-api.ts";
 import { OpenIdServer } from "./openid-server.ts";

@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, watch
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ROOT } from "./source.ts";
+import { ROOT } from "../root.ts";
 
 const FILES = {
   "src/place.ts": "export const place: string = import.meta.filename;\n",

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { LIMITS } from "../../src/env/index.ts";
 import { createProgram, diagnose } from "../house/compiler.ts";
-import { ROOT } from "../house/source.ts";
+import { ROOT } from "../root.ts";
 import { readPages } from "./pages.ts";
 
 it("every example compiles", () => {
@@ -21,7 +21,10 @@ it("every example compiles", () => {
   ok(paths.length > 15);
   // An example may show what it does not use.
   const options = { noUnusedLocals: false, noImplicitReturns: false };
-  deepEqual(diagnose(createProgram([], virtual, options), paths), []);
+  const planted = "test/types/planted.ts";
+  const program = createProgram([], { ...virtual, [planted]: "export const wrong: string = 1;" }, options);
+  deepEqual(diagnose(program, paths), []);
+  equal(diagnose(program, [planted]).length, 1, "an error would be found");
 });
 
 it("docs/operating/limits.md has the figures of the source", () => {

@@ -1,11 +1,11 @@
-// The reference is made from the comments of the public types. `npm test -- --update test/docs/reference.test.ts` writes it anew.
+// The reference is made from the comments of the public types. `npm test -- --update test/docs/reference.long.test.ts` writes it anew.
 import { deepEqual, match } from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 // @ts-expect-error: a plain script has no types
 import { referencePages } from "../../scripts/reference.mjs";
-import { ROOT } from "../house/source.ts";
+import { ROOT } from "../root.ts";
 
 const pages: ReadonlyMap<string, string> = referencePages();
 

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { VERSION } from "../../src/env/index.ts";
 import { pack } from "../package/pack.ts";
-import { ROOT } from "./source.ts";
+import { ROOT } from "../root.ts";
 
 const PROGRAM = `
 import { defineMachine, Network } from "mosaik";
@@ -115,7 +115,13 @@ for (const { name, run } of STORAGE_CONFORMANCE) await run(new Mine()).catch((er
 console.log(failed > 20 && failed === STORAGE_CONFORMANCE.length);
 `;
 
+const LIBRARY = `
+import { defineMachine } from "mosaik";
+export const M = defineMachine("m", { state: () => ({ value: 0 }), commands: { add: (m, by: number) => (m.value += by) } });
+`;
+
 const COMPILER_OPTIONS = {
+  declaration: true,
   target: "es2022",
   module: "nodenext",
   strict: true,
@@ -164,6 +170,7 @@ function compile(): void {
   writeFileSync(join(project, "adapters.mts"), ADAPTERS);
   writeFileSync(join(project, "http.mts"), HTTP);
   writeFileSync(join(project, "tickets.mts"), TICKETS);
+  writeFileSync(join(project, "library.mts"), LIBRARY);
   writeFileSync(join(project, "throwing.mts"), THROWING);
   writeFileSync(join(project, "requiring.cts"), REQUIRING);
   writeFileSync(join(project, "tsconfig.json"), JSON.stringify({ compilerOptions: COMPILER_OPTIONS }));
@@ -187,7 +194,7 @@ describe("the package", () => {
     const others = packedFiles.filter(
       (path) => !/^dist\/(ui\.html|[\w-]+(\.c?js(\.map)?|\.d\.c?ts|\.LICENSE\.txt))$/.test(path),
     );
-    deepEqual(others, ["CHANGELOG.md", "LICENSE", "README.md", "package.json"]);
+    deepEqual(others, ["CHANGELOG.md", "LICENSE", "README.md", "SECURITY.md", "package.json"]);
     deepEqual(
       packedFiles.filter((path) => /\.(test|bench|conformance)\./.test(path)),
       [],
@@ -234,15 +241,7 @@ describe("the package", () => {
   });
 
   test("a library may export a machine, with its declaration", () => {
-    const library = join(project, "library");
-    mkdirSync(library);
-    const machine =
-      'defineMachine("m", { state: () => ({ value: 0 }), commands: { add: (m, by: number) => (m.value += by) } })';
-    writeFileSync(join(library, "m.mts"), `import { defineMachine } from "mosaik";\nexport const M = ${machine};\n`);
-    const compilerOptions = { ...COMPILER_OPTIONS, declaration: true, noEmit: false };
-    writeFileSync(join(library, "tsconfig.json"), JSON.stringify({ compilerOptions, include: ["m.mts"] }));
-    run(project, process.execPath, [join("node_modules", "typescript", "bin", "tsc"), "-p", "library"]);
-    match(readFileSync(join(library, "m.d.mts"), "utf8"), /M: import\("mosaik"\)\.Machine</);
+    match(readFileSync(join(project, "library.d.mts"), "utf8"), /M: import\("mosaik"\)\.Machine</);
   });
 
   test("ten lines compile and run", () => {

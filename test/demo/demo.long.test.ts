@@ -9,7 +9,7 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 /** The exit code, and the last line of standard output. */
 async function demo(...options: string[]): Promise<{ code: number; last: Record<string, unknown> }> {
-  const child = spawn(process.execPath, ["--import", "tsx", "demo/main.ts", "--json", ...options], {
+  const child = spawn(process.execPath, ["scripts/demo.mjs", "--json", ...options], {
     cwd: ROOT,
     stdio: ["ignore", "pipe", "inherit"],
   });

@@ -4,8 +4,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import ts from "typescript";
+import { ROOT } from "../root.ts";
 import { createProgram } from "./compiler.ts";
-import { ROOT } from "./source.ts";
 
 const ENTRIES: Readonly<Record<string, string>> = {
   mosaik: "src/index.ts",

@@ -3,7 +3,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import ts from "typescript";
-import { ROOT, readSources, walk } from "./source.ts";
+import { ROOT } from "../root.ts";
+import { readSources, walk } from "./source.ts";
 
 const rows = readFileSync(join(ROOT, "docs/operating/problems.md"), "utf8")
   .split("\n")

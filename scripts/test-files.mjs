@@ -1,0 +1,38 @@
+// The name of a test file decides which command runs it.
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { ROOT } from "./ensure-dependencies.mjs";
+
+/**
+ * | File                 | Tier    | Command             |
+ * | -------------------- | ------- | ------------------- |
+ * | `NAME.test.ts`       | `quick` | `npm test`          |
+ * | `NAME.lint.test.ts`  | `lint`  | `npm run lint`      |
+ * | `NAME.long.test.ts`  | `long`  | `npm run test:long` |
+ * | `NAME.full.test.ts`  | `full`  | `npm run test:full` |
+ * | `NAME.tools.ts`      | `tools` | `npm run test:tools` |
+ *
+ * @returns undefined for any other name, including one with a misspelled suffix
+ */
+export function tierOf(path) {
+  if (path.endsWith(".tools.ts")) return "tools";
+  const found = /(?:^|[\\/])[^.\\/]+(?:\.(lint|long|full))?\.test\.ts$/.exec(path);
+  return found === null ? undefined : (found[1] ?? "quick");
+}
+
+/** All files of a tier, sorted. */
+export function filesOfTier(tier) {
+  return ["src", "test"].flatMap((folder) => filesIn(join(ROOT, folder))).filter((file) => tierOf(file) === tier);
+}
+
+/** A file itself, or the `*.test.ts` files of every tier in a folder. */
+export function filesAt(path) {
+  return statSync(path).isDirectory() ? filesIn(path).filter((file) => file.endsWith(".test.ts")) : [path];
+}
+
+function filesIn(folder) {
+  return readdirSync(folder, { withFileTypes: true })
+    .filter(({ name }) => name !== "node_modules" && name !== "dist")
+    .flatMap((entry) => (entry.isDirectory() ? filesIn(join(folder, entry.name)) : [join(folder, entry.name)]))
+    .sort();
+}

@@ -1,0 +1,9 @@
+import { test } from "node:test";
+import { simulateStory } from "../../src/sim/simulate.ts";
+import { SEEDS } from "../seeds.ts";
+import "./all.ts";
+import { stories } from "./story.ts";
+
+for (const { name, scenario, faults } of stories()) {
+  test(name, () => simulateStory(scenario, { seeds: SEEDS.length, faults }));
+}
