@@ -45,10 +45,14 @@ class Founder {
   }
 }
 
-async function foundAlone(sim: StorySim, storage: "memory" | "file"): Promise<{ all: Founder[]; works: Work[] }> {
+async function foundAlone(
+  sim: StorySim,
+  storage: "memory" | "file",
+  names: readonly string[] = ["ada", "bob", "cyd"],
+): Promise<{ all: Founder[]; works: Work[] }> {
   const works: Work[] = [];
   const all: Founder[] = [];
-  for (const name of ["ada", "bob", "cyd"]) {
+  for (const name of names) {
     const errors: string[] = [];
     const quiet = (): void => {};
     const logger = {
@@ -177,4 +181,24 @@ story(
     equal((await first.group.query("value")).result, 5);
     assertNoTermTwice(works);
   },
+);
+
+story(
+  "a command sent while two single-member groups merge is applied in the merged group",
+  async (sim) => {
+    sim.allowRivals();
+    const { all } = await foundAlone(sim, "file", ["ada", "bob"]);
+    const [ada, bob] = all as [Founder, Founder];
+    // The restart puts bob in a later term than ada, so bob can accept the merge request without an election.
+    await bob.restart();
+    await bob.group.execute({ add: 5 });
+    await introduce(sim);
+    await sim.until(() => all.every(({ group }) => group.members.length === 2), { withinMs: 20_000 });
+    // Depending on which node dialed, ada sends the request now or in 100 ms. The reply takes 200 ms, so the command arrives in between in both cases.
+    await sim.sleep(130);
+    const sent = ada.group.execute({ add: 7 }, { timeoutMs: 20_000 });
+    await Promise.all([sent, sim.until(() => areOne(all), { withinMs: 20_000 })]);
+    for (const { group } of all) equal((await group.query("value")).result, 12);
+  },
+  { faults: { delayMs: [100, 100] } },
 );
