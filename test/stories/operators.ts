@@ -147,6 +147,31 @@ story(
   SLOW,
 );
 
+story(
+  "a group that grows from three voters to five survives two crashes once the new members are ready",
+  async (sim) => {
+    const old = await startPods(sim, ["ada", "bob", "cyd"], "file");
+    await old[0]?.group.execute({ add: 1 });
+    // The leader promotes the lower id first. That node joins last, so it is the fourth voter, and must not be ready until there is a fifth.
+    const nodes = [await sim.node("dan"), await sim.node("eve")];
+    nodes.sort((a, b) => (a.network.peerId < b.network.peerId ? 1 : -1));
+    const [first, second] = nodes as [SimNode, SimNode];
+    const spare = new Pod(first, "file");
+    await survived(isReady(sim, spare));
+    // The second node waits for a vote only if the first one can already be promoted, which takes a second (`promoteAfterMs`).
+    await sim.sleep(1_500);
+    const newcomer = new Pod(second, "file");
+    await survived(isReady(sim, newcomer));
+    const added = [spare, newcomer];
+    const leader = old.find(({ group }) => group.isLeader) as Pod;
+    const follower = old.find((pod) => pod !== leader) as Pod;
+    for (const { node } of [leader, follower]) node.crash();
+    for (const { group } of added) await survived(group.execute({ add: 1 }, { timeoutMs: 20_000 }));
+    for (const { group } of added) equal((await group.query("value")).result, 3);
+  },
+  SLOW,
+);
+
 story("a machine with a voter and a spare is replaced, and the vote does not go to the dead spare", async (sim) => {
   const pods = await startPods(sim, ["ada", "bob", "cyd", "dan"], "memory");
   await sim.sleep(2_000);
