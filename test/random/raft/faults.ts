@@ -7,7 +7,17 @@ const MS = 1_000;
 /** Twice the time that a leader waits for a hand-over. */
 const HAND_OVER_LATE_US_MAX = 300 * MS;
 
-type FaultKind = "crash" | "blackout" | "pause" | "full" | "isolate" | "split" | "one-way" | "link" | "wish";
+type FaultKind =
+  | "crash"
+  | "blackout"
+  | "pause"
+  | "pause-and-restart"
+  | "full"
+  | "isolate"
+  | "split"
+  | "one-way"
+  | "link"
+  | "wish";
 /** A kind that is listed more often is more likely. */
 const KINDS: readonly FaultKind[] = [
   ...(["crash", "crash", "pause", "isolate", "isolate", "isolate"] as const),
@@ -16,6 +26,9 @@ const KINDS: readonly FaultKind[] = [
 
 /** Faults that leave a leader's work half done: its log survives, and its messages do not. */
 const LEADER_KINDS: readonly FaultKind[] = ["isolate", "isolate", "isolate", "isolate", "crash", "pause"];
+
+/** Faults for a lease holder. A paused leader cannot step down, and after the pause it receives replies that are long out of date. */
+const LEASE_KINDS: readonly FaultKind[] = ["pause", "pause", "pause-and-restart", "wish"];
 
 /** Injects crashes, pauses and cuts, at random and at critical moments. At the end it repairs everything. */
 export class CoreFaults {
@@ -66,9 +79,16 @@ export class CoreFaults {
   #scheduleNext(): void {
     this.#world.after(this.#random.below(2 * this.#world.plan.faultIntervalUs), () => {
       if (!this.#world.isFaulty) return;
-      this.#strike(this.#random.pick(this.#world.nodes));
+      if (this.#world.plan.targetsLeases) this.#strikeLeaseHolder();
+      else this.#strike(this.#random.pick(this.#world.nodes));
       this.#scheduleNext();
     });
+  }
+
+  #strikeLeaseHolder(): void {
+    const { nodes, nowUs } = this.#world;
+    const holder = nodes.find(({ hasLease, pausedUntilUs }) => hasLease && pausedUntilUs <= nowUs);
+    if (holder !== undefined) this.#strike(holder, LEASE_KINDS);
   }
 
   #strike(node: CoreNode, kinds: readonly FaultKind[] = KINDS): void {
@@ -78,6 +98,7 @@ export class CoreFaults {
     if (kind === "crash") this.#crash(node);
     else if (kind === "blackout") this.#blackout();
     else if (kind === "pause") this.#pause(node);
+    else if (kind === "pause-and-restart") this.#pauseAndRestartOthers(node);
     else if (kind === "full") this.#fill(node);
     else if (kind === "link") this.#closeLinks(node);
     else if (kind === "wish") this.#wish(node);
@@ -91,12 +112,13 @@ export class CoreFaults {
     }
   }
 
-  #crash(node: CoreNode): void {
+  /** @param restartAfterUs - default: a random time */
+  #crash(node: CoreNode, restartAfterUs?: number): void {
     const survivors = this.#random.below(node.writesUnderWay + 1);
     node.crash(survivors, this.#random.between(survivors, node.writesUnderWay));
     this.counts.crash++;
     if (this.#random.chance(1, 2)) this.#closeLinks(node);
-    const downUs = this.#random.chance(1, 2) ? this.#random.below(30 * MS) : this.#drawRepairUs();
+    const downUs = restartAfterUs ?? (this.#random.chance(1, 2) ? this.#random.below(30 * MS) : this.#drawRepairUs());
     this.#world.trace(`crash ${node.name}`);
     this.#world.after(downUs, () => {
       if (node.raft === undefined) this.#restart(node);
@@ -118,6 +140,14 @@ export class CoreFaults {
     this.counts.pause++;
     // This event comes before all events that wait for the end of the pause. A leader that slept thus gets a read before it hears of its successor.
     this.#world.after(pauseUs, () => this.#world.onAwake(node));
+  }
+
+  /** Pauses the leader and restarts all other members, so that its successor knows of its lease only from the stored log. */
+  #pauseAndRestartOthers(leader: CoreNode): void {
+    this.#pause(leader);
+    for (const node of this.#world.nodes) {
+      if (node !== leader && node.raft !== undefined) this.#crash(node, 0);
+    }
   }
 
   /** The disk has no room for entries. Terms and votes still fit. */

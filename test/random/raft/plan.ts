@@ -33,6 +33,8 @@ export interface CorePlan {
   /** The chance of a fault just after a member became leader. */
   readonly newLeaderFaultRate: number;
   readonly newLeaderFaultUsMax: number;
+  /** If true, the periodic faults hit the leader while it holds its lease, instead of a random member. */
+  readonly targetsLeases: boolean;
   /** The longest duration of a fault. */
   readonly repairUsMax: number;
   readonly faultsUntilUs: number;
@@ -42,6 +44,8 @@ export interface CorePlan {
 
 export function drawPlan(random: SeededRandom): CorePlan {
   const plan = drawMixedPlan(random);
+  const style = random.fork("lease faults");
+  if (style.chance(1, 6)) return { ...plan, ...LEASE_FAULTS, leases: drawLeases(style, style.chance(1, 4)) };
   return random.chance(1, 2) ? { ...plan, ...SHORT_REIGNS } : plan;
 }
 
@@ -55,6 +59,22 @@ const SHORT_REIGNS: Partial<CorePlan> = {
   newLeaderFaultRate: 900,
   newLeaderFaultUsMax: 20 * MS,
   repairUsMax: 600 * MS,
+};
+
+/**
+ * Two leases can overlap only if a successor is elected and commits while the old leader still considers itself the leader. That needs a fast failover, so
+ * the network and the disks are healthy, and the faults hit only the lease holder.
+ */
+const LEASE_FAULTS: Partial<CorePlan> = {
+  targetsLeases: true,
+  compactIntervalUs: 0,
+  changeIntervalUs: 0,
+  lossRate: 0,
+  delayUsMax: 20 * MS,
+  diskUsMax: 2 * MS,
+  faultIntervalUs: 300 * MS,
+  newLeaderFaultRate: 0,
+  repairUsMax: 1_000 * MS,
 };
 
 function drawMembers(random: SeededRandom): Pick<CorePlan, "members" | "voters" | "changeIntervalUs"> {
@@ -72,9 +92,8 @@ function drawNeverLeads(random: SeededRandom): string | undefined {
   return random.chance(1, 3) ? random.pick(["ada", "bob", "cyd"]) : undefined;
 }
 
-/** Clocks differ by almost a tenth. Leases differ only in runs without compaction, since the length of a lease is told by an entry of the log. */
-function drawLeases(random: SeededRandom, compacts: boolean): CorePlan["leases"] {
-  const areEqual = compacts || random.chance(1, 2);
+/** Clocks differ by almost a tenth. `areEqual` must be true in runs with compaction, because the length of a lease is stored in a log entry. */
+function drawLeases(random: SeededRandom, areEqual: boolean): CorePlan["leases"] {
   return Array.from({ length: 5 }, () => ({
     leaseMs: areEqual ? 150 : random.pick([80, 150, 600]),
     driftPpm: random.between(-45_000, 45_000),
@@ -83,11 +102,12 @@ function drawLeases(random: SeededRandom, compacts: boolean): CorePlan["leases"]
 
 function drawMixedPlan(random: SeededRandom): CorePlan {
   const compactIntervalUs = random.pick([0, 100, 400, 1_500]) * MS;
+  const leaseRandom = random.fork("leases");
   return {
     ...drawMembers(random),
     compactIntervalUs,
     neverLeads: drawNeverLeads(random.fork("never leads")),
-    leases: drawLeases(random.fork("leases"), compactIntervalUs > 0),
+    leases: drawLeases(leaseRandom, compactIntervalUs > 0 || leaseRandom.chance(1, 2)),
     tickUs: 10 * MS,
     electionTicksMin: 15,
     heartbeatTicks: 3,
@@ -102,6 +122,7 @@ function drawMixedPlan(random: SeededRandom): CorePlan {
     operationIntervalUs: random.pick([10, 30, 90]) * MS,
     newLeaderFaultRate: random.pick([0, 600, 900]),
     newLeaderFaultUsMax: random.pick([10, 40, 150]) * MS,
+    targetsLeases: false,
     repairUsMax: random.pick([300, 600, 1_500]) * MS,
     faultsUntilUs: 12_000 * MS,
     endUs: 30_000 * MS,
