@@ -1,6 +1,6 @@
 // Compiles TypeScript of this repository into a temporary folder of JavaScript with source maps. A compiled file starts several times faster than
 // its source does under tsx, and also runs faster, because tsx redefines the name of every closure that is created.
-import { mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -24,6 +24,20 @@ export class Compiled {
   /** The path of the compiled form of a source file. */
   pathOf(source) {
     return join(this.folder, relative(ROOT, source).replace(/\.ts$/, ".mjs"));
+  }
+
+  /** Like `add`, and also compiles the programs that these files start with `program()` of test/program.ts. */
+  async addWithPrograms(sources) {
+    const programs = new Set();
+    await this.add(sources, (path) => {
+      const text = readFileSync(path, "utf8");
+      if (!/from "[./]+(test\/)?program\.ts"/.test(text)) return text;
+      for (const [, name] of text.matchAll(/"((?:demo|examples|src|test)\/[\w/.-]+\.ts)"/g))
+        if (existsSync(join(ROOT, name))) programs.add(join(ROOT, name));
+      return text;
+    });
+    const missing = [...programs].filter((path) => !existsSync(this.pathOf(path)));
+    if (missing.length > 0) await this.addWithPrograms(missing);
   }
 
   /**

@@ -10,7 +10,7 @@ import { ROOT } from "./ensure-dependencies.mjs";
 
 const SLOWEST = 10;
 const WORKER = fileURLToPath(new URL("./test-worker.mjs", import.meta.url));
-const folder = process.env.MOSAIK_COMPILED_TESTS;
+const folder = process.env.MOSAIK_COMPILED;
 const maps = new Map();
 
 export default async function* report(events) {

@@ -4,7 +4,7 @@
 //
 // --isolate  gives every file its own process, to find out whether a failure comes from an earlier file
 // --update   rewrites the snapshots
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -16,8 +16,14 @@ import { filesAt, filesOfTier, tierOf } from "./test-files.mjs";
 const TIER_FLAGS = ["--lint", "--long", "--full"];
 /** One more than there are cores, because some tests wait for real time. */
 const PROCESSES = availableParallelism() + 1;
-/** The tests keep all cores busy, so V8's helper threads only add overhead. Simulations allocate many short-lived objects. */
-const V8_OPTIONS = ["--single-threaded-gc", "--min-semi-space-size=32", "--max-semi-space-size=32"];
+/**
+ * The tests keep all cores busy, so V8's background threads compete with them: collect garbage on the main thread, and optimize only very hot
+ * functions. Later versions of Node do not have the option for that.
+ */
+const V8_OPTIONS = [
+  ...["--single-threaded-gc", "--min-semi-space-size=32", "--max-semi-space-size=32"],
+  ...(process.versions.node.startsWith("20.") ? ["--interrupt-budget=500000"] : []),
+];
 
 const given = process.argv.slice(2);
 const options = given.filter((one) => one.startsWith("-") && ![...TIER_FLAGS, "--isolate", "--update"].includes(one));
@@ -60,7 +66,7 @@ runNode(
     cwd: ROOT,
     env: {
       ...(given.includes("--update") && { MOSAIK_UPDATE_SNAPSHOTS: "1" }),
-      MOSAIK_COMPILED_TESTS: compiled?.folder,
+      MOSAIK_COMPILED: compiled?.folder,
     },
     typeScript: compiled === undefined,
   },
@@ -83,18 +89,9 @@ function exitWithUsage(message) {
   process.exit(2);
 }
 
-/** Compiles the test files, and then the programs that they start with `program()` of test/program.ts. */
 async function compileTests() {
   const result = new Compiled();
-  const programs = new Set();
-  await result.add(files, (path) => {
-    const text = readFileSync(path, "utf8");
-    if (!/from "[./]+(test\/)?program\.ts"/.test(text)) return text;
-    for (const [, name] of text.matchAll(/"((?:demo|examples|src|test)\/[\w/.-]+\.ts)"/g))
-      programs.add(join(ROOT, name));
-    return text;
-  });
-  if (programs.size > 0) await result.add([...programs].filter((path) => existsSync(path)));
+  await result.addWithPrograms(files);
   return result;
 }
 
@@ -113,14 +110,18 @@ function batches() {
   if (given.includes("--isolate")) return files.map((file) => [file]);
   const [quick, lint] = ["quick", "lint"].map((tier) => files.filter((file) => tierOf(file) === tier));
   const others = files.filter((file) => !quick.includes(file) && !lint.includes(file));
-  const shared = Array.from({ length: Math.min(PROCESSES, quick.length) }, () => quick);
+  const shared = quick.slice(0, PROCESSES).map((first) => [first, ...quick.slice(PROCESSES)]);
   return [...shared, lint, ...others.map((file) => [file])].filter((batch) => batch.length > 0);
 }
 
 /** Writes the program that runs a batch, and returns its path. Node runs the programs in the order of their names. */
 function writeWorker(batch, number) {
   const path = join(compiled.folder, `worker-${String(number).padStart(3, "0")}.mjs`);
-  const entries = batch.map((file) => ({ name: relative(ROOT, file), url: pathToFileURL(compiled.pathOf(file)).href }));
+  const entries = batch.map((file) => ({
+    name: relative(ROOT, file),
+    url: pathToFileURL(compiled.pathOf(file)).href,
+    isShared: tierOf(file) === "quick",
+  }));
   writeFileSync(
     path,
     `import { runFiles } from ${JSON.stringify(import.meta.resolve("./test-worker.mjs"))};

@@ -1,20 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { underSeeds } from "../../test/discovery/under-seeds.ts";
 import { LIMITS } from "../env/index.ts";
 import { encodeNews, FRAME } from "./gossip/messages.ts";
 import { DEFAULT_SETTINGS, makeSettings } from "./settings.ts";
-import {
-  type Bench,
-  departureOf,
-  found,
-  identityOf,
-  idOf,
-  idsOf,
-  range,
-  signedAt,
-  type TestNode,
-  underSeeds,
-} from "./testing.ts";
+import { type Bench, departureOf, found, identityOf, idOf, idsOf, range, signedAt, type TestNode } from "./testing.ts";
 
 const story = (name: string, body: (bench: Bench) => Promise<void>): void => void test(name, underSeeds(body));
 

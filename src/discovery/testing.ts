@@ -217,16 +217,6 @@ export class Bench {
   }
 }
 
-/** Runs a test with three seeds. */
-export function underSeeds(body: (bench: Bench) => Promise<void>): () => Promise<void> {
-  return async () => {
-    for (const seed of [1, 2, 3]) {
-      const bench = new Bench(seed);
-      await bench.world.run(() => body(bench));
-    }
-  };
-}
-
 export const range = (count: number): number[] => Array.from({ length: count }, (_, index) => index + 1);
 export const found = (nodes: readonly TestNode[], minimumOf: number): Promise<unknown> =>
   Promise.all(nodes.map((node) => node.discovery.when.found({ minimumOf })));

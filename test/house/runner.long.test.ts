@@ -24,6 +24,17 @@ test("a test that fails", () => {
 });
 `,
   "src/throws.test.ts": "interface Unused { a: string }\nthrow new Error('outside a test');\n",
+  "src/exits.test.ts": `import { test } from "node:test";
+test("a test that ends its process", () => process.exit(0));
+`,
+  "src/hook.test.ts": `import { after, test } from "node:test";
+after(() => Promise.reject(new Error("in a hook")));
+test("a test that passes", () => {});
+`,
+  "src/leaks.test.ts": "Math.random = () => 0;\n",
+  "src/slow.long.test.ts": `import { test } from "node:test";
+test("a long test", () => {});
+`,
   "src/broken.test.ts": "const = 1;\n",
   "src/endless.test.ts": `import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -46,6 +57,8 @@ interface Outcome {
 interface RunOptions {
   /** Default: an empty folder. */
   readonly temporaryFolder?: string;
+  /** Default: the folder `src`. */
+  readonly args?: readonly string[];
   /** Interrupts the run once its temporary folder has a file whose name begins with `at`. */
   readonly interrupt?: { readonly signal: NodeJS.Signals; readonly at: string };
 }
@@ -54,7 +67,7 @@ interface RunOptions {
 async function run(names: readonly (keyof typeof FILES)[], options: RunOptions = {}): Promise<Outcome> {
   const folder = mkdtempSync(join(tmpdir(), "mosaik-runner-"));
   try {
-    for (const name of ["src", "temporary"]) mkdirSync(join(folder, name));
+    for (const name of ["src", "test", "temporary"]) mkdirSync(join(folder, name));
     for (const name of ["src/place.ts", ...names] as const) writeFileSync(join(folder, name), FILES[name]);
     for (const name of ["scripts", "package.json", "package-lock.json", "tsconfig.json"]) {
       cpSync(join(ROOT, name), join(folder, name), { recursive: true });
@@ -63,7 +76,7 @@ async function run(names: readonly (keyof typeof FILES)[], options: RunOptions =
     const { NODE_TEST_CONTEXT: _, ...env } = process.env;
     const temporary = join(folder, "temporary");
     const watcher = watch(temporary);
-    const child = spawn(process.execPath, ["scripts/test.mjs", "src"], {
+    const child = spawn(process.execPath, ["scripts/test.mjs", ...(options.args ?? ["src"])], {
       cwd: folder,
       env: { ...env, TMPDIR: options.temporaryFolder ?? temporary },
     });
@@ -75,7 +88,7 @@ async function run(names: readonly (keyof typeof FILES)[], options: RunOptions =
     for (const stream of [child.stdout, child.stderr]) stream.on("data", (bytes: Buffer) => output.push(bytes));
     const [status] = (await once(child, "close")) as [number | null];
     watcher.close();
-    const left = readdirSync(temporary).filter((name) => name.startsWith("mosaik-tests-"));
+    const left = readdirSync(temporary).filter((name) => name.startsWith("mosaik-compiled-"));
     return { status, output: Buffer.concat(output).toString(), left };
   } finally {
     rmSync(folder, { recursive: true, force: true });
@@ -93,6 +106,30 @@ test("failures name the lines of the sources", async () => {
   match(output, /at .*src\/throws\.test\.ts:2:7\)/);
 });
 
+test("the suffix of a file decides its tier, and the slowest files are listed before the count", async () => {
+  const files = ["src/passes.test.ts", "src/slow.long.test.ts"] as const;
+  const [quick, long, both] = await Promise.all([
+    run(files, { args: [] }),
+    run(files, { args: ["--long"] }),
+    run(files),
+  ]);
+  const ran = ({ output }: Outcome): string[] => output.match(/(?<=^▶ )src\/\S+/gm) ?? [];
+  deepEqual([quick, long, both].map(ran), [[files[0]], [files[1]], files]);
+  match(both.output, /^Slowest files:\n( +\d+\.\d s {2}src\/\S+\n){2}\nℹ tests 2$/m);
+});
+
+test("a file fails if it exits early, if its hook throws, or if it changes a shared process", async () => {
+  const hooked = await run(["src/hook.test.ts"]);
+  equal(hooked.status, 1);
+  match(hooked.output, /in a hook/);
+  const exited = await run(["src/exits.test.ts"]);
+  equal(exited.status, 1);
+  match(exited.output, /The process exited during src\/exits\.test\.ts/);
+  const leaked = await run(["src/leaks.test.ts"]);
+  equal(leaked.status, 1);
+  match(leaked.output, /src\/leaks\.test\.ts did not restore Math\.random/);
+});
+
 test("a file that does not compile fails alone", async () => {
   const { status, output } = await run(["src/passes.test.ts", "src/broken.test.ts"]);
   equal(status, 1);
@@ -102,9 +139,9 @@ test("a file that does not compile fails alone", async () => {
 });
 
 for (const [signal, at, when] of [
-  ["SIGINT", "mosaik-tests-", "while it compiles"],
-  ["SIGTERM", "mosaik-tests-", "while it compiles"],
-  ["SIGHUP", "mosaik-tests-", "while it compiles"],
+  ["SIGINT", "mosaik-compiled-", "while it compiles"],
+  ["SIGTERM", "mosaik-compiled-", "while it compiles"],
+  ["SIGHUP", "mosaik-compiled-", "while it compiles"],
   ["SIGTERM", "begun", "while a test runs"],
   ["SIGHUP", "begun", "while a test runs"],
 ] as const) {
@@ -117,5 +154,5 @@ for (const [signal, at, when] of [
 
 test("a temporary folder that cannot be written to is named", async () => {
   const { output } = await run(["src/passes.test.ts"], { temporaryFolder: join(ROOT, "package.json", "none") });
-  match(output, /^tests run from their sources, since compiling them failed: ENOTDIR: .*package\.json/m);
+  match(output, /^tests run from their sources, because compiling them failed: ENOTDIR: .*package\.json/m);
 });

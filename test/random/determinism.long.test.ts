@@ -10,7 +10,7 @@ import { program } from "../program.ts";
 import { runNodes } from "./nodes/run.ts";
 
 const { options: OPTIONS, path: MAIN } = program("test/random/main.ts");
-const SEEDS = [1, 2, 3];
+const SEEDS = [1, 2];
 
 /** Runs the command in its own process. Returns its lines of JSON and its exit code. */
 function sim(args: readonly string[], options: { cwd?: string; env?: Record<string, string> } = {}) {

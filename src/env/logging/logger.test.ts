@@ -58,7 +58,7 @@ describe("an error in the fields of a log line", () => {
     const cause = given(chain);
     ok(MosaikError.is(cause, "storage-failed") && cause instanceof Error);
     equal(cause.details.path, "/data");
-    match(cause.stack ?? "", /logger\.test\.ts/);
+    match(cause.stack ?? "", /logger\.test\.(ts|mjs)/);
     ok(given(new RangeError("no")) instanceof RangeError);
   });
 

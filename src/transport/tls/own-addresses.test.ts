@@ -9,6 +9,8 @@ import { tlsTransport } from "./transport.ts";
 const env = realEnv();
 
 function onMachine(interfaces: () => unknown): void {
+  // A mock of a mock would be restored to the first mock.
+  mock.restoreAll();
   mock.method(os, "networkInterfaces", interfaces);
   syncBuiltinESMExports();
 }
