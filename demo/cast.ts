@@ -1,9 +1,9 @@
 import { type ChildProcess, fork } from "node:child_process";
-import { fileURLToPath } from "node:url";
+import { program } from "../test/program.ts";
 import type { News, Order } from "./protocol.ts";
 
 const STEP_TIMEOUT_MS = 30_000;
-const NODE = fileURLToPath(new URL("./node.ts", import.meta.url));
+const NODE = program("demo/node.ts");
 
 /** One process, and what the director knows of it. */
 export interface Actor {
@@ -87,7 +87,8 @@ export class Cast {
   }
 
   #spawn(name: string): Actor {
-    const child = fork(NODE, [name], {
+    const child = fork(NODE.path, [name], {
+      execArgv: NODE.options,
       env: { ...process.env, DEMO_SECRET: this.#secret },
       stdio: ["ignore", "ignore", "pipe", "ipc"],
     });

@@ -2,10 +2,10 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
+import { program } from "../test/program.ts";
 import type { View } from "./protocol.ts";
 
-const MAIN = fileURLToPath(new URL("../examples/shop/main.ts", import.meta.url));
+const MAIN = program("examples/shop/main.ts");
 const READY_EVERY_MS = 50;
 const READY_MS_MAX = 60_000;
 const ANSWER_MS_MAX = 15_000;
@@ -45,7 +45,7 @@ export class ShopNode {
       MOSAIK_BOOTSTRAP: bootstrap.join(","),
       MOSAIK_LOG: "error",
     };
-    const child = spawn(process.execPath, [...process.execArgv, MAIN], { env, stdio: ["ignore", "pipe", "inherit"] });
+    const child = spawn(process.execPath, [...MAIN.options, MAIN.path], { env, stdio: ["ignore", "pipe", "inherit"] });
     const lines = createInterface({ input: child.stdout });
     const [url] = (await Promise.race([once(lines, "line"), once(child, "exit").then(() => [])])) as [string?];
     if (url === undefined) throw new Error(`${name} ended before it listened`);

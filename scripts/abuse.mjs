@@ -1,4 +1,4 @@
 // npm run abuse -- [--attack TEXT] [--json]
-import { runTypeScript } from "./run.mjs";
+import { runCompiled } from "./run.mjs";
 
-runTypeScript("test/abuse/main.ts", process.argv.slice(2));
+await runCompiled("test/abuse/main.ts", process.argv.slice(2));

@@ -31,14 +31,17 @@ export function runTypeScript(file, args) {
   runNode([join(ROOT, file), ...args]);
 }
 
-/** Like `runTypeScript`, but faster. Only for programs that start no other TypeScript file. */
+/** Like `runTypeScript`, but faster. The program must start other TypeScript files with `program()` of test/program.ts. */
 export async function runCompiled(file, args) {
   ensureDependencies();
   const source = join(ROOT, file);
   const compiled = new Compiled();
   // If this fails, esbuild has printed the errors.
-  await compiled.add([source]).catch(() => process.exit(3));
-  runNode(["--enable-source-maps", compiled.pathOf(source), ...args], { typeScript: false });
+  await compiled.addWithPrograms([source]).catch(() => process.exit(3));
+  runNode(["--enable-source-maps", compiled.pathOf(source), ...args], {
+    typeScript: false,
+    env: { MOSAIK_COMPILED: compiled.folder },
+  });
 }
 
 /** Turns signals into a normal exit, so that `exit` listeners can remove files and stop child processes. */

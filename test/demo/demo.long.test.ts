@@ -2,10 +2,11 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
 import { isGood, judge } from "../../demo/verdict.ts";
+import { program } from "../program.ts";
+import { ROOT } from "../root.ts";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const MAIN = program("demo/main.ts");
 
 /** The exit code, and the last line of standard output. */
 async function demo(...options: string[]): Promise<{ code: number; last: Record<string, unknown> }> {
@@ -86,7 +87,7 @@ describe("the demo, with real processes", () => {
   });
 
   it("ends when it is told to, by Ctrl-C", async () => {
-    const child = spawn(process.execPath, ["--import", "tsx", "demo/main.ts"], {
+    const child = spawn(process.execPath, [...MAIN.options, MAIN.path], {
       cwd: ROOT,
       stdio: ["ignore", "pipe", "inherit"],
     });
@@ -97,7 +98,7 @@ describe("the demo, with real processes", () => {
   });
 
   it("names a wrong option, and exits with 2", async () => {
-    const child = spawn(process.execPath, ["--import", "tsx", "demo/main.ts", "--fast"], {
+    const child = spawn(process.execPath, ["scripts/demo.mjs", "--fast"], {
       cwd: ROOT,
       stdio: "ignore",
     });
