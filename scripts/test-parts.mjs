@@ -1,0 +1,50 @@
+// The parts of `npm run test:full`, and how `--only` and `--shard` choose among them.
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { ROOT } from "./ensure-dependencies.mjs";
+
+const RELEASES = readdirSync(join(ROOT, "test", "released")).filter((name) => /^\d+\.\d+\.\d+$/.test(name));
+
+/** @param minutes - an estimate for two slow cores, used to balance the shards */
+const part = (name, minutes, script, args, env = {}) => ({ name, minutes, script, args, env });
+const seeds = (name, minutes, ...args) => part(`seeds-${name}`, minutes, "sim", args);
+
+export const PARTS = [
+  part("scenarios", 12, "test", ["--isolate"], { MOSAIK_TEST_SEEDS: "3", MOSAIK_TEST_NODES: "200" }),
+  part("stories", 4, "test", ["test/stories"], { MOSAIK_TEST_SEEDS: "10" }),
+  part("models", 2, "test", ["--full"]),
+  part("mutations", 14, "sim", ["--mutations"]),
+  seeds("1", 9, "--seed=101", "--seeds=100"),
+  seeds("2", 9, "--seed=201", "--seeds=100"),
+  seeds("access", 3, "--story=access", "--seeds=100"),
+  seeds("streams", 4, "--story=streams", "--seeds=100"),
+  seeds("hostile", 3, "--story=hostile", "--seeds=50"),
+  part("package-nodes", 10, "test-package", ["Node"]),
+  part("package-managers", 8, "test-package", ["from git", "from the pack"]),
+  part("package-projects", 3, "test-package", ["TypeScript", "Jest", "Vitest"]),
+  part("fuzz", 3, "fuzz", []),
+  part("torture", 4, "torture", ["--minutes", "3"]),
+  ...RELEASES.map((version) => part(`upgrade-${version}`, 4, "upgrade", [version])),
+];
+
+/**
+ * @param only - names of parts. `seeds` also selects `seeds-1` and `seeds-access`
+ * @param shard - `I/N`: the Ith of N shards of about equal length, counted from 1
+ */
+export function selectParts(all, { only, shard }) {
+  const matches = ({ name }, wanted) => name === wanted || name.startsWith(`${wanted}-`);
+  const unknown = only?.find((wanted) => !all.some((one) => matches(one, wanted)));
+  if (unknown !== undefined)
+    throw new Error(`there is no part "${unknown}"; there are: ${all.map(({ name }) => name).join(", ")}`);
+  const parts = all.filter((one) => only?.some((wanted) => matches(one, wanted)) ?? true);
+  if (shard === undefined) return parts;
+  const [number, count] = (/^(\d+)\/(\d+)$/.exec(shard) ?? []).slice(1).map(Number);
+  if (!(number >= 1 && number <= count)) throw new Error(`--shard must be I/N with I from 1 to N, got "${shard}"`);
+  // The longest remaining part always goes to the shard that has the least work so far.
+  const shards = Array.from({ length: Math.min(count, parts.length) }, () => []);
+  for (const one of parts.toSorted((a, b) => b.minutes - a.minutes))
+    shards.reduce((least, other) => (minutesOf(other) < minutesOf(least) ? other : least)).push(one);
+  return shards[number - 1] ?? [];
+}
+
+export const minutesOf = (parts) => parts.reduce((sum, { minutes }) => sum + minutes, 0);
