@@ -189,6 +189,21 @@ story("a machine with a voter and a spare is replaced, and the vote does not go 
   }
 });
 
+story("a single voter stays available when the learner that is next to be promoted is unresponsive", async (sim) => {
+  const [voter] = (await startPods(sim, ["ada"], "file", 1)) as [Pod];
+  await voter.group.execute({ add: 1 });
+  // The group grows only when it has two learners, and the leader promotes the lower id first.
+  const nodes = [await sim.node("bob"), await sim.node("cyd")];
+  nodes.sort((a, b) => (a.network.peerId < b.network.peerId ? -1 : 1));
+  const [first, second] = nodes as [SimNode, SimNode];
+  await survived(isReady(sim, new Pod(first, "file", 1)));
+  // The connection to a paused node stays open for several seconds. If that node became the second voter, the group would lose its quorum.
+  first.pause();
+  new Pod(second, "file", 1);
+  await sim.sleep(3_000);
+  await survived(voter.group.execute({ add: 1 }, { timeoutMs: 10_000 }));
+});
+
 story(
   "two clusters of one name meet by mistake, and each keeps its own data, also over a rolling restart",
   async (sim) => {
