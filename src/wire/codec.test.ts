@@ -10,10 +10,15 @@ import { readNamed } from "./value-reader.ts";
 
 const { encode, decode } = messagePack;
 
+/** Long strings repeat a short one, because drawing each character is what makes these tests slow. */
+const repeated = (unit: "binary" | "grapheme", timesMax: number) =>
+  fc
+    .tuple(fc.string({ unit, maxLength: 10 }), fc.integer({ min: 1, max: timesMax }))
+    .map(([part, times]) => part.repeat(times));
 const text = fc.oneof(
   fc.string({ unit: "binary" }),
-  fc.string({ unit: "grapheme", minLength: 10, maxLength: 200, size: "max" }),
-  fc.string({ unit: "binary", maxLength: 90, size: "max" }).map((rest) => `\ufeff${rest}`),
+  repeated("grapheme", 40),
+  repeated("binary", 18).map((rest) => `\ufeff${rest}`),
 );
 const number = fc.oneof(
   fc.double({ noNaN: true }).filter((value) => !Object.is(value, -0)),
