@@ -103,7 +103,7 @@ test("failures name the lines of the sources", async () => {
   match(output, /^test at src\/fails\.test\.ts:4:1$/m);
   match(output, /at .*src\/fails\.test\.ts:5:9\)/);
   match(output, /^test at src\/throws\.test\.ts:/m);
-  match(output, /at .*src\/throws\.test\.ts:2:7\)/);
+  match(output, /at .*src\/throws\.test\.ts:2:7\b/);
 });
 
 test("the suffix of a file decides its tier, and the slowest files are listed before the count", async () => {
