@@ -72,7 +72,7 @@ export class Claim {
   /** The error of a lease that ended by itself. @param cause - what the program's work threw */
   lossOf(cause?: unknown): MosaikError {
     const { collection, leaseMs } = this.request;
-    const text = `a lease in \`${collection}\` was lost: the group may not have heard this process for ${leaseMs} ms`;
+    const text = `a lease in \`${collection}\` was lost: the group has started again, or may not have heard this process for ${leaseMs} ms`;
     return mosaikError("lease-lost", text, { details: { token: this.token }, cause });
   }
 }

@@ -74,6 +74,8 @@ export class CollectionsMember {
   #state: CollectionsState | undefined;
   /** The incarnation of the group that it belongs to. */
   #incarnation: IncarnationId | undefined;
+  /** The incarnation that this member followed at the last check. It changes before the state does. */
+  #followed: IncarnationId | undefined;
   /** Set while the function of a transaction runs. */
   #draft: TransactionDraft | undefined;
   readonly #stopListening: () => void;
@@ -90,6 +92,7 @@ export class CollectionsMember {
       peer: selfId,
       send: (operations, options) => this.#sender.send(operations, options),
       state: () => this.#state,
+      live: () => this.#live,
       onWatch: () => this.#watchState(),
     });
     this.#expiry = new Expiry({
@@ -262,13 +265,19 @@ export class CollectionsMember {
 
   /** Called after each change: tells those who watch, and notices a new state. */
   #look(): void {
+    const { incarnation } = this.#o.member;
+    if (incarnation !== this.#followed) {
+      const hasEnded = this.#followed !== undefined;
+      this.#followed = incarnation;
+      if (hasEnded) this.leases.onHistoryEnded();
+    }
     const live = this.#live;
     if (live !== undefined && live !== this.#state && this.#mayShow(live)) this.#replace(live);
     const changes = this.#state?.changes;
     if (this.#state !== undefined && changes !== undefined && changes.length > 0) {
       this.#state.changes = this.#isWatched ? [] : undefined;
       this.#watches.tell(changes, this.#state);
-      this.leases.tell(changes);
+      this.leases.tell(changes, this.#state);
     }
     if (this.#state !== undefined) this.leases.look(this.#state);
     this.#expiry.look();

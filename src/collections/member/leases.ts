@@ -22,6 +22,8 @@ export interface LeasesOptions {
   readonly send: (operations: readonly Operation[], options: Deadline) => Promise<WriteAnswer>;
   /** The state that this member has applied. Undefined before it was online. */
   readonly state: () => CollectionsState | undefined;
+  /** The state of the replica, which includes every command that was answered. Undefined while it is being replaced. */
+  readonly live: () => CollectionsState | undefined;
   /** Makes the state keep its changes for `tell`. */
   readonly onWatch: () => void;
 }
@@ -128,22 +130,33 @@ export class Leases {
   }
 
   /** Learns from the state what became of the claims. */
-  tell(changes: readonly ItemChange[]): void {
+  tell(changes: readonly ItemChange[], state: CollectionsState): void {
     for (const { kind, before, after } of changes) {
       if (kind !== KIND.locks) continue;
       const { client, number } = (after ?? before) as LockClaim;
       const claim = client === this.#o.client ? this.#claims.get(number) : undefined;
-      if (claim !== undefined) this.#update(claim, after as LockClaim | undefined);
+      if (claim === undefined) continue;
+      claim.isKnown = true;
+      this.#update(claim, this.#found(claim, state));
     }
   }
 
-  /** Learns from a state that took the place of another one. */
+  /** Learns from a state that replaced another one. */
   replace(former: CollectionsState | undefined, state: CollectionsState): void {
-    state.ownKeys = OwnKeys.of(state, this.#o.client, former, (leaseMs) => this.#heartbeat.isOver(leaseMs));
+    state.ownKeys = OwnKeys.of(state, this.#o.client, former);
     for (const claim of [...this.#claims.values()]) {
       const found = this.#found(claim, state);
       if (found !== undefined || claim.isKnown) this.#update(claim, found);
     }
+    if (this.#numbers > 0) this.#releaseRevived(state);
+  }
+
+  /**
+   * Ends all claims of a history that is over. Even if the next history starts from a state that has them, it may lack their last renewals, so it could
+   * grant the locks to others earlier than this process expects. Calls that were waiting ask again.
+   */
+  onHistoryEnded(): void {
+    for (const claim of [...this.#claims.values()]) if (claim.isKnown) void this.#release(claim, claim.lossOf());
   }
 
   /** Releases all locks and deletes the keys, in one command if it can hold them. Takes a second at most. */
@@ -177,6 +190,7 @@ export class Leases {
 
   /** A process that may not write cannot release its claims. The group ends them with their leases, and then there is nothing to try again. */
   #forgetLapsed(): void {
+    if (this.#o.live() === undefined) return;
     for (const claim of [...this.#late]) if (claim.isKnown && this.#found(claim) === undefined) this.#onReleased(claim);
   }
 
@@ -233,7 +247,7 @@ export class Leases {
         claim.isKnown = true;
         if (token !== 0) claim.grant(token as number);
         // The group passes over who was silent for long, perhaps before this node learnt of the answer.
-        else if (this.#o.state() !== undefined && this.#found(claim) === undefined) void this.#release(claim);
+        else if (this.#o.live() !== undefined && this.#found(claim) === undefined) void this.#release(claim);
         return;
       } catch (error) {
         // A claim that never reached the group needs no release, which would be refused as well.
@@ -255,6 +269,8 @@ export class Leases {
   #take(claim: Claim): HeldLease | undefined {
     const { leaseMs } = claim.request;
     if (claim.state !== "wanted" || claim.token === 0 || this.#heartbeat.isOver(leaseMs)) return undefined;
+    // An answer only says that the lock was granted once. If it came with a snapshot, that may be long ago.
+    if (this.#found(claim)?.token !== claim.token) return undefined;
     claim.state = "held";
     this.#heartbeat.held.add(leaseMs);
     return new HeldLease(
@@ -265,14 +281,35 @@ export class Leases {
   }
 
   /** The claim as the group has it. */
-  #found({ request, number }: Claim, state = this.#o.state()): LockClaim | undefined {
+  #found({ request, number }: Claim, state = this.#o.live()): LockClaim | undefined {
     const locks = state?.find(request.collection);
     return locks instanceof LockCollection ? locks.find(request.key, this.#o.client, number) : undefined;
   }
 
   #update(claim: Claim, found: LockClaim | undefined): void {
-    if (found === undefined) this.#drop(claim);
-    else if (found.token > 0) claim.grant(found.token);
+    if (claim.state === "held") {
+      if (found === undefined) this.#drop(claim);
+      else if (found.token !== claim.token) void this.#release(claim, claim.lossOf());
+    } else if (found === undefined) {
+      // A repeated request may still be in flight, and would create the claim again.
+      void this.#release(claim);
+    } else if (found.token > 0) claim.grant(found.token);
+  }
+
+  /** An older state, as from a backup, can have claims that this process has released since. They would last as long as the process keeps writing. */
+  #releaseRevived(state: CollectionsState): void {
+    for (const locks of state.all) {
+      if (!(locks instanceof LockCollection)) continue;
+      for (const { key, holders, waiters } of locks.all) {
+        for (const { client, number, leaseMs, permits } of [...holders.values(), ...waiters.values()]) {
+          if (client !== this.#o.client || this.#claims.has(number) || this.#ending.has(number)) continue;
+          this.#heartbeat.renewed.add(leaseMs);
+          const claim = new Claim({ collection: locks.name, key, leaseMs, permits }, number);
+          claim.isKnown = true;
+          void this.#release(claim);
+        }
+      }
+    }
   }
 
   #endSilent(): void {
@@ -285,6 +322,7 @@ export class Leases {
 
   /** The group has the claim no longer. */
   #drop(claim: Claim): void {
+    if (claim.state === "over") return;
     this.#end(claim, claim.lossOf());
     this.#heartbeat.renewed.remove(claim.request.leaseMs);
   }

@@ -35,24 +35,24 @@ export class OwnKeys {
   }
 
   /**
-   * Finds the keys in a state that took the place of another one.
-   *
-   * @param hasLapsed - the group may have removed a key of this time. Otherwise somebody deleted it
+   * Finds the keys in a state that replaced another one. A key that is missing there was deleted, unless its lease can have run out between the two,
+   * or the group has started again without it.
    */
   static of(
     state: Store,
     client: number,
     former: (Store & { readonly ownKeys: OwnKeys | undefined }) | undefined,
-    hasLapsed: (leaseMs: number) => boolean,
   ): OwnKeys {
     const found = new OwnKeys(client);
     // Whoever never had a lease needs no search.
-    if ((state.clients.get(client)?.leaseMsMax ?? 0) > 0) found.#search(state);
+    const isRemembered = (state.clients.get(client)?.leaseMsMax ?? 0) > 0;
+    if (isRemembered) found.#search(state);
+    const silentMs = state.timeMs - (former?.clients.heardMs(client) ?? 0);
     for (const own of former?.ownKeys === undefined ? [] : former.ownKeys.#keys.values()) {
       const { collection, key, leaseMs } = own;
       if (entryIn(state, collection, key) !== undefined) continue;
       const lapsed = own.lapsed ?? entryIn(former, collection, key);
-      if (lapsed !== undefined && (own.lapsed !== undefined || hasLapsed(leaseMs))) found.#add({ ...own, lapsed });
+      if (lapsed !== undefined && (!isRemembered || own.lapsed !== undefined || silentMs >= leaseMs)) found.#add({ ...own, lapsed });
     }
     return found;
   }

@@ -1,0 +1,67 @@
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { Replicas } from "../../../test/collections/replicas.ts";
+import { realEnv } from "../../env/index.ts";
+import { hash, type PeerId } from "../../identity/index.ts";
+import { type Acquire, expire, KIND, type LockCollection, type Operation } from "../state/index.ts";
+import { Leases } from "./leases.ts";
+
+const PEER = hash("ada") as PeerId;
+const REQUEST = { collection: "locks", key: "k", leaseMs: 5_000, permits: 1 };
+const CLAIM: Acquire = { ...REQUEST, code: 30, kind: KIND.locks, number: 1, peer: PEER, mayWait: true };
+
+/** The leases of client 1, in a group whose state the test changes. `beforeAnswer` runs once, between a command and its answer. */
+function open(t: TestContext) {
+  const group = { replicas: new Replicas(), beforeAnswer: undefined as (() => void) | undefined };
+  const state = () => group.replicas.state;
+  const send = async (operations: readonly Operation[]) => {
+    const answer = group.replicas.write(operations);
+    const { beforeAnswer } = group;
+    group.beforeAnswer = undefined;
+    beforeAnswer?.();
+    return answer;
+  };
+  const leases = new Leases({ env: realEnv(), client: 1, peer: PEER, send, state, live: state, onWatch: () => {} });
+  t.after(() => leases.close());
+  const holders = () => [...((state().find("locks") as LockCollection | undefined)?.holders("k") ?? [])];
+  /** Replaces the state by one in which these clients asked for the lock. */
+  const replace = (...clients: readonly number[]): void => {
+    const former = state();
+    group.replicas = new Replicas();
+    for (const client of clients) group.replicas.write([CLAIM], { client });
+    leases.replace(former, state());
+  };
+  const expireLock = (): void => {
+    group.replicas.timeMs += REQUEST.leaseMs;
+    group.replicas.write([expire("locks", KIND.locks, "k")], { client: 2 });
+  };
+  return { group, leases, holders, replace, expireLock };
+}
+
+test("tryAcquire returns no lease if the lock expired before the answer arrived", async (t) => {
+  const { group, leases, expireLock } = open(t);
+  group.beforeAnswer = expireLock;
+  equal(await leases.tryAcquire(REQUEST, {}), undefined);
+});
+
+test("acquire asks again if the lock expired before the answer arrived", async (t) => {
+  const { group, leases, holders, expireLock } = open(t);
+  group.beforeAnswer = expireLock;
+  const lease = await leases.acquire(REQUEST, {});
+  ok(lease.isHeld);
+  equal(holders()[0]?.token, lease.token);
+});
+
+test("a lease is lost if a repaired state shows another holder, and this process waiting", async (t) => {
+  const { leases, replace } = open(t);
+  const lease = await leases.acquire(REQUEST, {});
+  replace(2, 1);
+  deepEqual([lease.isHeld, lease.signal.aborted], [false, true]);
+});
+
+test("a released lock that comes back with an older state is released again", async (t) => {
+  const { leases, holders, replace } = open(t);
+  await (await leases.acquire(REQUEST, {})).release();
+  replace(1);
+  deepEqual(holders(), []);
+});

@@ -1,0 +1,53 @@
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { type CollectionGroup, defineLocks, defineMap } from "../../src/collections/index.ts";
+import { type Nodes, scenario } from "../groups/nodes.ts";
+import { snapshotsOf, three } from "./members.ts";
+
+const Orders = defineLocks("orders");
+const Workers = defineMap<string, string>("workers");
+const NAMES = ["ada", "bob", "cyd"];
+
+/** Starts three members, and picks a follower that the test will disconnect. */
+async function open(nodes: Nodes) {
+  const groups = await three(nodes);
+  const at = groups.findIndex((group) => !group.isLeader);
+  return {
+    own: groups[at] as CollectionGroup,
+    leader: groups.find((group) => group.isLeader) as CollectionGroup,
+    name: NAMES[at] as string,
+    others: NAMES.filter((_, other) => other !== at),
+  };
+}
+
+/** Writes enough that a disconnected member needs a snapshot, and waits until its connections are closed. */
+async function moveOn(nodes: Nodes, leader: CollectionGroup): Promise<void> {
+  const filler = leader.collection(defineMap<string, number>("filler"));
+  for (let at = 0; at < 50; at++) await filler.set("x", at);
+  await nodes.sleep(12_000);
+}
+
+scenario("a leased key that was deleted stays deleted when its owner catches up by a snapshot", async (nodes) => {
+  const { own, leader, name, others } = await open(nodes);
+  await own.collection(Workers).set("w", "active", { leaseMs: 120_000 });
+  nodes.cut([name], others);
+  await leader.collection(Workers).delete("w");
+  await moveOn(nodes, leader);
+  nodes.heal();
+  await own.sync({ timeoutMs: 20_000 });
+  await nodes.sleep(1_000);
+  deepEqual([snapshotsOf(nodes, name), leader.collection(Workers).get("w")], [1, undefined]);
+});
+
+scenario("a lease ends when its group starts again", async (nodes) => {
+  const voter = async (): Promise<CollectionGroup> => (await nodes.start("ada")).collections.join("shop", { expect: 2 });
+  const [ada, bob] = [await voter(), (await nodes.start("bob")).collections.join("shop", { expect: 2 })];
+  await Promise.all([ada.when.online(), bob.when.online()]);
+  const held = await bob.collection(Orders).acquire("o", { leaseMs: 300_000 });
+  nodes.kill("ada");
+  const next = await voter();
+  await nodes.within(90_000, next.when.online());
+  const taken = await nodes.within(5_000, next.collection(Orders).acquire("o"));
+  deepEqual([held.isHeld, held.signal.aborted], [false, true]);
+  ok(taken.isHeld);
+  equal(bob.collection(Orders).holders("o").length, 1);
+});
