@@ -51,3 +51,45 @@ scenario("a lease ends when its group starts again", async (nodes) => {
   ok(taken.isHeld);
   equal(bob.collection(Orders).holders("o").length, 1);
 });
+
+/** A group of one member, which is the cheapest way to send many commands. */
+async function alone(nodes: Nodes): Promise<CollectionGroup> {
+  const group = (await nodes.start("ada")).collections.join("shop", { expect: 1 });
+  await group.when.online();
+  return group;
+}
+
+/** More keys of the maximum length than fit in one command. */
+const LONG_KEYS = Array.from({ length: 1_100 }, (_, at) => `${at}`.padEnd(1_024, "x"));
+
+scenario("long keys expire when they are due together", async (nodes) => {
+  const group = await alone(nodes);
+  const workers = group.collection(Workers);
+  await workers.setMany(
+    LONG_KEYS.map((key) => [key, ""] as const),
+    { ttlMs: 1_000 },
+  );
+  nodes.world.node("ada").pause();
+  await nodes.sleep(2_000);
+  nodes.world.node("ada").resume();
+  await nodes.sleep(1_000);
+  equal(workers.size, 0);
+});
+
+scenario("long keys that expired during a pause are written again", async (nodes) => {
+  const ada = await alone(nodes);
+  const dan = (await nodes.start("dan")).collections.join("shop", { leadership: "observer" });
+  await dan.when.online();
+  await dan.collection(Workers).setMany(
+    LONG_KEYS.map((key) => [key, ""] as const),
+    { leaseMs: 5_000 },
+  );
+  nodes.world.node("dan").pause();
+  await nodes.sleep(7_000);
+  equal(ada.collection(Workers).size, 0);
+  nodes.world.node("dan").resume();
+  await nodes.sleep(5_000);
+  equal(ada.collection(Workers).size, LONG_KEYS.length);
+  await dan.close();
+  equal(ada.collection(Workers).size, 0);
+});

@@ -1,5 +1,6 @@
 import type { Env, Timer } from "../../env/index.ts";
 import { type CollectionsState, EXPIRED_KEYS_MAX, expire, forgetClient, type Operation } from "../state/index.ts";
+import { piecesOf } from "./pieces.ts";
 
 /** What could not be removed, since this member no longer leads for example, is tried again after this time. */
 const AGAIN_AFTER_MS = 2_000;
@@ -80,6 +81,6 @@ export class Expiry {
       this.look();
     };
     // Another leader may have taken over, which has the same duty.
-    this.#o.send(operations).then(goOn, goOn);
+    void Promise.allSettled(Array.from(piecesOf<Operation>(operations), (piece) => this.#o.send(piece))).then(goOn);
   }
 }

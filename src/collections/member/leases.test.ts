@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { Replicas } from "../../../test/collections/replicas.ts";
 import { realEnv } from "../../env/index.ts";
 import { hash, type PeerId } from "../../identity/index.ts";
@@ -64,4 +65,29 @@ test("a released lock that comes back with an older state is released again", as
   await (await leases.acquire(REQUEST, {})).release();
   replace(1);
   deepEqual(holders(), []);
+});
+
+test("failed releases of long keys are all sent with the next command, in commands that fit", async (t) => {
+  const replicas = new Replicas();
+  const { state } = replicas;
+  let isOffline = false;
+  let position = 0;
+  // Only one copy of the state applies the commands, because `Replicas` would take a snapshot after each.
+  const send = async (operations: readonly Operation[]) => {
+    if (isOffline || JSON.stringify(operations).length > 1_048_576) throw new Error("not sent");
+    const call = ++position;
+    const write = { client: 1, call, first: call, settled: call - 1, doubtful: [], isRepeated: false, notes: [], operations };
+    return state.apply(write, { position, timeMs: 0 } as never);
+  };
+  const parts = { env: realEnv(), client: 1, peer: PEER, send, onWatch: () => {} };
+  const leases = new Leases({ ...parts, state: () => state, live: () => state });
+  t.after(() => leases.close());
+  const keys = Array.from({ length: 1_100 }, (_, at) => `${at}`.padEnd(1_024, "x"));
+  const held = await Promise.all(keys.map((key) => leases.acquire({ ...REQUEST, key }, {})));
+  isOffline = true;
+  await Promise.all(held.map((lease) => lease.release()));
+  isOffline = false;
+  await leases.acquire(REQUEST, {});
+  await setImmediate();
+  equal(state.find("locks")?.size, 1);
 });

@@ -13,6 +13,7 @@ import {
 } from "../state/index.ts";
 import { Claim, HeldLease, type LockRequest } from "./claim.ts";
 import { Heartbeat, readClocks } from "./heartbeat.ts";
+import { piecesOf } from "./pieces.ts";
 
 export interface LeasesOptions {
   readonly env: Env;
@@ -28,16 +29,10 @@ export interface LeasesOptions {
   readonly onWatch: () => void;
 }
 
-/** One command takes so many releases with it that had failed before. */
-const LATE_RELEASES_MAX = 1_024;
 /** A close waits so long for the group, which may have lost its majority. */
 const CLOSE_MS = 1_000;
-/** One command of a close ends so many locks and keys. With the longest keys it has half a megabyte. */
-const END_MAX = 512;
-
-/** One command writes so many lapsed keys again, or so many bytes. */
-const AGAIN_MAX = 1_024;
-const AGAIN_BYTES_MAX = 262_144;
+/** Commands of a close that are in flight together. They fit the reserved part of the window. */
+const CLOSE_COMMANDS_MAX = 12;
 
 /** Locks with a name of their own in metrics. A scraper keeps each name that it ever saw. */
 const NAMES_COUNTED_MAX = 100;
@@ -169,11 +164,17 @@ export class Leases {
     for (const claim of claims) claim.end(closed);
     this.#closed.abort(closed);
     const operations = [...claims.map(({ release }) => release), ...(this.#o.state()?.ownKeys?.ends() ?? [])];
-    const pieces: Promise<unknown>[] = [];
-    for (let at = 0; at < operations.length; at += END_MAX) {
-      pieces.push(this.#o.send(operations.slice(at, at + END_MAX), { timeoutMs: CLOSE_MS }));
-    }
-    await Promise.allSettled(pieces);
+    const pieces = piecesOf<Operation>(operations);
+    const { clock } = this.#o.env;
+    const endUs = clock.monotonicUs() + CLOSE_MS * 1_000;
+    const sendPieces = async (): Promise<void> => {
+      while (clock.monotonicUs() < endUs) {
+        const piece = pieces.next().value;
+        if (piece === undefined) return;
+        await this.#o.send(piece, { timeoutMs: Math.max(1, (endUs - clock.monotonicUs()) / 1_000) });
+      }
+    };
+    await Promise.allSettled(Array.from({ length: CLOSE_COMMANDS_MAX }, sendPieces));
   }
 
   async #renew(): Promise<boolean> {
@@ -204,7 +205,8 @@ export class Leases {
         await this.#send([]);
         const piece = this.#lapsedPiece();
         if (piece.length === 0) break;
-        await this.#send(piece);
+        // A large value leaves no room for late releases in its command.
+        await this.#o.send(piece, {});
       }
     } catch {
       // The group may be full, for example.
@@ -217,14 +219,8 @@ export class Leases {
 
   #lapsedPiece(): readonly Operation[] {
     const state = this.#o.state();
-    const operations: Operation[] = [];
-    let bytes = 0;
-    for (const operation of (!this.#closed.signal.aborted && state?.ownKeys?.again(state)) || []) {
-      bytes += operation.value.length;
-      if (operations.length === AGAIN_MAX || (operations.length > 0 && bytes > AGAIN_BYTES_MAX)) break;
-      operations.push(operation);
-    }
-    return operations;
+    if (this.#closed.signal.aborted || state?.ownKeys === undefined) return [];
+    return piecesOf(state.ownKeys.again(state)).next().value ?? [];
   }
 
   #begin(request: LockRequest): Claim {
@@ -362,17 +358,25 @@ export class Leases {
 
   /** Sends operations, after the releases that failed before. */
   async #send(operations: readonly Operation[], options: Deadline = {}): Promise<WriteAnswer> {
-    // One command at a time takes them with it.
-    const late = this.#isSendingLate ? [] : [...this.#late].slice(0, LATE_RELEASES_MAX);
-    if (late.length > 0) this.#isSendingLate = true;
+    // Only one command at a time carries them.
+    const late = this.#late.size === 0 || this.#isSendingLate ? undefined : piecesOf(releasesOf(this.#late)).next().value;
+    const released = late === undefined ? [] : [...this.#late].slice(0, late.length);
+    if (late !== undefined) this.#isSendingLate = true;
     const sent = readClocks(this.#o.env);
+    let answer: WriteAnswer;
     try {
-      const answer = await this.#o.send([...late.map(({ release }) => release), ...operations], options);
-      this.#heartbeat.note(sent);
-      for (const claim of late) this.#onReleased(claim);
-      return answer;
+      answer = await this.#o.send(late === undefined ? operations : [...late, ...operations], options);
     } finally {
-      if (late.length > 0) this.#isSendingLate = false;
+      if (late !== undefined) this.#isSendingLate = false;
     }
+    this.#heartbeat.note(sent);
+    for (const claim of released) this.#onReleased(claim);
+    // The group answers again, so the remaining releases need not wait for the next renewal.
+    if (this.#late.size > 0 && !this.#isSendingLate && !this.#closed.signal.aborted) this.#send([]).catch(() => {});
+    return answer;
   }
+}
+
+function* releasesOf(claims: Iterable<Claim>): Generator<Operation> {
+  for (const { release } of claims) yield release;
 }
