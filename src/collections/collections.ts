@@ -6,7 +6,7 @@ import { type CollectionGroup, collectionGroup } from "./group.ts";
 import { Bounds } from "./member/bounds.ts";
 import { CollectionsMember } from "./member/collections-member.ts";
 import { type CollectionsOverview, overviewOf } from "./overview.ts";
-import { type CollectionsMachine, collectionsMachine, isUpkeep, type Write } from "./state/index.ts";
+import { type CollectionsMachine, collectionsMachine, isUpkeep, isUrgent, type Write } from "./state/index.ts";
 
 /** The collections of this node. */
 export interface Collections {
@@ -132,6 +132,7 @@ export class CollectionsRegistry implements Collections {
     const { env, groups, selfId, problems, describe, onOpened } = this.#o;
     const { member } = groups.members.find(({ id }) => id === group.id) as JoinedMember;
     member.roles.isUpkeep = (command) => isUpkeep(command as Write);
+    member.proposer.mayUseReserve = (command) => isUrgent(command as Write);
     const mayWrite = (): boolean => member.roles.admits("write", selfId);
     const own = new CollectionsMember({ env, member, group, selfId, mayWrite });
     const bounds = new Bounds({

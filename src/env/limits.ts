@@ -215,6 +215,9 @@ export const LIMITS = {
   /** Commands of one member that are sent and not answered. */
   windowEntriesMax: 4_096,
   windowBytesMax: 16 * MiB,
+  /** Capacity beyond the window that only renewals, releases and expiry may use. A leader keeps as many bytes for sessions with nothing queued. */
+  reservedEntriesMax: 256,
+  reservedBytesMax: 4 * MiB,
   /** The size of one append message, and the bytes in flight to one follower. */
   appendBytesMax: 1 * MiB,
   appendEntriesMax: 1_024,

@@ -75,7 +75,7 @@ export class ClientCalls {
       const { proposer, position } = this.#member;
       if (values.length === 0) return Promise.resolve({ position, result: toResult(NO_BATCH, values) });
       // This comes before the encoding, so that refused calls cost little during an overload.
-      if (proposer.isFull) throw overloaded(values);
+      if (!proposer.hasRoomFor(values, 0)) throw overloaded(values);
       const permission = this.#member.roles.bits === 0 ? undefined : this.#permissionOf(values);
       const batch = this.#encode(values);
       // Form 2 has values that older members cannot read. `support` tells whether all members can apply the commands.

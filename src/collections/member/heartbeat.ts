@@ -21,7 +21,7 @@ const SAFE_PART = 0.9;
 export interface HeartbeatOptions {
   readonly env: Env;
   /** Sends a command, which renews all leases of this process. Never rejects. @returns whether the group has confirmed it */
-  readonly renew: () => Promise<boolean>;
+  readonly renew: (timeoutMs: number) => Promise<boolean>;
   /** The group may have ended the shortest lease of `held`. */
   readonly onSilent: () => void;
 }
@@ -42,7 +42,8 @@ export class Heartbeat {
   #heard: ClockReading = { us: Number.MIN_SAFE_INTEGER, wallMs: Number.MIN_SAFE_INTEGER };
   /** When the last renewal began. */
   #renewedUs = Number.MIN_SAFE_INTEGER;
-  #isRenewing = false;
+  /** Renewals in flight. Each times out with the lease, so there are only a few. */
+  #renewing = 0;
   #hasFailed = false;
   #timer: Timer | undefined;
   #timerUs = 0;
@@ -80,15 +81,15 @@ export class Heartbeat {
   }
 
   get #renewalUs(): number {
-    if (this.#isRenewing) return Number.POSITIVE_INFINITY;
+    // A renewal does not wait for the previous one, which may be queued behind this process's own writes.
     const everyMs = this.renewed.ms / RENEWALS_PER_LEASE;
-    const delayMs = this.#hasFailed ? Math.min(everyMs, AGAIN_AFTER_MS) : everyMs;
+    const delayMs = this.#hasFailed && this.#renewing === 0 ? Math.min(everyMs, AGAIN_AFTER_MS) : everyMs;
     return Math.max(this.#heard.us, this.#renewedUs) + delayMs * 1_000;
   }
 
   #onRenewed(): void {
     // The command that asks for the first lease is on its way, and is a sign of life itself.
-    if (this.#timer === undefined && !this.#isRenewing) this.#renewedUs = this.#o.env.clock.monotonicUs();
+    if (this.#timer === undefined && this.#renewing === 0) this.#renewedUs = this.#o.env.clock.monotonicUs();
     this.#plan();
   }
 
@@ -110,10 +111,10 @@ export class Heartbeat {
   }
 
   async #renew(): Promise<void> {
-    this.#isRenewing = true;
+    this.#renewing++;
     this.#renewedUs = this.#o.env.clock.monotonicUs();
-    this.#hasFailed = !(await this.#o.renew());
-    this.#isRenewing = false;
+    this.#hasFailed = !(await this.#o.renew(this.renewed.ms));
+    this.#renewing--;
     this.#plan();
   }
 }

@@ -62,7 +62,7 @@ export class Leases {
     this.#o = options;
     this.#heartbeat = new Heartbeat({
       env: options.env,
-      renew: () => this.#renew(),
+      renew: (timeoutMs) => this.#renew(timeoutMs),
       onSilent: () => this.#endSilent(),
     });
   }
@@ -177,15 +177,15 @@ export class Leases {
     await Promise.allSettled(Array.from({ length: CLOSE_COMMANDS_MAX }, sendPieces));
   }
 
-  async #renew(): Promise<boolean> {
+  async #renew(timeoutMs: number): Promise<boolean> {
     this.#awaitsRenewal = false;
     try {
-      await this.#send([]);
+      await this.#send([], { timeoutMs });
     } catch (error) {
       if (MosaikError.is(error, "not-allowed")) this.#forgetLapsed();
       return false;
     }
-    if (this.#o.state()?.ownKeys?.hasLapsed === true) await this.#putAgain();
+    if (this.#o.state()?.ownKeys?.hasLapsed === true) void this.#putAgain();
     return true;
   }
 
@@ -246,8 +246,8 @@ export class Leases {
         else if (this.#o.live() !== undefined && this.#found(claim) === undefined) void this.#release(claim);
         return;
       } catch (error) {
-        // A claim that never reached the group needs no release, which would be refused as well.
-        if (MosaikError.is(error, "not-allowed") && !mayBeKnown && claim.state === "wanted") this.#drop(claim);
+        // A claim that never reached the group needs no release, which would be rejected too, or use up the reserve.
+        if (MosaikError.is(error, "not-allowed", "overloaded") && !mayBeKnown && claim.state === "wanted") this.#drop(claim);
         mayBeKnown ||= MosaikError.is(error, "outcome-unknown");
         // The group knows the claim by its number, so it counts once.
         if (!MosaikError.is(error, "group-offline", "outcome-unknown")) throw error;

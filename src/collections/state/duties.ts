@@ -112,6 +112,14 @@ export function isUpkeep({ notes, operations }: Write): boolean {
   return notes.length === 0 && operations.length > 0 && operations.every(({ code }) => codes.includes(code));
 }
 
-/** Keys that one command of the leader looks at. */
+/** Release, the end of a leased key, writing it again, and upkeep. */
+const LEASE_CODES: readonly number[] = [31, 32, 33, expireType.code, forget.code, bound.code];
+
+/** True for a command that keeps leases and lifetimes on time, so it must get through an overload. One without operations is a renewal. */
+export function isUrgent({ notes, operations }: Write): boolean {
+  return notes.length === 0 && operations.every(({ code }) => LEASE_CODES.includes(code));
+}
+
+/** Keys that the leader expires in one round. */
 export const EXPIRED_KEYS_MAX = Math.min(1_024, LIMITS.transactionStepsMax);
 export const DUTIES = [expireType, forget, bound, stay];

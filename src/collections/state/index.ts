@@ -9,7 +9,7 @@
 export type { CallOutcome } from "./answers.ts";
 export { newClient } from "./clients.ts";
 export { assertKind, type Collection, KIND, KIND_TEXT, type Kind } from "./collection.ts";
-export { EXPIRED_KEYS_MAX, expire, forgetClient, isUpkeep, setBound, stayInLine } from "./duties.ts";
+export { EXPIRED_KEYS_MAX, expire, forgetClient, isUpkeep, isUrgent, setBound, stayInLine } from "./duties.ts";
 export { KeyedCollection, type StoredEntry } from "./keyed.ts";
 export type { Add, Clear, Delete, Put, Touch } from "./keyed-operations.ts";
 export { dueMsOf, type LifetimeChange } from "./lifetimes.ts";

@@ -309,6 +309,17 @@ describe("an overloaded leader", () => {
     deepEqual(owners.slice(0, 6), [...flooders, small], "each in turn");
   });
 
+  it("takes a batch of a quiet session even if many others have filled the queue", () => {
+    const bench = new Bench();
+    const leader = bench.elect();
+    bench.serve(leader);
+    const flooders = Array.from({ length: 40 }, (_, i) => bench.session(leader, `flood ${i}`));
+    const quiet = bench.session(leader, "quiet");
+    const many = Array.from({ length: LIMITS.leaderRequestsMax / 2 }, (_, i) => batch(i + 1));
+    for (const session of flooders) leader.takeBatches(session, OWNER, many);
+    equal(leader.takeBatches(quiet, OWNER, batches(1, 2)), 2);
+  });
+
   it("appends no more than followers may lag behind, and goes on as they catch up", () => {
     const bench = new Bench();
     const leader = bench.elect();

@@ -16,7 +16,8 @@ interface Waiting {
  * Batches that a leader took and did not append yet. The batches of each session have consecutive numbers.
  *
  * The queue is fair. Sessions give entries in turn, so that a flood of one member does not delay the few commands of another. The upper half of the
- * queue is for sessions that use little of it. Count and bytes are bounded.
+ * queue is for sessions that use little of it. Even a full queue takes one batch of a session that has none waiting, so that a member can renew its leases
+ * while others flood the leader. Count and bytes are bounded.
  */
 export class RequestQueue {
   /** Sessions in the order of their turns. */
@@ -43,12 +44,12 @@ export class RequestQueue {
   /** Adds a batch. @returns false if there is no room */
   push(session: SessionIndex, batch: NumberedBatch): boolean {
     let waiting = this.#waiting.get(session);
-    if (!this.#hasRoom(waiting)) return false;
+    const bytes = bytesOf(batch);
+    if (!this.#hasRoom(waiting, bytes)) return false;
     if (waiting === undefined) {
       waiting = { batches: [], bytes: 0 };
       this.#waiting.set(session, waiting);
     }
-    const bytes = bytesOf(batch);
     waiting.batches.push(batch);
     waiting.bytes += bytes;
     this.#count++;
@@ -89,11 +90,12 @@ export class RequestQueue {
     return { batches: waiting.batches.splice(0, count), bytes };
   }
 
-  #hasRoom(waiting: Waiting | undefined): boolean {
+  #hasRoom(waiting: Waiting | undefined, size: number): boolean {
     const { leaderRequestsMax, leaderRequestBytesMax } = LIMITS;
+    if (waiting === undefined) return this.#bytes < leaderRequestBytesMax || this.#bytes + size <= leaderRequestBytesMax + LIMITS.reservedBytesMax;
     if (this.#count >= leaderRequestsMax || this.#bytes >= leaderRequestBytesMax) return false;
     if (this.#count * 2 < leaderRequestsMax && this.#bytes * 2 < leaderRequestBytesMax) return true;
-    const { batches = [], bytes = 0 } = waiting ?? {};
+    const { batches, bytes } = waiting;
     return batches.length * SMALL_SHARE < leaderRequestsMax && bytes * SMALL_SHARE < leaderRequestBytesMax;
   }
 }

@@ -80,9 +80,11 @@ const NO_ROOM_AFTER_US = 2_000_000;
  * - The outcome of a sent command is `unknown` until this node's replica has applied it, or the end of its session. That of a command that was not
  * sent is `not-applied`.
  * - A command is in one session at a time. It enters the next one only after the end of the last was applied here.
- * - Waiting and sent commands together stay within `LIMITS.windowEntriesMax` and `windowBytesMax`.
+ * - Waiting and sent commands together stay within `LIMITS.windowEntriesMax` and `windowBytesMax`, plus the reserve.
  */
 export class Proposer {
+  /** True for commands that may use the reserve when the window is full. Only the library's own state machines have any. */
+  mayUseReserve: (command: unknown) => boolean = () => false;
   readonly #newKey: () => string;
   readonly #offline: () => NoLeaderReason;
   readonly #nowUs: () => number;
@@ -126,16 +128,21 @@ export class Proposer {
   get pending(): number {
     return this.#sent.size + this.#waiting.size;
   }
-  /** No call is accepted now, however small. */
-  get isFull(): boolean {
-    return this.pending >= LIMITS.windowEntriesMax;
-  }
   /** There is something for a leader to do. */
   get isBusy(): boolean {
     return this.pending > 0 || this.#wantsSession;
   }
   get session(): SessionIndex | undefined {
     return this.#session;
+  }
+
+  /** True if a call with these commands, of this size when encoded, would be accepted now. */
+  hasRoomFor(values: readonly unknown[], bytes: number): boolean {
+    const entriesOver = this.pending + 1 - LIMITS.windowEntriesMax;
+    const bytesOver = this.#bytes + bytes - LIMITS.windowBytesMax;
+    if (entriesOver <= 0 && bytesOver <= 0) return true;
+    const fits = entriesOver <= LIMITS.reservedEntriesMax && bytesOver <= LIMITS.reservedBytesMax;
+    return fits && values.every(this.mayUseReserve);
   }
 
   /** The outcome of a command whose caller gave up waiting. Undefined if it is not known, or no longer. */
@@ -154,7 +161,7 @@ export class Proposer {
   enqueue(submission: Submission): ProposedBatch {
     if (this.#end !== undefined) throw this.#end;
     const bytes = bytesOf(submission.batch);
-    if (this.isFull || this.#bytes + bytes > LIMITS.windowBytesMax) throw overloaded(submission.values);
+    if (!this.hasRoomFor(submission.values, bytes)) throw overloaded(submission.values);
     const operation: ProposedBatch = {
       call: submission,
       bytes,
