@@ -47,6 +47,8 @@ interface Shared {
   readonly maxBytes: number;
   /** Open handles of the program. */
   handles: number;
+  /** Removes its metrics. It may be called more than once. */
+  readonly onGone: () => void;
 }
 
 export interface CollectionsContext {
@@ -85,6 +87,9 @@ export class CollectionsRegistry implements Collections {
     const open = (own: typeof rest): Group<CollectionsMachine> =>
       this.#o.groups.join(name, { ...own, machine } as RoleOptions & { machine: CollectionsMachine });
     const group = open(rest);
+    const previous = this.#shared.get(group.id);
+    // The member may have left or failed a moment ago. Then `group` belongs to a new one.
+    if (previous?.group.state === "closed") void this.#close(group.id, previous);
     const known = this.#shared.get(group.id);
     if (known !== undefined && given !== undefined && given !== known.maxBytes) {
       void group.close();
@@ -95,7 +100,9 @@ export class CollectionsRegistry implements Collections {
     const shared = known ?? this.#share(open({ ...rest, from: undefined }), maxBytes);
     shared.handles++;
     return collectionGroup(group, shared.member, rest.timeoutMs ?? DEFAULT_TIMEOUT_MS, async () => {
-      if (--shared.handles === 0) await this.#close(group.id, shared);
+      if (--shared.handles > 0) return;
+      if (this.#shared.get(group.id) === shared) this.#o.groups.retire(group.id);
+      await this.#close(group.id, shared);
     });
   }
 
@@ -149,19 +156,16 @@ export class CollectionsRegistry implements Collections {
       send: (operations) => own.sendUpkeep(operations, BOUND_TIMEOUT_MS),
       end: (cause) => member.shutdown.stop(cause),
     });
-    const shared = { group, member: own, bounds, maxBytes, handles: 0 };
+    const shared = { group, member: own, bounds, maxBytes, handles: 0, onGone: onOpened(group.name, bounds, own) };
     this.#shared.set(group.id, shared);
-    const onGone = onOpened(group.name, bounds, own);
-    void group.closed.then(() => {
-      onGone();
-      return this.#close(group.id, shared);
-    });
+    void group.closed.then(() => this.#close(group.id, shared));
     return shared;
   }
 
   async #close(id: UniqueId, shared: Shared): Promise<void> {
     if (this.#shared.get(id) === shared) this.#shared.delete(id);
     this.#closing.add(shared);
+    shared.onGone();
     shared.bounds.stop();
     await shared.member.close();
     this.#closing.delete(shared);

@@ -51,6 +51,8 @@ export type JoinOptions = MemberOptions & {
   readonly hiddenProblems: GroupProblems;
   /** The program brought the factory of the store. */
   readonly isCustomStorage: boolean;
+  /** Resolves when this node's previous member of the group has closed. The store is opened only then. */
+  readonly after?: Promise<unknown> | undefined;
 };
 
 const TICKS_PER_SECOND = 1_000 / TICK_MS;
@@ -160,7 +162,7 @@ export class GroupMember {
       this.founder.evaluate();
     });
     this.roles.prepare(selfId);
-    this.#scope.spawn(() => this.#open());
+    this.#scope.spawn(() => this.#open(given.after));
   }
 
   get raftNode(): RaftNode | undefined {
@@ -460,9 +462,13 @@ export class GroupMember {
     };
   }
 
-  async #open(): Promise<void> {
+  async #open(after: JoinOptions["after"]): Promise<void> {
     // Deadlines also pass while the store is opened.
     this.#ticker.restart();
+    if (after !== undefined) {
+      await after;
+      if (this.#scope.isClosed) return;
+    }
     try {
       const { groupId, discard, backups } = this.#o;
       if (backups !== undefined) await this.founder.restore.find();

@@ -96,6 +96,12 @@ interface Joined {
   readonly options: JoinOptions;
   handles: number;
   closing: Promise<void> | undefined;
+  /** All handles are about to close, so a `join` starts a new member. */
+  isRetired: boolean;
+  /** The previous member of the group while it closes. It keeps the store and the connections until then. */
+  previous: Joined | undefined;
+  /** Removes its metrics. It may be called more than once. */
+  onGone: (() => void) | undefined;
 }
 
 /** Joins and finds the groups of this node. */
@@ -130,35 +136,46 @@ export class GroupRegistry implements Groups {
     const memberOptions = this.#memberOptions(name, options);
     const timeoutMs = checkTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     const known = this.#joined.get(memberOptions.groupId);
-    if (known !== undefined && known.closing === undefined) {
+    if (known !== undefined && !known.isRetired && !known.member.isClosed) {
       if (options.from !== undefined) throw conflict(name, "its own state: an import makes a new group");
       assertSame(name, known.options, memberOptions);
       if (options.require !== undefined) assertSameRule(name, known.member.roles.rule, memberOptions.rule);
       this.#compareCode(name, known.machine, options.machine);
       return this.#handle(known, timeoutMs, options.machine);
     }
-    if (this.#joined.size >= LIMITS.groupsPerNetworkMax) {
+    if (known === undefined && this.#joined.size >= LIMITS.groupsPerNetworkMax) {
       throw mosaikError("overloaded", `a network has at most ${LIMITS.groupsPerNetworkMax} groups`, {
         hidden: { rejected: [name] },
       });
     }
-    if (known !== undefined)
-      throw mosaikError("closed", `group \`${name}\` is still closing here; await its close() before joining again`);
     checkState(memberOptions.runtime);
     const joined: Joined = {
-      member: new GroupMember(memberOptions),
+      member: new GroupMember({ ...memberOptions, after: known?.member.shutdown.closed }),
       machine: options.machine ?? noMachine,
       options: memberOptions,
       handles: 0,
       closing: undefined,
+      isRetired: false,
+      previous: known,
+      onGone: undefined,
     };
+    known?.onGone?.();
+    void known?.member.shutdown.closed.then(() => {
+      joined.previous = undefined;
+    });
     this.#joined.set(memberOptions.groupId, joined);
-    const onGone = this.#context.onJoined?.(describe(joined));
+    joined.onGone = this.#context.onJoined?.(describe(joined));
     void joined.member.shutdown.closed.then(() => {
       this.#forget(joined);
-      onGone?.();
+      joined.onGone?.();
     });
     return this.#handle(joined, timeoutMs, options.machine);
+  }
+
+  /** Announces that all handles of a group will close shortly, after some last commands. A `join` no longer shares their member. */
+  retire(group: UniqueId): void {
+    const joined = this.#joined.get(group);
+    if (joined !== undefined) joined.isRetired = true;
   }
 
   /** All members on this node, sorted by name. */
@@ -211,6 +228,7 @@ export class GroupRegistry implements Groups {
   }
 
   #closeMember(joined: Joined): Promise<void> {
+    joined.isRetired = true;
     joined.closing ??= joined.member.shutdown.close().then(() => this.#forget(joined));
     return joined.closing;
   }
@@ -267,8 +285,11 @@ export class GroupRegistry implements Groups {
   }
 
   #protocol(): ProtocolHandler {
-    const memberFor = (payload: Uint8Array): GroupMember | undefined =>
-      this.#joined.get(decodeHello(payload).group)?.member;
+    const memberFor = (payload: Uint8Array): GroupMember | undefined => {
+      let joined = this.#joined.get(decodeHello(payload).group);
+      while (joined?.previous !== undefined) joined = joined.previous;
+      return joined?.member;
+    };
     return {
       frameBytesMax: LIMITS.groupFrameBytesMax,
       ...this.#code,

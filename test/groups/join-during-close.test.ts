@@ -1,0 +1,37 @@
+import { deepEqual, equal, match } from "node:assert/strict";
+import { type CollectionGroup, defineLocks, defineMap } from "../../src/collections/index.ts";
+import { Counter, counted, scenario } from "./nodes.ts";
+
+scenario("a group can be joined while it closes, even twice in a row", async (nodes) => {
+  const [ada, bob] = await nodes.online(["ada", "bob"]);
+  await ada?.execute({ add: 1 });
+  const network = nodes.network("bob");
+  const join = () => network.groups.join("counter", { expect: 2, machine: Counter });
+  const closing = [bob?.close(), join().close()];
+  const again = join();
+  await nodes.within(10_000, Promise.all([again.execute({ add: 2 }), ...closing]));
+  equal(await counted(again), 3);
+  match(network.metrics(), /^mosaik_group_online\{group="counter",.*\} 1$/m);
+});
+
+for (const end of ["close", "leave"] as const) {
+  scenario(`collections that are joined during \`${end}\` get changes and locks`, async (nodes) => {
+    const [Flags, Locks] = [defineMap<string, number>("flags"), defineLocks("locks")];
+    const join = (name: string): CollectionGroup => nodes.network(name).collections.join("shop", { expect: 2 });
+    for (const name of ["ada", "bob"]) await nodes.start(name);
+    const [ada, bob] = [join("ada"), join("bob")];
+    await bob.collection(Flags).set("present", 1, { leaseMs: 60_000 });
+    const held = await ada.collection(Locks).acquire("k");
+    const ending = bob[end]();
+    // A member that leaves starts to close only once the leader has released it.
+    if (end === "leave") await bob.when.offline().catch(() => undefined);
+    const again = join("bob");
+    await nodes.within(10_000, Promise.all([again.when.online(), ending]));
+    const changes = again.collection(Flags).watch({ where: (key) => key === "new" })[Symbol.asyncIterator]();
+    const waiting = again.collection(Locks).acquire("k");
+    await ada.collection(Flags).set("new", 2);
+    await held.release();
+    const [lease, change] = await nodes.within(1_000, Promise.all([waiting, changes.next()]));
+    deepEqual([lease.isHeld, change.value?.value, again.collection(Flags).has("present")], [true, 2, end === "leave"]);
+  });
+}
