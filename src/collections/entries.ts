@@ -1,7 +1,7 @@
 import { badOption, checkNotPromise, type Subscription } from "../env/index.ts";
 import type { Deadline } from "../groups/index.ts";
 import type { Schema } from "../wire/index.ts";
-import { type EntryChange, EntryChanges } from "./entry-changes.ts";
+import { type EntryChange, EntryChanges, type GapMark } from "./entry-changes.ts";
 import { type Key, parseKey } from "./keys.ts";
 import type { Access, Request } from "./member/access.ts";
 import {
@@ -119,7 +119,7 @@ export class Entries<K extends Key, V, In> {
   /** @param first - an event that comes before all others */
   watch<T>(
     { initial, where, signal }: WatchOptions<K>,
-    eventOf: (change: EntryChange) => T,
+    eventOf: (change: EntryChange, mark: GapMark | undefined) => T,
     first?: EntryChange,
   ): Subscription<T> {
     const { name, kind } = this.#parts;
@@ -128,7 +128,7 @@ export class Entries<K extends Key, V, In> {
     const now = this.#access.read(name, kind);
     const changes = new EntryChanges(isWanted, eventOf);
     if (first !== undefined) changes.push(first);
-    if (initial === true) changes.replace(undefined, now);
+    if (initial === true) changes.begin(now);
     return this.#access.watch(name, changes, { signal });
   }
 

@@ -1,13 +1,12 @@
-import type { Key } from "./keys.ts";
+import { LIMITS } from "../env/index.ts";
+import { type Key, keySize } from "./keys.ts";
 import type { ChangeBuffer } from "./member/watches.ts";
 import type { Collection, ItemChange, KeyedCollection, StoredEntry } from "./state/index.ts";
 
-/** A reader that has not read so many changes gets only the last of each key from then on. */
-const CHANGES_MAX = 1_024;
-/** What such changes may hold, in characters. Beyond it a deletion comes without its value. */
-const SIZE_MAX = 1_048_576;
+/** The approximate memory of a queued change, besides its key and value. */
+const CHANGE_BYTES = 200;
 
-/** One key that was written or deleted. `before`: undefined if that is not known any more. */
+/** One key that was written or deleted. `before` is the deleted entry: undefined for a write, or if it was too much to keep. */
 export interface EntryChange {
   readonly key: Key;
   readonly position: number;
@@ -16,31 +15,45 @@ export interface EntryChange {
   readonly isExpired: boolean;
 }
 
-interface LastChange extends EntryChange {
-  /** The reader knows the key, so it has to learn of its end. */
+interface QueuedChange extends EntryChange {
+  /** The reader knows the key, so it has to learn of its deletion. */
   readonly isKnown: boolean;
+  /** What it counts toward the bound. */
+  readonly bytes: number;
+  readonly isAfterGap: boolean;
 }
 
+/** Marks the first event after changes were merged or dropped. Other events do not have the field. */
+export type GapMark = { readonly isAfterGap?: true };
+
 /**
- * Leads a reader to the present state of a map, however slowly it reads, and never leaves a key out.
+ * Leads a reader to the current state of a map, however slowly it reads.
  *
- * As long as few changes wait, it gets each of them. Then only the last one of each key is kept. Memory is bounded by the number of keys.
+ * The reader gets every change while the queue is within `LIMITS.watchBytesMax`. Beyond that only the last change of each key is kept, until the
+ * reader has caught up. Memory is then bounded by the number of keys that the map has or the reader knows, plus that many bytes of deletions.
  */
 export class EntryChanges<T> implements ChangeBuffer<T> {
   readonly #where: (key: Key) => boolean;
-  readonly #eventOf: (change: EntryChange) => T;
-  #waiting: EntryChange[] = [];
-  /** What the waiting changes hold, in characters. */
-  #waitingSize = 0;
-  /** Used instead of `#waiting` once there were too many, until the reader has read all. */
-  readonly #last = new Map<Key, LastChange>();
+  readonly #eventOf: (change: EntryChange, mark: GapMark | undefined) => T;
+  #waiting: (QueuedChange | undefined)[] = [];
+  /** The changes of `#waiting` that were read. */
+  #read = 0;
+  /** Replaces `#waiting` after an overflow, until the reader has read everything. */
+  readonly #last = new Map<Key, QueuedChange>();
   /** Goes through `#last`, which may change meanwhile. */
-  #rest: Iterator<LastChange> | undefined;
-  #deletedSize = 0;
+  #rest: Iterator<QueuedChange> | undefined;
+  #bytes = 0;
+  /** Changes were lost, and no event is marked for it yet. */
+  #hasGap = false;
 
-  constructor(where: (key: Key) => boolean, eventOf: (change: EntryChange) => T) {
+  constructor(where: (key: Key) => boolean, eventOf: (change: EntryChange, mark: GapMark | undefined) => T) {
     this.#where = where;
     this.#eventOf = eventOf;
+  }
+
+  /** Starts with the entries that exist. They do not count toward the bound, because the map holds them anyway. */
+  begin(collection: Collection | undefined): void {
+    for (const change of this.#differences(undefined, collection, 0)) this.push(change, 0);
   }
 
   add({ before, after, position, isExpired }: ItemChange): void {
@@ -55,8 +68,43 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
     });
   }
 
-  /** Tells the differences in the order of their positions. */
-  replace(before: Collection | undefined, after: Collection | undefined, position = 0): void {
+  /** Reports the differences. What happened between the two states is unknown. */
+  replace(before: Collection | undefined, after: Collection | undefined, position: number): void {
+    const changes = this.#differences(before, after, position);
+    if (changes.length > 0 || before === undefined || before.changedAt !== after?.changedAt) this.#hasGap = true;
+    for (const change of changes) this.push(change);
+  }
+
+  take(): { readonly event: T } | undefined {
+    const change = this.#takeWaiting() ?? this.#takeLast();
+    return change && { event: this.#eventOf(change, change.isAfterGap ? AFTER_GAP : undefined) };
+  }
+
+  clear(): void {
+    this.#waiting = [];
+    this.#read = 0;
+    this.#last.clear();
+    this.#rest = undefined;
+    this.#bytes = 0;
+  }
+
+  push(change: EntryChange, bytes = bytesOf(change)): void {
+    const { key, position, after, isExpired } = change;
+    const isKnown = change.before !== undefined;
+    const before = after === undefined ? change.before : undefined;
+    const queued = { key, position, before, after, isExpired, isKnown, bytes, isAfterGap: this.#hasGap };
+    if (this.#last.size > 0) return this.#addLast(queued);
+    this.#hasGap = false;
+    this.#waiting.push(queued);
+    this.#bytes += bytes;
+    if (this.#bytes <= LIMITS.watchBytesMax) return;
+    const waiting = this.#waiting;
+    this.clear();
+    for (const one of waiting) if (one !== undefined) this.#addLast(one);
+  }
+
+  /** In the order of their positions. */
+  #differences(before: Collection | undefined, after: Collection | undefined, position: number): EntryChange[] {
     const [old, now] = [entriesOf(before), entriesOf(after)];
     const changes: EntryChange[] = [];
     for (const entry of old?.values() ?? []) {
@@ -70,51 +118,38 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
       if (isSame || !this.#where(entry.key)) continue;
       changes.push({ key: entry.key, position: entry.position, before: known, after: entry, isExpired: false });
     }
-    for (const change of changes.sort((a, b) => a.position - b.position)) this.push(change);
+    return changes.sort((a, b) => a.position - b.position);
   }
 
-  take(): { readonly event: T } | undefined {
-    const next = this.#waiting.shift();
-    if (next !== undefined) this.#waitingSize -= sizeOf(next);
-    const change = next ?? this.#takeLast();
-    return change && { event: this.#eventOf(change) };
-  }
-
-  clear(): void {
-    this.#waiting = [];
-    this.#waitingSize = 0;
-    this.#last.clear();
-    this.#rest = undefined;
-    this.#deletedSize = 0;
-  }
-
-  push(change: EntryChange): void {
-    if (this.#last.size > 0) return this.#addLast(change);
-    this.#waiting.push(change);
-    this.#waitingSize += sizeOf(change);
-    if (this.#waiting.length <= CHANGES_MAX && this.#waitingSize <= SIZE_MAX) return;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    this.#waitingSize = 0;
-    for (const one of waiting) this.#addLast(one);
-  }
-
-  #addLast(change: EntryChange): void {
-    const { key, before, after } = change;
+  #addLast(change: QueuedChange): void {
+    const { key, after } = change;
     const former = this.#last.get(key);
-    const isKnown = former?.isKnown ?? before !== undefined;
+    const isKnown = former?.isKnown ?? change.isKnown;
     // The change goes to the end, so that positions grow.
-    this.#forget(key, former);
-    // A key that came and went is left out.
-    if (after === undefined && !isKnown) return;
-    // Only a deletion tells what was there.
-    const size = after === undefined ? (before?.value.length ?? 0) : 0;
-    const isKept = after === undefined && this.#deletedSize + size <= SIZE_MAX;
-    if (isKept) this.#deletedSize += size;
-    this.#last.set(key, { ...change, before: isKept ? before : undefined, isKnown });
+    if (former !== undefined) this.#forget(former);
+    // The last value of a key is in the map too, so only deletions count.
+    const bytes = after === undefined ? change.bytes : 0;
+    const fits = this.#bytes + bytes <= LIMITS.watchBytesMax;
+    if (change.isAfterGap || former !== undefined || !fits) this.#hasGap = true;
+    if (fits) {
+      this.#bytes += bytes;
+      this.#last.set(key, { ...change, isKnown, bytes });
+    } else if (isKnown) this.#last.set(key, { ...change, isKnown, bytes: 0, before: undefined });
   }
 
-  #takeLast(): EntryChange | undefined {
+  #takeWaiting(): QueuedChange | undefined {
+    const change = this.#waiting[this.#read];
+    if (change === undefined) return undefined;
+    this.#waiting[this.#read++] = undefined;
+    this.#bytes -= change.bytes;
+    if (this.#read * 2 >= this.#waiting.length) {
+      this.#waiting = this.#waiting.slice(this.#read);
+      this.#read = 0;
+    }
+    return change;
+  }
+
+  #takeLast(): QueuedChange | undefined {
     if (this.#last.size === 0) return undefined;
     // One iterator for all: each new one would first go over all that was deleted.
     this.#rest ??= this.#last.values();
@@ -123,22 +158,24 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
       this.#rest = undefined;
       return this.#takeLast();
     }
-    this.#forget(value.key, value);
-    return value;
+    this.#forget(value);
+    const isAfterGap = this.#hasGap;
+    this.#hasGap = false;
+    return { ...value, isAfterGap };
   }
 
-  #forget(key: Key, change: LastChange | undefined): void {
-    if (change === undefined) return;
-    if (change.after === undefined) this.#deletedSize -= change.before?.value.length ?? 0;
+  #forget({ key, bytes }: QueuedChange): void {
+    this.#bytes -= bytes;
     this.#last.delete(key);
   }
 }
+
+const AFTER_GAP: GapMark = { isAfterGap: true };
 
 function entriesOf(collection: Collection | undefined): KeyedCollection["entries"] | undefined {
   return (collection as KeyedCollection | undefined)?.entries;
 }
 
-/** Only the last value of a key is in the state as well. */
-function sizeOf({ before, after }: EntryChange): number {
-  return (before?.value.length ?? 0) + (after?.value.length ?? 0);
+function bytesOf({ key, before, after }: EntryChange): number {
+  return CHANGE_BYTES + keySize(key) + ((after ?? before)?.value.length ?? 0);
 }

@@ -164,6 +164,11 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     this.#deletedSize -= after === undefined ? (before?.value.length ?? 0) : 0;
     const told = this.#insertsLeft > 0 ? position - 1 : position;
     if (this.#read === this.#waiting.length) this.#dropWaiting();
+    else if (this.#read > CHANGES_MAX && this.#read * 2 > this.#waiting.length) {
+      // A reader may never catch up completely. The last change that it read stays, to show where a command starts.
+      this.#waiting = this.#waiting.slice(this.#read - 1);
+      this.#read = 1;
+    }
     if (after !== undefined) return this.#event("insert", after, index, told);
     return this.#event("delete", before as ListItem, index, told);
   }

@@ -17,10 +17,10 @@ export type MapEntry<V> = Readonly<{
 
 /**
  * A key that was written or deleted. `value` of a `delete` is what was there. It is undefined if the reader is so far
- * behind that the value is not kept any more.
+ * behind that the value is not kept any more. `isAfterGap` marks the first event after changes were merged or dropped.
  */
 export type MapChange<K, V> = Readonly<
-  { key: K; value: V; position: number } & ({ type: "set" } | { type: "delete"; isExpired: boolean })
+  { key: K; value: V; position: number; isAfterGap?: true } & ({ type: "set" } | { type: "delete"; isExpired: boolean })
 >;
 
 /** A map that all members have, in order of insertion. Values that it gives are copies, which belong to the caller. */
@@ -48,8 +48,9 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
   /** Changes the lifetime, and nothing else: the position stays, and `watch` tells nothing. `false`: the key is gone. */
   touch(key: K, lifetime: Deadline & Lifetime): Written;
   /**
-   * The changes from now on. They lead to the present state, however slowly they are read, and never leave a key out. Of
-   * several changes of one key a slow reader may get the last alone.
+   * The changes from now on. Applying them in order always yields the current state. A reader that is more than 32 MiB
+   * behind, or whose node catches up by a snapshot, may get only the last change of a key, or none for a key that came and went.
+   * The next event then has `isAfterGap`.
    */
   watch(options?: WatchOptions<K>): Subscription<MapChange<K, V>>;
 }
@@ -163,8 +164,8 @@ class MapView<K extends Key, V, In> implements ReplicatedMap<K, V, In> {
   }
 
   watch(options: WatchOptions<K> = {}): Subscription<MapChange<K, V>> {
-    return this.#entries.watch(options, ({ key, position, before, after, isExpired }) => {
-      const common = { key: key as K, position };
+    return this.#entries.watch(options, ({ key, position, before, after, isExpired }, mark) => {
+      const common = { key: key as K, position, ...mark };
       if (after !== undefined) return { ...common, type: "set", value: this.#values.decode(after.value) };
       const value = (before && this.#values.decode(before.value)) as V;
       return { ...common, type: "delete", value, isExpired };

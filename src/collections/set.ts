@@ -7,9 +7,9 @@ import type { KeyOptions, Lifetime, WatchOptions, WriteOptions, Written } from "
 import { KIND } from "./state/index.ts";
 import { Values } from "./values.ts";
 
-/** A key that was added to a set, or that is gone. */
+/** A key that was added to a set, or that is gone. `isAfterGap` marks the first event after changes were merged or dropped. */
 export type SetChange<K> = Readonly<
-  { key: K; position: number } & ({ type: "add" } | { type: "delete"; isExpired: boolean })
+  { key: K; position: number; isAfterGap?: true } & ({ type: "add" } | { type: "delete"; isExpired: boolean })
 >;
 
 /** A set that all members have, in order of insertion. It fits the methods of JavaScript's own sets, such as `isSubsetOf`. */
@@ -23,7 +23,7 @@ export interface ReplicatedSet<K> extends Iterable<K> {
   addMany(keys: Iterable<K> | AsyncIterable<K>, options?: Wait & Lifetime): Written<void>;
   delete(key: K, options?: WriteOptions): Written;
   clear(options?: Deadline): Written<void>;
-  /** The changes from now on. They lead to the present state, however slowly they are read, and never leave a key out. */
+  /** The changes from now on. Applying them in order always yields the current state. A slow reader may get a gap, as with a map. */
   watch(options?: WatchOptions<K>): Subscription<SetChange<K>>;
 }
 
@@ -82,8 +82,8 @@ class SetView<K extends Key> implements ReplicatedSet<K> {
   }
 
   watch(options: WatchOptions<K> = {}): Subscription<SetChange<K>> {
-    return this.#entries.watch(options, ({ key, position, after, isExpired }) => {
-      const common = { key: key as K, position };
+    return this.#entries.watch(options, ({ key, position, after, isExpired }, mark) => {
+      const common = { key: key as K, position, ...mark };
       return after === undefined ? { ...common, type: "delete", isExpired } : { ...common, type: "add" };
     });
   }

@@ -261,6 +261,8 @@ export const LIMITS = {
   lockWaitersMax: 10_000,
   /** Calls that hold one lock at a time. */
   lockPermitsMax: 10_000,
+  /** Changes of a map, set or cell that wait for one watcher. Beyond it only the last change of each key is kept. */
+  watchBytesMax: 32 * MiB,
   secretCharactersMin: 16,
   /** Open problems of one node. Further ones are not reported. */
   problemsMax: 512,

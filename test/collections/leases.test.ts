@@ -114,3 +114,18 @@ scenario("a process with a full window renews and releases its locks, and expire
   isBusy = false;
   await Promise.all(writers);
 });
+
+scenario("a watcher hears of each key that expired before it read anything", async (nodes) => {
+  const workers = (await alone(nodes)).collection(Workers);
+  const changes = workers.watch();
+  const entries = Array.from({ length: 3_000 }, (_, at) => [`${at}`, ""] as const);
+  await workers.setMany(entries, { ttlMs: 1_000 });
+  await nodes.sleep(2_000);
+  await workers.set("last", "");
+  let expired = 0;
+  for await (const change of changes) {
+    if (change.key === "last") break;
+    if (change.type === "delete" && change.isExpired) expired++;
+  }
+  equal(expired, 3_000);
+});
