@@ -10,7 +10,12 @@ const LARGE = "x".repeat(LIMITS.watchBytesMax / 64);
 function open() {
   const changes = new EntryChanges(
     () => true,
-    ({ key, before, after }, mark) => ({ key, type: after ? "set" : "delete", value: (after ?? before)?.value, ...mark }),
+    ({ key, before, after }, mark) => ({
+      key,
+      type: after ? "set" : "delete",
+      value: (after ?? before)?.value,
+      ...mark,
+    }),
   );
   let position = 0;
   const change = (key: string, before: string | undefined, after: string | undefined): void => {

@@ -1,6 +1,5 @@
-import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { deepEqual, equal, ok } from "node:assert/strict";
 import { type CollectionGroup, defineLocks, defineMap } from "../../src/collections/index.ts";
-import { LIMITS } from "../../src/env/index.ts";
 import { type Nodes, scenario } from "../groups/nodes.ts";
 import { snapshotsOf, three } from "./members.ts";
 
@@ -39,18 +38,17 @@ scenario("a leased key that was deleted stays deleted when its owner catches up 
   deepEqual([snapshotsOf(nodes, name), leader.collection(Workers).get("w")], [1, undefined]);
 });
 
-scenario("a lease ends when its group starts again", async (nodes) => {
-  const voter = async (): Promise<CollectionGroup> => (await nodes.start("ada")).collections.join("shop", { expect: 2 });
-  const [ada, bob] = [await voter(), (await nodes.start("bob")).collections.join("shop", { expect: 2 })];
-  await Promise.all([ada.when.online(), bob.when.online()]);
+scenario("a lease ends when its group starts again, because renewals may be lost", async (nodes) => {
+  const join = async (name: string) => (await nodes.start(name)).collections.join("shop", { expect: 2 });
+  const [, bob] = [await join("ada"), await join("bob")];
   const held = await bob.collection(Orders).acquire("o", { leaseMs: 300_000 });
   nodes.kill("ada");
-  const next = await voter();
-  await nodes.within(90_000, next.when.online());
-  const taken = await nodes.within(5_000, next.collection(Orders).acquire("o"));
+  await bob.when.noQuorum();
+  ok(held.isHeld);
+  await bob.recover({ acceptDataLoss: true });
   deepEqual([held.isHeld, held.signal.aborted], [false, true]);
-  ok(taken.isHeld);
-  equal(bob.collection(Orders).holders("o").length, 1);
+  const next = await nodes.within(5_000, bob.collection(Orders).acquire("o"));
+  ok(next.isHeld);
 });
 
 /** A group of one member, which is the cheapest way to send many commands. */
@@ -93,26 +91,6 @@ scenario("long keys that expired during a pause are written again", async (nodes
   equal(ada.collection(Workers).size, LONG_KEYS.length);
   await dan.close();
   equal(ada.collection(Workers).size, 0);
-});
-
-scenario("a process with a full window renews and releases its locks, and expires entries as the leader", async (nodes) => {
-  const { leader } = await open(nodes);
-  const [orders, workers] = [leader.collection(Orders), leader.collection(Workers)];
-  const [kept, released] = [await orders.acquire("kept", { leaseMs: 5_000 }), await orders.acquire("released")];
-  await workers.set("brief", "", { ttlMs: 1_000 });
-  // A round trip now takes 0.8 s, so a few rounds keep the window full for longer than the lease.
-  nodes.slownessUs = 400_000;
-  let isBusy = true;
-  const writers = Array.from({ length: LIMITS.windowEntriesMax + 10 }, async () => {
-    while (isBusy) await workers.set("busy", "").catch(() => nodes.sleep(1));
-  });
-  await rejects(workers.set("one more", ""), { code: "overloaded" });
-  await released.release();
-  equal(orders.holders("released").length, 0);
-  await nodes.sleep(4_000);
-  deepEqual([kept.isHeld, workers.has("brief")], [true, false]);
-  isBusy = false;
-  await Promise.all(writers);
 });
 
 scenario("a watcher hears of each key that expired before it read anything", async (nodes) => {

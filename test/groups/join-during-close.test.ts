@@ -27,7 +27,10 @@ for (const end of ["close", "leave"] as const) {
     if (end === "leave") await bob.when.offline().catch(() => undefined);
     const again = join("bob");
     await nodes.within(10_000, Promise.all([again.when.online(), ending]));
-    const changes = again.collection(Flags).watch({ where: (key) => key === "new" })[Symbol.asyncIterator]();
+    const changes = again
+      .collection(Flags)
+      .watch({ where: (key) => key === "new" })
+      [Symbol.asyncIterator]();
     const waiting = again.collection(Locks).acquire("k");
     await ada.collection(Flags).set("new", 2);
     await held.release();

@@ -76,7 +76,16 @@ test("failed releases of long keys are all sent with the next command, in comman
   const send = async (operations: readonly Operation[]) => {
     if (isOffline || JSON.stringify(operations).length > 1_048_576) throw new Error("not sent");
     const call = ++position;
-    const write = { client: 1, call, first: call, settled: call - 1, doubtful: [], isRepeated: false, notes: [], operations };
+    const write = {
+      client: 1,
+      call,
+      first: call,
+      settled: call - 1,
+      doubtful: [],
+      isRepeated: false,
+      notes: [],
+      operations,
+    };
     return state.apply(write, { position, timeMs: 0 } as never);
   };
   const parts = { env: realEnv(), client: 1, peer: PEER, send, onWatch: () => {} };

@@ -247,7 +247,8 @@ export class Leases {
         return;
       } catch (error) {
         // A claim that never reached the group needs no release, which would be rejected too, or use up the reserve.
-        if (MosaikError.is(error, "not-allowed", "overloaded") && !mayBeKnown && claim.state === "wanted") this.#drop(claim);
+        if (MosaikError.is(error, "not-allowed", "overloaded") && !mayBeKnown && claim.state === "wanted")
+          this.#drop(claim);
         mayBeKnown ||= MosaikError.is(error, "outcome-unknown");
         // The group knows the claim by its number, so it counts once.
         if (!MosaikError.is(error, "group-offline", "outcome-unknown")) throw error;
@@ -359,7 +360,8 @@ export class Leases {
   /** Sends operations, after the releases that failed before. */
   async #send(operations: readonly Operation[], options: Deadline = {}): Promise<WriteAnswer> {
     // Only one command at a time carries them.
-    const late = this.#late.size === 0 || this.#isSendingLate ? undefined : piecesOf(releasesOf(this.#late)).next().value;
+    const late =
+      this.#late.size === 0 || this.#isSendingLate ? undefined : piecesOf(releasesOf(this.#late)).next().value;
     const released = late === undefined ? [] : [...this.#late].slice(0, late.length);
     if (late !== undefined) this.#isSendingLate = true;
     const sent = readClocks(this.#o.env);

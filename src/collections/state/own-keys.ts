@@ -52,7 +52,8 @@ export class OwnKeys {
       const { collection, key, leaseMs } = own;
       if (entryIn(state, collection, key) !== undefined) continue;
       const lapsed = own.lapsed ?? entryIn(former, collection, key);
-      if (lapsed !== undefined && (!isRemembered || own.lapsed !== undefined || silentMs >= leaseMs)) found.#add({ ...own, lapsed });
+      if (lapsed !== undefined && (!isRemembered || own.lapsed !== undefined || silentMs >= leaseMs))
+        found.#add({ ...own, lapsed });
     }
     return found;
   }

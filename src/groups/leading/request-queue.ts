@@ -92,7 +92,10 @@ export class RequestQueue {
 
   #hasRoom(waiting: Waiting | undefined, size: number): boolean {
     const { leaderRequestsMax, leaderRequestBytesMax } = LIMITS;
-    if (waiting === undefined) return this.#bytes < leaderRequestBytesMax || this.#bytes + size <= leaderRequestBytesMax + LIMITS.reservedBytesMax;
+    if (waiting === undefined)
+      return (
+        this.#bytes < leaderRequestBytesMax || this.#bytes + size <= leaderRequestBytesMax + LIMITS.reservedBytesMax
+      );
     if (this.#count >= leaderRequestsMax || this.#bytes >= leaderRequestBytesMax) return false;
     if (this.#count * 2 < leaderRequestsMax && this.#bytes * 2 < leaderRequestBytesMax) return true;
     const { batches, bytes } = waiting;
