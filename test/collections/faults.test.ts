@@ -78,8 +78,10 @@ scenario(
     await cyd.sync();
     const known = new Map<string, number>();
     const changes = theirs.watch({ initial: true })[Symbol.asyncIterator]();
+    let gaps = 0;
     const read = async (): Promise<void> => {
       const { value } = (await changes.next()) as { value: MapChange<string, number> };
+      if (value.isAfterGap) gaps++;
       if (value.type === "set") known.set(value.key, value.value);
       else known.delete(value.key);
     };
@@ -101,9 +103,12 @@ scenario(
 
     const isEqual = (): boolean =>
       known.size === theirs.size && [...theirs].every(([key, value]) => known.get(key) === value);
+    // It gets each change that its member applied, and then the differences to the snapshot.
+    for (let i = 0; i < 50_000; i++) await read();
+    equal(gaps, 0);
     let events = 0;
     for (; !isEqual(); events++) await nodes.within(1_000, read(), "the next change");
-    // It was not told of each change.
+    equal(gaps, 1);
     ok(events < 10_000, `${events}`);
     equal(theirs.size, 902);
     deepEqual(new Map([...known].sort()), new Map([...counts].sort()));

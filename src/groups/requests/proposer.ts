@@ -142,7 +142,7 @@ export class Proposer {
     const bytesOver = this.#bytes + bytes - LIMITS.windowBytesMax;
     if (entriesOver <= 0 && bytesOver <= 0) return true;
     const fits = entriesOver <= LIMITS.reservedEntriesMax && bytesOver <= LIMITS.reservedBytesMax;
-    return fits && values.every(this.mayUseReserve);
+    return fits && values.length > 0 && values.every(this.mayUseReserve);
   }
 
   /** The outcome of a command whose caller gave up waiting. Undefined if it is not known, or no longer. */
