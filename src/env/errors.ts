@@ -146,7 +146,7 @@ export interface ErrorDetails {
   /**
    * The value would not arrive as it is: it holds a function, an instance of a class, or itself, or it is too deep. The
    * message names the place, as in `input.buyer`. Also: a member or consumer of an earlier version cannot read the
-   * value yet.
+   * value yet, or the leader cannot decode the command.
    *
    * @outcome `not-applied`
    */

@@ -12,8 +12,8 @@ export interface Codec<T> {
   /** @throws any error for a value that it cannot encode. The user's call fails with this error */
   encode(value: T): Uint8Array;
   /**
-   * @throws DecodeError, or any other error, for bytes that it cannot decode. The link to the peer that sent them
-   * closes
+   * @throws DecodeError, or any other error, for bytes that it cannot decode. In a stream, the link to the peer
+   * that sent them closes. In a group, the command fails for its caller
    */
   decode(bytes: Uint8Array): T;
 }

@@ -261,7 +261,7 @@ scenario("who asks for entries and does not read them is sent no more", async (n
   await stillWorks(groups);
 });
 
-scenario("a command that the user's codec chokes on closes the bond, not the network", async (nodes) => {
+scenario("a command that the user's codec cannot decode is rejected, and the group continues", async (nodes) => {
   const Json = defineStateMachine<{ add: number }, "value", number, number>("json", {
     create: () => {
       let value = 0;
@@ -278,7 +278,7 @@ scenario("a command that the user's codec chokes on closes the bond, not the net
   const mallory = await Mallory.bond(nodes, "ada", { name: "json", version: 1, codec: "json" });
   mallory.send({ type: "commands", session: 1, batches: [{ number: 1, ...batchOf([Buffer.from("{not json")]) }] });
   await nodes.sleep(50);
-  equal(mallory.closed?.code, CLOSE.protocolViolation);
+  equal(group.position, 1);
   equal((await group.execute({ add: 1 })).result, 2);
   equal(nodes.network("ada").status().ready, true);
 });

@@ -149,7 +149,10 @@ export type BondFrame =
   | { readonly type: "commands"; readonly session: Index; readonly batches: readonly NumberedBatch[] }
   /** Asks for the batches from number `expected` on. 0 says that the session is unknown. */
   | { readonly type: "commands-refused"; readonly session: Index; readonly expected: number }
-  /** Batch `number` has a command that these members do not know. Its session ends, since the numbers of a session have no gaps. */
+  /**
+   * Batch `number` has a command that these members do not know. If `members` is empty, the leader runs the sender's build and still cannot decode it.
+   * The session ends, because the numbers of a session have no gaps.
+   */
   | {
       readonly type: "commands-unsupported";
       readonly session: Index;

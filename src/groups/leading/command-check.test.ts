@@ -1,7 +1,6 @@
-import { deepEqual, equal, throws } from "node:assert/strict";
+import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { peer } from "../../../test/groups/kit.ts";
-import { DecodeError } from "../../wire/index.ts";
 import type { Bond } from "../bonds/index.ts";
 import { type CommandSupport, encodeBatch, type NumberedBatch, type Support, valueFormOf } from "../entries/index.ts";
 import { defineMachine, runtimeOf } from "../machine/index.ts";
@@ -90,9 +89,12 @@ describe("commands on their way into a leader's log", () => {
     });
   }
 
-  it("that nobody who knows as much as we can send are garbage", () => {
+  it("that cannot be decoded end the session, and name members only if an upgrade would help", () => {
     const garbage: NumberedBatch = { number: 1, count: 1, bytes: Uint8Array.of(1, 0xc1), start: 0, end: 2 };
-    throws(() => setUp(own).check.fromPeer(bondWith(own), SESSION, [garbage]), DecodeError);
+    const same = setUp(own);
+    const refusal = same.check.fromPeer(bondWith(own), SESSION, [garbage]);
+    deepEqual(refusal, { type: "commands-unsupported", session: SESSION, number: 1, members: [] });
+    deepEqual([same.taken, same.ended], [[], [SESSION]]);
     const newer = bondWith({ ...own, version: 3 });
     const answer = setUp(own).check.fromPeer(newer, SESSION, [garbage]);
     deepEqual(answer, { type: "commands-unsupported", session: SESSION, number: 1, members: [peer("cyd")] });

@@ -1,6 +1,6 @@
 import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
-import { DecodeError, type ValueForm } from "../../wire/index.ts";
+import type { ValueForm } from "../../wire/index.ts";
 import type { Bond, BondFrame } from "../bonds/index.ts";
 import type { Compatibility } from "../compatibility.ts";
 import type { MemberContext } from "../context.ts";
@@ -29,28 +29,21 @@ export class CommandCheck {
     this.#duties = duties;
   }
 
-  /** @throws DecodeError */
+  /** @throws DecodeError the session belongs to another peer */
   fromPeer(bond: Bond, session: Index, batches: readonly NumberedBatch[]): CommandsAnswer | undefined {
     const { runtime, compatibility } = this.#c;
-    const unknown = checkBatches(runtime, batches, {
-      agreed: compatibility.agreedNames,
-      form: compatibility.logForm,
-      mayKnowMore: bond.machine !== undefined && !isSameSupport(bond.machine, compatibility.own),
+    const unknown = checkBatches(runtime, batches, compatibility);
+    return this.#take(session, bond.peer, batches, unknown, () => {
+      const isOtherBuild = bond.machine !== undefined && !isSameSupport(bond.machine, compatibility.own);
+      return isOtherBuild ? compatibility.behind(bond) : [];
     });
-    return this.#take(session, bond.peer, batches, unknown, () => compatibility.behind(bond));
   }
 
   /** The agreement on commands may have changed since the call began, or since another leader took the command. */
   fromSelf(session: Index, batches: readonly NumberedBatch[]): CommandsAnswer | undefined {
     const { runtime, compatibility, selfId } = this.#c;
-    const unknown = compatibility.areOwnAgreed
-      ? undefined
-      : checkBatches(runtime, batches, {
-          agreed: compatibility.agreedNames,
-          form: compatibility.logForm,
-          mayKnowMore: true,
-        });
-    return this.#take(session, selfId, batches, unknown, () => [selfId]);
+    const unknown = compatibility.areOwnAgreed ? undefined : checkBatches(runtime, batches, compatibility);
+    return this.#take(session, selfId, batches, unknown, () => []);
   }
 
   /**
@@ -59,7 +52,7 @@ export class CommandCheck {
    * If all members know that command, the group agrees on it now, and its owner sends the batch again. Otherwise the session ends, since it cannot skip a
    * number. Its owner goes on in a new session without this batch.
    *
-   * @param unread - the members that lack a command which this one cannot decode
+   * @param unread - the members that lack a command which this one cannot decode. Empty if the sender runs the same build, so that no upgrade would help
    */
   #take(
     session: Index,
@@ -93,31 +86,25 @@ interface UnknownCommand {
 }
 
 /**
- * Decodes the commands of a peer before they enter the log, since garbage there would halt every replica.
+ * Decodes commands before they enter the log, so that it holds none that a replica cannot read.
  *
- * @param sender.agreed - the names that the log may hold, if the machine's commands have names
- * @param sender.form - the highest form that values may have
- * @param sender.mayKnowMore - the sender has another build of the machine, so an unreadable command need not be garbage
- * @returns the first batch with a command that some member cannot apply
- * @throws DecodeError also if the user's codec throws. That closes the link to this peer alone
+ * @returns the first batch with a command that cannot be decoded, or that the group has not agreed on
  */
 function checkBatches(
   runtime: MachineRuntime,
   batches: readonly NumberedBatch[],
-  sender: { readonly agreed: ReadonlySet<string>; readonly form: ValueForm; readonly mayKnowMore: boolean },
+  { agreedNames, logForm }: { readonly agreedNames: ReadonlySet<string>; readonly logForm: ValueForm },
 ): UnknownCommand | undefined {
-  const { agreed, form, mayKnowMore } = sender;
   const isNamed = runtime.commandNames.length > 0;
   for (const [at, batch] of batches.entries()) {
     const { number } = batch;
     try {
-      for (const { name } of readCommands(batch, runtime.readCommand, form)) {
-        if (isNamed && !agreed.has(name)) return { at, number, name };
+      for (const { name } of readCommands(batch, runtime.readCommand, logForm)) {
+        if (isNamed && !agreedNames.has(name)) return { at, number, name };
       }
-    } catch (cause) {
-      if (mayKnowMore) return { at, number, name: undefined };
-      if (cause instanceof DecodeError) throw cause;
-      throw new DecodeError("a command that the machine's codec does not know", { cause });
+    } catch {
+      // Closing the link would not help, because the sender would reconnect and send the same bytes again.
+      return { at, number, name: undefined };
     }
   }
   return undefined;

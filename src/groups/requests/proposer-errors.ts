@@ -61,8 +61,12 @@ export function outcomeUnknown(
   });
 }
 
-/** @param members - the members that cannot apply the command yet */
+/** @param members - the members that cannot apply the command yet. Empty if the leader runs the same build and still cannot decode it */
 export function unsupported(rejected: readonly unknown[], members: readonly PeerId[]): MosaikError {
+  if (members.length === 0) {
+    const message = "the leader cannot decode the command: check that the codec can decode everything that it encodes";
+    return mosaikError("not-encodable", message, { outcome: "not-applied", hidden: { rejected } });
+  }
   const text = `${members.length} of the members run a version of the machine without this command`;
   return mosaikError("command-unsupported", text, {
     outcome: "not-applied",
