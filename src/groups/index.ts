@@ -41,7 +41,7 @@ export {
   THIS_CODE,
 } from "./groups.ts";
 export { KnownVoters } from "./known-voters.ts";
-export { timeOf } from "./leading/index.ts";
+export { timeOf } from "./entries/index.ts";
 export * from "./machine/index.ts";
 export { Replica } from "./replica/index.ts";
 export { writeRefused } from "./requests/index.ts";

@@ -17,25 +17,39 @@ interface Sighting {
   readonly atUs: number;
 }
 
+/** An entry with commands, and when a member appended it to its log. */
+interface Held extends Sighting {
+  readonly key: string;
+}
+
 interface MemberTime {
   ledTerm: Term | undefined;
-  /** The time of the last commands that the member applied since it started. */
-  applied: Sighting | undefined;
+  /** The last commands that the member appended since it started. */
+  held: Held | undefined;
+}
+
+/** The moment at which a leader wrote the time into an entry. */
+interface Stamping extends Sighting {
+  readonly leader: string;
+  /** The commands that the leader had appended last. */
+  readonly previous: Held | undefined;
 }
 
 /**
  * Checks the group's time, which leaders write into the log:
  *
  * - The time never goes back from one entry to the next.
- * - The time runs no faster than a clock with the largest drift.
- * - The time does not stand still between leaders: a new leader adds what passed since it applied its predecessor's last entry.
+ * - The time runs no faster than a clock with the largest drift, counted from the genesis and from one committed entry to the next.
+ * - The time does not stand still between leaders: a new leader adds what passed since it received its predecessor's last entry.
  */
 export class TimeInvariants {
   readonly #nowUs: () => number;
   readonly #fail: (message: string) => never;
   /** The time in each incarnation's first entry. All members count from there. */
   readonly #genesis = new Map<IncarnationId, Sighting>();
-  readonly #latest = new Map<IncarnationId, { index: number; timeMs: number }>();
+  readonly #latest = new Map<IncarnationId, { index: number; timeMs: number; key: string; stamping: Stamping | undefined }>();
+  /** Entries that no member has applied yet. */
+  readonly #stampings = new Map<string, Stamping>();
   readonly #members = new Map<MemberId, MemberTime>();
 
   /** @param nowUs - gives real time, which no member can read */
@@ -46,7 +60,7 @@ export class TimeInvariants {
 
   /** A member starts or restarts. It does not know how much time passed while it was down. @param entries - its log */
   onStart({ member, incarnation }: MonitorSource, entries: readonly Entry[]): void {
-    this.#members.set(member, { ledTerm: undefined, applied: undefined });
+    this.#members.set(member, { ledTerm: undefined, held: undefined });
     const [first] = entries;
     if (incarnation === undefined || first?.kind !== ENTRY_GENESIS || this.#genesis.has(incarnation)) return;
     this.#genesis.set(incarnation, { timeMs: timeOf(first), atUs: this.#nowUs() });
@@ -58,49 +72,61 @@ export class TimeInvariants {
 
   /** @param name - the member's name, for the message */
   onAppend(name: string, { member, incarnation }: MonitorSource, entries: readonly Entry[]): void {
-    const { ledTerm, applied } = this.#member(member);
+    const own = this.#member(member);
     for (const entry of entries) {
-      if (entry.kind !== ENTRY_COMMANDS || entry.term !== ledTerm || incarnation === undefined) continue;
-      const now = { timeMs: timeOf(entry), atUs: this.#nowUs() };
+      if (entry.kind !== ENTRY_COMMANDS || incarnation === undefined) continue;
+      const now = { timeMs: timeOf(entry), atUs: this.#nowUs(), key: keyOf(incarnation, entry) };
+      const previous = own.held;
+      own.held = now;
+      if (entry.term !== own.ledTerm || this.#stampings.has(now.key)) continue;
+      this.#stampings.set(now.key, { ...now, leader: name, previous });
       const genesis = this.#genesis.get(incarnation);
       if (genesis !== undefined) this.#checkAhead(name, genesis, now);
-      if (applied !== undefined) this.#checkBehind(name, applied, now);
     }
   }
 
   /** @param name - the member's name, for the message */
-  onApply(name: string, { member, incarnation }: MonitorSource, entry: Entry): void {
+  onApply(name: string, { incarnation }: MonitorSource, entry: Entry): void {
     if (entry.kind !== ENTRY_COMMANDS || incarnation === undefined) return;
-    const timeMs = timeOf(entry);
-    this.#member(member).applied = { timeMs, atUs: this.#nowUs() };
     const latest = this.#latest.get(incarnation);
     if (latest !== undefined && entry.index <= latest.index) return;
-    this.#latest.set(incarnation, { index: entry.index, timeMs });
-    if (latest !== undefined && timeMs < latest.timeMs)
+    const timeMs = timeOf(entry);
+    const key = keyOf(incarnation, entry);
+    const stamping = this.#stampings.get(key);
+    this.#stampings.delete(key);
+    this.#latest.set(incarnation, { index: entry.index, timeMs, key, stamping });
+    if (latest === undefined) return;
+    if (timeMs < latest.timeMs)
       this.#fail(`the time went back by ${latest.timeMs - timeMs} ms at entry ${entry.index}, as ${name} applied it`);
+    if (stamping === undefined) return;
+    if (latest.stamping !== undefined) this.#checkAhead(stamping.leader, latest.stamping, stamping);
+    if (stamping.previous?.key === latest.key) this.#checkBehind(stamping.leader, stamping.previous, stamping);
   }
 
-  #checkAhead(name: string, genesis: Sighting, now: Sighting): void {
-    const mostMs = (passedMs(genesis, now) * (MILLION + DRIFT_PPM_MAX)) / MILLION + ROUNDING_MS;
-    const gainedMs = now.timeMs - genesis.timeMs;
-    if (gainedMs > mostMs)
-      this.#fail(`${name} took the time ${gainedMs} ms ahead, while ${passedMs(genesis, now)} ms passed`);
+  #checkAhead(name: string, from: Sighting, now: Sighting): void {
+    const mostMs = (passedMs(from, now) * (MILLION + DRIFT_PPM_MAX)) / MILLION + ROUNDING_MS;
+    const gainedMs = now.timeMs - from.timeMs;
+    if (gainedMs > mostMs) this.#fail(`${name} took the time ${gainedMs} ms ahead, while ${passedMs(from, now)} ms passed`);
   }
 
-  #checkBehind(name: string, applied: Sighting, now: Sighting): void {
-    const leastMs = (passedMs(applied, now) * (MILLION - DRIFT_PPM_MAX)) / MILLION - ROUNDING_MS;
-    const gainedMs = now.timeMs - applied.timeMs;
+  #checkBehind(name: string, from: Sighting, now: Sighting): void {
+    const leastMs = (passedMs(from, now) * (MILLION - DRIFT_PPM_MAX)) / MILLION - ROUNDING_MS;
+    const gainedMs = now.timeMs - from.timeMs;
     if (gainedMs < leastMs)
-      this.#fail(`${name} took the time ${gainedMs} ms ahead, while ${passedMs(applied, now)} ms passed in its life`);
+      this.#fail(`${name} took the time ${gainedMs} ms ahead, while ${passedMs(from, now)} ms passed in its life`);
   }
 
   #member(member: MemberId): MemberTime {
     let known = this.#members.get(member);
-    if (known === undefined) this.#members.set(member, (known = { ledTerm: undefined, applied: undefined }));
+    if (known === undefined) this.#members.set(member, (known = { ledTerm: undefined, held: undefined }));
     return known;
   }
 }
 
 function passedMs(from: Sighting, to: Sighting): number {
   return (to.atUs - from.atUs) / 1_000;
+}
+
+function keyOf(incarnation: IncarnationId, { index, term }: Entry): string {
+  return `${incarnation}/${index}/${term}`;
 }

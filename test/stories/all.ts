@@ -1,4 +1,5 @@
 import "./carriers.ts";
+import "./clocks.ts";
 import "./founders.ts";
 import "./founding.ts";
 import "./operators.ts";

@@ -11,7 +11,7 @@ import {
   readSupport,
   type Support,
   storeOf,
-  TIME_MS_MAX,
+  type Stamp, TIME_MS_MAX,
   writeBatch,
   writeSupport,
 } from "../entries/index.ts";
@@ -187,8 +187,8 @@ export type BondFrame =
   | { readonly type: "released"; readonly incarnation: IncarnationId }
   /** Asks the leader to hand over, to the peer `to` if there is one, or else to any voter. */
   | { readonly type: "transfer"; readonly to: PeerId | undefined }
-  /** The group's time, as the sender estimates it. */
-  | { readonly type: "group-time"; readonly incarnation: IncarnationId; readonly timeMs: number }
+  /** The group's time, as the sender estimates it by counting from `stamp`. Version 0.2.0 sends no stamp. */
+  | { readonly type: "group-time"; readonly incarnation: IncarnationId; readonly timeMs: number; readonly stamp?: Stamp }
   /** Sent by the leader of `term`. `isVacant` is true if the receiver could get a vote, or if the number of voters is about to grow. */
   | { readonly type: "vacancy"; readonly term: Term; readonly isVacant: boolean }
   /** Names members that kept their stores in memory, and whose processes have ended. */
@@ -325,6 +325,7 @@ function writeRead(frame: Extract<BondFrame, { type: "read" | "read-reply" }>): 
 function writeNews(frame: Extract<BondFrame, { type: "group-time" | "vacancy" | "lost" }>): number {
   if (frame.type === "group-time") {
     writer.id(frame.incarnation).varint(frame.timeMs);
+    if (frame.stamp !== undefined) writer.varint(frame.stamp.term).varint(frame.stamp.timeMs);
     return FRAME.groupTime;
   }
   if (frame.type === "vacancy") {
@@ -417,11 +418,7 @@ function decodeBody(kind: number, reader: ByteReader): BondFrame | undefined {
     case FRAME.snapshotChunk:
       return readSnapshotFrame("snapshot-chunk", reader);
     case FRAME.groupTime:
-      return {
-        type: "group-time",
-        incarnation: reader.id() as IncarnationId,
-        timeMs: reader.varint(TIME_MS_MAX),
-      };
+      return readGroupTime(reader);
     case FRAME.vacancy:
       return { type: "vacancy", term: reader.varint(), isVacant: reader.bool() };
     case FRAME.lost:
@@ -470,6 +467,13 @@ function readCommands(reader: ByteReader): BondFrame {
     batches.push({ number, count: commands, bytes, start, end });
   }
   return { type: "commands", session, batches };
+}
+
+function readGroupTime(reader: ByteReader): BondFrame {
+  const incarnation = reader.id() as IncarnationId;
+  const timeMs = reader.varint(TIME_MS_MAX);
+  if (reader.remaining === 0) return { type: "group-time", incarnation, timeMs };
+  return { type: "group-time", incarnation, timeMs, stamp: { term: reader.varint(), timeMs: reader.varint(TIME_MS_MAX) } };
 }
 
 function readUnsupported(reader: ByteReader): BondFrame {

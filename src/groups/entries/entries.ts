@@ -1,6 +1,6 @@
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { Entry, Index, MemberId } from "../../raft/index.ts";
+import type { Entry, Index, MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId, StoreId } from "../../storage/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 import { allocateBytes, type CommandBatch, readBatch, writeBatch } from "./batches.ts";
@@ -167,6 +167,23 @@ export function decodeRun(bytes: Uint8Array): CommandRun {
   for (let i = 0; i < count; i++) batches[i] = readBatch(reader);
   reader.end();
   return { session, number, timeMs, batches };
+}
+
+/** A time that the leader of `term` wrote into the log. */
+export interface Stamp {
+  readonly term: Term;
+  readonly timeMs: number;
+}
+
+/** The group's time in an entry, or 0 if it has none. Reads only the head of a run. */
+export function timeOf({ kind, data }: Entry): number {
+  if (kind === ENTRY_GENESIS) return decodeGenesis(data).timeMs;
+  if (kind !== ENTRY_COMMANDS) return 0;
+  const reader = open(data);
+  // The session and the batch number come first.
+  reader.varint();
+  reader.varint();
+  return reader.varint(TIME_MS_MAX);
 }
 
 /** True for a kind that this version knows. */

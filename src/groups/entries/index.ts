@@ -45,7 +45,9 @@ export {
   encodeSessionEnd,
   encodeVersion,
   keepEntryData,
+  type Stamp,
   TIME_MS_MAX,
+  timeOf,
   votersOf,
 } from "./entries.ts";
 export { memberId, peerOf, storeOf } from "./member-id.ts";

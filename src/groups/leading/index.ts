@@ -5,5 +5,4 @@ export { CommandCheck, type CommandsAnswer } from "./command-check.ts";
 export { GroupClock } from "./group-clock.ts";
 export { couldLead, LastResortLead } from "./last-resort-lead.ts";
 export { LeadOffer } from "./lead-offer.ts";
-export { timeOf } from "./leader-appender.ts";
 export { LeaderDuties } from "./leader-duties.ts";

@@ -4,12 +4,9 @@ import type { Entry, Index, MemberId, Term } from "../../raft/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { Draft } from "../driver/index.ts";
 import {
-  decodeGenesis,
-  decodeRun,
   decodeVersion,
   ENTRY_COMMANDS,
   ENTRY_CONFIGURATION,
-  ENTRY_GENESIS,
   ENTRY_OPEN,
   ENTRY_SESSION,
   ENTRY_SESSION_END,
@@ -22,6 +19,7 @@ import {
   encodeVersion,
   type NumberedBatch,
   type Support,
+  timeOf,
 } from "../entries/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { SessionIndex } from "../sessions/index.ts";
@@ -41,7 +39,7 @@ export type OldestSession = (isEnding: (session: SessionIndex) => boolean) => Se
 export class LeaderAppender {
   readonly term: Term;
   readonly #sessions: AppendedSessions;
-  readonly #clock: GroupClock;
+  readonly #nowMs: () => number;
   /** Sessions to open, with key and owner. */
   readonly #sessionsToOpen = new Map<string, PeerId>();
   /** Sessions to end. */
@@ -69,8 +67,8 @@ export class LeaderAppender {
   constructor(term: Term, replica: Replica, tail: readonly Entry[], clock: GroupClock) {
     this.term = term;
     this.#sessions = new AppendedSessions(replica, tail);
-    this.#clock = clock;
-    clock.note(tail.reduce((latest, entry) => Math.max(latest, timeOf(entry)), replica.timeMs));
+    const stamped = tail.findLast((entry) => timeOf(entry) > 0);
+    this.#nowMs = clock.lead(stamped === undefined ? replica.stamp : { term: stamped.term, timeMs: timeOf(stamped) });
     const opens = [replica.openIndex, replica.establishedIndex].filter((index) => index !== undefined);
     opens.push(...tail.filter((entry) => entry.kind === ENTRY_OPEN).map(({ index }) => index));
     [this.#openAt, this.#establishedAt] = opens;
@@ -82,9 +80,9 @@ export class LeaderAppender {
   get isServing(): boolean {
     return this.#isServing;
   }
-  /** The group's time. It follows the monotonic clocks of its members, so a changed wall clock does not matter. */
+  /** The group's time. Within a term it follows only this leader's monotonic clock, so neither a wall clock nor a peer can make it jump. */
   get timeMs(): number {
-    return this.#clock.nowMs;
+    return this.#nowMs();
   }
   /** The next step has something to append. */
   get wantsToAppend(): boolean {
@@ -280,10 +278,4 @@ export class LeaderAppender {
       this.#sessions.advance(session, number + batches.length - 1);
     }
   }
-}
-
-/** The group's time in an entry, or 0 if it has none. */
-export function timeOf(entry: Entry): number {
-  if (entry.kind === ENTRY_COMMANDS) return decodeRun(entry.data).timeMs;
-  return entry.kind === ENTRY_GENESIS ? decodeGenesis(entry.data).timeMs : 0;
 }

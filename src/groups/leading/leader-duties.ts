@@ -68,6 +68,11 @@ export class LeaderDuties {
     return this.#appender?.isServing === true && !this.#o.replica.isOutdated && !this.#isPaused;
   }
 
+  /** The group's time. Undefined while this member does not lead. */
+  get timeMs(): number | undefined {
+    return this.#appender?.timeMs;
+  }
+
   /** New entries can be committed: this disk has room, and so have those of a majority of the voters. */
   get hasRoom(): boolean {
     const { driver } = this.#o;

@@ -1,6 +1,6 @@
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { ENTRY_NOOP, type HardState, type Index, type MemberId, type Raft, type Term } from "../../raft/index.ts";
+import { ENTRY_NOOP, type Entry, type HardState, type Index, type MemberId, type Raft, type Term } from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { Bond, BondFrame } from "../bonds/index.ts";
@@ -15,6 +15,7 @@ import {
   memberId,
   type NumberedBatch,
   peerOf,
+  timeOf,
   votersOf,
 } from "../entries/index.ts";
 import { committedLogOf, LeaderHints, LogFetcher, LogServer } from "../fetching/index.ts";
@@ -131,6 +132,7 @@ export class RaftNode {
     this.#leadOffer = new LeadOffer({ self: this.self, bondOf: (peer) => context.bonds.get(peer) });
     if (!this.replica.isOpen) this.#findOpenEntry();
     this.#wasOpen = this.isOpen;
+    this.#followLog();
   }
 
   get replica(): Replica {
@@ -218,7 +220,7 @@ export class RaftNode {
 
   /** The group's time, as far as this member knows it. */
   get timeMs(): number {
-    return this.#clock.nowMs;
+    return this.duties.timeMs ?? this.#clock.nowMs;
   }
 
   /** The source of this member's entries, and the number of its followers. Shown by `inspect()`. */
@@ -302,8 +304,7 @@ export class RaftNode {
         this.#onRemoveVoter(bond, frame.voter);
         break;
       case "group-time":
-        // A time can never be taken back, so only voters are believed.
-        if (frame.incarnation === this.incarnation && this.voters.includes(bond.member)) this.#clock.note(frame.timeMs);
+        this.#onGroupTime(bond, frame);
         break;
     }
   }
@@ -316,9 +317,7 @@ export class RaftNode {
     if (isOurs && (known?.bond !== bond || known.member !== bond.member)) {
       this.#linked.set(bond.peer, { bond, member: bond.member });
       this.driver.enqueue({ type: "link-opened", peer: bond.member });
-      // A member that has just started knows only the time of its last entry.
-      const timeMs = this.#clock.nowMs;
-      if (timeMs > 0) bond.send({ type: "group-time", incarnation: this.incarnation, timeMs });
+      this.#sendGroupTime(bond);
       this.#runner.onBond(bond);
     }
     this.#updateFetcher();
@@ -407,10 +406,7 @@ export class RaftNode {
       source: () => this.#fetcher.source,
       onApplied: (entry, position) => this.#c.probe?.onApply(this.#source, entry, position),
       onRepair: (place) => this.#c.probe?.onRepair(this.#source, place),
-      onProgress: () => {
-        this.#clock.note(this.replica.timeMs);
-        this.#c.onApplied();
-      },
+      onProgress: () => this.#c.onApplied(),
     });
   }
 
@@ -499,6 +495,33 @@ export class RaftNode {
     }
   }
 
+  /** Sets the clock by the last stamp in the log, committed or not, because that is where this member would continue as the leader. */
+  #followLog(): void {
+    const { raft } = this.driver;
+    for (let index = raft.last.index; index > Math.max(this.replica.index, raft.base.index); index--) {
+      const [entry] = raft.entriesFrom(index, index, Number.MAX_SAFE_INTEGER) as [Entry];
+      const timeMs = timeOf(entry);
+      if (timeMs > 0) return this.#clock.follow({ term: entry.term, timeMs });
+    }
+    this.#clock.follow(this.replica.stamp);
+  }
+
+  /** A member that has just started knows only the time of its last entry. A leader gets nothing, because one of version 0.2.0 would adopt it. */
+  #sendGroupTime(bond: Bond): void {
+    const { nowMs: timeMs, stamp } = this.#clock;
+    if (timeMs > 0 && bond.status.leader !== bond.peer)
+      bond.send({ type: "group-time", incarnation: this.incarnation, timeMs, stamp });
+  }
+
+  #onGroupTime(bond: Bond, { incarnation, timeMs, stamp }: BondFrame & { type: "group-time" }): void {
+    // A time in the log can never be taken back, so only voters are believed.
+    if (incarnation !== this.incarnation || !this.voters.includes(bond.member)) return;
+    if (stamp !== undefined) return this.#clock.note(stamp, timeMs);
+    // Version 0.2.0 does not say what it counts from, so its time is safe only if it is the one that grants the leases.
+    const { isServing, term } = bond.status;
+    if (isServing && term >= this.term) this.#clock.note({ term: this.#clock.stamp.term, timeMs }, timeMs);
+  }
+
   /** A member has one session at a time. It may open another once the last one has ended. */
   #onOpenSession(bond: Bond, key: string): void {
     if (!this.isServing || !this.#mayWrite(bond)) return;
@@ -544,6 +567,7 @@ export class RaftNode {
     const last = raft.last.index;
     const hasMoved = hasCommitted || last !== this.#toldLast;
     this.#toldLast = last;
+    if (hasMoved) this.#followLog();
     const isNews = this.#isNews();
     if (isNews || hasMoved) this.#c.stir();
     // Fetched entries are in the log now, so the next question can leave.

@@ -22,6 +22,7 @@ import {
   ENTRY_VERSION,
   LOG_FORMAT,
   readCommands,
+  type Stamp,
   type Support,
   valueFormOf,
 } from "../entries/index.ts";
@@ -155,6 +156,8 @@ export class Replica {
   /** The name of the command at `#position`. */
   #lastName = "?";
   #timeMs = 0;
+  /** The term of the entry or snapshot that `#timeMs` comes from. */
+  #timeTerm: Term = 0;
   #openIndex: Index | undefined;
   #establishedIndex: Index | undefined;
   #origins: readonly FormerIncarnation[] = [];
@@ -196,6 +199,9 @@ export class Replica {
   /** The group's clock at the last entry. Never goes back. */
   get timeMs(): number {
     return this.#timeMs;
+  }
+  get stamp(): Stamp {
+    return { term: this.#timeTerm, timeMs: this.#timeMs };
   }
   /** The first *open* entry was applied. */
   get isOpen(): boolean {
@@ -299,6 +305,7 @@ export class Replica {
     this.#incarnation = state.incarnation;
     this.#position = state.position;
     this.#timeMs = state.timeMs;
+    this.#timeTerm = place.term;
     this.#openIndex = state.openIndex;
     this.#establishedIndex = state.establishedIndex;
     this.#sessions = state.sessions;
@@ -343,6 +350,7 @@ export class Replica {
     this.#sessions = rebuilt.#sessions;
     this.#position = rebuilt.#position;
     this.#timeMs = rebuilt.#timeMs;
+    this.#timeTerm = rebuilt.#timeTerm;
   }
 
   /** Applies the next committed entry. After a `damage` the same entry is applied again. */
@@ -353,6 +361,7 @@ export class Replica {
         const genesis = decodeGenesis(entry.data);
         this.#incarnation = genesis.incarnation;
         this.#timeMs = genesis.timeMs;
+        this.#timeTerm = entry.term;
         this.#voters = genesis.voters;
         break;
       }
@@ -443,6 +452,7 @@ export class Replica {
   #applyRun(entry: Entry): void {
     const run = decodeRun(entry.data);
     this.#timeMs = Math.max(this.#timeMs, run.timeMs);
+    this.#timeTerm = entry.term;
     const isPlain =
       this.#failures.in(entry.index) === undefined &&
       this.#events.isWatched?.() !== true &&
