@@ -8,13 +8,13 @@ import {
   LIMITS,
   mosaikError,
 } from "../../env/index.ts";
-import { type InlineCodec, inlineMessagePack, readNamed, type Schema, validate } from "../../wire/index.ts";
+import { encodeMessagePack, type InlineCodec, inlineMessagePack, readNamed, type Schema, validate } from "../../wire/index.ts";
 import { Overlay } from "./overlay/overlay.ts";
-import { isSurelyPlain } from "./overlay/unstorable-values.ts";
+import { findUnstorable, isSurelyPlain, type UnstorableValue } from "./overlay/unstorable-values.ts";
 import { fromPlainChunks, PlainStateBuilder, plainChunks } from "./plain/plain-chunks.ts";
 import { copyOf } from "./plain/plain-copy.ts";
 import { isRejection } from "./rejection.ts";
-import { attachRuntime, checkVersion, makeRuntime, type TriableMachine, type Trial } from "./runtime.ts";
+import { attachRuntime, checkVersion, makeRuntime, type TriableMachine, type Trial, type TrialOptions, type CopyFailure } from "./runtime.ts";
 import type { ApplyContext, Command, Machine, NoMachine, Nothing, Query } from "./types.ts";
 import { type HandlerNames, NO_MACHINE, UnknownCommand, unknownName, wrongFields } from "./unknown-name.ts";
 
@@ -162,25 +162,49 @@ class NamedMachine<State extends object, Chunk> implements TriableMachine<NamedC
     return this.#handlers.commands.get(command.name)?.(this.#state, command.input, context);
   }
 
-  try(command: NamedCommand, context: ApplyContext, stepsMax?: number): Trial {
+  try(command: NamedCommand, context: ApplyContext, { stepsMax, isWatched }: TrialOptions): Trial {
     const overlay = new Overlay(stepsMax);
-    let failure: Trial["failure"];
-    let intruder: Trial["unstorable"];
+    let isSuspect: boolean;
     try {
-      const handler = this.#handlers.commands.get(command.name);
-      checkNotPromise("commands", handler?.(overlay.view(this.#state), copyOf(command.input), context), command.name);
-      if (this.isPlain) intruder = overlay.unstorableIn(this.#state);
-      // If the state held such a value before, it has no snapshots anyway, and the command may go on.
-      if (intruder !== undefined && !isSurelyPlain(this.#state)) intruder = undefined;
+      this.#applyTo(overlay.view(this.#state), command, context);
+      isSuspect = isWatched && overlay.unstorableIn(this.#state) !== undefined;
     } catch (cause) {
-      if (!isRejection(cause)) failure = { cause };
+      isSuspect = !isRejection(cause);
     }
-    return { failure, unstorable: intruder, isExact: overlay.isExact, steps: overlay.steps };
+    return { isSuspect: isSuspect && overlay.isExact, steps: overlay.steps };
+  }
+
+  failureOnCopy(command: NamedCommand, context: ApplyContext, isWatched: boolean): CopyFailure | undefined {
+    // A copy would share instances of classes with the state, and copying a large state would block the event loop.
+    if (!isSurelyPlain(this.#state)) return undefined;
+    const copy = copyOf(this.#state);
+    try {
+      this.#applyTo(copy, command, context);
+    } catch (cause) {
+      return isRejection(cause) ? undefined : { cause, isThrown: true };
+    }
+    const unstorable = isWatched ? findUnstorable(copy, "state", (value) => value) : undefined;
+    return unstorable && { cause: refusalOf(unstorable), isThrown: false };
+  }
+
+  /** Runs a command on a stand-in for the state. It gets a copy of its input, which the real run still needs. */
+  #applyTo(state: unknown, { name, input }: NamedCommand, context: ApplyContext): void {
+    checkNotPromise("commands", this.#handlers.commands.get(name)?.(state, copyOf(input), context), name);
   }
 
   query(query: unknown): unknown {
     const { handler, input } = queryOf(this.#handlers, query);
     return handler(this.#state, input);
+  }
+}
+
+/** The codec's error for this value: `state.orders[3].buyer is an instance of Buyer`. */
+function refusalOf({ name, value }: UnstorableValue): unknown {
+  try {
+    encodeMessagePack(value, 2, name);
+    return new TypeError(`${name} is not plain data`);
+  } catch (refusal) {
+    return refusal;
   }
 }
 

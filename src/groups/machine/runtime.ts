@@ -1,6 +1,6 @@
 import { badOption, checkNotPromise, isError, LIMITS, MosaikError, mosaikError } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
-import { type ByteReader, type ByteWriter, encodeMessagePack, type InlineCodec } from "../../wire/index.ts";
+import { type ByteReader, type ByteWriter, type InlineCodec } from "../../wire/index.ts";
 import { enterCommand, type GroupValues, leaveCommand, nextCommand } from "./determinism.ts";
 import { type ChunkCollector, ChunkList } from "./plain/plain-chunks.ts";
 import { isRejection, type Rejection } from "./rejection.ts";
@@ -68,11 +68,11 @@ export interface MachineInstance {
 /** A state machine that can run a command without changing its state. */
 export interface TriableMachine<C> extends StateMachine<C, unknown, unknown, unknown> {
   /**
-   * Undefined if it cannot run this machine's commands so.
-   *
-   * @param stepsMax - gives up after it has read so many values
+   * Runs a command on proxies. Undefined if it cannot run this machine's commands so.
    */
-  readonly try?: ((command: C, context: ApplyContext, stepsMax?: number) => Trial) | undefined;
+  readonly try?: ((command: C, context: ApplyContext, options: TrialOptions) => Trial) | undefined;
+  /** Runs a command on a copy of the state. Returns undefined if it succeeds there, or if the state cannot be copied. */
+  readonly failureOnCopy?: ((command: C, context: ApplyContext, isWatched: boolean) => CopyFailure | undefined) | undefined;
   /** Its snapshots hold the state as it is, so the state must be plain data. */
   readonly isPlain?: boolean;
   /**
@@ -82,14 +82,26 @@ export interface TriableMachine<C> extends StateMachine<C, unknown, unknown, unk
   readonly capturesState?: boolean;
 }
 
+export interface TrialOptions {
+  /** The trial gives up after it has read so many values. */
+  readonly stepsMax: number | undefined;
+  /** The command also fails if it leaves a value that no snapshot can hold. */
+  readonly isWatched: boolean;
+}
+
+/** Why a command failed on a copy of the state. Unless `isThrown`, it left a value that no snapshot can hold. */
+export interface CopyFailure {
+  readonly cause: unknown;
+  readonly isThrown: boolean;
+}
+
 /** The result of a trial run, which leaves the state as it is. */
 export interface Trial {
-  /** What the command threw. Undefined if it returned, or threw a `Rejection`. */
-  readonly failure: { readonly cause: unknown } | undefined;
-  /** A value that the command would leave in a plain state, and that no snapshot can hold, with its path. */
-  readonly unstorable: { readonly name: string; readonly value: unknown } | undefined;
-  /** The command saw only what it would see in a real run. */
-  readonly isExact: boolean;
+  /**
+   * The command threw something other than a `Rejection`, or left a value that no snapshot can hold. That is never
+   * proof, because functions such as `structuredClone` fail on a proxy where they succeed on the real object.
+   */
+  readonly isSuspect: boolean;
   /** The number of values that the command read. */
   readonly steps: number;
 }
@@ -256,18 +268,18 @@ const WATCHED_STEPS_MAX = 10_000;
 const TRIALS = new WeakMap<MachineInstance, Trials>();
 
 function instanceOf(machine: TriableMachine<unknown>, name: string, trials: Trials): MachineInstance {
-  const isTriable = machine.try !== undefined;
-  const isPlain = machine.isPlain === true;
+  // Only a state that is restored from plain snapshots is sure to behave like its copy.
+  const isTriable = machine.try !== undefined && machine.isPlain === true;
   const run = (command: DecodedCommand, context: ApplyContext): CommandOutcome => {
     const outcome = applyDirectly(machine, command, context);
-    if (outcome.type === "failed") trials.onThrow(command.name, outcome.cause);
+    if (outcome.type === "failed") trials.onThrow(command.name);
     return outcome;
   };
   return {
-    mayTry: (mayRefuse) => (mayRefuse && isPlain && trials.areWatching) || (isTriable && !trials.isEmpty),
+    mayTry: (mayRefuse) => isTriable && ((mayRefuse && trials.areWatching) || !trials.isEmpty),
     run,
     apply: (command, context, mayRefuse = false) => {
-      const isWatched = mayRefuse && isPlain && trials.watch();
+      const isWatched = mayRefuse && isTriable && trials.watch();
       const throwing = isTriable ? trials.of(command.name) : undefined;
       const outer = enterCommand(context);
       try {
@@ -311,60 +323,36 @@ interface TrialRun {
 }
 
 /**
- * Runs a command for a trial first. If the trial fails, the state stays as it is. Otherwise the command runs in the
- * real state, as on a member that never saw it throw.
+ * Runs a command on proxies first, which is cheap. If that looks like a failure, it runs on a copy of the state, and
+ * only a failure there counts. Otherwise the command runs in the real state, as on a member that never saw it throw.
  */
 function applyAfterTrial(
   { machine, trials, throwing, isWatched }: TrialRun,
   command: DecodedCommand,
   context: ApplyContext,
 ): CommandOutcome {
-  const random = new RepeatedRandom(context.random);
+  const nextRun = repeatable(context);
   const stepsMax = throwing === undefined ? WATCHED_STEPS_MAX : undefined;
-  const trial = machine.try?.(command.value, { ...context, random: random.first }, stepsMax);
-  if (trial === undefined) return applyDirectly(machine, command, context);
-  throwing?.onTrial(trial.steps);
-  const { failure, isExact } = trial;
-  if (failure !== undefined && isExact && throwing?.isProven(failure.cause) === true) {
+  const trial = machine.try?.(command.value, nextRun(), { stepsMax, isWatched });
+  const failure = trial?.isSuspect ? machine.failureOnCopy?.(command.value, nextRun(), isWatched) : undefined;
+  if (failure !== undefined) {
+    if (failure.isThrown) trials.onThrow(command.name);
     return { type: "failed", cause: failure.cause, isUndone: true };
   }
-  if (isWatched && isExact && failure === undefined && trial.unstorable !== undefined) {
-    return { type: "failed", cause: refusalOf(trial.unstorable), isUndone: true };
-  }
-  // In the real run the command draws the same random numbers again.
-  nextCommand(context.position);
-  const outcome = applyDirectly(machine, command, { ...context, random: random.again });
-  if (outcome.type === "failed") trials.onThrow(command.name, outcome.cause, failure?.cause);
+  const outcome = applyDirectly(machine, command, nextRun());
+  if (outcome.type === "failed") trials.onThrow(command.name);
+  else throwing?.onTrial(trial?.steps ?? 0);
   return outcome;
 }
 
-/** The codec's error for this value: `state.orders[3].buyer is an instance of Buyer`. */
-function refusalOf({ name, value }: NonNullable<Trial["unstorable"]>): unknown {
-  try {
-    encodeMessagePack(value, 2, name);
-    return new TypeError(`${name} is no plain data`);
-  } catch (refusal) {
-    return refusal;
-  }
-}
-
-/** Gives a command the same random numbers in its real run as in its trial. */
-class RepeatedRandom {
-  readonly #random: () => number;
-  readonly #drawn: number[] = [];
-  #repeated = 0;
-
-  constructor(random: () => number) {
-    this.#random = random;
-  }
-
-  readonly first = (): number => {
-    const number = this.#random();
-    this.#drawn.push(number);
-    return number;
+/** Returns a function that starts another run of the same command. Every run draws the same random numbers. */
+function repeatable(context: ApplyContext): () => ApplyContext {
+  const drawn: number[] = [];
+  return () => {
+    let next = 0;
+    nextCommand(context.position);
+    return { ...context, random: () => (drawn[next++] ??= context.random()) };
   };
-
-  readonly again = (): number => this.#drawn[this.#repeated++] ?? this.#random();
 }
 
 function applyBatch(

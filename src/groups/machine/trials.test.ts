@@ -128,8 +128,7 @@ describe("a command that throws", () => {
     deepEqual(host.run({ readAll: { isBad: false } }), { type: "applied", result: 5 });
   });
 
-  test("costs one rebuild for each place that throws", () => {
-    const host = new Host(Accounts);
+  test("costs one rebuild, wherever it throws later", () => {
     const Two = defineMachine("two", {
       state: () => ({ sum: 0 }),
       commands: {
@@ -143,9 +142,8 @@ describe("a command that throws", () => {
     });
     const two = new Host(Two);
     for (let by = -20; by < 30; by++) equal(two.run({ add: by }).type, by < 0 || by > 10 ? "failed" : "applied");
-    equal(two.rebuilds, 2);
+    equal(two.rebuilds, 1);
     deepEqual(two.state, { sum: 55 });
-    void host;
   });
 
   test("does not fail others where a function of the platform refuses a proxy", () => {
@@ -155,6 +153,42 @@ describe("a command that throws", () => {
     deepEqual(host.run({ copy: 1 }), { type: "applied", result: { cents: 5, tags: ["x"] } });
     equal(host.run({ copy: 2 }).type, "failed");
     deepEqual(host.run({ copy: 1 }), { type: "applied", result: { cents: 5, tags: ["x"] } });
+  });
+
+  test("does not fail others if it catches what a proxy causes, and then throws or stores the error", () => {
+    const handlers = {
+      throws: (_state: Docs, cause: unknown) => {
+        throw new Error("cannot create the document", { cause });
+      },
+      stores: (state: Docs, cause: unknown) => void state.docs.push(cause),
+    };
+    interface Docs {
+      templates: Record<string, { lines: string[] }>;
+      docs: unknown[];
+    }
+    for (const [name, onError] of Object.entries(handlers)) {
+      const runtime = runtimeOf(
+        defineMachine("docs", {
+          state: (): Docs => ({ templates: { letter: { lines: [] } }, docs: [] }),
+          commands: {
+            create: (state, template: string) => {
+              try {
+                return state.docs.push(structuredClone(state.templates[template])!.lines);
+              } catch (cause) {
+                return onError(state, cause);
+              }
+            },
+          },
+        }),
+      );
+      const instance = runtime.create();
+      const create = (template: string): CommandOutcome =>
+        instance.apply(decodeCommand(runtime, encodeCommand(runtime, { create: template })), contextOf(1), true);
+      for (const result of [1, 2]) {
+        equal(create("missing").type, "failed", name);
+        deepEqual(create("letter"), { type: "applied", result }, name);
+      }
+    }
   });
 
   test("is not run twice for ever", () => {

@@ -1,8 +1,8 @@
 /**
  * Decides which commands a replica tries on an overlay before it runs them: those that threw before.
  *
- * A throw in the real state costs a rebuild of that state. A throw on the overlay costs nothing more, so a client that
- * repeats a bad request slows nobody down. The price is a second run of that command for everybody, so the trials end
+ * A throw in the real state costs a rebuild of that state. A throw in a trial costs only a copy of it, so a client that
+ * repeats a bad request slows others down less. The price is a second run of that command for everybody, so the trials end
  * when the command has not thrown for a while.
  */
 export class Trials {
@@ -32,14 +32,14 @@ export class Trials {
     return command?.isTried === true ? command : undefined;
   }
 
-  /** The command threw in the real state. @param trial - what the trial before it threw, if it did */
-  onThrow(name: string, cause: unknown, trial?: unknown): void {
+  /** The command threw in the real state. */
+  onThrow(name: string): void {
     let command = this.#commands.get(name);
     if (command === undefined) {
       command = new ThrowingCommand();
       this.#commands.set(name, command);
     }
-    command.onThrow(cause, trial);
+    command.onThrow();
   }
 }
 
@@ -58,12 +58,9 @@ const STEPS_AT_FIRST = 1_000_000;
 const STEPS_FACTOR = 4;
 /** The cost of a trial besides the values that it reads. */
 const STEPS_PER_TRIAL = 10;
-const PLACES_MAX = 256;
 
 /** A command that threw in the real state. */
 export class ThrowingCommand {
-  /** The lines of the program that threw in the real state. */
-  readonly #places = new Set<string>();
   #steps = STEPS_AT_FIRST / STEPS_FACTOR;
   #left = 0;
 
@@ -71,51 +68,13 @@ export class ThrowingCommand {
     return this.#left > 0;
   }
 
-  /**
-   * True if the command would have thrown this error in the real state too. A proxy may fail where the real object does
-   * not (private fields, some functions of the platform). So the error counts only if the command threw at the same
-   * place in the real state before.
-   */
-  isProven(cause: unknown): boolean {
-    if (!this.#places.has(placeOf(cause))) return false;
-    this.#left = this.#steps;
-    return true;
-  }
-
   onTrial(steps: number): void {
     this.#left -= steps + STEPS_PER_TRIAL;
   }
 
-  onThrow(cause: unknown, trial: unknown): void {
+  /** The command threw, in a trial or in the real state. */
+  onThrow(): void {
     if (!this.isTried) this.#steps *= STEPS_FACTOR;
     this.#left = this.#steps;
-    if (this.#places.size >= PLACES_MAX) this.#places.clear();
-    this.#places.add(placeOf(cause));
-    // In a trial the overlay may have called the function of the platform that threw, so this trial has a place of its
-    // own.
-    if (trial !== undefined && headOf(trial) === headOf(cause)) this.#places.add(placeOf(trial));
-  }
-}
-
-/** The line of the program that threw, as the stack tells it. */
-function placeOf(cause: unknown): string {
-  if (typeof cause !== "object" || cause === null) return typeof cause;
-  try {
-    const { name, message = "", stack = "" } = cause as Partial<Error>;
-    // The message may hold what a client sent, so it is cut off.
-    const frames = stack.slice(stack.indexOf(message) + message.length).split("\n");
-    const frame = frames.find((line) => line.startsWith("    at ") && !/node:|\(<anonymous>\)/.test(line));
-    return frame === undefined ? headOf(cause) : `${name}${frame}`;
-  } catch {
-    // An error may have getters that throw.
-    return "?";
-  }
-}
-
-function headOf(cause: unknown): string {
-  try {
-    return `${cause}`;
-  } catch {
-    return "?";
   }
 }
