@@ -6,8 +6,6 @@ import { whileCommandsRun } from "../machine/index.ts";
 import { FailedCommands, machineFailed, Replica, SLICE_US } from "../replica/index.ts";
 import { loadSnapshot, loadStoreInUse, type StoreContent } from "../snapshots/index.ts";
 
-/** Entries that are applied before the program may get a turn. */
-const SLICE_ENTRIES = 64;
 /** A store that changes while it is read is read at most this often. */
 const LOADS_MAX = 3;
 
@@ -126,7 +124,7 @@ async function replay(
     replica.restore(snapshot.mark, snapshot.state);
     last = { index: snapshot.mark.index, term: snapshot.mark.term };
   }
-  for (const [at, entry] of entries.entries()) {
+  for (const entry of entries) {
     if (entry.index > upTo) break;
     if (entry.index > last.index) {
       if (entry.index !== last.index + 1) return undefined;
@@ -135,7 +133,8 @@ async function replay(
       last = { index: entry.index, term: entry.term };
     }
     if (replica.failure !== undefined) throw machineFailed(replica.failure, "not-applied");
-    if (at % SLICE_ENTRIES === 0 && pause.isDue) await pause.take();
+    // A single entry can be a megabyte, so the clock is checked after each one.
+    if (pause.isDue) await pause.take();
   }
   return last;
 }

@@ -7,10 +7,11 @@ import { Applier } from "./applier.ts";
 import type { Replica } from "./replica.ts";
 import type { Snapshotter } from "./snapshotter.ts";
 
-const entries = (count: number): Entry[] =>
-  Array.from({ length: count }, (_, i) => ({ index: i + 1, term: 1, kind: 0, data: new Uint8Array() }));
+const entries = (count: number, bytes = 0): Entry[] =>
+  Array.from({ length: count }, (_, i) => ({ index: i + 1, term: 1, kind: 0, data: new Uint8Array(bytes) }));
 
-test("an applier that is stopped applies nothing more, and tells nobody how far it is", () => {
+/** An applier whose later slices wait in `later`. `told` has the applied index after each slice. */
+function setUp() {
   const later: (() => void)[] = [];
   const scope = { after: (_ms: number, callback: () => void) => later.push(callback) } as unknown as Scope;
   const replica = {
@@ -30,6 +31,18 @@ test("an applier that is stopped applies nothing more, and tells nobody how far 
     onDamage: () => {},
     onProgress: () => told.push(replica.index),
   });
+  return { applier, replica, later, told };
+}
+
+test("a few large entries are applied over several event-loop ticks", () => {
+  const { applier, later, told } = setUp();
+  applier.push(entries(6, 200_000));
+  for (const callback of later) callback();
+  deepEqual(told, [2, 4, 6]);
+});
+
+test("an applier that is stopped applies nothing more, and tells nobody how far it is", () => {
+  const { applier, replica, later, told } = setUp();
   applier.push(entries(10_000));
   equal(later.length, 1, "the rest waits for its turn");
   const before = replica.index;

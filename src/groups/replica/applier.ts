@@ -8,6 +8,8 @@ import type { Snapshotter } from "./snapshotter.ts";
 
 /** Entries and commands applied in one go, before the rest of the program gets its turn. */
 const SLICE = 2_048;
+/** One command may hold thousands of operations, so a slice also ends after this many bytes. */
+const SLICE_BYTES = 256 * 1024;
 
 export interface ApplierOptions {
   readonly replica: Replica;
@@ -111,9 +113,11 @@ export class Applier {
     const { replica, snapshotter } = this.#o;
     const start = this.#next;
     const position = replica.position;
+    let bytes = 0;
     while (this.#next < this.#queue.length && this.#holds.size === 0) {
-      if (this.#next - start + replica.position - position >= SLICE) break;
+      if (this.#next - start + replica.position - position >= SLICE || bytes >= SLICE_BYTES) break;
       const entry = this.#queue[this.#next] as Entry;
+      bytes += entry.data.length;
       replica.apply(entry);
       if (replica.damage !== undefined) {
         this.#o.onDamage(this.pause());
