@@ -53,6 +53,7 @@ export {
 } from "./problems.ts";
 export { bindMethods, requireCalls, showAs } from "./public-objects.ts";
 export type { Conditions, Handle, OneOrMore, Options, Wait } from "./public-types.ts";
+export { onOtherHost } from "./real/other-host.ts";
 export { hostName, memoryBytes, realEnv, utcText } from "./real/real-env.ts";
 export { type RunningEnv, runningEnv } from "./real/running-env.ts";
 export { VERSION } from "./version.ts";

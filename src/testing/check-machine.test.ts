@@ -1,4 +1,4 @@
-import { equal, throws } from "node:assert/strict";
+import { deepEqual, equal, throws } from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import { test } from "node:test";
@@ -58,6 +58,39 @@ test("what differs is named, with the command and the place", () => {
   }
   const results = /command \d+, \{ wrong: \d+ \}, has other results on two copies: result is /;
   throws(() => run(() => randomUUID()), { message: results });
+});
+
+test("a command that uses the host's time zone, locale or clock is found, and the process is left as it was", () => {
+  const host = () => [process.env["TZ"], new Date(0).getHours(), (1.5).toLocaleString(), Intl.NumberFormat];
+  const before = host();
+  for (const read of [
+    () => new Date().getHours(),
+    () => new Date().getDate(),
+    () => new Date(2030, 0, 1).getTime(),
+    () => (1234.5).toLocaleString(),
+    () => new Intl.NumberFormat().format(1234.5),
+    () => "I".localeCompare("i"),
+    () => new Intl.DateTimeFormat("en-US").format(new Date()),
+    () => new Intl.DateTimeFormat("en-US", { timeZone: "UTC" }).format(),
+  ]) {
+    throws(() => run(({ ids }) => void ids.push(read())), /has other effects on two copies: state\.ids/, `${read}`);
+  }
+  deepEqual(host(), before);
+});
+
+test("a command that names its time zone and locale passes", () => {
+  const format = () => new Intl.DateTimeFormat("de-DE", { timeZone: "UTC" }).format(new Date());
+  run(({ ids }) => void ids.push(new Date().getUTCHours(), (1.5).toLocaleString("en-US"), format()), { runs: 60 });
+});
+
+test("a command that uses Temporal.Now is found", (t) => {
+  const global = globalThis as { Temporal?: { Now: { plainDateISO(zone: string): unknown } } };
+  if (global.Temporal === undefined) {
+    global.Temporal = { Now: { plainDateISO: () => "2030-01-01" } };
+    t.after(() => delete global.Temporal);
+  }
+  const wrong = ({ ids }: Shop): void => void ids.push(`${global.Temporal?.Now.plainDateISO("UTC")}`);
+  throws(() => run(wrong), /Temporal\.Now\.plainDateISO\(\) differs from member to member/);
 });
 
 test("a state that a snapshot does not give back is found", () => {

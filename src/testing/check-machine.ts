@@ -1,5 +1,5 @@
 import { inspect, isDeepStrictEqual } from "node:util";
-import { badOption, checkFields, type Options, realEnv, SeededRandom } from "../env/index.ts";
+import { badOption, checkFields, type Options, onOtherHost, realEnv, SeededRandom } from "../env/index.ts";
 import { type AnyMachine, type CommandOf, type CommandOutcome, copyOf, PlainStateBuilder } from "../groups/index.ts";
 import { differenceOf } from "./difference.ts";
 import { checkSeed } from "./local-machine.ts";
@@ -22,7 +22,7 @@ interface Step {
 /**
  * Runs random commands on two copies of a machine, and compares results and states after each. Half-way one copy is
  * restored from a snapshot. Both copies get the same commands, group times and `context.random`, but see different
- * clocks and random numbers of the platform.
+ * clocks, time zones, default locales and random numbers of the platform.
  *
  * @param options.commands - makes a command; `random` returns numbers in [0, 1)
  * @param options.runs - the number of commands. Default: 500
@@ -56,8 +56,8 @@ class MachineCheck {
     this.#seed = seed;
     this.#random = new SeededRandom(seed, "check-machine");
     this.#log = new LocalLog(machine, seed, this.#random.below(2 ** 32) * 1_000);
-    this.#first = new MachineCopy(machine);
-    this.#second = new MachineCopy(machine);
+    this.#first = onOtherHost("east", () => new MachineCopy(machine));
+    this.#second = onOtherHost("west", () => new MachineCopy(machine));
     this.#make = make;
   }
 
@@ -68,11 +68,13 @@ class MachineCheck {
     for (let done = 0; done < runs; ) {
       // Rounds end half-way, where the copy is restored.
       const count = Math.min(ROUND, (done < half ? half : runs) - done);
-      const steps = Array.from({ length: count }, (_, at) => this.#step(done + at + 1));
+      const steps = onOtherHost("east", () => Array.from({ length: count }, (_, at) => this.#step(done + at + 1)));
       nextMillisecond();
-      for (const step of steps) this.#repeat(step);
       done += count;
-      if (done === half) this.#restart(done);
+      onOtherHost("west", () => {
+        for (const step of steps) this.#repeat(step);
+        if (done === half) this.#restart(done);
+      });
     }
   }
 
