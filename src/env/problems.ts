@@ -13,6 +13,7 @@ export type ProblemCode =
   | "not-enforced"
   | "rival"
   | "replicas-differ"
+  | "command-in-doubt"
   | "storage-full"
   | "group-full"
   | "restore-failed"

@@ -106,6 +106,7 @@ const SHARED: ReadonlySet<string> = new Set([
   "no-candidate",
   "rival",
   "replicas-differ",
+  "command-in-doubt",
   "group-full",
   "no-bootstrap",
 ]);

@@ -11,6 +11,7 @@ export interface CommandPlace {
 const NOOP_FAILURES = 2;
 const NOOP_COMPARISON = 3;
 const NOOP_APPLIED = 4;
+const NOOP_DOUBTS = 5;
 /** Commands that one entry or frame names. */
 export const PLACES_MAX = 4_096;
 
@@ -28,8 +29,28 @@ export function encodeFailures(places: readonly CommandPlace[]): Uint8Array {
 }
 
 /** The failed commands that an entry names. Nearly always none. @throws DecodeError */
-export function failuresIn({ kind, data }: Entry): readonly CommandPlace[] {
-  if (kind !== ENTRY_NOOP || data[0] !== NOOP_FAILURES) return NONE;
+export function failuresIn(entry: Entry): readonly CommandPlace[] {
+  return placesIn(entry, NOOP_FAILURES);
+}
+
+/**
+ * The data of a no-op that names failed commands which a crashed process may have applied and acknowledged. It changes no state, so it does not matter
+ * that 0.1.0 and 0.2.0 skip it.
+ *
+ * @param places - 1 to `PLACES_MAX`
+ */
+export function encodeDoubts(places: readonly CommandPlace[]): Uint8Array {
+  writePlaces(writer.u8(NOOP_DOUBTS), places);
+  return writer.finish();
+}
+
+/** The commands that `encodeDoubts` wrote into this entry. @throws DecodeError */
+export function doubtsIn(entry: Entry): readonly CommandPlace[] {
+  return placesIn(entry, NOOP_DOUBTS);
+}
+
+function placesIn({ kind, data }: Entry, record: number): readonly CommandPlace[] {
+  if (kind !== ENTRY_NOOP || data[0] !== record) return NONE;
   const reader = new ByteReader(data.subarray(1));
   const places = readPlaces(reader);
   reader.end();

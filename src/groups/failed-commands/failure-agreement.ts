@@ -9,6 +9,7 @@ import {
   appliedIn,
   type CommandPlace,
   encodeApplied,
+  encodeDoubts,
   encodeFailures,
   failuresIn,
   PLACES_MAX,
@@ -315,7 +316,11 @@ export class FailureAgreement {
   takeDrafts(): readonly Draft[] {
     const drafts: Draft[] = [];
     for (let at = 0; at < this.#agreed.length; at += PLACES_MAX) {
-      drafts.push({ kind: ENTRY_NOOP, data: encodeFailures(this.#agreed.slice(at, at + PLACES_MAX)) });
+      const places = this.#agreed.slice(at, at + PLACES_MAX);
+      // The process that ran before this one may have applied these with another build, and crashed before the log said so.
+      const doubts = places.filter(({ index }) => index <= this.#o.storedLast);
+      if (doubts.length > 0) drafts.push({ kind: ENTRY_NOOP, data: encodeDoubts(doubts) });
+      drafts.push({ kind: ENTRY_NOOP, data: encodeFailures(places) });
     }
     this.#agreed = [];
     if (this.#isAppliedDue) drafts.push({ kind: ENTRY_NOOP, data: encodeApplied(this.#takeApplied()) });

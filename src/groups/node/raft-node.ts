@@ -154,6 +154,10 @@ export class RaftNode {
   get differences(): readonly object[] {
     return this.#runner.comparison.found;
   }
+  /** Failed commands that an earlier build may have acknowledged. Shown by `inspect()`. */
+  get commandsInDoubt(): readonly object[] {
+    return this.#runner.inDoubt.kept;
+  }
   /** Shown by `inspect()`. */
   get snapshotCounts(): object {
     const { counts, snapshotter } = this.#runner.snapshots;

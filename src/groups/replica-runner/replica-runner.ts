@@ -7,7 +7,7 @@ import { ReplicaComparison } from "../comparison/index.ts";
 import type { MemberContext } from "../context.ts";
 import type { Draft, RaftDriver } from "../driver/index.ts";
 import { appliedIn, type CommandPlace } from "../entries/index.ts";
-import { FailureAgreement, FailureLog, HeldResults } from "../failed-commands/index.ts";
+import { CommandsInDoubt, FailureAgreement, FailureLog, HeldResults } from "../failed-commands/index.ts";
 import {
   type AppliedBatch,
   Applier,
@@ -51,6 +51,7 @@ export class ReplicaRunner {
   readonly replica: Replica;
   readonly snapshots: Snapshots;
   readonly failures = new FailedCommands();
+  readonly inDoubt: CommandsInDoubt;
   readonly #o: ReplicaRunnerOptions;
   readonly #applier: Applier;
   readonly #agreement: FailureAgreement;
@@ -107,6 +108,7 @@ export class ReplicaRunner {
       },
       onDamage: (resume) => this.#rebuild(resume),
     });
+    this.inDoubt = new CommandsInDoubt(context, driver.raft);
     this.#log = new FailureLog(context.logger, context.name);
     this.#agreement = new FailureAgreement({
       context,
@@ -201,6 +203,7 @@ export class ReplicaRunner {
   }
 
   onCommitted(entries: readonly Entry[]): void {
+    this.inDoubt.onCommitted(entries);
     this.#agreement.beforeApply(entries);
     this.#applier.push(entries);
     this.#agreement.afterApply(entries);
