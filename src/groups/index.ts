@@ -29,6 +29,7 @@ export {
   ENTRY_SESSION,
   encodeGenesis,
   peerOf,
+  timeOf,
   votersOf,
 } from "./entries/index.ts";
 export { checkExport } from "./founding/index.ts";
@@ -41,7 +42,6 @@ export {
   THIS_CODE,
 } from "./groups.ts";
 export { KnownVoters } from "./known-voters.ts";
-export { timeOf } from "./entries/index.ts";
 export * from "./machine/index.ts";
 export { Replica } from "./replica/index.ts";
 export { writeRefused } from "./requests/index.ts";

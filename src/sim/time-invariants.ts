@@ -47,7 +47,10 @@ export class TimeInvariants {
   readonly #fail: (message: string) => never;
   /** The time in each incarnation's first entry. All members count from there. */
   readonly #genesis = new Map<IncarnationId, Sighting>();
-  readonly #latest = new Map<IncarnationId, { index: number; timeMs: number; key: string; stamping: Stamping | undefined }>();
+  readonly #latest = new Map<
+    IncarnationId,
+    { index: number; timeMs: number; key: string; stamping: Stamping | undefined }
+  >();
   /** Entries that no member has applied yet. */
   readonly #stampings = new Map<string, Stamping>();
   readonly #members = new Map<MemberId, MemberTime>();
@@ -106,7 +109,8 @@ export class TimeInvariants {
   #checkAhead(name: string, from: Sighting, now: Sighting): void {
     const mostMs = (passedMs(from, now) * (MILLION + DRIFT_PPM_MAX)) / MILLION + ROUNDING_MS;
     const gainedMs = now.timeMs - from.timeMs;
-    if (gainedMs > mostMs) this.#fail(`${name} took the time ${gainedMs} ms ahead, while ${passedMs(from, now)} ms passed`);
+    if (gainedMs > mostMs)
+      this.#fail(`${name} took the time ${gainedMs} ms ahead, while ${passedMs(from, now)} ms passed`);
   }
 
   #checkBehind(name: string, from: Sighting, now: Sighting): void {

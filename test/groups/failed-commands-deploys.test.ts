@@ -69,26 +69,32 @@ for (const size of [1, 3]) {
 }
 
 for (const size of [1, 3]) {
-  scenario(`a command acknowledged just before all ${size} crash is kept and reported if the next build throws`, async (nodes) => {
-    const names = NAMES.slice(0, size);
-    const disks = names.map((name) => new SimDisk(name, nodes.world.random.fork(name)));
-    const [first] = (await deploy(nodes, disks, false)) as [List];
-    await first.when.online();
-    await first.execute({ add: "last" });
-    for (const name of names) nodes.kill(name);
+  scenario(
+    `a command acknowledged just before all ${size} crash is kept and reported if the next build throws`,
+    async (nodes) => {
+      const names = NAMES.slice(0, size);
+      const disks = names.map((name) => new SimDisk(name, nodes.world.random.fork(name)));
+      const [first] = (await deploy(nodes, disks, false)) as [List];
+      await first.when.online();
+      await first.execute({ add: "last" });
+      for (const name of names) nodes.kill(name);
 
-    for (const isWorse of [true, false]) {
-      const groups = await deploy(nodes, disks, isWorse);
-      await Promise.all(groups.map((group) => group.query("all")));
-      for (const name of names) {
-        const network = nodes.network(name);
-        const problem = network.status().problems.find(({ code }) => code === "command-in-doubt");
-        match(problem?.message ?? "", /command `add` threw after a crash/);
-        const [group] = network.inspect().groups as { commandsInDoubt: { name: string; input: unknown }[] }[];
-        deepEqual(group?.commandsInDoubt.map(({ name, input }) => [name, input]), [["add", "last"]]);
-        doesNotMatch(JSON.stringify(group?.commandsInDoubt), /last/);
+      for (const isWorse of [true, false]) {
+        const groups = await deploy(nodes, disks, isWorse);
+        await Promise.all(groups.map((group) => group.query("all")));
+        for (const name of names) {
+          const network = nodes.network(name);
+          const problem = network.status().problems.find(({ code }) => code === "command-in-doubt");
+          match(problem?.message ?? "", /command `add` threw after a crash/);
+          const [group] = network.inspect().groups as { commandsInDoubt: { name: string; input: unknown }[] }[];
+          deepEqual(
+            group?.commandsInDoubt.map(({ name, input }) => [name, input]),
+            [["add", "last"]],
+          );
+          doesNotMatch(JSON.stringify(group?.commandsInDoubt), /last/);
+        }
+        await Promise.all(names.map((name) => nodes.network(name).close()));
       }
-      await Promise.all(names.map((name) => nodes.network(name).close()));
-    }
-  });
+    },
+  );
 }

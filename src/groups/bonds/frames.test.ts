@@ -340,7 +340,12 @@ describe("frames of a bond", () => {
     };
     const told: BondFrame = { type: "status", status: statusOf({}) };
     deepEqual(grown(told), told);
-    const time: BondFrame = { type: "group-time", incarnation: incarnation("x"), timeMs: 5, stamp: { term: 2, timeMs: 3 } };
+    const time: BondFrame = {
+      type: "group-time",
+      incarnation: incarnation("x"),
+      timeMs: 5,
+      stamp: { term: 2, timeMs: 3 },
+    };
     deepEqual(grown(time), time);
     throws(() => grown({ type: "read", request: 1 }), DecodeError);
     throws(() => grown({ type: "dissolve", incarnation: incarnation("x") }), DecodeError);

@@ -9,9 +9,10 @@ import {
   peerOf,
   readBatch,
   readSupport,
+  type Stamp,
   type Support,
   storeOf,
-  type Stamp, TIME_MS_MAX,
+  TIME_MS_MAX,
   writeBatch,
   writeSupport,
 } from "../entries/index.ts";
@@ -188,7 +189,12 @@ export type BondFrame =
   /** Asks the leader to hand over, to the peer `to` if there is one, or else to any voter. */
   | { readonly type: "transfer"; readonly to: PeerId | undefined }
   /** The group's time, as the sender estimates it by counting from `stamp`. Version 0.2.0 sends no stamp. */
-  | { readonly type: "group-time"; readonly incarnation: IncarnationId; readonly timeMs: number; readonly stamp?: Stamp }
+  | {
+      readonly type: "group-time";
+      readonly incarnation: IncarnationId;
+      readonly timeMs: number;
+      readonly stamp?: Stamp;
+    }
   /** Sent by the leader of `term`. `isVacant` is true if the receiver could get a vote, or if the number of voters is about to grow. */
   | { readonly type: "vacancy"; readonly term: Term; readonly isVacant: boolean }
   /** Names members that kept their stores in memory, and whose processes have ended. */
@@ -473,7 +479,12 @@ function readGroupTime(reader: ByteReader): BondFrame {
   const incarnation = reader.id() as IncarnationId;
   const timeMs = reader.varint(TIME_MS_MAX);
   if (reader.remaining === 0) return { type: "group-time", incarnation, timeMs };
-  return { type: "group-time", incarnation, timeMs, stamp: { term: reader.varint(), timeMs: reader.varint(TIME_MS_MAX) } };
+  return {
+    type: "group-time",
+    incarnation,
+    timeMs,
+    stamp: { term: reader.varint(), timeMs: reader.varint(TIME_MS_MAX) },
+  };
 }
 
 function readUnsupported(reader: ByteReader): BondFrame {

@@ -8,13 +8,28 @@ import {
   LIMITS,
   mosaikError,
 } from "../../env/index.ts";
-import { encodeMessagePack, type InlineCodec, inlineMessagePack, readNamed, type Schema, validate } from "../../wire/index.ts";
+import {
+  encodeMessagePack,
+  type InlineCodec,
+  inlineMessagePack,
+  readNamed,
+  type Schema,
+  validate,
+} from "../../wire/index.ts";
 import { Overlay } from "./overlay/overlay.ts";
 import { findUnstorable, isSurelyPlain, type UnstorableValue } from "./overlay/unstorable-values.ts";
 import { fromPlainChunks, PlainStateBuilder, plainChunks } from "./plain/plain-chunks.ts";
 import { copyOf } from "./plain/plain-copy.ts";
 import { isRejection } from "./rejection.ts";
-import { attachRuntime, checkVersion, makeRuntime, type TriableMachine, type Trial, type TrialOptions, type CopyFailure } from "./runtime.ts";
+import {
+  attachRuntime,
+  type CopyFailure,
+  checkVersion,
+  makeRuntime,
+  type TriableMachine,
+  type Trial,
+  type TrialOptions,
+} from "./runtime.ts";
 import type { ApplyContext, Command, Machine, NoMachine, Nothing, Query } from "./types.ts";
 import { type HandlerNames, NO_MACHINE, UnknownCommand, unknownName, wrongFields } from "./unknown-name.ts";
 

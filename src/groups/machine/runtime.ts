@@ -1,6 +1,6 @@
 import { badOption, checkNotPromise, isError, LIMITS, MosaikError, mosaikError } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
-import { type ByteReader, type ByteWriter, type InlineCodec } from "../../wire/index.ts";
+import type { ByteReader, ByteWriter, InlineCodec } from "../../wire/index.ts";
 import { enterCommand, type GroupValues, leaveCommand, nextCommand } from "./determinism.ts";
 import { type ChunkCollector, ChunkList } from "./plain/plain-chunks.ts";
 import { isRejection, type Rejection } from "./rejection.ts";
@@ -72,7 +72,9 @@ export interface TriableMachine<C> extends StateMachine<C, unknown, unknown, unk
    */
   readonly try?: ((command: C, context: ApplyContext, options: TrialOptions) => Trial) | undefined;
   /** Runs a command on a copy of the state. Returns undefined if it succeeds there, or if the state cannot be copied. */
-  readonly failureOnCopy?: ((command: C, context: ApplyContext, isWatched: boolean) => CopyFailure | undefined) | undefined;
+  readonly failureOnCopy?:
+    | ((command: C, context: ApplyContext, isWatched: boolean) => CopyFailure | undefined)
+    | undefined;
   /** Its snapshots hold the state as it is, so the state must be plain data. */
   readonly isPlain?: boolean;
   /**

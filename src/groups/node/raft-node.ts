@@ -1,6 +1,14 @@
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { ENTRY_NOOP, type Entry, type HardState, type Index, type MemberId, type Raft, type Term } from "../../raft/index.ts";
+import {
+  ENTRY_NOOP,
+  type Entry,
+  type HardState,
+  type Index,
+  type MemberId,
+  type Raft,
+  type Term,
+} from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { Bond, BondFrame } from "../bonds/index.ts";
