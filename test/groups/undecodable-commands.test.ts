@@ -1,5 +1,5 @@
 import { deepEqual, equal } from "node:assert/strict";
-import { defineStateMachine, type MosaikError } from "../../src/index.ts";
+import { defineStateMachine, type Group, type MosaikError } from "../../src/index.ts";
 import { scenario } from "./nodes.ts";
 
 scenario("a command that cannot be decoded fails for its caller, and the commands around it succeed", async (nodes) => {
@@ -20,7 +20,7 @@ scenario("a command that cannot be decoded fails for its caller, and the command
       },
     },
   });
-  const groups = [];
+  const groups: Group<typeof machine>[] = [];
   for (const name of ["ada", "bob", "cyd"])
     groups.push((await nodes.start(name)).groups.join("words", { expect: 3, machine }));
   await Promise.all(groups.map((group) => group.when.online()));

@@ -14,7 +14,7 @@ story(
     const { ada, bob, cyd } = await sim.group(Clock, ["ada", "bob", "cyd"]);
     const now = async (): Promise<number> => (await ada.group.execute({ now: null })).result;
     await now();
-    await cyd.group.sync();
+    await sim.until(() => cyd.group.position === 1, { withinMs: 5_000 });
     sim.cut(cyd, [ada, bob]);
     for (const node of [ada, bob]) node.crash();
     await sim.sleep(OUTAGE_MS);
