@@ -34,6 +34,8 @@ export class Replicas {
   readonly #runtime = runtimeOf(collectionsMachine());
   readonly #copies: MachineInstance[] = [0, 1, 2].map(() => this.#runtime.create());
   position = 0;
+  /** The version that the group has agreed on. */
+  version = 2;
   timeMs = 1_000_000;
   readonly #calls = new Map<number, number>();
 
@@ -97,7 +99,7 @@ export class Replicas {
   /** Compares all copies. */
   check(): void {
     const [first, ...others] = this.#copies.map((copy) =>
-      snapshotOf(copy).map((part) => Buffer.from(part).toString("hex")),
+      snapshotOf(copy, this.version).map((part) => Buffer.from(part).toString("hex")),
     );
     for (const other of others) deepEqual(other, first);
     const states = this.#copies.map((copy) => copy.query("state") as CollectionsState);
@@ -114,7 +116,7 @@ export class Replicas {
       index: position,
       term: 1,
       timeMs,
-      version: 1,
+      version: this.version,
       groupId: ID,
       networkId: ID,
       random: () => 0,
@@ -124,13 +126,13 @@ export class Replicas {
 
   #restored(copy: MachineInstance): MachineInstance {
     const restored = this.#runtime.create();
-    restored.restore?.(snapshotOf(copy), 1);
+    restored.restore?.(snapshotOf(copy, this.version), this.version);
     return restored;
   }
 }
 
-function snapshotOf(copy: MachineInstance): readonly Uint8Array[] {
-  return [...(copy.snapshot?.(1) ?? [])] as Uint8Array[];
+function snapshotOf(copy: MachineInstance, version: number): readonly Uint8Array[] {
+  return [...(copy.snapshot?.(version) ?? [])] as Uint8Array[];
 }
 
 function answerOf(outcome: CommandOutcome): WriteAnswer {

@@ -1,6 +1,8 @@
-import { equal, rejects } from "node:assert/strict";
+import { equal, rejects, throws } from "node:assert/strict";
+import { test } from "node:test";
 import {
   type CollectionsMachine,
+  type CollectionsState,
   collectionsMachine,
   KIND,
   OPERATIONS,
@@ -9,6 +11,7 @@ import {
   operationType,
   type Write,
 } from "../../src/collections/state/index.ts";
+import { attachRuntime, runtimeOf } from "../../src/groups/index.ts";
 import { type Group, MosaikError } from "../../src/index.ts";
 import { scenario } from "../groups/nodes.ts";
 
@@ -54,4 +57,26 @@ scenario("a later version's operation waits until all members know it, and the o
   await join("cyd", Later);
   await nodes.network("cyd").when.ready();
   equal((await newer.execute(write(4, 200), { timeoutMs: 60_000 })).result, 1);
+});
+
+test("a command is named after its newest operation, and other names are rejected", () => {
+  const types = new OperationTypes([...OPERATIONS, count, { ...count, code: 201, command: "write-10" }]);
+  const operations = [201, 200, 1].flatMap((code) => write(1, code).operations);
+  equal(types.commandOf({ ...put(1), operations }), "write-10");
+  equal(types.commandOf(put(1)), "write");
+  throws(() => new OperationTypes([{ ...count, command: "jobs" }]));
+});
+
+scenario("the state machine stays at version 1 next to a member of that version", async (nodes) => {
+  const Older = attachRuntime({ ...collectionsMachine() }, { ...runtimeOf(collectionsMachine()), version: 1 });
+  const [ada, bob] = [await nodes.start("ada"), await nodes.start("bob")];
+  for (const [machine, version] of [
+    [Older, 1],
+    [collectionsMachine(), 2],
+  ] as const) {
+    const group = ada.groups.join(`shop-${version}`, { machine: collectionsMachine(), expect: 2 });
+    bob.groups.join(`shop-${version}`, { machine, expect: 2 });
+    await group.execute(put(1));
+    equal(((await group.query("state")).result as CollectionsState).version, version);
+  }
 });

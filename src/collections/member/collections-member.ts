@@ -35,7 +35,8 @@ export interface MemberParts {
   readonly member: Pick<
     JoinedMember["member"],
     "conditions" | "failure" | "incarnation" | "isOnline" | "peek" | "timeMs"
-  >;
+  > &
+    Partial<Pick<JoinedMember["member"], "raftNode">>;
   /** A handle of its own, which stays open as long as any handle of the program. */
   readonly group: Pick<
     Group<CollectionsMachine>,
@@ -113,6 +114,11 @@ export class CollectionsMember {
     if (this.#state !== undefined) return this.#state;
     const text = "this member was never online, so it does not know the collections yet: await `when.online()`";
     throw mosaikError("not-ready", text);
+  }
+
+  /** The version of the state machine that the group has agreed on, as far as this member has applied the log. */
+  get version(): number {
+    return this.#o.member.raftNode?.replica.agreed?.version ?? this.#live?.version ?? 1;
   }
 
   get isReady(): boolean {

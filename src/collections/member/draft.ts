@@ -38,6 +38,7 @@ export class TransactionDraft extends Store {
     this.clients = state.clients;
     this.client = newClient(0, state.timeMs);
     this.timeMs = state.timeMs;
+    this.version = state.version;
     // Where entries have a position, those of this transaction come last.
     this.position = state.position + 1;
   }

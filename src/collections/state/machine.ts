@@ -18,6 +18,8 @@ import { CollectionsState } from "./state.ts";
 import { OperationTypes, type Write, type WriteAnswer, writeCodec } from "./write.ts";
 
 const NAME = "mosaik/collections";
+/** 1: mosaik 0.2.0. 2: mosaik 0.3.0. Whatever `apply` does differently in a later version depends on `Store.version`. */
+const VERSION = 2;
 /** All operations that this build knows. */
 export const OPERATIONS: readonly OperationType[] = [
   ...KEYED_OPERATIONS,
@@ -45,7 +47,7 @@ export function collectionsMachine(types: OperationTypes = OPERATION_TYPES, room
     new Machine(types, room);
   const runtime = makeRuntime<Write>({
     name: NAME,
-    version: 1,
+    version: VERSION,
     commandNames: types.commands,
     codec: writeCodec(types),
     create: () => create() as StateMachine<Write, unknown, unknown, unknown>,
@@ -79,6 +81,7 @@ class Machine implements StateMachine<Write, StateQuery, WriteAnswer, Collection
     return query === "state" ? this.#state : undefined;
   }
 
+  /** The parameter makes the snapshot name the agreed version, so 0.2.0 can restore it until the group agrees on version 2. */
   snapshot(_version: number): Iterable<Uint8Array> {
     return captureState(this.#state);
   }

@@ -16,8 +16,8 @@ export interface Operation {
 export interface OperationType<O extends Operation = Operation> {
   readonly code: number;
   /**
-   * The name of the commands that hold it, `write` for those of version 0.2.0. A later type gets a name of its own. Then members refuse such
-   * commands until all of them know the type.
+   * The name of the commands that hold it: `write` for the operations of version 1, and `write-N` for those that version N adds. The group
+   * rejects such a command until all members know it, so check `CollectionsMember.version` before you send one for an existing API.
    */
   readonly command: string;
   /** The kinds of collections that it fits. */

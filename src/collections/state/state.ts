@@ -47,7 +47,8 @@ export class CollectionsState extends Store {
   }
 
   /** @throws Rejection, with a `Refusal` */
-  apply(write: Write, { position, timeMs }: ApplyContext): WriteAnswer {
+  apply(write: Write, { position, timeMs, version }: ApplyContext): WriteAnswer {
+    this.version = version;
     this.position = position;
     this.timeMs = Math.max(this.timeMs, timeMs);
     this.client = this.clients.hear(write, this.timeMs) ?? this.#meet(write);

@@ -54,6 +54,8 @@ export abstract class Store {
   lockWaiters = 0;
   /** The position of the command that is being applied. */
   position = 0;
+  /** The version that the group had agreed on at the command being applied. At version 1, `apply` must do exactly what 0.2.0 does. */
+  version = 1;
   /** The group's time. */
   timeMs = 0;
   /** Who sent the command that is being applied. */

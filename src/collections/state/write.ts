@@ -1,4 +1,4 @@
-import { LIMITS } from "../../env/index.ts";
+import { assert, LIMITS } from "../../env/index.ts";
 import { UnknownCommand } from "../../groups/index.ts";
 import { type ByteReader, type ByteWriter, DecodeError, type InlineCodec } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
@@ -54,9 +54,17 @@ const NOTE = { key: 0, whole: 1, lease: 2 } as const;
 export class OperationTypes {
   /** By their codes, which are bytes. */
   readonly #types: OperationType[] = [];
+  /** The version that added each type, by its code. */
+  readonly #versions: number[] = [];
 
   constructor(types: readonly OperationType[]) {
-    for (const type of types) this.#types[type.code] = type;
+    for (const type of types) {
+      const match = /^write(?:-([2-9]|[1-9]\d+))?$/.exec(type.command);
+      // Under another name, a new operation could travel as `write` and halt the members that do not know it.
+      assert(match !== null, "a command is named `write` or `write-N`");
+      this.#types[type.code] = type;
+      this.#versions[type.code] = Number(match[1] ?? 1);
+    }
   }
 
   /** The names of the commands that hold these operations, sorted. */
@@ -70,12 +78,9 @@ export class OperationTypes {
 
   /** The name of the command, which tells the members that they need all of its operations. */
   commandOf({ operations }: Write): string {
-    let last = "write";
-    for (const operation of operations) {
-      const { command } = this.of(operation);
-      if (command > last) last = command;
-    }
-    return last;
+    let version = 1;
+    for (const { code } of operations) version = Math.max(version, this.#versions[code] as number);
+    return version === 1 ? "write" : `write-${version}`;
   }
 
   has(code: number): boolean {
