@@ -2,6 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
 import { decoded, encoded, Replicas } from "../../test/collections/replicas.ts";
 import fc from "../../test/property.ts";
+import { SEEDS } from "../../test/seeds.ts";
 import type { ListChange } from "./list.ts";
 import { ListChanges } from "./list-changes.ts";
 import { KIND, type ListCollection, type Operation, type Splice } from "./state/index.ts";
@@ -158,7 +159,7 @@ test("a reader that goes on from its last position misses no item, wherever it s
       for (const value of list) ok(seen.has(value), `${value} was told`);
       if (mirror !== undefined) deepEqual(mirror, list);
     }),
-    { seed: 1, numRuns: 300 },
+    { seed: 1, numRuns: 100 * SEEDS.length },
   );
 });
 

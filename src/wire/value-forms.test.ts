@@ -2,6 +2,7 @@ import { deepStrictEqual, doesNotMatch, equal, ok, throws } from "node:assert/st
 import { describe, it } from "node:test";
 import { runInNewContext } from "node:vm";
 import fc from "../../test/property.ts";
+import { SEEDS } from "../../test/seeds.ts";
 import { LIMITS, MosaikError } from "../env/index.ts";
 import { ByteReader, DecodeError } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
@@ -63,7 +64,7 @@ describe("form 2 of values", () => {
         deepStrictEqual(got, sent);
         deepStrictEqual(encodeMessagePack(got, 2), { bytes, form });
       }),
-      { numRuns: 500 },
+      { numRuns: 170 * SEEDS.length },
     );
   });
 
@@ -93,7 +94,7 @@ describe("form 2 of values", () => {
           throws(() => messagePack.decode(bytes), DecodeError);
         }
       }),
-      { numRuns: 500 },
+      { numRuns: 170 * SEEDS.length },
     );
     deepStrictEqual(seen, new Set([1, 2]));
   });

@@ -112,7 +112,7 @@ export class Nodes {
       ...given
     } = options;
     const { storage = disk?.storage(env) ?? memoryStorageFactory(env), ...rest } = given;
-    const identity = Identity.fromSeed(identitySeed ?? hashBytes(`${name}/${env.random.uint32()}`));
+    const identity = identityOf(identitySeed ?? hashBytes(`${name}/${env.random.uint32()}`));
     this.#names.set(identity.peerId, name);
     const life = { isOver: false };
     this.#lives.set(name, life);
@@ -243,15 +243,27 @@ export class Nodes {
   }
 }
 
+const identities = new Map<string, Identity>();
+
+/** Importing a key is slow, and scenarios with the same seed draw the same keys. */
+function identityOf(seed: Uint8Array): Identity {
+  const key = Buffer.from(seed).toString("hex");
+  const identity = identities.get(key) ?? Identity.fromSeed(seed);
+  identities.set(key, identity);
+  return identity;
+}
+
 /** The time after which a closed network must be quiet. Links may still close, and some timers are not worth cancelling. */
 const QUIET_WITHIN_MS = 30_000;
 
 /**
  * A scenario of whole nodes. All that it started is closed at the end. Then no timer and no connection may be left, so that a real process could
  * exit.
+ *
+ * @param seeds - by default only the first runs; all of them run if `MOSAIK_TEST_SEEDS` is above 1
  */
 export function scenario(title: string, play: (nodes: Nodes) => Promise<void>, seeds: readonly number[] = SEEDS): void {
-  for (const seed of seeds) {
+  for (const seed of SEEDS.length === 1 ? seeds.slice(0, 1) : seeds) {
     test(`${title} (seed ${seed})`, async () => {
       const nodes = new Nodes(seed);
       let endedMs = 0;

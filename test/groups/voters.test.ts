@@ -137,6 +137,8 @@ scenario("leave: by a follower, by the leader, and not by the last", async (node
 /** Resolves as soon as the leader has appended a vote for one of these members, which does not know it yet. @returns the name of the member */
 async function promoted(nodes: Nodes, leader: string, names: readonly string[]): Promise<string> {
   const own = (name: string): Inspected => (nodes.network(name).inspect().groups as Inspected[])[0] as Inspected;
+  // A promotion takes a second (`promoteAfterMs`), and polling this often is slow.
+  await nodes.sleep(900);
   for (;;) {
     const { voters } = own(leader);
     const name = names.find((some) => voters.includes(nodes.network(some).peerId) && own(some).role === "reader");

@@ -10,8 +10,8 @@ export interface Story {
 const told = new Map<string, Story>();
 
 /**
- * Defines a story: certain members, a fault, and what is expected, for a case that is known to be delicate. `npm test` runs each story under
- * one seed and `npm run test:full` under ten. `npm run sim -- --story NAME` runs one under any seed.
+ * Defines a story: certain members, a fault, and what is expected, for a case that is known to be delicate. `npm run test:long` runs each story under
+ * two seeds and `npm run test:full` under ten. `npm run sim -- --story NAME` runs one under any seed.
  */
 export function story(name: string, scenario: StoryScenario, options: { readonly faults?: Faults } = {}): void {
   if (told.has(name)) throw new Error(`there are two stories "${name}"`);

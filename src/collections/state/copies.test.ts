@@ -2,6 +2,7 @@ import { test } from "node:test";
 import { encoded, Replicas } from "../../../test/collections/replicas.ts";
 import { peer } from "../../../test/groups/kit.ts";
 import fc from "../../../test/property.ts";
+import { SEEDS } from "../../../test/seeds.ts";
 import { KIND } from "./collection.ts";
 import { expire, forgetClient, setBound } from "./duties.ts";
 import type { Operation } from "./operation.ts";
@@ -53,6 +54,6 @@ test("a copy that began with a snapshot goes on as one that applied every comman
       }
       replicas.check();
     }),
-    { seed: 1, numRuns: 150 },
+    { seed: 1, numRuns: 50 * SEEDS.length },
   );
 });

@@ -1,6 +1,7 @@
 import { test } from "node:test";
 import { Replicas } from "../../../test/collections/replicas.ts";
 import fc from "../../../test/property.ts";
+import { SEEDS } from "../../../test/seeds.ts";
 import { stayInLine } from "./duties.ts";
 
 test("copies of the state agree on whose turn it is, whatever calls need, and however often they try", () => {
@@ -37,6 +38,6 @@ test("copies of the state agree on whose turn it is, whatever calls need, and ho
       }
       replicas.check();
     }),
-    { seed: 1, numRuns: 300 },
+    { seed: 1, numRuns: 100 * SEEDS.length },
   );
 });

@@ -2,6 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { decoded, encoded, Replicas } from "../../../test/collections/replicas.ts";
 import fc from "../../../test/property.ts";
+import { SEEDS } from "../../../test/seeds.ts";
 import { KIND } from "./collection.ts";
 import { itemBytes } from "./list.ts";
 import type { Splice, TakeItem } from "./list-operations.ts";
@@ -48,7 +49,7 @@ test("a list does what an array does, also after snapshots", () => {
       }
       replicas.check();
     }),
-    { seed: 1, numRuns: 150 },
+    { seed: 1, numRuns: 50 * SEEDS.length },
   );
 });
 

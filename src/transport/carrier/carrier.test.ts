@@ -1,5 +1,6 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { SEEDS } from "../../../test/seeds.ts";
 import { type Env, LIMITS, type Random, VirtualWorld } from "../../env/index.ts";
 import { type Identity, UniqueId } from "../../identity/index.ts";
 import {
@@ -352,7 +353,7 @@ check("a peer that left a stream without an answer is doubted until it is heard"
  * Both sides open, write, pause, end and destroy streams at random. The received bytes must be a beginning of the sent
  * ones, or all of them.
  */
-for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) {
+for (let seed = 1; seed <= 3 * SEEDS.length; seed++) {
   check(`random use (seed ${seed})`, async ({ near, carry, opened, sleep }) => {
     const random = new VirtualWorld({ seed }).random;
     const far = carry();

@@ -2,6 +2,7 @@ import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { runInNewContext } from "node:vm";
 import fc from "../../../../test/property.ts";
+import { SEEDS } from "../../../../test/seeds.ts";
 import { MosaikError } from "../../../env/index.ts";
 import { DecodeError, decodeMessagePack, encodeMessagePack, type ValueForm } from "../../../wire/index.ts";
 import { fromPlainChunks, PlainStateBuilder, plainChunks } from "./plain-chunks.ts";
@@ -59,7 +60,7 @@ describe("a plain state in pieces", () => {
         deepEqual(again.copy, state);
         deepEqual(copy(again.copy).pieces, again.pieces);
       }),
-      { numRuns: 200 },
+      { numRuns: 70 * SEEDS.length },
     );
   });
 

@@ -5,5 +5,5 @@ import "./all.ts";
 import { stories } from "./story.ts";
 
 for (const { name, scenario, faults } of stories()) {
-  test(name, () => simulateStory(scenario, { seeds: SEEDS.length, faults }));
+  test(name, () => simulateStory(scenario, { seeds: 2 * SEEDS.length, faults }));
 }

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { CLOSE } from "../wire/index.ts";
 import { Bench, event, found, range, type TestNode } from "./testing.ts";
 
-/** The number of nodes. The cost grows with its square, so `npm run test:full` sets a larger one with `MOSAIK_TEST_NODES`. */
-const COUNT = Number(process.env.MOSAIK_TEST_NODES ?? 100);
+/** The number of nodes. The default is small enough for CI; `MOSAIK_TEST_NODES=1000` sets a larger one. */
+const COUNT = Number(process.env.MOSAIK_TEST_NODES ?? 200);
 const KNOWN_WITHIN_MS = 8_000;
 /** By this time a killed node has left for all others. */
 const GONE_WITHIN_MS = 15_000;
