@@ -257,6 +257,7 @@ export class FailureWorld {
       groupId: hash("group") as UniqueId,
       networkId: hash("network") as UniqueId,
       logger: silentLogger,
+      problems: { begin: ignore },
       snapshotEveryEntries: 1,
       compatibility: { own: { format: undefined } },
       figures: { turns: new Durations(() => 0) },
