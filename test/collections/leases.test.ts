@@ -26,16 +26,18 @@ async function moveOn(nodes: Nodes, leader: CollectionGroup): Promise<void> {
   await nodes.sleep(12_000);
 }
 
-scenario("a leased key that was deleted stays deleted when its owner catches up by a snapshot", async (nodes) => {
+scenario("an owner that catches up by a snapshot restores its expired key, but not the deleted ones", async (nodes) => {
   const { own, leader, name, others } = await open(nodes);
   await own.collection(Workers).set("w", "active", { leaseMs: 120_000 });
+  for (const key of ["brief", "expired"]) await own.collection(Workers).set(key, "active", { leaseMs: 5_000 });
   nodes.cut([name], others);
-  await leader.collection(Workers).delete("w");
+  for (const key of ["w", "brief"]) await leader.collection(Workers).delete(key);
   await moveOn(nodes, leader);
+  equal(leader.collection(Workers).size, 0);
   nodes.heal();
   await own.sync({ timeoutMs: 20_000 });
-  await nodes.sleep(1_000);
-  deepEqual([snapshotsOf(nodes, name), leader.collection(Workers).get("w")], [1, undefined]);
+  await nodes.sleep(3_000);
+  deepEqual([snapshotsOf(nodes, name), [...leader.collection(Workers).keys()]], [1, ["expired"]]);
 });
 
 scenario("a lease ends when its group starts again, because renewals may be lost", async (nodes) => {

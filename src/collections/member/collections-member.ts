@@ -302,10 +302,11 @@ export class CollectionsMember {
 
   #replace(state: CollectionsState): void {
     const former = this.#state;
+    const isSameHistory = this.#incarnation === this.#o.member.incarnation;
     this.#state = state;
     this.#incarnation = this.#o.member.incarnation;
     if (former !== undefined) former.changes = undefined;
-    this.leases.replace(former, state);
+    this.leases.replace(former, state, isSameHistory);
     if (!this.#isWatched) return;
     state.changes = [];
     this.#watches.replace(former, state);

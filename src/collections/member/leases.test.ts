@@ -30,7 +30,7 @@ function open(t: TestContext) {
     const former = state();
     group.replicas = new Replicas();
     for (const client of clients) group.replicas.write([CLAIM], { client });
-    leases.replace(former, state());
+    leases.replace(former, state(), true);
   };
   const expireLock = (): void => {
     group.replicas.timeMs += REQUEST.leaseMs;

@@ -136,9 +136,9 @@ export class Leases {
     }
   }
 
-  /** Learns from a state that replaced another one. */
-  replace(former: CollectionsState | undefined, state: CollectionsState): void {
-    state.ownKeys = OwnKeys.of(state, this.#o.client, former);
+  /** Learns from a state that replaced another one. @param isSameHistory - false if the group has started again since `former` */
+  replace(former: CollectionsState | undefined, state: CollectionsState, isSameHistory: boolean): void {
+    state.ownKeys = OwnKeys.of(state, this.#o.client, former, isSameHistory);
     for (const claim of [...this.#claims.values()]) {
       const found = this.#found(claim, state);
       if (found !== undefined || claim.isKnown) this.#update(claim, found);

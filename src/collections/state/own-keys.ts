@@ -3,11 +3,13 @@ import { ShortestTime } from "../shortest-time.ts";
 import type { Kind } from "./collection.ts";
 import { textOfKey } from "./key-map.ts";
 import { KeyedCollection, type StoredEntry } from "./keyed.ts";
-import type { Touch } from "./keyed-operations.ts";
+import { type Lapses, TOUCH } from "./lapses.ts";
 import type { EndKey, PutAgain } from "./leased-key-operations.ts";
 import type { Lifetime } from "./lifetimes.ts";
 import type { Operation } from "./operation.ts";
 import type { Store } from "./store.ts";
+
+type OwnedState = Store & { readonly ownKeys: OwnKeys | undefined; readonly lapses: Lapses };
 
 /** A key that lives as long as this process. */
 interface OwnKey {
@@ -35,24 +37,22 @@ export class OwnKeys {
   }
 
   /**
-   * Finds the keys in a state that replaced another one. A key that is missing there was deleted, unless its lease can have run out between the two,
-   * or the group has started again without it.
+   * Finds the keys in a state that replaced another one, and decides which of the missing ones to write again.
+   *
+   * @param isSameHistory - false if the group has started again since `former`
    */
-  static of(
-    state: Store,
-    client: number,
-    former: (Store & { readonly ownKeys: OwnKeys | undefined }) | undefined,
-  ): OwnKeys {
+  static of(state: OwnedState, client: number, former: OwnedState | undefined, isSameHistory: boolean): OwnKeys {
     const found = new OwnKeys(client);
-    // Whoever never had a lease needs no search.
+    // A client that never had a lease needs no search.
     const isRemembered = (state.clients.get(client)?.leaseMsMax ?? 0) > 0;
     if (isRemembered) found.#search(state);
-    const silentMs = state.timeMs - (former?.clients.heardMs(client) ?? 0);
-    for (const own of former?.ownKeys === undefined ? [] : former.ownKeys.#keys.values()) {
-      const { collection, key, leaseMs } = own;
+    if (former?.ownKeys === undefined) return found;
+    const areAllLost = !isSameHistory && !isRemembered;
+    for (const own of former.ownKeys.#keys.values()) {
+      const { collection, key } = own;
       if (entryIn(state, collection, key) !== undefined) continue;
       const lapsed = own.lapsed ?? entryIn(former, collection, key);
-      if (lapsed !== undefined && (!isRemembered || own.lapsed !== undefined || silentMs >= leaseMs))
+      if (lapsed !== undefined && (areAllLost || mayHaveLapsed(own, client, former, state)))
         found.#add({ ...own, lapsed });
     }
     return found;
@@ -129,8 +129,18 @@ export class OwnKeys {
   }
 }
 
-/** It changes no value, and finds none after a lapse. */
-const TOUCH: Touch["code"] = 5;
+/** False if a key that is missing from `state` was certainly deleted since `former`, before or after its lease ran out. */
+function mayHaveLapsed(
+  { collection, key, leaseMs, lapsed }: OwnKey,
+  client: number,
+  former: OwnedState,
+  state: OwnedState,
+): boolean {
+  if (lapsed === undefined && state.timeMs - former.clients.heardMs(client) < leaseMs) return false;
+  const earliest = lapsed === undefined ? former.position + 1 : (former.lapses.find(collection, key)?.position ?? 0);
+  const { completeFrom = Number.POSITIVE_INFINITY } = state.lapses;
+  return earliest < completeFrom || state.lapses.find(collection, key)?.client === client;
+}
 
 function entryIn(store: Store | undefined, collection: string, key: Key): StoredEntry | undefined {
   const found = store?.find(collection);

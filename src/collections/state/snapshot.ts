@@ -7,13 +7,14 @@ import type { Answers, KeptOutcome } from "./answers.ts";
 import type { Client } from "./clients.ts";
 import { type Collection, KIND_TEXT, type Kind } from "./collection.ts";
 import { newCollection } from "./kinds.ts";
+import { captureLapses, readLapses } from "./lapses.ts";
 import type { PlaceInLine } from "./line.ts";
 import { hasRoom, noRoom, type Room } from "./room.ts";
 import { CollectionsState } from "./state.ts";
 import type { OperationTypes } from "./write.ts";
 
 // A snapshot is a sequence of parts. Each begins with its type.
-const PART = { facts: 0, items: 1, client: 2, place: 3 } as const;
+const PART = { facts: 0, items: 1, client: 2, place: 3, lapses: 4 } as const;
 const PART_BYTES = 64 * 1024;
 
 /**
@@ -25,6 +26,7 @@ export function captureState(state: CollectionsState): Iterable<Uint8Array> {
   const bounds = [...state.bounds];
   const clients = [...state.clients.all].map((client) => ({ ...client, answers: client.answers.items() }));
   const places = [...state.line.all].map((place) => ({ ...place }));
+  const lapses = captureLapses(state.lapses, PART.lapses, PART_BYTES);
   const collections = [...state.all].map((collection) => ({
     collection,
     changedAt: collection.changedAt,
@@ -37,6 +39,7 @@ export function captureState(state: CollectionsState): Iterable<Uint8Array> {
     yield writer.finish();
     for (const client of clients) yield* encodeClient(writer, client);
     for (const place of places) yield writePlace(writer, place);
+    yield* lapses;
     for (const { collection, changedAt, items } of collections)
       yield* encodeItems(writer, collection, changedAt, items);
   })();
@@ -91,6 +94,7 @@ function readPart(reader: ByteReader, state: CollectionsState, room: Room | unde
   if (type === PART.facts) readFacts(reader, state, room);
   else if (type === PART.client) readClient(reader, state.clients);
   else if (type === PART.place) state.line.add(readPlace(reader));
+  else if (type === PART.lapses) readLapses(reader, state.lapses);
   else if (type === PART.items) readItems(reader, state);
   else throw new DecodeError("a part of a snapshot of an unknown type");
 }

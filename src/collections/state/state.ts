@@ -6,6 +6,7 @@ import { type Client, Clients } from "./clients.ts";
 import type { Collection, Kind } from "./collection.ts";
 import { KeyedCollection, type StoredEntry } from "./keyed.ts";
 import { removeIfDue } from "./keyed-operations.ts";
+import { Lapses } from "./lapses.ts";
 import type { Lifetime } from "./lifetimes.ts";
 import { Line, type Needs } from "./line.ts";
 import { LockCollection } from "./locks.ts";
@@ -23,6 +24,7 @@ import type { Note, OperationTypes, Write, WriteAnswer } from "./write.ts";
 export class CollectionsState extends Store {
   readonly clients = new Clients();
   readonly line = new Line();
+  readonly lapses = new Lapses();
   readonly schedule = new Schedule((item) => this.#dueOf(item));
   readonly #bounds = new Map<PeerId, number>();
   #bytesMax = Number.POSITIVE_INFINITY;
@@ -50,6 +52,7 @@ export class CollectionsState extends Store {
   apply(write: Write, { position, timeMs, version }: ApplyContext): WriteAnswer {
     this.version = version;
     this.position = position;
+    if (version >= 2) this.lapses.completeFrom ??= position;
     this.timeMs = Math.max(this.timeMs, timeMs);
     this.client = this.clients.hear(write, this.timeMs) ?? this.#meet(write);
     const { answers } = this.client;
@@ -87,6 +90,7 @@ export class CollectionsState extends Store {
       const type = this.#types.of(operation);
       if (this.ownKeys?.hasLapsed === true && type.isDuty !== true)
         this.ownKeys.onWrite(operation, type.keyOf(operation));
+      if (this.lapses.size > 0 && type.isDuty !== true) this.lapses.onWrite(operation, type.keyOf(operation));
       answer = type.apply(this, operation);
     }
     return answer;
@@ -136,6 +140,7 @@ export class CollectionsState extends Store {
     if (collection.size === 0) this.drop(name);
     if (after === undefined && collection instanceof KeyedCollection) {
       this.ownKeys?.onRemoved(name, before as StoredEntry, isExpired);
+      if (isExpired) this.lapses.onExpired(name, before as StoredEntry, this.position);
     }
     this.changes?.push({ collection: name, kind, position: this.position, before, after, isExpired, index });
   }
