@@ -20,6 +20,7 @@ export {
   type Key,
   type KeyOptions,
   type Lease,
+  type LeaseOptions,
   type Lifetime,
   type ListChange,
   type Locks,

@@ -219,7 +219,7 @@ export class Node {
       events: this.#events,
       onJoined: (joined) => this.#metrics.addGroup(joined),
     });
-    this.#collections = this.#makeCollections(env, identity.peerId);
+    this.#collections = this.#makeCollections(env, identity.peerId, logger);
     this.#metrics = this.#makeMetrics(name, options);
     this.#operatorDesk = this.#makeOperatorDesk(logger);
     if (options.inspection) this.#offerInspection(options);
@@ -258,9 +258,10 @@ export class Node {
     });
   }
 
-  #makeCollections(env: Env, selfId: PeerId): CollectionsRegistry {
+  #makeCollections(env: Env, selfId: PeerId, logger: Logger): CollectionsRegistry {
     return new CollectionsRegistry({
       env,
+      logger,
       groups: this.#groups,
       selfId,
       problems: this.#problems,

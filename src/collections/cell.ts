@@ -1,10 +1,9 @@
 import type { Subscription, Wait } from "../env/index.ts";
-import type { Deadline } from "../groups/index.ts";
-import { type CollectionDefinition, defineCollection } from "./definition.ts";
+import { type CollectionDefinition, defineCollection, unknownIn } from "./definition.ts";
 import { Entries } from "./entries.ts";
 import type { MapEntry } from "./map.ts";
 import type { Access } from "./member/access.ts";
-import type { Lifetime, ValueOptions, WriteOptions, Written } from "./options.ts";
+import type { LeaseOptions, Lifetime, ValueOptions, WriteOptions, Written } from "./options.ts";
 import { KIND } from "./state/index.ts";
 import { Values } from "./values.ts";
 
@@ -17,7 +16,7 @@ export interface Cell<V, In = V> {
   set(value: In, options?: WriteOptions & Lifetime): Written;
   delete(options?: WriteOptions): Written;
   /** As `update` of a map. */
-  update<R extends In | undefined>(next: (now: V | undefined) => R, options?: Deadline & Lifetime): Written<R>;
+  update<R extends In | undefined>(next: (now: V | undefined) => R, options?: WriteOptions & Lifetime): Written<R>;
   /** The value as it is now, then after each change. `undefined`: there is none. A slow reader may get the last alone. */
   watch(options?: Wait): Subscription<V | undefined>;
 }
@@ -28,7 +27,7 @@ export interface Once<V, In = V> {
   /** The value, once there is one. */
   value(options?: Wait): Promise<V>;
   /** `false`: another value was first. */
-  set(value: In, options?: Deadline): Written;
+  set(value: In, options?: LeaseOptions): Written;
 }
 
 /** Describes a single value, for `collection()` of a group. @throws `bad-option` */
@@ -40,6 +39,7 @@ export function defineCell<V, In = V>(
   const parts = { name, kind: KIND.cell, values };
   return defineCollection(name, {
     kind: KIND.cell,
+    ignored: unknownIn(options, ["schema", "codec"]),
     view: (access) => new CellView(access, new Entries(access, parts), values),
   });
 }
@@ -53,6 +53,7 @@ export function defineOnce<V, In = V>(
   const parts = { name, kind: KIND.once, values };
   return defineCollection(name, {
     kind: KIND.once,
+    ignored: unknownIn(options, ["schema", "codec"]),
     view: (access) => new OnceView(access, new Entries(access, parts), values),
   });
 }
@@ -81,8 +82,8 @@ class OnceView<V, In> implements Once<V, In> {
     return this.values.decode(stored.value);
   }
 
-  set(value: In, options: Deadline = {}): Written {
-    return this.entries.put(ONLY, value, { ...options, ifPosition: 0 });
+  set(value: In, options: LeaseOptions = {}): Written {
+    return this.entries.putOnce(ONLY, value, options);
   }
 }
 
@@ -109,7 +110,7 @@ class CellView<V, In> extends OnceView<V, In> implements Cell<V, In> {
     return this.entries.delete(ONLY, options);
   }
 
-  update<R extends In | undefined>(next: (now: V | undefined) => R, options: Deadline & Lifetime = {}): Written<R> {
+  update<R extends In | undefined>(next: (now: V | undefined) => R, options: WriteOptions & Lifetime = {}): Written<R> {
     return this.entries.update(ONLY, next, options);
   }
 

@@ -1,4 +1,4 @@
-import { badOption, type Env, kindOf, mosaikError, type Options, type Problems } from "../env/index.ts";
+import { badOption, type Env, kindOf, type Logger, mosaikError, type Options, type Problems } from "../env/index.ts";
 import type { Group, GroupRegistry, JoinedMember, OpenOptions, RoleOptions } from "../groups/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import { type Content, type ContentRequest, readContent } from "./content.ts";
@@ -53,6 +53,7 @@ interface Shared {
 
 export interface CollectionsContext {
   readonly env: Env;
+  readonly logger: Logger;
   readonly groups: GroupRegistry;
   readonly selfId: PeerId;
   readonly problems: Problems;
@@ -141,7 +142,7 @@ export class CollectionsRegistry implements Collections {
     member.roles.isUpkeep = (command) => isUpkeep(command as Write);
     member.proposer.mayUseReserve = (command) => isUrgent(command as Write);
     const mayWrite = (): boolean => member.roles.admits("write", selfId);
-    const own = new CollectionsMember({ env, member, group, selfId, mayWrite });
+    const own = new CollectionsMember({ env, member, group, selfId, mayWrite, logger: this.#o.logger });
     const bounds = new Bounds({
       env,
       group: group.name,

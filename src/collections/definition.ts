@@ -12,6 +12,8 @@ export interface CollectionDefinition<Collection> {
 
 interface Parts<Collection> {
   readonly kind: Kind;
+  /** Unknown options of the definition. They are logged when it is opened, because only a node has a logger. */
+  readonly ignored?: readonly string[];
   /** Makes a view of the collection in one group, or in a transaction. */
   readonly view: (access: Access) => Collection;
 }
@@ -25,6 +27,10 @@ export function defineCollection<Collection>(name: string, parts: Parts<Collecti
   const definition: CollectionDefinition<Collection> = { name };
   Object.defineProperty(definition, PARTS, { value: parts, enumerable: false });
   return Object.freeze(definition);
+}
+
+export function unknownIn(options: object, known: readonly string[]): readonly string[] {
+  return Object.keys(options).filter((name) => !known.includes(name) && Reflect.get(options, name) !== undefined);
 }
 
 /** What made a view, so that a transaction can make one of its own. */
@@ -48,6 +54,7 @@ export function openCollection<C>(
   if (options !== undefined) checkFields(options, "options", ["readOnly"]);
   // Finds out whether the collection is of another kind.
   if (access.isReady) access.checkKind(definition.name, parts.kind);
+  for (const option of parts.ignored ?? []) access.logIgnored(`define…("${definition.name}")`, option);
   const view = parts.view(access);
   ORIGINS.set(view, { parts, owner: access.owner });
   return options?.readOnly === true ? (readsOf(view) as C) : view;

@@ -1,21 +1,61 @@
 import { badOption, checkNotPromise, type Subscription } from "../env/index.ts";
-import type { Deadline } from "../groups/index.ts";
 import type { Schema } from "../wire/index.ts";
 import { type EntryChange, EntryChanges, type GapMark } from "./entry-changes.ts";
 import { type Key, parseKey } from "./keys.ts";
 import type { Access, Request } from "./member/access.ts";
+import { conditionFailed, withRefusalErrors } from "./member/refusals.ts";
 import {
-  checkWriteOptions,
+  type LeaseOptions,
   type Lifetime,
   lifetimeOf,
-  notesOf,
   type WatchOptions,
   type WriteOptions,
   type Written,
 } from "./options.ts";
 import { sendMany } from "./send-many.ts";
-import type { KeyedCollection, Kind, LifetimeChange, Operation, Put, StoredEntry } from "./state/index.ts";
+import {
+  checkSum,
+  type KeyedCollection,
+  KIND,
+  type Kind,
+  type LifetimeChange,
+  type Note,
+  type Operation,
+  type Put,
+  type StoredEntry,
+} from "./state/index.ts";
 import type { Values } from "./values.ts";
+import {
+  ALL_OPTIONS,
+  asBoolean,
+  asNumber,
+  CONDITIONAL,
+  checkOptions,
+  failing,
+  ifPositionOf,
+  LEASED,
+  LIFETIME,
+  leaseNotesOf,
+  type Method,
+  OR_FALSE,
+  write,
+  writeComputed,
+} from "./writes.ts";
+
+const KEYED = { takes: ALL_OPTIONS, spelling: ALL_OPTIONS };
+const METHOD = {
+  set: { ...KEYED, name: "set" },
+  add: { ...KEYED, name: "add" },
+  setOnce: { name: "set", takes: ALL_OPTIONS },
+  delete: { ...KEYED, name: "delete", takes: CONDITIONAL, tolerates: LIFETIME },
+  clear: { name: "clear", takes: LEASED, tolerates: LIFETIME },
+  touch: { ...KEYED, name: "touch" },
+  increment: { ...KEYED, name: "increment" },
+  update: { ...KEYED, name: "update" },
+  setMany: { name: "setMany", takes: [...LEASED, ...LIFETIME] },
+  addMany: { name: "addMany", takes: [...LEASED, ...LIFETIME] },
+  watch: { name: "watch", takes: ["signal", "initial", "where"], tolerates: ALL_OPTIONS },
+} satisfies Record<string, Method>;
 
 export interface EntriesParts<K, V, In> {
   readonly name: string;
@@ -41,88 +81,143 @@ export class Entries<K extends Key, V, In> {
   }
 
   get(key: K): StoredEntry | undefined {
-    const { name, kind } = this.#parts;
-    const checked = this.#checked(key);
-    return (this.#access.read(name, kind, checked) as KeyedCollection | undefined)?.entries.get(checked);
+    return this.#stored(this.#checked(key));
   }
 
   put(key: K, value: In, options: WriteOptions & Lifetime): Written {
-    return this.#write(key, options, (checked) => this.#put(checked, value, lifetimeOf(options)), [value]);
+    return write(this.#access, this.#parts.kind === KIND.set ? METHOD.add : METHOD.set, options, () => ({
+      operation: this.#put(this.#checked(key), value, lifetimeOf(options)),
+      resultOf: asBoolean,
+      otherwise: OR_FALSE,
+      values: [value],
+    }));
+  }
+
+  /** Writes a key only if it is absent. */
+  putOnce(key: K, value: In, options: LeaseOptions & Lifetime): Written {
+    return write(this.#access, METHOD.setOnce, { ...options, ifPosition: 0 }, () => {
+      if (ifPositionOf(options ?? {})) throw badOption("ifPosition", "is not supported by a value that is set once");
+      const operation = this.#put(this.#checked(key), value, lifetimeOf(options ?? {}));
+      return { operation, resultOf: asBoolean, otherwise: OR_FALSE, values: [value] };
+    });
   }
 
   delete(key: K, options: WriteOptions): Written {
-    return this.#write(key, options, (checked) => this.#operation(2, { key: checked }));
+    return write(this.#access, METHOD.delete, options, () => ({
+      operation: this.#operation(2, { key: this.#checked(key) }),
+      resultOf: asBoolean,
+      otherwise: OR_FALSE,
+    }));
   }
 
-  clear(options: Deadline): Written<void> {
-    return this.#access.write(() => ({ operations: [this.#operation(3, {})], resultOf: () => undefined }), options);
+  clear(options: LeaseOptions): Written<void> {
+    return write(this.#access, METHOD.clear, options, () => ({
+      operation: this.#operation(3, {}),
+      resultOf: () => undefined,
+    }));
   }
 
-  touch(key: K, options: Deadline & Lifetime): Written {
-    return this.#write(key, options, (checked) => {
-      return this.#operation(5, { key: checked, lifetime: lifetimeOf(options) });
-    });
+  touch(key: K, options: WriteOptions & Lifetime): Written {
+    return write(this.#access, METHOD.touch, options, () => ({
+      operation: this.#operation(5, { key: this.#checked(key), lifetime: lifetimeOf(options) }),
+      resultOf: asBoolean,
+      otherwise: OR_FALSE,
+    }));
   }
 
   /** @throws `bad-option` if the program encodes the numbers itself, since the group could not add to them */
   add(key: K, by: number, options: WriteOptions & Lifetime): Written<number> {
-    return this.#access.write(() => {
-      checkWriteOptions(options);
-      if (!this.#parts.values.arePlain)
-        throw badOption("codec", "hides the numbers from the group, which has to add to them");
-      if (!Number.isFinite(by)) throw badOption("by", `must be a number, and is ${by}`);
-      const checked = this.#checked(key);
-      return {
-        operations: [this.#operation(4, { key: checked, by, lifetime: lifetimeOf(options) })],
-        notes: notesOf(options, this.#parts.name, checked),
-        resultOf: (answer) => answer as number,
-        otherwise: { result: Number.NaN },
-      };
-    }, options);
+    if (this.#parts.values.hasSchema) return this.#addValidated(key, by, options);
+    return write(this.#access, METHOD.increment, options, () => ({
+      operation: this.#operation(4, { by: this.#addend(by), key: this.#checked(key), lifetime: lifetimeOf(options) }),
+      resultOf: asNumber,
+      otherwise: OR_NAN,
+    }));
   }
 
-  update<R extends In | undefined>(key: K, next: (now: V | undefined) => R, options: Deadline & Lifetime): Written<R> {
-    return this.#access.write(() => {
-      checkWriteOptions(options);
-      const { name, values } = this.#parts;
-      const entry = this.get(key);
-      const result = checkNotPromise("next", next(entry && values.decode(entry.value))) as R;
+  /** Only this process has the schema, so it computes the sum itself, as `update` does. */
+  #addValidated(key: K, by: number, options: WriteOptions & Lifetime): Written<number> {
+    const { name, values } = this.#parts;
+    return writeComputed(this.#access, METHOD.increment, options, () => {
+      this.#addend(by);
+      const [checked, lifetime] = [this.#checked(key), lifetimeOf(options)];
+      const compute = this.#computed(checked, options, (entry, notes): Request<number> => {
+        try {
+          const sum = withRefusalErrors(name, () => checkSum(entry?.value, by));
+          const operation = this.#put(checked, sum as In, entry === undefined ? lifetime : "kept");
+          return { operations: [operation], notes, resultOf: () => values.decode(operation.value) as number };
+        } catch (error) {
+          return failing(notes, error);
+        }
+      });
+      // `increment` may be called before this member is online. The key then counts as absent, and a conflict corrects that.
+      return () => ({ ...compute(this.#access.isReady ? this.#stored(checked) : undefined), otherwise: OR_NAN });
+    });
+  }
+
+  update<R extends In | undefined>(
+    key: K,
+    next: (now: V | undefined) => R,
+    options: WriteOptions & Lifetime,
+  ): Written<R> {
+    return writeComputed(this.#access, METHOD.update, options, () => {
       const checked = this.#checked(key);
-      const lifetime = options.ttlMs === undefined && options.leaseMs === undefined ? "kept" : lifetimeOf(options);
-      return {
-        operations: [
+      const lifetime = lifetimeOf(options) ?? "kept";
+      const compute = this.#computed(checked, options, (entry, notes): Request<R> => {
+        const result = checkNotPromise("next", next(entry && this.#parts.values.decode(entry.value))) as R;
+        const operation =
           result === undefined
             ? this.#operation(2, { key: checked })
-            : this.#put(checked, result as Exclude<R, undefined>, lifetime),
-        ],
-        notes: [{ type: "key", collection: name, key: checked, position: entry?.position ?? 0 }],
-        resultOf: () => result,
-        values: [result],
-      };
-    }, options);
+            : this.#put(checked, result as Exclude<R, undefined>, lifetime);
+        return { operations: [operation], notes, resultOf: () => result, values: [result] };
+      });
+      return () => compute(this.#stored(checked));
+    });
   }
 
-  /** Sends many entries, in commands of a fair size, so that others have their turn between them. */
-  putMany(
-    entries: Iterable<readonly [K, In]> | AsyncIterable<readonly [K, In]>,
-    options: Deadline & Lifetime,
+  /** Adds the conditions to a write that depends on the present entry. */
+  #computed<R>(
+    key: Key,
+    options: WriteOptions,
+    requestOf: (entry: StoredEntry | undefined, notes: readonly Note[]) => Request<R>,
+  ): (entry: StoredEntry | undefined) => Request<R> {
+    const { name: collection } = this.#parts;
+    const [ifPosition, leases] = [ifPositionOf(options), leaseNotesOf(this.#access, options)];
+    return (entry) => {
+      const position = entry?.position ?? 0;
+      const notes: Note[] = [...leases, { type: "key", collection, key, position }];
+      return (ifPosition ?? position) === position
+        ? requestOf(entry, notes)
+        : failing(notes, conditionFailed(collection));
+    };
+  }
+
+  /** Sends many entries in several commands, so that other writes get through in between. */
+  putMany<T>(
+    items: Iterable<T> | AsyncIterable<T>,
+    options: LeaseOptions & Lifetime,
+    entryOf: (item: T) => readonly [K, In],
   ): Written<void> {
-    this.#access.assertAlone("setMany");
-    const sending = sendMany(this.#access, entries, options, ([key, value]) => {
-      const operation = this.#put(this.#checked(key), value, lifetimeOf(options));
-      return { operation, bytes: operation.value.length + String(operation.key).length * 3 };
-    });
-    const written = sending.then(({ position }) => ({ position, result: undefined }));
-    return this.#access.allowUnhandled(written, options);
+    const method = this.#parts.kind === KIND.set ? METHOD.addMany : METHOD.setMany;
+    const prepare = () => {
+      const lifetime = lifetimeOf(options);
+      return (item: T): Put => {
+        const [key, value] = entryOf(item);
+        return this.#put(this.#checked(key), value, lifetime);
+      };
+    };
+    return sendMany(this.#access, method, items, options, prepare, () => undefined);
   }
 
   /** @param first - an event that comes before all others */
   watch<T>(
-    { initial, where, signal }: WatchOptions<K>,
+    options: WatchOptions<K>,
     eventOf: (change: EntryChange, mark: GapMark | undefined) => T,
     first?: EntryChange,
   ): Subscription<T> {
     const { name, kind } = this.#parts;
+    checkOptions(this.#access, METHOD.watch, options);
+    const { initial, where, signal } = options;
     const isWanted = where === undefined ? () => true : (key: Key) => where(key as K);
     // Also finds out whether this member may answer yet.
     const now = this.#access.read(name, kind);
@@ -132,17 +227,16 @@ export class Entries<K extends Key, V, In> {
     return this.#access.watch(name, changes, { signal });
   }
 
-  /** The request is made once, since the program may change its value while the call waits for its turn. */
-  #write(key: K, options: WriteOptions, operationOf: (key: Key) => Operation, values?: readonly unknown[]): Written {
-    let request: Request<boolean> | undefined;
-    return this.#access.write(() => {
-      if (request !== undefined) return request;
-      checkWriteOptions(options);
-      const checked = this.#checked(key);
-      const notes = notesOf(options, this.#parts.name, checked);
-      request = { operations: [operationOf(checked)], notes, resultOf: asItIs, otherwise: UNCHANGED, values };
-      return request;
-    }, options);
+  #stored(key: Key): StoredEntry | undefined {
+    const { name, kind } = this.#parts;
+    return (this.#access.read(name, kind, key) as KeyedCollection | undefined)?.entries.get(key);
+  }
+
+  #addend(by: number): number {
+    if (!this.#parts.values.arePlain)
+      throw badOption("codec", "hides the numbers from the group, which has to add to them");
+    if (!Number.isFinite(by)) throw badOption("by", `must be a number, and is ${by}`);
+    return by;
   }
 
   #put(key: Key, value: In, lifetime: LifetimeChange): Put {
@@ -160,7 +254,6 @@ export class Entries<K extends Key, V, In> {
   }
 }
 
-const UNCHANGED = { result: false };
-const asItIs = (answer: unknown): boolean => answer as boolean;
+const OR_NAN = { result: Number.NaN };
 
 const NONE: KeyedCollection["entries"] = new Map();

@@ -1,7 +1,6 @@
 import {
   allowUnhandled,
   bindMethods,
-  checkCallOptions,
   checkSynchronous,
   checkWait,
   type MosaikError,
@@ -16,7 +15,7 @@ import type { Deadline, Group, GroupWhen, NotAsync } from "../groups/index.ts";
 import { type CollectionDefinition, openCollection } from "./definition.ts";
 import type { Access } from "./member/access.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";
-import type { Written } from "./options.ts";
+import type { LeaseOptions, Written } from "./options.ts";
 import type { ReadsOf } from "./read-only.ts";
 import type { CollectionsMachine } from "./state/index.ts";
 import { type On, transact } from "./transaction.ts";
@@ -48,17 +47,16 @@ export interface CollectionGroup
    * with that error.
    *
    * @throws the errors of `Group.execute`
-   * @throws `lease-lost`: a write needed a lease that is over
+   * @throws `lease-lost`: the transaction or one of its writes needed a lease that is over
+   * @throws `condition-failed`: an `ifPosition` did not match, or a `defineOnce` value was already set. Nothing is written
    */
-  transaction<R extends NotAsync>(run: (on: On) => R, options?: Deadline): Written<R>;
+  transaction<R extends NotAsync>(run: (on: On) => R, options?: LeaseOptions): Written<R>;
   /**
    * `matches` calls `condition` now and after each change, until it returns true. A barrier is
    * `when.matches(() => arrived.size >= 3)`.
    */
   readonly when: GroupWhen & { matches(condition: () => boolean, options?: Wait): Promise<void> };
 }
-
-const CALL = ["signal", "timeoutMs"];
 
 /** @param release - called when the handle closes. Resolves once what it shares with other handles is closed, if it was the last one */
 export function collectionGroup(
@@ -139,14 +137,9 @@ class Handle implements CollectionGroup {
     return this.#access.allowUnhandled(read, options);
   }
 
-  transaction<R extends NotAsync>(run: (on: On) => R, options: Deadline = {}): Written<R> {
+  transaction<R extends NotAsync>(run: (on: On) => R, options: LeaseOptions = {}): Written<R> {
     this.#member.assertAlone("transaction");
-    const work = async (): Written<R> => {
-      checkCallOptions(options, CALL);
-      checkSynchronous("run", run);
-      return transact(this.#member, this.#access, run, options);
-    };
-    return this.#access.allowUnhandled(work(), options);
+    return transact(this.#member, this.#access, run, options);
   }
 
   outcomeOf(receipt: Receipt, options?: Deadline): ReturnType<Group["outcomeOf"]> {

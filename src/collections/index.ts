@@ -14,7 +14,15 @@ export { defineList, type ListChange, type ReplicatedList } from "./list.ts";
 export { defineLocks, type Locks } from "./locks.ts";
 export { defineMap, type MapChange, type MapEntry, type ReplicatedMap } from "./map.ts";
 export { CollectionsMember } from "./member/collections-member.ts";
-export type { KeyOptions, Lifetime, ValueOptions, WatchOptions, WriteOptions, Written } from "./options.ts";
+export type {
+  KeyOptions,
+  LeaseOptions,
+  Lifetime,
+  ValueOptions,
+  WatchOptions,
+  WriteOptions,
+  Written,
+} from "./options.ts";
 export { definePriorityQueue, type PriorityQueue, type Range, type Ranked } from "./priority-queue.ts";
 export type { ReadsOf } from "./read-only.ts";
 export { defineSet, type ReplicatedSet, type SetChange } from "./set.ts";

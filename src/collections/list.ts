@@ -1,9 +1,9 @@
-import { badOption, checkCallOptions, kindOf, type Options, type Subscription, type Wait } from "../env/index.ts";
+import { badOption, kindOf, type Options, type Subscription, type Wait } from "../env/index.ts";
 import type { Deadline, Reset } from "../groups/index.ts";
-import { type CollectionDefinition, defineCollection } from "./definition.ts";
+import { type CollectionDefinition, defineCollection, unknownIn } from "./definition.ts";
 import { ListChanges } from "./list-changes.ts";
-import type { Access, Request } from "./member/access.ts";
-import { notesOf, type ValueOptions, type WriteOptions, type Written } from "./options.ts";
+import type { Access } from "./member/access.ts";
+import type { LeaseOptions, ValueOptions, WriteOptions, Written } from "./options.ts";
 import { sendMany } from "./send-many.ts";
 import {
   KIND,
@@ -15,6 +15,17 @@ import {
   type WriteAnswer,
 } from "./state/index.ts";
 import { Values } from "./values.ts";
+import {
+  ALL_OPTIONS,
+  asNumber,
+  CONDITIONAL,
+  checkOptions,
+  DEADLINE,
+  LEASED,
+  type Method,
+  OR_FALSE,
+  write,
+} from "./writes.ts";
 
 /**
  * An item that was inserted into a list, or deleted from it. `index` is its place at that moment.
@@ -38,13 +49,13 @@ export interface ReplicatedList<V, In = V> extends Iterable<V> {
    */
   readonly changedAt: number;
   /** Appends a value. Gives the new length. */
-  push(value: In, options?: Deadline): Written<number>;
+  push(value: In, options?: LeaseOptions): Written<number>;
   /** Appends many values, or endless ones, in order and in pieces. For all at once, use `splice` or a `transaction`. */
-  pushMany(values: Iterable<In> | AsyncIterable<In>, options?: Wait): Written<number>;
+  pushMany(values: Iterable<In> | AsyncIterable<In>, options?: LeaseOptions): Written<number>;
   /** Takes the last value. Nobody else gets it. `undefined`: the list is empty. */
-  pop(options?: Deadline): Written<V | undefined>;
+  pop(options?: LeaseOptions): Written<V | undefined>;
   /** Takes the first value. Nobody else gets it. `undefined`: the list is empty. */
-  shift(options?: Deadline): Written<V | undefined>;
+  shift(options?: LeaseOptions): Written<V | undefined>;
   /**
    * Removes and inserts values, as `splice` of an array. Gives what was removed.
    *
@@ -85,8 +96,21 @@ export function defineList<V, In = V>(
   }
   const values = new Values(name, options.schema, options.codec);
   const parts = { name, values, lengthMax: maxLength ?? 0 };
-  return defineCollection(name, { kind: KIND.list, view: (access) => new ListView(access, parts) });
+  return defineCollection(name, {
+    kind: KIND.list,
+    ignored: unknownIn(options, ["schema", "codec", "maxLength"]),
+    view: (access) => new ListView(access, parts),
+  });
 }
+
+const METHOD = {
+  push: { name: "push", takes: LEASED, spelling: DEADLINE },
+  pushMany: { name: "pushMany", takes: LEASED },
+  pop: { name: "pop", takes: LEASED, spelling: DEADLINE },
+  shift: { name: "shift", takes: LEASED, spelling: DEADLINE },
+  splice: { name: "splice", takes: CONDITIONAL, spelling: CONDITIONAL },
+  watch: { name: "watch", takes: ["signal", "since"], spelling: ["signal", "since"], tolerates: ALL_OPTIONS },
+} satisfies Record<string, Method>;
 
 interface ListParts<V, In> {
   readonly name: string;
@@ -123,33 +147,25 @@ class ListView<V, In> implements ReplicatedList<V, In> {
     for (const { value } of this.#list?.sequence ?? []) yield this.#parts.values.decode(value);
   }
 
-  push(value: In, options: Deadline = {}): Written<number> {
-    return this.#write(options, CALL, () => ({
-      operations: [this.#push(value)],
+  push(value: In, options: LeaseOptions = {}): Written<number> {
+    return write(this.#access, METHOD.push, options, () => ({
+      operation: this.#push(value),
       values: [value],
-      resultOf: (answer) => answer as number,
+      resultOf: asNumber,
     }));
   }
 
-  pushMany(values: Iterable<In> | AsyncIterable<In>, options: Wait = {}): Written<number> {
-    this.#access.assertAlone("pushMany");
-    const sent = sendMany(this.#access, values, options, (value) => {
-      const operation = this.#push(value);
-      return { operation, bytes: operation.value.length };
-    });
-    // Without any value there was no command.
-    const written = sent.then(({ position, result }) => ({
-      position,
-      result: Number(result === true ? this.length : result),
-    }));
-    return this.#access.allowUnhandled(written, options);
+  pushMany(values: Iterable<In> | AsyncIterable<In>, options: LeaseOptions = {}): Written<number> {
+    const prepare = () => (value: In) => this.#push(value);
+    const lengthOf = (answer: WriteAnswer): number => (answer === true ? this.length : Number(answer));
+    return sendMany(this.#access, METHOD.pushMany, values, options, prepare, lengthOf);
   }
 
-  pop(options: Deadline = {}): Written<V | undefined> {
+  pop(options: LeaseOptions = {}): Written<V | undefined> {
     return this.#take(false, options);
   }
 
-  shift(options: Deadline = {}): Written<V | undefined> {
+  shift(options: LeaseOptions = {}): Written<V | undefined> {
     return this.#take(true, options);
   }
 
@@ -166,8 +182,8 @@ class ListView<V, In> implements ReplicatedList<V, In> {
     values: readonly In[] = [],
     options: WriteOptions = {},
   ): Written<readonly V[] | false> {
-    return this.#write(options, [...CALL, "ifPosition", "lease"], () => {
-      const { name, values: codec, lengthMax } = this.#parts;
+    return write(this.#access, METHOD.splice, options, () => {
+      const { values: codec, lengthMax } = this.#parts;
       const operation = this.#operation<Splice>({
         code: 12,
         lengthMax,
@@ -176,16 +192,16 @@ class ListView<V, In> implements ReplicatedList<V, In> {
         values: values.map((value) => codec.encode(value)),
       });
       return {
-        operations: [operation],
-        notes: notesOf(options, name, undefined),
+        operation,
+        isTake: operation.deleteCount > 0,
         resultOf: (answer): readonly V[] | false => (answer as readonly string[]).map((value) => codec.decode(value)),
-        otherwise: { result: false },
+        otherwise: OR_FALSE,
       };
     });
   }
 
   watch(options: Wait & Options<{ since: number }> = {}): Subscription<ListChange<V> | Reset> {
-    checkCallOptions(options, ["signal", "since"]);
+    checkOptions(this.#access, METHOD.watch, options);
     const { since, signal } = options;
     if (since !== undefined && !(Number.isSafeInteger(since) && since >= 0)) {
       throw badOption("since", `must be the \`position\` of a change, or 0, and is ${kindOf(since)}`);
@@ -198,32 +214,26 @@ class ListView<V, In> implements ReplicatedList<V, In> {
     return this.#access.read(this.#parts.name, KIND.list) as ListCollection | undefined;
   }
 
-  /** @param known - the names of the options */
-  #write<R>(options: Deadline, known: readonly string[], request: () => Request<R>): Written<R> {
-    return this.#access.write(() => {
-      checkCallOptions(options, known);
-      return request();
-    }, options);
-  }
-
   #push(value: In): Push {
     const { lengthMax, values } = this.#parts;
     return this.#operation<Push>({ code: 10, lengthMax, value: values.encode(value) });
   }
 
-  #take(isFirst: boolean, options: Deadline): Written<V | undefined> {
-    const operations = [this.#operation<TakeItem>({ code: 11, isFirst })];
+  #take(isFirst: boolean, options: LeaseOptions): Written<V | undefined> {
+    const operation = this.#operation<TakeItem>({ code: 11, isFirst });
     const resultOf = (answer: WriteAnswer): V | undefined =>
       answer === undefined ? undefined : this.#parts.values.decode(answer as string);
-    return this.#write(options, CALL, () => ({ operations, resultOf }));
+    return write(this.#access, isFirst ? METHOD.shift : METHOD.pop, options, () => ({
+      operation,
+      resultOf,
+      isTake: true,
+    }));
   }
 
   #operation<O extends Operation>(fields: Omit<O, "kind" | "collection">): O {
     return { ...fields, kind: KIND.list, collection: this.#parts.name } as unknown as O;
   }
 }
-
-const CALL = ["signal", "timeoutMs"];
 
 /** An index as an array takes it: without a fraction, and infinities are as good as very large numbers. @throws `bad-option` */
 function wholeIndex(option: string, index: number): number {

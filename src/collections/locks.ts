@@ -1,14 +1,15 @@
-import { allowUnhandled, badOption, checkCallOptions, kindOf, LIMITS, type Options, type Wait } from "../env/index.ts";
+import { allowUnhandled, badOption, kindOf, LIMITS, type Options, type Wait } from "../env/index.ts";
 import type { Deadline } from "../groups/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import type { Schema } from "../wire/index.ts";
-import { type CollectionDefinition, defineCollection } from "./definition.ts";
+import { type CollectionDefinition, defineCollection, unknownIn } from "./definition.ts";
 import { type Key, parseKey } from "./keys.ts";
 import type { Lease } from "./lease.ts";
 import type { Access } from "./member/access.ts";
 import type { HeldLease, LockRequest } from "./member/claim.ts";
 import { type KeyOptions, leaseMsOf } from "./options.ts";
 import { KIND, type LockCollection } from "./state/index.ts";
+import { checkOptions, type Method, ownedBy } from "./writes.ts";
 
 /**
  * A lock for each key. It is made when somebody takes it, and leaves nothing behind.
@@ -38,7 +39,8 @@ export interface Locks<K> {
 }
 
 /**
- * Describes locks, for `collection()` of a group. `permits`: how many may hold one lock at a time. Default: 1.
+ * Describes locks, for `collection()` of a group. `permits`: how many may hold one lock at a time. Default: 1. If callers
+ * disagree, the smallest `permits` among the holders and the newcomer counts.
  *
  * @throws `bad-option`
  */
@@ -52,12 +54,18 @@ export function defineLocks<K extends Key = string>(
   }
   return defineCollection(name, {
     kind: KIND.locks,
+    ignored: unknownIn(options, ["keys", "permits"]),
     view: (access) => new LocksView<K>(access, name, permits, keys),
   });
 }
 
 const WAIT = ["signal", "leaseMs"];
 const CALL = ["signal", "timeoutMs", "leaseMs"];
+const METHOD = {
+  acquire: { name: "acquire", takes: WAIT, spelling: WAIT },
+  tryAcquire: { name: "tryAcquire", takes: CALL, spelling: CALL },
+  run: { name: "run", takes: WAIT, spelling: WAIT },
+} satisfies Record<string, Method>;
 
 class LocksView<K extends Key> implements Locks<K> {
   readonly #access: Access;
@@ -80,14 +88,18 @@ class LocksView<K extends Key> implements Locks<K> {
 
   acquire(key: K, options: Wait & Options<{ leaseMs: number }> = {}): Promise<Lease> {
     this.#access.assertAlone("acquire");
-    const work = async (): Promise<Lease> => this.#access.leases.acquire(this.#request(key, options, WAIT), options);
+    const work = async (): Promise<Lease> =>
+      ownedBy(this.#access, await this.#access.leases.acquire(this.#request(key, options, METHOD.acquire), options));
     return allowUnhandled(work(), options?.signal);
   }
 
   tryAcquire(key: K, options: Deadline & Options<{ leaseMs: number }> = {}): Promise<Lease | undefined> {
     this.#access.assertAlone("tryAcquire");
     const work = async (): Promise<Lease | undefined> =>
-      this.#access.leases.tryAcquire(this.#request(key, options, CALL), options);
+      ownedBy(
+        this.#access,
+        await this.#access.leases.tryAcquire(this.#request(key, options, METHOD.tryAcquire), options),
+      );
     return allowUnhandled(work(), options?.signal);
   }
 
@@ -99,9 +111,9 @@ class LocksView<K extends Key> implements Locks<K> {
     this.#access.assertAlone("run");
     const run = async (): Promise<R> => {
       if (typeof work !== "function") throw badOption("work", `must be a function, and is ${kindOf(work)}`);
-      const lease = await this.#access.leases.acquire(this.#request(key, options, WAIT), options);
+      const lease = await this.#access.leases.acquire(this.#request(key, options, METHOD.run), options);
       try {
-        return await whileKept(lease, work);
+        return await whileKept(ownedBy(this.#access, lease), work);
       } finally {
         await lease.release();
       }
@@ -110,8 +122,8 @@ class LocksView<K extends Key> implements Locks<K> {
   }
 
   /** @throws `bad-option` */
-  #request(key: K, options: Options<{ leaseMs: number }>, fields: readonly string[]): LockRequest {
-    checkCallOptions(options, fields);
+  #request(key: K, options: Options<{ leaseMs: number }>, method: Method): LockRequest {
+    checkOptions(this.#access, method, options);
     const leaseMs = leaseMsOf(options.leaseMs ?? LEASE_MS);
     return { collection: this.#name, key: parseKey(this.#name, this.#keys, key), leaseMs, permits: this.#permits };
   }

@@ -1,10 +1,17 @@
-import type { Subscription, Wait } from "../env/index.ts";
-import type { Deadline } from "../groups/index.ts";
-import { type CollectionDefinition, defineCollection } from "./definition.ts";
+import type { Subscription } from "../env/index.ts";
+import { type CollectionDefinition, defineCollection, unknownIn } from "./definition.ts";
 import { Entries } from "./entries.ts";
 import type { Key } from "./keys.ts";
 import type { Access } from "./member/access.ts";
-import type { KeyOptions, Lifetime, ValueOptions, WatchOptions, WriteOptions, Written } from "./options.ts";
+import type {
+  KeyOptions,
+  LeaseOptions,
+  Lifetime,
+  ValueOptions,
+  WatchOptions,
+  WriteOptions,
+  Written,
+} from "./options.ts";
 import { KIND } from "./state/index.ts";
 import { Values } from "./values.ts";
 
@@ -31,22 +38,32 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
   /** Sends many entries, or endless ones, in order and in pieces. For all at once, use a `transaction`. */
   setMany(
     entries: Iterable<readonly [K, In]> | AsyncIterable<readonly [K, In]>,
-    options?: Wait & Lifetime,
+    options?: LeaseOptions & Lifetime,
   ): Written<void>;
   delete(key: K, options?: WriteOptions): Written;
-  clear(options?: Deadline): Written<void>;
+  clear(options?: LeaseOptions): Written<void>;
   /**
    * Reads the value, computes the next one, and writes it if nobody else wrote meanwhile. Otherwise it starts over. Each
    * caller gets its turn, however many there are. `undefined` deletes. The lifetime stays, unless `options` say otherwise.
+   *
+   * @throws `lease-lost`, `condition-failed`: `lease` or `ifPosition` did not hold, and nothing changed
    */
-  update<R extends In | undefined>(key: K, next: (now: V | undefined) => R, options?: Deadline & Lifetime): Written<R>;
+  update<R extends In | undefined>(
+    key: K,
+    next: (now: V | undefined) => R,
+    options?: WriteOptions & Lifetime,
+  ): Written<R>;
   /**
    * Adds to a number, without starting over, however many do. Gives the sum. An absent key counts as 0, and a lifetime
    * counts from when the key came to be. If a condition does not hold, the result is `NaN`.
+   *
+   * With a `schema`, the sum is validated, so the call retries on conflict as `update` does.
+   *
+   * @throws `bad-option`: the value is not a number, or the sum is beyond the safe integers
    */
   increment(this: ReplicatedMap<K, number>, key: K, by?: number, options?: WriteOptions & Lifetime): Written<number>;
   /** Changes the lifetime, and nothing else: the position stays, and `watch` tells nothing. `false`: the key is gone. */
-  touch(key: K, lifetime: Deadline & Lifetime): Written;
+  touch(key: K, lifetime: WriteOptions & Lifetime): Written;
   /**
    * The changes from now on. Applying them in order always yields the current state. A reader that is more than 32 MiB
    * behind, or whose node catches up by a snapshot, may get only the last change of a key, or none for a key that came and went.
@@ -70,6 +87,7 @@ export function defineMap<K extends Key = string, V = unknown, In = V>(
   const parts = { name, kind: KIND.map, keys: options.keys, values };
   return defineCollection(name, {
     kind: KIND.map,
+    ignored: unknownIn(options, ["keys", "schema", "codec"]),
     view: (access) => new MapView(access, new Entries(access, parts), values),
   });
 }
@@ -134,23 +152,23 @@ class MapView<K extends Key, V, In> implements ReplicatedMap<K, V, In> {
 
   setMany(
     entries: Iterable<readonly [K, In]> | AsyncIterable<readonly [K, In]>,
-    options: Wait & Lifetime = {},
+    options: LeaseOptions & Lifetime = {},
   ): Written<void> {
-    return this.#entries.putMany(entries, options);
+    return this.#entries.putMany(entries, options, (entry) => entry);
   }
 
   delete(key: K, options: WriteOptions = {}): Written {
     return this.#entries.delete(key, options);
   }
 
-  clear(options: Deadline = {}): Written<void> {
+  clear(options: LeaseOptions = {}): Written<void> {
     return this.#entries.clear(options);
   }
 
   update<R extends In | undefined>(
     key: K,
     next: (now: V | undefined) => R,
-    options: Deadline & Lifetime = {},
+    options: WriteOptions & Lifetime = {},
   ): Written<R> {
     return this.#entries.update(key, next, options);
   }
@@ -159,7 +177,7 @@ class MapView<K extends Key, V, In> implements ReplicatedMap<K, V, In> {
     return this.#entries.add(key, by, options);
   }
 
-  touch(key: K, lifetime: Deadline & Lifetime): Written {
+  touch(key: K, lifetime: WriteOptions & Lifetime): Written {
     return this.#entries.touch(key, lifetime);
   }
 

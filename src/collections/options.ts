@@ -1,9 +1,8 @@
-import { badOption, checkCallOptions, kindOf, type Options, type Wait } from "../env/index.ts";
+import { badOption, kindOf, type Options, type Wait } from "../env/index.ts";
 import type { Deadline, Positioned } from "../groups/index.ts";
 import type { Codec, Schema } from "../wire/index.ts";
-import type { Key } from "./keys.ts";
-import { type Lease, noteOfLease } from "./lease.ts";
-import type { LifetimeChange, Note } from "./state/index.ts";
+import type { Lease } from "./lease.ts";
+import { LIFETIME_MS_MAX, type LifetimeChange } from "./state/index.ts";
 
 /** What a write gives. By default: whether it changed something, or `false` if a condition of `WriteOptions` did not hold. */
 export type Written<R = boolean> = Promise<Positioned<R>>;
@@ -13,6 +12,8 @@ export type Written<R = boolean> = Promise<Positioned<R>>;
  * it is held, as the group sees it. If they do not hold, the result is `false`, and nothing changes.
  */
 export type WriteOptions = Deadline & Options<{ ifPosition: number; lease: Lease }>;
+/** `lease`: write only while it is held, as the group sees it. Otherwise the call rejects with `lease-lost`, and nothing changes. */
+export type LeaseOptions = Deadline & Options<{ lease: Lease }>;
 /**
  * `ttlMs`: the entry lives for so long, by the group's time. `leaseMs`: it lives as long as this process, and so long
  * after that was last heard. Time in which no leader served does not count. Neither ends early. Without them the entry
@@ -29,17 +30,6 @@ export type WatchOptions<K> = Wait & Options<{ initial: boolean; where: (key: K)
 /** A shorter silence may be that of a leader. */
 const LEASE_MS_MIN = 5_000;
 
-const NO_NOTES: readonly Note[] = [];
-const WRITE = ["signal", "timeoutMs", "ifPosition", "lease", "ttlMs", "leaseMs"];
-
-/** Finds misspelt options, and values in their place. @throws `bad-option` */
-export function checkWriteOptions(options: unknown): void {
-  if (typeof options !== "object" || options === null) {
-    throw badOption("options", `are an object, such as \`{ ttlMs: 60_000 }\`, and not ${kindOf(options)}`);
-  }
-  checkCallOptions(options, WRITE);
-}
-
 /** @throws `bad-option` */
 export function lifetimeOf({ ttlMs, leaseMs }: Lifetime): LifetimeChange {
   if (ttlMs !== undefined && leaseMs !== undefined) throw badOption("ttlMs", "excludes `leaseMs`: give one of them");
@@ -49,28 +39,8 @@ export function lifetimeOf({ ttlMs, leaseMs }: Lifetime): LifetimeChange {
 
 /** @throws `bad-option` */
 export function leaseMsOf(leaseMs: number): number {
-  return wholeMs("leaseMs", leaseMs, LEASE_MS_MIN);
-}
-
-/** What the group compares for the conditions of a write. @param key - undefined: the condition is for the whole collection @throws `bad-option` */
-export function notesOf(
-  { ifPosition, lease }: WriteOptions,
-  collection: string,
-  key: Key | undefined,
-): readonly Note[] {
-  if (ifPosition === undefined && lease === undefined) return NO_NOTES;
-  const notes: Note[] = [];
-  if (ifPosition !== undefined) {
-    if (!Number.isSafeInteger(ifPosition) || ifPosition < 0) {
-      throw badOption("ifPosition", `must be the \`position\` of an entry, or 0, and is ${kindOf(ifPosition)}`);
-    }
-    const position = ifPosition;
-    notes.push(
-      key === undefined ? { type: "whole", collection, position } : { type: "key", collection, key, position },
-    );
-  }
-  if (lease !== undefined) notes.push(noteOfLease(lease));
-  return notes;
+  // Members cannot decode a longer lease, and this one already lasts for centuries.
+  return Math.min(wholeMs("leaseMs", leaseMs, LEASE_MS_MIN), LIFETIME_MS_MAX);
 }
 
 function wholeMs(option: string, ms: unknown, min: number): number {

@@ -1,10 +1,10 @@
-import { badOption, checkCallOptions, checkFields, kindOf, type Options } from "../env/index.ts";
+import { badOption, checkFields, kindOf, type Options } from "../env/index.ts";
 import type { Deadline } from "../groups/index.ts";
 import type { Schema } from "../wire/index.ts";
-import { type CollectionDefinition, defineCollection } from "./definition.ts";
+import { type CollectionDefinition, defineCollection, unknownIn } from "./definition.ts";
 import { type Key, parseKey } from "./keys.ts";
-import type { Access, Request } from "./member/access.ts";
-import { type KeyOptions, notesOf, type ValueOptions, type WriteOptions, type Written } from "./options.ts";
+import type { Access } from "./member/access.ts";
+import type { KeyOptions, LeaseOptions, ValueOptions, WriteOptions, Written } from "./options.ts";
 import {
   KIND,
   type Operation,
@@ -19,6 +19,7 @@ import {
   type WriteAnswer,
 } from "./state/index.ts";
 import { Values } from "./values.ts";
+import { asBoolean, asNumber, CONDITIONAL, LEASED, type Method, OR_FALSE, write } from "./writes.ts";
 
 /** A key of a priority queue. */
 export type Ranked<K, V> = Readonly<{ key: K; value: V; priority: number }>;
@@ -50,11 +51,11 @@ export interface PriorityQueue<K, V, In = V> extends Iterable<Ranked<K, V>> {
   update(key: K, change: Options<{ priority: number; value: In }>, options?: WriteOptions): Written;
   delete(key: K, options?: WriteOptions): Written;
   /** Deletes all items of some priorities. Gives their number. */
-  deleteRange(range: Range, options?: Deadline): Written<number>;
+  deleteRange(range: Range, options?: LeaseOptions): Written<number>;
   /** Takes the item of the lowest priority. Nobody else gets it. `undefined`: there is none. */
-  takeMin(options?: Deadline): Written<Ranked<K, V> | undefined>;
+  takeMin(options?: LeaseOptions): Written<Ranked<K, V> | undefined>;
   /** Takes the item of the highest priority. Nobody else gets it. `undefined`: there is none. */
-  takeMax(options?: Deadline): Written<Ranked<K, V> | undefined>;
+  takeMax(options?: LeaseOptions): Written<Ranked<K, V> | undefined>;
 }
 
 /**
@@ -74,8 +75,21 @@ export function definePriorityQueue<K extends Key = string, V = unknown, In = V>
   }
   const values = new Values(name, options.schema, options.codec);
   const parts = { name, keys, values, sizeMax: capacity ?? 0 };
-  return defineCollection(name, { kind: KIND.ranking, view: (access) => new PriorityQueueView(access, parts) });
+  return defineCollection(name, {
+    kind: KIND.ranking,
+    ignored: unknownIn(options, ["keys", "schema", "codec", "capacity"]),
+    view: (access) => new PriorityQueueView(access, parts),
+  });
 }
+
+const METHOD = {
+  set: { name: "set", takes: CONDITIONAL, spelling: CONDITIONAL },
+  update: { name: "update", takes: CONDITIONAL, spelling: CONDITIONAL },
+  delete: { name: "delete", takes: CONDITIONAL, spelling: CONDITIONAL },
+  deleteRange: { name: "deleteRange", takes: LEASED, spelling: CONDITIONAL },
+  takeMin: { name: "takeMin", takes: LEASED, spelling: CONDITIONAL },
+  takeMax: { name: "takeMax", takes: LEASED, spelling: CONDITIONAL },
+} satisfies Record<string, Method>;
 
 interface PriorityQueueParts<K, V, In> {
   readonly name: string;
@@ -124,7 +138,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
 
   set(item: Ranked<K, In>, options?: Deadline): Written<Ranked<K, V> | undefined>;
   set(item: Ranked<K, In>, options: WriteOptions = {}): Written<Ranked<K, V> | undefined | false> {
-    return this.#write(options, () => {
+    return write(this.#access, METHOD.set, options, () => {
       if (typeof item !== "object" || item === null) {
         throw badOption("item", `must have \`key\`, \`priority\` and \`value\`, and is ${kindOf(item)}`);
       }
@@ -132,66 +146,54 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
       const key = this.#checked(item.key);
       const fields = { key, value: values.encode(item.value), priority: priorityOf(item.priority), sizeMax };
       return {
-        operations: [this.#operation<Rank>({ code: 20, ...fields })],
-        notes: notesOf(options, this.#parts.name, key),
+        operation: this.#operation<Rank>({ code: 20, ...fields }),
+        values: [item],
         resultOf: (answer): Ranked<K, V> | undefined | false => this.#answered(answer),
-        otherwise: { result: false },
+        otherwise: OR_FALSE,
       };
     });
   }
 
   update(key: K, change: Options<{ priority: number; value: In }>, options: WriteOptions = {}): Written {
-    return this.#writeKey(key, options, (checked) => {
+    return write(this.#access, METHOD.update, options, () => {
+      const checked = this.#checked(key);
       checkFields(change, "change", ["priority", "value"]);
       const value = change.value === undefined ? undefined : this.#parts.values.encode(change.value as In);
       const priority = change.priority === undefined ? undefined : priorityOf(change.priority);
-      return this.#operation<Rerank>({ code: 21, key: checked, value, priority });
+      const operation = this.#operation<Rerank>({ code: 21, key: checked, value, priority });
+      return { operation, resultOf: asBoolean, otherwise: OR_FALSE };
     });
   }
 
   delete(key: K, options: WriteOptions = {}): Written {
-    return this.#writeKey(key, options, (checked) => this.#operation<Unrank>({ code: 22, key: checked }));
-  }
-
-  deleteRange(range: Range, options: Deadline = {}): Written<number> {
-    return this.#write(options, () => ({
-      operations: [this.#operation<UnrankRange>({ code: 23, ...boundsOf(range, ["from", "below"]) })],
-      resultOf: (answer) => answer as number,
+    return write(this.#access, METHOD.delete, options, () => ({
+      operation: this.#operation<Unrank>({ code: 22, key: this.#checked(key) }),
+      resultOf: asBoolean,
+      otherwise: OR_FALSE,
     }));
   }
 
-  takeMin(options: Deadline = {}): Written<Ranked<K, V> | undefined> {
+  deleteRange(range: Range, options: LeaseOptions = {}): Written<number> {
+    return write(this.#access, METHOD.deleteRange, options, () => ({
+      operation: this.#operation<UnrankRange>({ code: 23, ...boundsOf(range, ["from", "below"]) }),
+      resultOf: asNumber,
+    }));
+  }
+
+  takeMin(options: LeaseOptions = {}): Written<Ranked<K, V> | undefined> {
     return this.#take(true, options);
   }
 
-  takeMax(options: Deadline = {}): Written<Ranked<K, V> | undefined> {
+  takeMax(options: LeaseOptions = {}): Written<Ranked<K, V> | undefined> {
     return this.#take(false, options);
   }
 
-  #take(isLowest: boolean, options: Deadline): Written<Ranked<K, V> | undefined> {
-    return this.#write(options, () => ({
-      operations: [this.#operation<TakeRanked>({ code: 24, isLowest })],
+  #take(isLowest: boolean, options: LeaseOptions): Written<Ranked<K, V> | undefined> {
+    return write(this.#access, isLowest ? METHOD.takeMin : METHOD.takeMax, options, () => ({
+      operation: this.#operation<TakeRanked>({ code: 24, isLowest }),
       resultOf: (answer) => this.#answered(answer),
+      isTake: true,
     }));
-  }
-
-  #writeKey(key: K, options: WriteOptions, operationOf: (key: Key) => Operation): Written {
-    return this.#write(options, () => {
-      const checked = this.#checked(key);
-      return {
-        operations: [operationOf(checked)],
-        notes: notesOf(options, this.#parts.name, checked),
-        resultOf: (answer) => answer as boolean,
-        otherwise: { result: false },
-      };
-    });
-  }
-
-  #write<R>(options: WriteOptions, request: () => Request<R>): Written<R> {
-    return this.#access.write(() => {
-      checkCallOptions(options, ["signal", "timeoutMs", "ifPosition", "lease"]);
-      return request();
-    }, options);
   }
 
   /** @param key - the only key that the caller looks at */

@@ -1,63 +1,128 @@
-import { orAborted } from "../env/index.ts";
-import type { Deadline, Positioned } from "../groups/index.ts";
+import { orAborted, type Timer } from "../env/index.ts";
+import type { Positioned } from "../groups/index.ts";
 import type { Access } from "./member/access.ts";
-import type { Written } from "./options.ts";
+import type { LeaseOptions, Written } from "./options.ts";
 import type { Operation, WriteAnswer } from "./state/index.ts";
+import { checkOptions, encodedBytesMax, leaseNotesOf, type Method } from "./writes.ts";
 
-/** A command has at most so many operations or bytes. Other commands have their turn between two of them. */
+/** The size of one command. Other commands get through between two of them. */
 const OPERATIONS_MAX = 4_096;
 const BYTES_MAX = 262_144;
-
-/** An operation, with the bytes that it takes at most. */
-interface Sized {
-  readonly operation: Operation;
-  readonly bytes: number;
-}
+/** How long an item of a slow source waits for more items. */
+const FLUSH_MS = 20;
 
 /**
- * Writes many items, or endless ones, in order and in pieces. The next piece is sent when the last one is applied.
+ * Writes many items, or an endless source, in order and in batches. The next batch is sent once the previous one is applied.
  *
- * The result is the answer to the last item. The caller's signal also ends the wait for an item. Then the source is closed.
+ * @param prepare - runs once the options are checked, and returns the function that encodes an item
+ * @param resultOf - gets the answer to the last item, or `true` if there was none
  */
-export async function sendMany<T>(
+export function sendMany<T, R>(
   access: Access,
+  method: Method,
   items: Iterable<T> | AsyncIterable<T>,
-  options: Deadline,
-  sizedOf: (item: T) => Sized,
-): Written<WriteAnswer> {
-  let written: Positioned<WriteAnswer> | undefined;
-  let operations: Operation[] = [];
-  let values: T[] = [];
-  let bytes = 0;
-  const send = async (): Promise<void> => {
-    const sent = { operations, values, resultOf: (answer: WriteAnswer) => answer };
-    operations = [];
-    values = [];
-    bytes = 0;
-    written = await access.write(() => sent, options);
+  options: LeaseOptions,
+  prepare: () => (item: T) => Operation,
+  resultOf: (answer: WriteAnswer) => R,
+): Written<R> {
+  access.assertAlone(method.name);
+  const work = async (): Written<R> => {
+    checkOptions(access, method, options);
+    const batch = new Batch(access, options);
+    await drain(items, batch, prepare(), options.signal);
+    const { position, result } = await batch.finish();
+    return { position, result: resultOf(result) };
   };
-  const { signal } = options;
+  return access.allowUnhandled(work(), options ?? {});
+}
+
+/** The signal also ends the wait for an item. After any failure the source is closed. */
+async function drain<T>(
+  items: Iterable<T> | AsyncIterable<T>,
+  batch: Batch,
+  operationOf: (item: T) => Operation,
+  signal: AbortSignal | undefined,
+): Promise<void> {
   signal?.throwIfAborted();
-  const isLater = Symbol.asyncIterator in items;
-  const source = isLater ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
+  const isAsync = Symbol.asyncIterator in items;
+  const source = isAsync ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
   try {
     for (;;) {
-      // Items that are there already need no wait.
       const next = source.next();
-      const { done, value } = isLater ? await orAborted(Promise.resolve(next), signal) : (next as IteratorResult<T>);
-      if (done === true) break;
-      const sized = sizedOf(value);
-      if (operations.length > 0 && (operations.length === OPERATIONS_MAX || bytes + sized.bytes > BYTES_MAX))
-        await send();
-      operations.push(sized.operation);
-      values.push(value);
-      bytes += sized.bytes;
+      const { done, value } = isAsync
+        ? await batch.flushWhile(orAborted(Promise.resolve(next), signal))
+        : (next as IteratorResult<T>);
+      if (done === true) return;
+      const operation = operationOf(value);
+      const bytes = encodedBytesMax(operation);
+      if (!batch.hasRoomFor(bytes)) await batch.send();
+      batch.add(operation, value, bytes);
     }
   } catch (error) {
-    // A source that waits would keep the caller waiting, too.
+    // Not awaited, because a source that is blocked would block the caller too.
     void Promise.resolve(source.return?.()).catch(() => {});
     throw error;
+  } finally {
+    batch.stopTimer();
   }
-  if (operations.length > 0 || written === undefined) await send();
-  return written as Positioned<WriteAnswer>;
+}
+
+/** The operations that have not been sent yet. */
+class Batch {
+  readonly #access: Access;
+  readonly #send: (operations: readonly Operation[], values: readonly unknown[]) => Written<WriteAnswer>;
+  #operations: Operation[] = [];
+  #values: unknown[] = [];
+  #bytes = 0;
+  #timer: Timer | undefined;
+  #due: Promise<undefined> | undefined;
+  #written: Positioned<WriteAnswer> | undefined;
+
+  constructor(access: Access, options: LeaseOptions) {
+    const { signal, timeoutMs } = options;
+    const notes = leaseNotesOf(access, options);
+    this.#access = access;
+    this.#send = (operations, values) =>
+      access.write(() => ({ operations, notes, values, resultOf: (answer) => answer }), { signal, timeoutMs });
+  }
+
+  hasRoomFor(bytes: number): boolean {
+    const { length } = this.#operations;
+    return length === 0 || (length < OPERATIONS_MAX && this.#bytes + bytes <= BYTES_MAX);
+  }
+
+  add(operation: Operation, value: unknown, bytes: number): void {
+    this.#operations.push(operation);
+    this.#values.push(value);
+    this.#bytes += bytes;
+  }
+
+  /** Waits for the source's next item, and sends the batch if it becomes due first. */
+  async flushWhile<T extends object>(next: Promise<T>): Promise<T> {
+    if (this.#operations.length === 0) return next;
+    this.#due ??= new Promise((resolve) => {
+      this.#timer = this.#access.env.after(FLUSH_MS, () => resolve(undefined));
+    });
+    if ((await Promise.race([this.#due, next])) === undefined) await this.send();
+    return next;
+  }
+
+  async send(): Written<WriteAnswer> {
+    const sending = this.#send(this.#operations, this.#values);
+    this.stopTimer();
+    this.#operations = [];
+    this.#values = [];
+    this.#bytes = 0;
+    this.#written = await sending;
+    return this.#written;
+  }
+
+  async finish(): Written<WriteAnswer> {
+    return this.#operations.length > 0 || this.#written === undefined ? this.send() : this.#written;
+  }
+
+  stopTimer(): void {
+    this.#timer?.cancel();
+    this.#due = undefined;
+  }
 }

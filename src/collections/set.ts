@@ -1,9 +1,8 @@
-import type { Subscription, Wait } from "../env/index.ts";
-import type { Deadline } from "../groups/index.ts";
-import { type CollectionDefinition, defineCollection } from "./definition.ts";
+import type { Subscription } from "../env/index.ts";
+import { type CollectionDefinition, defineCollection, unknownIn } from "./definition.ts";
 import { Entries } from "./entries.ts";
 import type { Key } from "./keys.ts";
-import type { KeyOptions, Lifetime, WatchOptions, WriteOptions, Written } from "./options.ts";
+import type { KeyOptions, LeaseOptions, Lifetime, WatchOptions, WriteOptions, Written } from "./options.ts";
 import { KIND } from "./state/index.ts";
 import { Values } from "./values.ts";
 
@@ -20,9 +19,9 @@ export interface ReplicatedSet<K> extends Iterable<K> {
   /** `false`: the key was there already. Its lifetime is the new one then. */
   add(key: K, options?: WriteOptions & Lifetime): Written;
   /** Sends many keys, or endless ones, in order and in pieces. For all at once, use a `transaction`. */
-  addMany(keys: Iterable<K> | AsyncIterable<K>, options?: Wait & Lifetime): Written<void>;
+  addMany(keys: Iterable<K> | AsyncIterable<K>, options?: LeaseOptions & Lifetime): Written<void>;
   delete(key: K, options?: WriteOptions): Written;
-  clear(options?: Deadline): Written<void>;
+  clear(options?: LeaseOptions): Written<void>;
   /** The changes from now on. Applying them in order always yields the current state. A slow reader may get a gap, as with a map. */
   watch(options?: WatchOptions<K>): Subscription<SetChange<K>>;
 }
@@ -38,7 +37,11 @@ export function defineSet<K extends Key = string>(
     keys: options.keys,
     values: new Values<null, null>(name, undefined, undefined),
   };
-  return defineCollection(name, { kind: KIND.set, view: (access) => new SetView(new Entries(access, parts)) });
+  return defineCollection(name, {
+    kind: KIND.set,
+    ignored: unknownIn(options, ["keys"]),
+    view: (access) => new SetView(new Entries(access, parts)),
+  });
 }
 
 class SetView<K extends Key> implements ReplicatedSet<K> {
@@ -69,15 +72,15 @@ class SetView<K extends Key> implements ReplicatedSet<K> {
     return this.#entries.put(key, null, options);
   }
 
-  addMany(keys: Iterable<K> | AsyncIterable<K>, options: Wait & Lifetime = {}): Written<void> {
-    return this.#entries.putMany(Symbol.asyncIterator in keys ? pairedLater(keys) : paired(keys), options);
+  addMany(keys: Iterable<K> | AsyncIterable<K>, options: LeaseOptions & Lifetime = {}): Written<void> {
+    return this.#entries.putMany(keys, options, (key) => [key, null]);
   }
 
   delete(key: K, options: WriteOptions = {}): Written {
     return this.#entries.delete(key, options);
   }
 
-  clear(options: Deadline = {}): Written<void> {
+  clear(options: LeaseOptions = {}): Written<void> {
     return this.#entries.clear(options);
   }
 
@@ -87,12 +90,4 @@ class SetView<K extends Key> implements ReplicatedSet<K> {
       return after === undefined ? { ...common, type: "delete", isExpired } : { ...common, type: "add" };
     });
   }
-}
-
-function* paired<K>(keys: Iterable<K>): Generator<readonly [K, null]> {
-  for (const key of keys) yield [key, null];
-}
-
-async function* pairedLater<K>(keys: AsyncIterable<K>): AsyncGenerator<readonly [K, null]> {
-  for await (const key of keys) yield [key, null];
 }

@@ -1,10 +1,13 @@
-import { checkNotPromise } from "../env/index.ts";
-import type { Deadline, NotAsync } from "../groups/index.ts";
+import { checkNotPromise, checkSynchronous, LIMITS, type MosaikError, mosaikError } from "../env/index.ts";
+import type { NotAsync } from "../groups/index.ts";
 import { viewOf } from "./definition.ts";
 import type { Access, Request } from "./member/access.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";
+import type { TransactionDraft } from "./member/draft.ts";
 import { DraftAccess } from "./member/draft-access.ts";
-import type { Written } from "./options.ts";
+import type { LeaseOptions, Written } from "./options.ts";
+import type { Note, Operation } from "./state/index.ts";
+import { DEADLINE, encodedBytesMax, failing, LEASED, leaseNotesOf, type Method, writeComputed } from "./writes.ts";
 
 /** The writes of a collection that a transaction may use. They return nothing, since the group has not done them yet. */
 export type WritesOf<C> = {
@@ -25,23 +28,56 @@ export function transact<R extends NotAsync>(
   member: CollectionsMember,
   access: Access,
   run: (on: On) => R,
-  options: Deadline,
+  options: LeaseOptions,
 ): Written<R> {
-  return access.write((): Request<R> => {
-    const { draft, outcome } = member.draft((open) => {
-      return checkNotPromise("run", run(onOf(new DraftAccess(access, open)))) as R;
-    });
-    const { notes } = draft;
-    // The function may have thrown since it saw a state that others were changing. So its notes are checked, too.
-    if ("error" in outcome) return { operations: [], notes, resultOf: () => rethrow(outcome.error) };
-    return { operations: draft.operations, notes, resultOf: () => outcome.result };
-  }, options);
+  return writeComputed(access, METHOD, options, () => {
+    checkSynchronous("run", run);
+    const leases = leaseNotesOf(access, options);
+    return (): Request<R> => {
+      const { draft, outcome } = member.draft((open) => {
+        for (const lease of leases) open.need(lease);
+        try {
+          return checkNotPromise("run", run(onOf(new DraftAccess(access, open)))) as R;
+        } finally {
+          open.isOpen = false;
+        }
+      });
+      const ending = draft.failure ?? outcome;
+      if ("error" in ending) return failing(notesWithin(draft, []), ending.error);
+      const { operations } = draft;
+      if (operations.length > LIMITS.transactionStepsMax) throw tooManyWrites(operations.length);
+      return { operations, notes: notesWithin(draft, operations), resultOf: () => ending.result };
+    };
+  });
+}
+
+const METHOD: Method = { name: "transaction", takes: LEASED, spelling: DEADLINE };
+/** A command's own fields take less than this. */
+const ENVELOPE_BYTES = 128;
+
+/**
+ * The draft's notes. Reads must not make a command too large, so where they would, one note for a whole collection replaces those for its keys. That
+ * can only cause more retries.
+ */
+function notesWithin(draft: TransactionDraft, operations: readonly Operation[]): readonly Note[] {
+  const { notes } = draft;
+  if (notes.length === 0) return notes;
+  let bytes = ENVELOPE_BYTES;
+  for (const steps of [notes, operations]) for (const step of steps) bytes += encodedBytesMax(step);
+  if (bytes <= LIMITS.commandBytesMax) return notes;
+  for (const { type, collection } of notes) if (type === "key") draft.note(collection, undefined);
+  return draft.notes;
+}
+
+function tooManyWrites(count: number): MosaikError {
+  const text = `a transaction may have ${LIMITS.transactionStepsMax} writes, got ${count}: split it`;
+  return mosaikError("too-large", text, {
+    outcome: "not-applied",
+    details: { bytesMax: LIMITS.commandBytesMax },
+    hidden: { rejected: [] },
+  });
 }
 
 function onOf(access: Access): On {
   return <C extends object>(collection: C) => viewOf(collection, access) as WritesOf<C>;
-}
-
-function rethrow(error: unknown): never {
-  throw error;
 }

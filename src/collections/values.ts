@@ -48,6 +48,10 @@ export class Values<V, In> {
     this.#codec = codec;
   }
 
+  get hasSchema(): boolean {
+    return this.#schema !== undefined;
+  }
+
   /** The default codec writes these values, so the group can add to numbers. */
   get arePlain(): boolean {
     return this.#codec === undefined;

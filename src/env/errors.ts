@@ -97,6 +97,13 @@ export interface ErrorDetails {
    */
   "lease-lost": { readonly token: number };
   /**
+   * A transaction or an `update` had no effect, because an `ifPosition` did not match or a `defineOnce` value was already
+   * set. `name` is the collection.
+   *
+   * @outcome `not-applied`
+   */
+  "condition-failed": { readonly name: string };
+  /**
    * An option, a name, a definition or the form of a call is wrong. The message says what to write instead. It comes
    * before anything is sent. If the `closed` promise of a group gives this code, its machine cannot make an empty
    * state.

@@ -253,6 +253,11 @@ export const LIMITS = {
   // ── Collections ──
   /** A key, encoded. */
   collectionKeyBytesMax: 1 * KiB,
+  /** Calls of one process that took items and ended with `outcome-unknown`, until `outcomeOf` returns them; and the bytes of those items. */
+  unclaimedItemsMax: 10_000,
+  unclaimedBytesMax: 16 * MiB,
+  /** Other answers that a process keeps for `outcomeOf`. */
+  lateAnswersMax: 1_024,
   /** Operations and notes of one transaction. */
   transactionStepsMax: 131_072,
   /** Calls of all processes that wait in line for keys that others write as well. Members have to agree on it, so it never changes. */

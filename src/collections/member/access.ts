@@ -1,4 +1,4 @@
-import type { Subscription, Wait } from "../../env/index.ts";
+import type { Env, Subscription, Wait } from "../../env/index.ts";
 import type { Deadline, Positioned } from "../../groups/index.ts";
 import type { Key } from "../keys.ts";
 import type { Collection, Kind, Note, Operation, StoredEntry, WriteAnswer } from "../state/index.ts";
@@ -9,11 +9,17 @@ import type { ChangeBuffer } from "./watches.ts";
 export interface Request<R> {
   readonly operations: readonly Operation[];
   /** Default: none. */
-  readonly notes?: readonly Note[];
+  readonly notes?: readonly Note[] | undefined;
   /** Makes the caller's result. */
   readonly resultOf: (answer: WriteAnswer) => R;
-  /** The result if a note does not hold. Without it the call begins anew then. */
-  readonly otherwise?: { readonly result: R };
+  /** The result if a condition does not hold. Without it the call rejects. */
+  readonly otherwise?: { readonly result: R } | undefined;
+  /** It was computed from the state, so it is computed again after a conflict. Any other request is built exactly once. */
+  readonly isComputed?: boolean;
+  /** The call fails with this error. The replica may be stale, so the group first confirms the notes that led to it. */
+  readonly failure?: { readonly error: unknown };
+  /** It removes items that only its answer holds afterwards. */
+  readonly isTake?: boolean | undefined;
   /** The caller's values. An error gives them back if the group refuses them. Default: none. */
   readonly values?: readonly unknown[] | undefined;
 }
@@ -24,6 +30,11 @@ export interface Request<R> {
 export interface Access {
   /** The member that this access belongs to. */
   readonly owner: object;
+  readonly env: Env;
+  /** Writes go to a transaction's draft. */
+  readonly isDraft?: true;
+  /** Logs once that a method ignores an option. */
+  logIgnored(method: string, option: string): void;
   /** This member was online, so it may answer. */
   readonly isReady: boolean;
   /**
@@ -42,7 +53,7 @@ export interface Access {
   /** What is left of a lifetime, by the group's time. Undefined: it has no end. */
   leftMs(lifetime: StoredEntry["lifetime"]): number | undefined;
   /**
-   * Sends a request. After a conflict `request` is called again.
+   * Sends a request. `request` is called again only if it `isComputed`.
    *
    * @throws what `request` throws; the errors of `Group.execute`; `group-full`, `definition-conflict`
    */

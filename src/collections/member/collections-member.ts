@@ -1,5 +1,6 @@
 import {
   type Env,
+  type Logger,
   MosaikError,
   mosaikError,
   type Receipt,
@@ -26,6 +27,7 @@ import {
 import type { Access, Request } from "./access.ts";
 import { TransactionDraft } from "./draft.ts";
 import { Expiry } from "./expiry.ts";
+import { ignoredOptionLog } from "./ignored-options.ts";
 import { Leases } from "./leases.ts";
 import { Sender } from "./sender.ts";
 import { type ChangeBuffer, Watches } from "./watches.ts";
@@ -43,6 +45,7 @@ export interface MemberParts {
     "state" | "isLeader" | "position" | "execute" | "outcomeOf" | "close"
   >;
   readonly selfId: PeerId;
+  readonly logger?: Logger;
   /** False unless `require.write` admits this node. Default: it does. */
   readonly mayWrite?: () => boolean;
 }
@@ -69,6 +72,7 @@ export class CollectionsMember {
   /** Sends the upkeep of a voter that may not write. */
   #upkeepSender: Sender | undefined;
   readonly #watches = new Watches();
+  readonly #logIgnored: Access["logIgnored"];
   readonly #expiry: Expiry;
   readonly leases: Leases;
   /** The state that reads see. Undefined before this member was online for the first time. */
@@ -86,6 +90,7 @@ export class CollectionsMember {
   constructor(parts: MemberParts) {
     const { env, member, group, selfId } = parts;
     this.#o = parts;
+    this.#logIgnored = ignoredOptionLog(parts.logger);
     this.#sender = this.#newSender();
     this.leases = new Leases({
       env,
@@ -180,6 +185,8 @@ export class CollectionsMember {
     const member = this;
     return {
       owner: this,
+      env: this.#o.env,
+      logIgnored: this.#logIgnored,
       get isReady() {
         return member.isReady;
       },

@@ -1,8 +1,9 @@
-import { type Subscription, wrongCall } from "../../env/index.ts";
+import { MosaikError, type Subscription, wrongCall } from "../../env/index.ts";
 import type { Positioned } from "../../groups/index.ts";
 import type { Note } from "../state/index.ts";
 import type { Access, Request } from "./access.ts";
 import type { TransactionDraft } from "./draft.ts";
+import { conditionFailed } from "./refusals.ts";
 
 /** The collections of a group as a transaction writes them. A write takes place in the draft, and returns nothing. */
 export class DraftAccess implements Access {
@@ -15,23 +16,40 @@ export class DraftAccess implements Access {
   }
 
   readonly isReady = true;
+  readonly isDraft = true;
+  get env(): Access["env"] {
+    return this.#access.env;
+  }
   get owner(): object {
     return this.#access.owner;
   }
 
   checkKind: Access["checkKind"] = (name, kind) => this.#access.checkKind(name, kind);
   allowUnhandled: Access["allowUnhandled"] = (call, wait) => this.#access.allowUnhandled(call, wait);
-  assertAlone: Access["assertAlone"] = (method) => this.#access.assertAlone(method);
+  logIgnored: Access["logIgnored"] = (method, option) => this.#access.logIgnored(method, option);
   read: Access["read"] = (name, kind, key) => this.#access.read(name, kind, key);
   leftMs: Access["leftMs"] = (lifetime) => this.#access.leftMs(lifetime);
 
   write<R>(request: () => Request<R>): Promise<Positioned<R>> {
-    const { operations, notes = [] } = request();
-    // As alone, a write whose condition does not hold has no effect.
-    if (notes.every((note) => this.#holds(note))) {
-      for (const operation of operations) this.#draft.write(operation);
-    }
+    this.#assertOpen();
+    const { operations, notes = [], failure } = request();
+    const unmet = notes.find((note) => !this.#holds(note));
+    // A failed condition is recorded instead of thrown, so that a `catch` in the transaction cannot commit the rest.
+    if (unmet !== undefined) this.#draft.failure ??= { error: conditionFailed(unmet.collection) };
+    else if (MosaikError.is(failure?.error, "condition-failed")) this.#draft.failure ??= failure;
+    else if (failure !== undefined) throw failure.error;
+    else for (const operation of operations) this.#draft.write(operation);
     return undefined as unknown as Promise<Positioned<R>>;
+  }
+
+  assertAlone(method: string): void {
+    this.#assertOpen();
+    this.#access.assertAlone(method);
+  }
+
+  #assertOpen(): void {
+    if (this.#draft.isOpen) return;
+    throw wrongCall("transaction", "`on` was used after its transaction had ended: write before the function returns");
   }
 
   get leases(): never {

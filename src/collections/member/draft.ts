@@ -1,4 +1,3 @@
-import { Rejection } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
 import {
@@ -11,7 +10,7 @@ import {
   type OperationTypes,
   Store,
 } from "../state/index.ts";
-import { refusalError } from "./refusals.ts";
+import { withRefusalErrors } from "./refusals.ts";
 
 /** Whoever looks at more keys of a collection has looked at the whole of it. */
 const NOTED_KEYS_MAX = 4_096;
@@ -23,11 +22,17 @@ const NOTED_KEYS_MAX = 4_096;
 export class TransactionDraft extends Store {
   readonly clients;
   readonly operations: Operation[] = [];
+  /** False once the transaction's function has returned. */
+  isOpen = true;
+  /** Set if a conditional write failed, which fails the whole transaction. */
+  failure: { readonly error: unknown } | undefined;
   readonly #state: CollectionsState;
   readonly #types: OperationTypes;
   /** What was read of each collection: some keys, or `all`. */
   readonly #read = new Map<string, Set<Key> | "all">();
-  readonly #leases: Note[] = [];
+  readonly #leases = new Set<Note>();
+  /** Collections in which a write may have removed keys, depending on all other keys. Any later read depends on all of them too. */
+  readonly #entangled = new Set<string>();
   /** Collections that were emptied here. */
   readonly #dropped = new Set<string>();
 
@@ -47,7 +52,7 @@ export class TransactionDraft extends Store {
   note(collection: string, key: Key | undefined): void {
     const known = this.#read.get(collection);
     if (known === "all") return;
-    if (key === undefined) this.#read.set(collection, "all");
+    if (key === undefined || this.#entangled.has(collection)) this.#read.set(collection, "all");
     else if (known === undefined) this.#read.set(collection, new Set([key]));
     else if (known.size < NOTED_KEYS_MAX) known.add(key);
     else this.#read.set(collection, "all");
@@ -55,7 +60,7 @@ export class TransactionDraft extends Store {
 
   /** Makes the transaction depend on a lease. */
   need(lease: Note): void {
-    this.#leases.push(lease);
+    this.#leases.add(lease);
   }
 
   /** What the group compares: the positions at which all that was read was last written. */
@@ -74,13 +79,17 @@ export class TransactionDraft extends Store {
   /** Does an operation here, and keeps it for the group. @throws `definition-conflict` */
   write(operation: Operation): void {
     assertKind(this.find(operation.collection), operation.kind);
+    const { collection } = operation;
+    const type = this.#types.of(operation);
     try {
-      this.#types.of(operation).check?.(this, operation);
-    } catch (refusal) {
-      if (refusal instanceof Rejection) throw refusalError(refusal, operation.collection);
-      throw refusal;
+      withRefusalErrors(collection, () => type.check?.(this, operation));
+    } catch (error) {
+      // The error reveals something about the key, so it counts as a read.
+      this.note(collection, type.keyOf(operation));
+      throw error;
     }
-    this.#types.of(operation).apply(this, operation);
+    type.apply(this, operation);
+    if (type.dependsOnOrder?.(operation) === true) this.#entangled.add(collection);
     this.operations.push(operation);
   }
 

@@ -1,4 +1,5 @@
 import { type MosaikError, mosaikError } from "../../env/index.ts";
+import { Rejection } from "../../groups/index.ts";
 import { KIND_TEXT, type Kind, type Refusal } from "../state/index.ts";
 
 /** Why a command had no effect. */
@@ -32,7 +33,25 @@ export function refusalError({ reason, data }: Refused, name: string, rejected: 
       const text = `a value of \`${name}\` is no number, so nothing can be added to it`;
       return mosaikError("bad-option", text, { details: { option: "key" } });
     }
+    case "out-of-range": {
+      const text = `adding to a value of \`${name}\` would give ${data}, which is beyond the safe integers: store a bigint with \`update\``;
+      return mosaikError("bad-option", text, { outcome: "not-applied", details: { option: "by" } });
+    }
     default:
       return mosaikError("overloaded", "too many calls wait for the same keys", init);
+  }
+}
+
+export function conditionFailed(name: string): MosaikError {
+  const text = `a conditional write to \`${name}\` found another position than expected, so nothing was written: read it again`;
+  return mosaikError("condition-failed", text, { outcome: "not-applied", details: { name } });
+}
+
+/** Runs one of the group's checks in this process, and throws the error that the caller would get from the group. */
+export function withRefusalErrors<T>(name: string, check: () => T): T {
+  try {
+    return check();
+  } catch (refusal) {
+    throw refusal instanceof Rejection ? refusalError(refusal, name) : refusal;
   }
 }

@@ -4,19 +4,17 @@ import {
   type CallOutcome,
   type CollectionsMachine,
   type CollectionsState,
-  DOUBTFUL_MAX,
   type Note,
   type Operation,
   SILENT_MS,
-  stayInLine,
   type Write,
   type WriteAnswer,
 } from "../state/index.ts";
 import type { Request } from "./access.ts";
-import { type Refused, refusalError } from "./refusals.ts";
+import { LateAnswers, type LateCall } from "./late-answers.ts";
+import { conditionFailed, type Refused, refusalError } from "./refusals.ts";
+import { Turns } from "./turns.ts";
 
-/** The group hears each second of the calls that wait. */
-const STAY_MS = 1_000;
 /** How long to wait for a replica to take a snapshot. */
 const RESTORED_MS = 1_000;
 /** An attempt that takes longer is no measure for the next one. The leader may have been lost. */
@@ -48,25 +46,15 @@ interface RepeatedCall<R> {
 }
 
 /** What one command is made of. `resultOf`: the program may ask for its result later. */
-type Attempt = Pick<Request<unknown>, "notes" | "operations"> & Partial<Pick<Request<unknown>, "resultOf" | "values">>;
+type Attempt = Pick<Request<unknown>, "notes" | "operations"> &
+  Partial<Pick<Request<unknown>, "resultOf" | "values" | "failure" | "isTake">>;
 
 /** What became of one command. */
 type WriteOutcome = { readonly position: number } & ({ readonly answer: WriteAnswer } | Refused);
 
-/** A call that ended without an answer. */
-interface DoubtfulCall {
-  readonly call: number;
-  readonly resultOf: (answer: WriteAnswer) => unknown;
-}
-
-/** A doubtful call whose answer the program got later. It may ask again. */
-interface AnsweredCall {
-  readonly position: number;
-  readonly answer: WriteAnswer;
-  readonly resultOf: DoubtfulCall["resultOf"];
-}
-
 const NO_NOTES: readonly Note[] = [];
+/** Never holds. The command of a call that fails ends with it, so the group confirms the other notes and still records the call as rejected. */
+const NEVER: Note = { type: "lease", collection: "", key: 0, position: 0, number: 0 };
 
 /** Sends the commands of this process, and tries again where others came first. */
 export class Sender {
@@ -75,21 +63,19 @@ export class Sender {
   readonly #o: SenderOptions;
   readonly #mayStayUnhandled: ReturnType<typeof mayStayUnhandledIn>;
   #calls = 0;
-  /** The outcomes of all calls up to this one are known, or doubtful. */
+  /** The outcomes of all calls up to this one are known. */
   #settled = 0;
   /** Later calls of which the same is true. */
   readonly #settledEarly = new Set<number>();
-  readonly #doubtful = new Map<Receipt, DoubtfulCall>();
-  readonly #answered = new Map<Receipt, AnsweredCall>();
-  /** Calls that wait for their turn, by their first attempts, with the time at which they give up. */
-  readonly #inLine = new Map<number, number>();
-  /** The group need not hear of calls that wait before this time. */
-  #stayUs = 0;
+  readonly #late = new LateAnswers((call) => this.#settle(call));
+  readonly #turns: Turns;
 
   constructor(options: SenderOptions) {
     this.#o = options;
     this.#mayStayUnhandled = mayStayUnhandledIn(options.group);
     this.client = 1 + Buffer.from(options.env.random.bytes(6)).readUIntBE(0, 6);
+    const send = (operations: readonly Operation[], timeoutMs: number) => this.send(operations, { timeoutMs });
+    this.#turns = new Turns({ ...options, client: this.client, send });
   }
 
   /**
@@ -102,33 +88,37 @@ export class Sender {
     const callMs = timeoutMs ?? defaultMs;
     const endUs = nowUs + callMs * 1_000;
     const waitMs = callMs * WAIT_PART;
-    const first = ++this.#calls;
+    const waitEndUs = nowUs + waitMs * 1_000;
+    let first = 0;
     try {
       const now = request();
       if (now.operations.length === 0 && (now.notes ?? NO_NOTES).length === 0) {
-        this.#settle(first);
         return Promise.resolve({ position: this.#o.group.position, result: now.resultOf(true) });
       }
-      const command = this.#command(now, first, first, false, waitMs);
-      const outcome: Promise<Positioned<R>> = this.#o.group.execute(command, { signal, timeoutMs: callMs }).then(
-        ({ position, result }) => {
-          this.#settle(first);
-          return { position, result: now.resultOf(result) };
-        },
-        (error: unknown) =>
-          this.#goOn(
-            { first, request, beganUs: nowUs, endUs, waitEndUs: nowUs + waitMs * 1_000, signal },
-            now,
-            error,
-          ).catch((cause: unknown) => {
+      if (now.isTake === true) this.#late.assertRoom();
+      // Numbered only now, because `request` may have written something itself, and calls must be sent in order.
+      first = ++this.#calls;
+      const goOn = (failed?: { readonly error: unknown }): Promise<Positioned<R>> =>
+        this.#goOn({ first, request, beganUs: nowUs, endUs, waitEndUs, signal }, now, failed).catch(
+          (cause: unknown) => {
             // A program may not await the call. Node ends a process for a rejection that nobody handles.
             if (this.#mayStayUnhandled(cause, signal)) outcome.catch(ignore);
             throw cause;
-          }),
-      );
+          },
+        );
+      const outcome: Promise<Positioned<R>> =
+        this.#turns.holds(now) && callMs > 0
+          ? goOn()
+          : this.#o.group.execute(this.#command(now, first, first, false, waitMs), { signal, timeoutMs: callMs }).then(
+              ({ position, result }) => {
+                this.#settle(first);
+                return { position, result: now.resultOf(result) };
+              },
+              (error: unknown) => goOn({ error }),
+            );
       return outcome;
     } catch (error) {
-      this.#settle(first);
+      if (first > 0) this.#settle(first);
       const outcome = Promise.reject(error);
       if (this.#mayStayUnhandled(error, signal)) outcome.catch(ignore);
       return outcome;
@@ -140,73 +130,84 @@ export class Sender {
    * its call is over, and does not try again.
    */
   async outcomeOf(receipt: Receipt, options: Deadline = {}): Promise<Positioned<unknown> | undefined> {
-    const doubtful = this.#doubtful.get(receipt);
-    const answered = this.#answered.get(receipt) ?? (await this.#fetchOutcome(receipt, doubtful, options));
-    // If the wait fails, the group has to keep the answer.
-    this.#doubtful.delete(receipt);
-    if (answered === undefined) return undefined;
-    if (doubtful !== undefined) keepLatest(this.#answered, receipt, answered);
-    const { position, answer, resultOf } = answered;
-    return { position, result: resultOf(answer) };
+    const late = this.#late.get(receipt);
+    const kept = late?.outcome;
+    const outcome = kept === undefined || "isLost" in kept ? await this.#fetchOutcome(receipt, late, options) : kept;
+    if (outcome === undefined || !("answer" in outcome)) return undefined;
+    if (late === undefined) return { position: outcome.position, result: outcome.answer };
+    this.#late.onDelivered(receipt, late);
+    return { position: outcome.position, result: late.resultOf(outcome.answer) };
   }
 
   /**
-   * @param doubtful - undefined: another process sent the command, or many calls were doubtful since. Then this process cannot tell a value from what it
-   *   stands for
-   * @throws `result-unavailable`
+   * @param late - undefined if another process sent the command, or if it was too long ago. This process then cannot decode a value
+   * @throws `result-unavailable`, `outcome-unknown`
    */
   async #fetchOutcome(
     receipt: Receipt,
-    doubtful: DoubtfulCall | undefined,
+    late: LateCall | undefined,
     options: Deadline,
-  ): Promise<AnsweredCall | undefined> {
+  ): Promise<WriteOutcome | undefined> {
     let position: number;
+    let isApplied = true;
     try {
       const outcome = await this.#o.group.outcomeOf(receipt, options);
       if (outcome === undefined) return undefined;
       const answer = outcome.result as WriteAnswer;
-      const resultOf =
-        doubtful?.resultOf ?? (typeof answer === "boolean" || typeof answer === "number" ? asItIs : undefined);
-      if (answer !== undefined && resultOf !== undefined) return { position: outcome.position, answer, resultOf };
+      const isPlain = typeof answer === "boolean" || typeof answer === "number";
+      if (isPlain || (answer !== undefined && late !== undefined)) return { position: outcome.position, answer };
       position = outcome.position;
     } catch (error) {
       if (MosaikError.is(error, "command-rejected")) return undefined;
       if (!MosaikError.is(error, "result-unavailable")) throw error;
+      // The group knows that the command took a position, but no longer whether it was rejected.
       position = error.details.position;
+      isApplied = false;
     }
-    const kept = doubtful && (await this.#keptOutcome(doubtful.call, position, options));
-    if (kept === undefined || "isLost" in kept) {
+    const kept = late && ((await this.#keptOutcome(late.call, position, options)) ?? late.outcome);
+    if (kept !== undefined && !("isLost" in kept)) return kept;
+    if (kept !== undefined || isApplied) {
       throw mosaikError("result-unavailable", "the command was applied, and its result is not kept", {
         details: { position },
       });
     }
-    return "answer" in kept ? { ...kept, resultOf: doubtful?.resultOf ?? asItIs } : undefined;
+    const text = "this member no longer knows whether the write was applied or rejected: ask on the node that sent it";
+    throw mosaikError("outcome-unknown", text, { outcome: "unknown", details: { receipt }, hidden: { rejected: [] } });
   }
 
-  /** Decides what follows a first attempt that failed. */
-  async #goOn<R>(call: RepeatedCall<R>, now: Request<R>, error: unknown): Promise<Positioned<R>> {
-    const { first, request, endUs, signal } = call;
+  /** Continues a call whose first attempt failed, or that is held behind earlier writes. */
+  async #goOn<R>(
+    call: RepeatedCall<R>,
+    now: Request<R>,
+    failed: { readonly error: unknown } | undefined,
+  ): Promise<Positioned<R>> {
+    const { first, request, endUs, waitEndUs, signal } = call;
     let attempt = now;
     let beganUs = call.beganUs;
-    let attemptUs = ATTEMPT_MS_MAX * 1_000;
-    let outcome = await this.#outcomeAfter(error, attempt, first, this.#left(endUs, signal)).finally(() =>
-      this.#settle(first),
+    let attemptUs = Math.min(
+      ATTEMPT_MS_MAX * 1_000,
+      failed === undefined ? (endUs - beganUs) * (1 - WAIT_PART) : Number.POSITIVE_INFINITY,
     );
-    for (let conflicts = 0; ; ) {
-      if ("answer" in outcome) return { position: outcome.position, result: attempt.resultOf(outcome.answer) };
-      const { reason } = outcome;
-      if (attempt.otherwise !== undefined && (reason === "conflict" || reason === "lease-lost")) {
-        return { position: outcome.position, result: attempt.otherwise.result };
-      }
-      if (reason === "conflict") conflicts++;
-      else if (reason !== "in-line")
-        throw refusalError(outcome, attempt.operations[0]?.collection ?? "", attempt.values);
-      attemptUs = Math.min(attemptUs, this.#nowUs - beganUs);
-      await this.#turn(call, attemptUs);
-      attempt = request();
+    let conflicts = 0;
+    const again = async (): Promise<WriteOutcome> => {
+      if (attempt.isComputed === true) attempt = request();
       beganUs = this.#nowUs;
-      const waitMs = (call.waitEndUs - beganUs) / 1_000;
-      outcome = await this.#send(attempt, first, conflicts > 0, this.#left(endUs, signal), waitMs);
+      return this.#send(attempt, first, conflicts > 0, this.#left(endUs, signal), (waitEndUs - beganUs) / 1_000);
+    };
+    // With less time left than an attempt takes, another one would end without an answer.
+    const inTurn = (isHeld: boolean): Promise<WriteOutcome> =>
+      this.#turns.wait({ first, request: attempt, isHeld, waitEndUs, lastUs: endUs - attemptUs, signal }, again);
+    if (failed === undefined) this.#settle(first);
+    let outcome = await (failed === undefined
+      ? inTurn(true)
+      : this.#outcomeAfter(failed.error, now, first, this.#left(endUs, signal)));
+    for (;;) {
+      if ("answer" in outcome) return { position: outcome.position, result: attempt.resultOf(outcome.answer) };
+      if (outcome.reason === "conflict" && attempt.isComputed === true) conflicts++;
+      else if (outcome.reason !== "in-line")
+        return { position: outcome.position, result: resultOfRefusal(attempt, outcome) };
+      attemptUs = Math.min(attemptUs, this.#nowUs - beganUs);
+      outcome = await inTurn(false);
     }
   }
 
@@ -231,31 +232,29 @@ export class Sender {
         this.#command(request, call, first, isRepeated, waitMs),
         options,
       );
+      this.#settle(call);
       return { position, answer: result };
     } catch (error) {
-      return await this.#outcomeAfter(error, request, call, options);
-    } finally {
-      this.#settle(call);
+      return this.#outcomeAfter(error, request, call, options);
     }
   }
 
   #command(
-    { notes = NO_NOTES, operations }: Attempt,
+    { notes = NO_NOTES, operations, failure }: Attempt,
     call: number,
     first: number,
     isRepeated: boolean,
     waitMs: number,
   ): Write {
-    const doubtful = this.#doubtful.size === 0 ? NO_CALLS : [...this.#doubtful.values()].map((one) => one.call);
     return {
       client: this.client,
       call,
       settled: this.#settled,
-      doubtful,
+      doubtful: NO_CALLS,
       first,
       isRepeated,
       waitMs: shortWaitOf(waitMs),
-      notes,
+      notes: failure === undefined ? notes : [...notes, NEVER],
       operations,
     };
   }
@@ -273,15 +272,35 @@ export class Sender {
   /** What became of a command whose call failed. If the error says all that is known, it is thrown again. */
   async #outcomeAfter(
     error: unknown,
-    { resultOf, values }: Attempt,
+    { resultOf, values, isTake = false }: Attempt,
     call: number,
     options: Deadline,
   ): Promise<WriteOutcome> {
-    // The group hands its command back, and the caller wants its own values.
-    if (MosaikError.is(error, "not-allowed")) throw writeRefused(values ?? [], error.details.reason);
     if (resultOf !== undefined && MosaikError.is(error, "outcome-unknown")) {
-      keepLatest(this.#doubtful, error.details.receipt, { call, resultOf });
+      this.#awaitLate(error.details.receipt, { call, resultOf, isTake });
+      throw error;
     }
+    try {
+      // The group hands its command back, and the caller wants its own values.
+      if (MosaikError.is(error, "not-allowed")) throw writeRefused(values ?? [], error.details.reason);
+      return await this.#refusalOrKept(error, call, options);
+    } finally {
+      this.#settle(call);
+    }
+  }
+
+  #awaitLate(receipt: Receipt, late: LateCall): void {
+    const wasWaiting = this.#late.isWaiting;
+    this.#late.add(receipt, late);
+    if (wasWaiting) return;
+    const collect = (): true | undefined => {
+      this.#late.collect(this.#o.live(), this.client);
+      return !this.#late.isWaiting || undefined;
+    };
+    this.#o.until(collect, {}).catch(ignore);
+  }
+
+  async #refusalOrKept(error: unknown, call: number, options: Deadline): Promise<WriteOutcome> {
     const isRefused = MosaikError.is(error, "command-rejected");
     if (isRefused && error.details.reason !== "unknown") {
       return { position: this.#o.group.position, reason: error.details.reason, data: error.details.data };
@@ -309,41 +328,6 @@ export class Sender {
     return state?.clients.get(this.client)?.answers.get(call);
   }
 
-  /** Waits until no other call is before this one. @param attemptUs - with less time left, a further attempt would end without an answer */
-  async #turn({ first, endUs, waitEndUs, signal }: RepeatedCall<unknown>, attemptUs: number): Promise<void> {
-    const lastUs = endUs - attemptUs;
-    this.#inLine.set(first, waitEndUs);
-    let hasTurn: true | undefined;
-    try {
-      while (this.#nowUs < lastUs) {
-        hasTurn = await this.#within(Math.min(STAY_MS, (lastUs - this.#nowUs) / 1_000), signal, () => {
-          const { line } = this.#o.state();
-          return !line.has(this.client, first) || line.isFirst(this.client, first) || undefined;
-        });
-        if (hasTurn) return;
-        void this.#stay();
-      }
-    } finally {
-      this.#inLine.delete(first);
-      // Otherwise the others would wait until the group misses the call.
-      if (hasTurn === undefined && this.#o.live()?.line.has(this.client, first))
-        this.send([stayInLine(first, 0)], { timeoutMs: STAY_MS }).catch(ignore);
-    }
-    const text = "others write the same keys, and no time is left for another attempt; the call had no effect";
-    throw mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: [] } });
-  }
-
-  /** Tells the group which calls of this process still wait. One command does so for all of them. */
-  async #stay(): Promise<void> {
-    const nowUs = this.#nowUs;
-    if (nowUs < this.#stayUs) return;
-    this.#stayUs = nowUs + (STAY_MS * 1_000) / 2;
-    const waiting = [...this.#inLine].filter(([, waitEndUs]) => waitEndUs > nowUs);
-    const operations = waiting.map(([first, waitEndUs]) => stayInLine(first, Math.ceil((waitEndUs - nowUs) / 1_000)));
-    // If it fails, the next second tries again.
-    if (operations.length > 0) await this.send(operations, { timeoutMs: STAY_MS }).catch(ignore);
-  }
-
   /** Waits for a value, and returns undefined if there is none within this time. */
   async #within<T>(ms: number, signal: AbortSignal | undefined, probe: () => T | undefined): Promise<T | undefined> {
     const late = new AbortController();
@@ -368,17 +352,22 @@ export class Sender {
 }
 
 const NO_CALLS: readonly number[] = [];
-const asItIs = (answer: WriteAnswer): unknown => answer;
 
 /** The group drops the place of a silent call after `SILENT_MS` in any case, so it need not know a longer time. */
 function shortWaitOf(waitMs: number): number | undefined {
   return waitMs < SILENT_MS ? Math.max(1, Math.ceil(waitMs)) : undefined;
 }
 
-/** Adds an item, and drops the oldest one if there are too many. */
-function keepLatest<T>(items: Map<Receipt, T>, receipt: Receipt, item: T): void {
-  items.set(receipt, item);
-  if (items.size > DOUBTFUL_MAX) items.delete(items.keys().next().value as Receipt);
+/** The result of a call that the group rejected for good. @throws its error, if its result cannot express the rejection */
+function resultOfRefusal<R>({ operations, otherwise, failure, values }: Request<R>, refused: Refused): R {
+  const { reason, data } = refused;
+  const name = operations[0]?.collection ?? "";
+  if (failure !== undefined && reason === "lease-lost" && data === NEVER.position) {
+    if (otherwise !== undefined && MosaikError.is(failure.error, "condition-failed")) return otherwise.result;
+    throw failure.error;
+  }
+  if (otherwise !== undefined && (reason === "conflict" || reason === "lease-lost")) return otherwise.result;
+  throw reason === "conflict" ? conditionFailed(name) : refusalError(refused, name, values);
 }
 
 function ignore(): void {}

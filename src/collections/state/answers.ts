@@ -64,6 +64,11 @@ export class Answers {
     this.#onGrowth = onGrowth;
   }
 
+  /** The latest call that was applied or rejected. */
+  get last(): number {
+    return this.#calls.at(-1) ?? 0;
+  }
+
   get(call: number): CallOutcome | undefined {
     const at = this.#calls.indexOf(call, this.#start);
     const kept = at < 0 ? this.#doubtful.get(call) : this.#outcomes[at];

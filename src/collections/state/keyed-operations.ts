@@ -123,14 +123,15 @@ const add = operationType<Add>({
     const isNew = keyedIn(store, operation.collection)?.entries.get(operation.key) === undefined;
     return growth(store, operation, NUMBER, isNew ? operation.lifetime : "kept");
   },
-  check(store, { collection, key }) {
-    const entry = keyedIn(store, collection)?.entries.get(key);
-    if (entry !== undefined && numberIn(entry) === undefined) refuse("not-a-number");
+  check(store, { collection, key, by }) {
+    const value = keyedIn(store, collection)?.entries.get(key)?.value;
+    if (store.version >= 2) checkSum(value, by);
+    else if (value !== undefined && numberIn(value) === undefined) refuse("not-a-number");
   },
   apply(store, { collection: name, kind, key, by, lifetime }) {
     const collection = store.open(name, kind) as KeyedCollection;
     const before = collection.entries.get(key);
-    const sum = (before === undefined ? 0 : (numberIn(before) ?? 0)) + by;
+    const sum = (before === undefined ? 0 : (numberIn(before.value) ?? 0)) + by;
     putEntry(store, collection, before, {
       key,
       value: encodeMessagePackText(sum, 2),
@@ -162,6 +163,36 @@ export const KEYED_OPERATIONS = [put, remove, clear, add, touch];
 
 /** As long as any encoded number. */
 const NUMBER = " ".repeat(9);
+
+/** The sum of an increment. @param value - the encoded number; undefined counts as 0 @throws Rejection */
+export function checkSum(value: string | undefined, by: number): number {
+  const sum = (value === undefined ? 0 : (numberIn(value) ?? refuse("not-a-number"))) + by;
+  if (!(Math.abs(sum) <= Number.MAX_SAFE_INTEGER)) refuse("out-of-range", String(sum));
+  return sum;
+}
+
+/** Checks each increment of a transaction against the value that the operations before it leave. @throws Rejection */
+export function checkSums(store: Store, operations: readonly Operation[]): void {
+  if (!operations.some(({ code }) => code === add.code)) return;
+  const written = new Map<string, Map<Key, string | undefined>>();
+  const cleared = new Set<string>();
+  for (const operation of operations as readonly (Put | Delete | Clear | Add)[]) {
+    const { collection } = operation;
+    const values = written.get(collection) ?? new Map<Key, string | undefined>();
+    written.set(collection, values);
+    if (operation.code === 1) values.set(operation.key, operation.value);
+    else if (operation.code === 2) values.set(operation.key, undefined);
+    else if (operation.code === 3) {
+      values.clear();
+      cleared.add(collection);
+    } else if (operation.code === 4) {
+      const { key, by } = operation;
+      const isWritten = values.has(key) || cleared.has(collection);
+      const value = isWritten ? values.get(key) : keyedIn(store, collection)?.entries.get(key)?.value;
+      values.set(key, encodeMessagePackText(checkSum(value, by), 2));
+    }
+  }
+}
 
 /** Removes the entry if its lifetime is over. */
 export function removeIfDue(store: Store, collection: KeyedCollection, key: Key): void {
@@ -218,7 +249,7 @@ function growth(store: Store, { collection, key }: Put | Add, value: string, cha
 }
 
 /** Undefined if the value is no number, or if the program encodes its values itself. */
-function numberIn({ value }: StoredEntry): number | undefined {
+function numberIn(value: string): number | undefined {
   try {
     const decoded = decodeMessagePack(bytesOf(value), 2);
     return typeof decoded === "number" ? decoded : undefined;

@@ -80,6 +80,7 @@ export class Line {
     if (known === undefined && this.#places.size >= LIMITS.linePlacesMax) return false;
     const heardMs = heardMsOf(waitMs, timeMs);
     if (known === undefined) this.add({ client, number, order: position, needs, heardMs, turnMs: undefined });
+    else if (isSameKey(known.needs, needs)) known.heardMs = heardMs;
     else {
       this.#unlist(known);
       known.needs = needs;
@@ -101,6 +102,30 @@ export class Line {
   isFirst(client: number, number: number): boolean {
     const place = this.#places.get(idOf(client, number));
     return place !== undefined && this.#before(place.order, place.needs) === undefined;
+  }
+
+  /** Drops the oldest places while their processes are silent. Otherwise such a place stays until a write needs its keys. Since version 2. */
+  dropAbandoned(timeMs: number): void {
+    for (const { client, number, heardMs, turnMs } of this.#places.values()) {
+      if (timeMs - heardMs < SILENT_MS || (turnMs !== undefined && timeMs - turnMs < TURN_MS)) return;
+      this.leave(client, number);
+    }
+  }
+
+  /** Whether a place that was taken up to this position needs one of these keys. */
+  isNeeded(needs: Needs, position: number): boolean {
+    return this.#before(position + 1, needs) !== undefined;
+  }
+
+  /** The places that need this key, in order. @param key - undefined: any key of the collection */
+  placesAt(collection: string, key: Key | undefined): Iterable<PlaceInLine> {
+    const waiting = this.#waiting.get(collection);
+    return (key === undefined ? waiting?.any : waiting?.byKey.get(textOfKey(key))) ?? [];
+  }
+
+  /** The position at which the call took its place. Undefined if it has none. */
+  orderOf(client: number, number: number): number | undefined {
+    return this.#places.get(idOf(client, number))?.order;
   }
 
   has(client: number, number: number): boolean {
@@ -173,6 +198,15 @@ function heardMsOf(waitMs: number, timeMs: number): number {
 
 function idOf(client: number, number: number): string {
   return `${client}/${number}`;
+}
+
+/** Both need the same single key or collection, as nearly all retries do. Listing a place again takes as long as the line is. */
+function isSameKey(a: Needs, b: Needs): boolean {
+  if (a.size !== 1 || b.size !== 1) return false;
+  const [[collection, keys]] = [...a] as [[string, ReadonlySet<Key> | "all"]];
+  const others = b.get(collection);
+  if (keys === "all" || others === "all" || others === undefined) return keys === others;
+  return keys.size === 1 && others.size === 1 && others.has([...keys][0] as Key);
 }
 
 function append(places: Set<PlaceInLine>, place: PlaceInLine): void {

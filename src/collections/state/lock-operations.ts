@@ -57,7 +57,7 @@ const acquire = operationType<Acquire>({
     const known = locks?.find(key, client.id, number);
     if (known !== undefined) return known.token;
     const hasRoom = mayWait && store.lockWaiters < LIMITS.lockWaitersMax;
-    if (!hasRoom && locks?.isFree(key, terms.permits) === false) return false;
+    if (!hasRoom && locks?.isFree(store, key, terms.permits) === false) return false;
     const { peer, leaseMs, permits } = terms;
     client.leaseMsMax = Math.max(client.leaseMsMax, leaseMs);
     const opened = store.open(name, kind) as LockCollection;

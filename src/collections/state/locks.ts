@@ -92,9 +92,11 @@ export class LockCollection implements Collection {
   }
 
   /** A new claim would get the lock at once. */
-  isFree(key: Key, permits: number): boolean {
+  isFree(store: Store, key: Key, permits: number): boolean {
     const lock = this.#locks.get(key);
-    return lock === undefined || (lock.waiters.size === 0 && lock.holders.size < permits);
+    return (
+      lock === undefined || (lock.waiters.size === 0 && lock.holders.size < Math.min(permits, permitsOf(store, lock)))
+    );
   }
 
   positionOf(key: Key): number {
@@ -186,8 +188,11 @@ export class LockCollection implements Collection {
 
   /** Grants the lock to those who have waited longest. Whoever would be due at once is passed over. */
   #grant(store: Store, lock: Lock): void {
+    let permits: number | undefined;
     for (const claim of lock.waiters.values()) {
       if (lock.holders.size >= claim.permits) return;
+      permits ??= permitsOf(store, lock);
+      if (lock.holders.size >= permits) return;
       if (isSilent(store, claim)) {
         this.#end(store, lock, claim, true);
         continue;
@@ -197,6 +202,7 @@ export class LockCollection implements Collection {
       lock.waiters.delete(id);
       store.lockWaiters--;
       lock.holders.set(id, after);
+      if (store.version >= 2) permits = Math.min(permits, claim.permits);
       lock.changedAt = store.position;
       store.onChange(this, { before: claim, after });
       store.onTimed(this.name, lock.key, after);
@@ -211,6 +217,13 @@ export class LockCollection implements Collection {
     store.bytes -= claimBytes(lock.key);
     store.onChange(this, { before: claim, isExpired });
   }
+}
+
+/** How many holders the present ones allow. Version 1 looks only at the newcomer's `permits`. */
+function permitsOf({ version }: Store, { holders }: Lock): number {
+  let permits = Number.POSITIVE_INFINITY;
+  if (version >= 2) for (const holder of holders.values()) permits = Math.min(permits, holder.permits);
+  return permits;
 }
 
 function newLock(key: Key): Lock {

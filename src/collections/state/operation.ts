@@ -28,13 +28,15 @@ export interface OperationType<O extends Operation = Operation> {
   read(reader: ByteReader, common: Operation): O;
   /** The key that it changes. Undefined: it may change any. */
   keyOf(operation: O): Key | undefined;
+  /** Whether the keys that it removes depend on the other keys of the collection. Default: no. */
+  dependsOnOrder?(operation: O): boolean;
   /** It is the group's own housekeeping, which waits for nobody. */
   readonly isDuty?: boolean;
   /** It only ends something of its client. In a collection of another kind there is nothing to end, so it is never refused. */
   readonly isEnding?: boolean;
   /** The memory that it adds, at most. Default: none. */
   growthOf?(store: Store, operation: O): number;
-  /** Throws a `Rejection` if it cannot be done. Changes nothing. */
+  /** Throws a `Rejection` if it cannot be done. Changes nothing. For a command of several operations, `checkSums` takes its place. */
   check?(store: Store, operation: O): void;
   /** Does it. Must not throw. */
   apply(store: Store, operation: O): WriteAnswer;

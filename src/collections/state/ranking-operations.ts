@@ -50,6 +50,7 @@ const rank = operationType<Rank>({
   ...COMMON,
   code: 20,
   keyOf: ({ key }) => key,
+  dependsOnOrder: ({ sizeMax }) => sizeMax > 0,
   write(writer, { key, value, priority, sizeMax }) {
     writeKey(writer, key);
     writer.latin1(value).float64(priority).varint(sizeMax);
@@ -147,6 +148,7 @@ const take = operationType<TakeRanked>({
   ...COMMON,
   code: 24,
   keyOf: () => undefined,
+  dependsOnOrder: () => true,
   write: (writer, { isLowest }) => void writer.bool(isLowest),
   read: (reader, common) => ({ ...common, code: 24, isLowest: reader.bool() }),
   apply(store, { collection: name, isLowest }) {

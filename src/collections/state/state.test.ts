@@ -167,7 +167,11 @@ test("a command cannot use one name for two kinds", () => {
   const replicas = new Replicas();
   const set = { ...replicas.put("new", "k", null), kind: KIND.set } as Operation;
   equal(replicas.write([replicas.put("new", "k", 1), set]), "refused: kind");
-  equal(replicas.write([replicas.put("new", "k", "text"), { ...add("k", 1), collection: "new" } as Operation]), 1);
+  const addToText = [replicas.put("new", "k", "text"), { ...add("k", 1), collection: "new" } as Operation];
+  equal(replicas.write(addToText), "refused: not-a-number");
+  // Version 1 checks an increment only against the state before the command.
+  replicas.version = 1;
+  equal(replicas.write(addToText), 1);
   replicas.check();
 });
 

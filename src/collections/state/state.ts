@@ -5,7 +5,7 @@ import { keptOutcome } from "./answers.ts";
 import { type Client, Clients } from "./clients.ts";
 import type { Collection, Kind } from "./collection.ts";
 import { KeyedCollection, type StoredEntry } from "./keyed.ts";
-import { removeIfDue } from "./keyed-operations.ts";
+import { checkSums, removeIfDue } from "./keyed-operations.ts";
 import { Lapses } from "./lapses.ts";
 import type { Lifetime } from "./lifetimes.ts";
 import { Line, type Needs } from "./line.ts";
@@ -56,6 +56,7 @@ export class CollectionsState extends Store {
     this.timeMs = Math.max(this.timeMs, timeMs);
     this.client = this.clients.hear(write, this.timeMs) ?? this.#meet(write);
     const { answers } = this.client;
+    if (this.line.size > 0 && version >= 2) this.line.dropAbandoned(this.timeMs);
     try {
       const answer = this.#run(write);
       if (this.line.size > 0) this.line.leave(write.client, write.first);
@@ -84,7 +85,8 @@ export class CollectionsState extends Store {
     if (this.line.size > 0) this.#waitForTurn(write);
     for (const note of notes) if (!this.#holds(note)) this.#onChanged(write, note);
     this.#checkRoom(operations);
-    for (const operation of operations) this.#types.of(operation).check?.(this, operation);
+    if (this.version >= 2 && operations.length > 1) checkSums(this, operations);
+    else for (const operation of operations) this.#types.of(operation).check?.(this, operation);
     let answer: WriteAnswer = true;
     for (const operation of operations) {
       const type = this.#types.of(operation);

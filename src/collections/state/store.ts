@@ -34,6 +34,8 @@ export type Refusal =
   /** The lease that the write needed is over. */
   | "lease-lost"
   | "not-a-number"
+  /** The sum of an increment is beyond the safe integers. Since version 2. */
+  | "out-of-range"
   | "overloaded";
 
 const NOBODY = newClient(0, 0);

@@ -31,7 +31,7 @@ export interface Write {
   readonly call: number;
   /** The client has the answers of its calls up to this one, but for the doubtful ones. */
   readonly settled: number;
-  /** Calls that ended without an answer. The program may still ask for it. */
+  /** Calls that ended without an answer. Only 0.2.0 lists any: later versions leave such calls unsettled. */
   readonly doubtful: readonly number[];
   /** The first call of several that try the same. It names the client's place in the line. See `Line`. */
   readonly first: number;
@@ -44,7 +44,7 @@ export interface Write {
 }
 
 /** Doubtful calls of one client whose answers the group keeps. */
-export const DOUBTFUL_MAX = 64;
+const DOUBTFUL_MAX = 64;
 
 /** Bits of one byte. */
 const FLAG = { repeated: 1, waits: 2 } as const;

@@ -1,0 +1,240 @@
+import { type Env, LIMITS, mosaikError, type Timer, type Wait, whenAborted } from "../../env/index.ts";
+import type { Key } from "../keys.ts";
+import {
+  type CollectionsState,
+  type Needs,
+  OPERATION_TYPES,
+  type Operation,
+  SILENT_MS,
+  stayInLine,
+  textOfKey,
+} from "../state/index.ts";
+import type { Request } from "./access.ts";
+
+/** Queued calls send a keep-alive once per second. */
+const STAY_MS = 1_000;
+
+export interface TurnsOptions {
+  readonly env: Env;
+  readonly client: number;
+  readonly state: () => CollectionsState;
+  readonly live: () => CollectionsState | undefined;
+  readonly until: <T>(probe: () => T | undefined, wait: Wait) => Promise<T>;
+  readonly send: (operations: readonly Operation[], timeoutMs: number) => Promise<unknown>;
+}
+
+type Queued = Pick<Request<unknown>, "operations" | "notes" | "isComputed" | "values">;
+
+export interface TurnWait {
+  /** The number of the call's first attempt. */
+  readonly first: number;
+  readonly request: Queued;
+  /** The call was not sent yet, because earlier writes of this process wait for the same key. */
+  readonly isHeld: boolean;
+  /** When the call gives up its place, and when it fails. */
+  readonly waitEndUs: number;
+  readonly lastUs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+interface Waiter extends TurnWait {
+  /** Sorts a lane: calls with a place in the order of the group's line, then held ones. */
+  readonly order: number;
+  readonly go: () => void;
+  readonly fail: (error: unknown) => void;
+}
+
+/** The calls of this process that wait for one key. */
+interface Lane {
+  readonly collection: string;
+  readonly key: Key | undefined;
+  readonly waiters: Waiter[];
+  /** Set once only held writes are left: they wait for the places that existed at this position, but not beyond `endUs`. */
+  hold: { readonly position: number; readonly endUs: number } | undefined;
+}
+
+/**
+ * The calls of this process that wait for their turn in the group's `Line`.
+ *
+ * They are grouped by key, so each change of the state costs one check per key instead of one per call. While plain writes wait, later ones to the same
+ * key are held here. If they took places too, and each place took a round trip, the line of a busy key would never drain.
+ */
+export class Turns {
+  readonly #o: TurnsOptions;
+  readonly #lanes = new Map<string, Lane>();
+  #size = 0;
+  #keepAlive: Timer | undefined;
+  #isWatching = false;
+  #isScheduled = false;
+
+  constructor(options: TurnsOptions) {
+    this.#o = options;
+  }
+
+  /** Whether a new write has to wait here behind earlier ones. */
+  holds(request: Queued): boolean {
+    if (this.#size === 0 || this.#size >= LIMITS.linePlacesMax || request.isComputed === true) return false;
+    if (request.operations.every((operation) => OPERATION_TYPES.of(operation).isDuty === true)) return false;
+    const last = this.#lanes.get(laneOf(request).id)?.waiters.at(-1);
+    return last !== undefined && last.request.isComputed !== true;
+  }
+
+  /**
+   * Calls `attempt` once it is the call's turn. Consecutive calls are attempted in one step, so a newer write cannot overtake them.
+   *
+   * @throws `overloaded` at `lastUs`; the reason of `signal`; `closed`
+   */
+  wait<T>(call: TurnWait, attempt: () => Promise<T>): Promise<T> {
+    const { env, client, live } = this.#o;
+    return new Promise((resolve, reject) => {
+      const { id, collection, key } = laneOf(call.request);
+      const lane = this.#lanes.get(id) ?? { collection, key, waiters: [], hold: undefined };
+      const stop = (): void => {
+        this.#size--;
+        timer.cancel();
+        stopListening();
+      };
+      const fail = (error: unknown): void => {
+        stop();
+        lane.waiters.splice(lane.waiters.indexOf(waiter), 1);
+        this.#giveUp(call.first);
+        this.#schedule();
+        reject(error);
+      };
+      const go = (): void => {
+        stop();
+        resolve(attempt());
+      };
+      const order = call.isHeld ? Number.POSITIVE_INFINITY : (live()?.line.orderOf(client, call.first) ?? 0);
+      const waiter: Waiter = { ...call, order, go, fail };
+      const leftMs = (call.lastUs - env.clock.monotonicUs()) / 1_000;
+      if (leftMs <= 0 || call.signal?.aborted === true) {
+        this.#giveUp(call.first);
+        return reject(call.signal?.aborted === true ? call.signal.reason : noTimeLeft(call.request));
+      }
+      const timer = env.after(leftMs, () => fail(noTimeLeft(call.request)));
+      const stopListening = whenAborted(call.signal, fail);
+      lane.waiters.splice(lane.waiters.findLastIndex((other) => other.order <= order) + 1, 0, waiter);
+      this.#lanes.set(id, lane);
+      this.#size++;
+      this.#watch();
+    });
+  }
+
+  #watch(): void {
+    this.#keepAlive ??= this.#o.env.after(STAY_MS, () => this.#stay());
+    this.#schedule();
+    if (this.#isWatching) return;
+    this.#isWatching = true;
+    const onChange = (): true | undefined => {
+      if (this.#size === 0) {
+        this.#isWatching = false;
+        return true;
+      }
+      // Throws once the member is closed or halted.
+      this.#o.state();
+      this.#schedule();
+      return undefined;
+    };
+    this.#o.until(onChange, {}).catch((error: unknown) => {
+      this.#isWatching = false;
+      for (const { waiters } of this.#lanes.values()) while (waiters.length > 0) waiters.at(-1)?.fail(error);
+    });
+  }
+
+  /** Attempts run the application's functions, so they must not start while the member notifies its listeners. */
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    void Promise.resolve().then(() => {
+      this.#isScheduled = false;
+      const state = this.#readable();
+      for (const [id, lane] of this.#lanes) {
+        if (state !== undefined) this.#advance(lane, state);
+        if (lane.waiters.length === 0) this.#lanes.delete(id);
+      }
+      if (this.#size > 0) return;
+      this.#keepAlive?.cancel();
+      this.#keepAlive = undefined;
+    });
+  }
+
+  #readable(): CollectionsState | undefined {
+    try {
+      return this.#o.state();
+    } catch {
+      // The member is not online yet, or `#watch` reports the error.
+      return undefined;
+    }
+  }
+
+  #advance(lane: Lane, { line, position }: CollectionsState): void {
+    const { client, env } = this.#o;
+    const { collection, key, waiters } = lane;
+    while (waiters[0]?.isHeld === false && !line.has(client, waiters[0].first)) waiters.shift()?.go();
+    const [head] = waiters;
+    if (head === undefined) return;
+    if (head.isHeld) {
+      const nowUs = env.clock.monotonicUs();
+      // Only a command makes the group drop a dead process's place, so the hold has a time limit.
+      lane.hold ??= { position, endUs: nowUs + STAY_MS * 1_000 };
+      const needs: Needs = new Map([[collection, key === undefined ? "all" : new Set([key])]]);
+      if (nowUs < lane.hold.endUs && line.isNeeded(needs, lane.hold.position)) return;
+      lane.hold = undefined;
+      for (const waiter of waiters.splice(0)) waiter.go();
+      return;
+    }
+    if (!line.isFirst(client, head.first)) return;
+    waiters.shift()?.go();
+    if (head.request.isComputed === true) return;
+    // Plain writes do not depend on each other's results, so those that are next in the line share the round trip.
+    for (const place of line.placesAt(collection, key)) {
+      if (place.client === client && place.number === head.first) continue;
+      const [next] = waiters;
+      if (place.client !== client || place.number !== next?.first || next.request.isComputed === true) return;
+      waiters.shift()?.go();
+    }
+  }
+
+  /** Frees the call's place, because others would otherwise wait until it expires. */
+  #giveUp(first: number): void {
+    if (this.#o.live()?.line.has(this.#o.client, first) === true) this.#send([stayInLine(first, 0)]);
+  }
+
+  #stay(): void {
+    this.#keepAlive = this.#o.env.after(STAY_MS, () => this.#stay());
+    const nowUs = this.#o.env.clock.monotonicUs();
+    const operations: Operation[] = [];
+    for (const { waiters } of this.#lanes.values()) {
+      for (const { first, isHeld, waitEndUs } of waiters) {
+        // A call without a deadline waits for `Infinity`, which cannot be encoded.
+        const waitMs = Math.min(SILENT_MS, Math.ceil((waitEndUs - nowUs) / 1_000));
+        if (!isHeld && waitMs > 0) operations.push(stayInLine(first, waitMs));
+      }
+    }
+    if (operations.length > 0) this.#send(operations);
+    this.#schedule();
+  }
+
+  /** If it fails, the next keep-alive or the place's expiry makes up for it. */
+  #send(operations: readonly Operation[]): void {
+    this.#o.send(operations, STAY_MS).catch(() => {});
+  }
+}
+
+/** A request waits in the lane of one key that it needs: the first that it writes, or else the first that it read. */
+function laneOf({
+  operations: [operation],
+  notes,
+}: Queued): Pick<Lane, "collection" | "key"> & { readonly id: string } {
+  const note = notes?.find(({ type }) => type !== "lease");
+  const collection = (operation ?? note)?.collection ?? "";
+  const noted = note?.type === "key" ? note.key : undefined;
+  const key = operation === undefined ? noted : OPERATION_TYPES.of(operation).keyOf(operation);
+  return { id: `${collection.length}/${collection}${key === undefined ? "" : `/${textOfKey(key)}`}`, collection, key };
+}
+
+function noTimeLeft({ values = [] }: Queued): Error {
+  const text = "others write the same keys, and no time is left for another attempt; the call had no effect";
+  return mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: values } });
+}

@@ -1,0 +1,144 @@
+import { badOption, checkCallOptions, kindOf, type Options } from "../env/index.ts";
+import type { Deadline } from "../groups/index.ts";
+import type { Key } from "./keys.ts";
+import { type Lease, noteOfLease } from "./lease.ts";
+import type { Access, Request } from "./member/access.ts";
+import type { WriteOptions, Written } from "./options.ts";
+import type { Note, Operation } from "./state/index.ts";
+
+// The path from a call to its command, for all collections: validate the options, encode the values once, then send.
+
+/** The options of a method. */
+export interface Method {
+  readonly name: string;
+  /** The options that it honours. */
+  readonly takes: readonly string[];
+  /** Options of other methods that would change nothing here. They are logged instead of rejected. */
+  readonly tolerates?: readonly string[];
+  /** A likely misspelling of these is rejected. Version 0.2.0 fixed this list, because a longer one would break programs. */
+  readonly spelling?: readonly string[];
+}
+
+export const DEADLINE = ["signal", "timeoutMs"];
+export const LEASED = [...DEADLINE, "lease"];
+export const CONDITIONAL = [...LEASED, "ifPosition"];
+export const LIFETIME = ["ttlMs", "leaseMs"];
+export const ALL_OPTIONS = [...CONDITIONAL, ...LIFETIME];
+
+/** An option works, is rejected because only other methods take it, or is logged as unknown. @throws `bad-option` */
+export function checkOptions(access: Access, method: Method, options: unknown): void {
+  const { name, takes, tolerates, spelling } = method;
+  if (typeof options !== "object" || options === null) {
+    // Maps, sets and cells have always rejected this.
+    if (spelling === ALL_OPTIONS || options === null) {
+      throw badOption("options", `must be an object, such as \`{ timeoutMs: 5_000 }\`, got ${kindOf(options)}`);
+    }
+    checkCallOptions(options, takes);
+    access.logIgnored(name, "options");
+    return;
+  }
+  const fields = Object.keys(options);
+  checkCallOptions(options, spelling ?? fields);
+  for (const field of fields) {
+    const isTaken = takes.includes(field);
+    if (isTaken && !(access.isDraft && DEADLINE.includes(field))) continue;
+    if (Reflect.get(options, field) === undefined) continue;
+    if (!isTaken && ALL_OPTIONS.includes(field) && tolerates?.includes(field) !== true) {
+      throw badOption(field, `is not supported by \`${name}\`, which takes \`${takes.join("`, `")}\``);
+    }
+    access.logIgnored(access.isDraft ? `on(…).${name}` : name, field);
+  }
+}
+
+/** What a method writes. `ifPosition` applies to the operation's key, or to its whole collection if it has none. */
+export interface Step<R> extends Pick<Request<R>, "resultOf" | "otherwise" | "values" | "isTake"> {
+  readonly operation: Operation & { readonly key?: Key };
+}
+
+/** Writes one operation. `build` runs once, so a retry never reads the caller's objects again. */
+export function write<R>(access: Access, method: Method, options: WriteOptions, build: () => Step<R>): Written<R> {
+  return access.write(() => {
+    checkOptions(access, method, options);
+    const { operation, resultOf, otherwise, values, isTake } = build();
+    const notes = notesOf(access, options, operation.collection, operation.key);
+    return { operations: [operation], notes, resultOf, otherwise, values, isTake };
+  }, options ?? {});
+}
+
+/** Writes what `compute` derives from the state. `prepare` runs once, and the function that it returns runs for each attempt. */
+export function writeComputed<R>(
+  access: Access,
+  method: Method,
+  options: Deadline,
+  prepare: () => () => Request<R>,
+): Written<R> {
+  let compute: (() => Request<R>) | undefined;
+  return access.write(() => {
+    if (compute === undefined) {
+      checkOptions(access, method, options);
+      compute = prepare();
+    }
+    return { ...compute(), isComputed: true };
+  }, options ?? {});
+}
+
+/** A request that fails, provided that what it read is still current. */
+export function failing(notes: readonly Note[], error: unknown): Request<never> {
+  const resultOf = (): never => {
+    throw error;
+  };
+  return { operations: [], notes, failure: { error }, resultOf };
+}
+
+export const OR_FALSE = { result: false } as const;
+export const asBoolean = (answer: unknown): boolean => answer as boolean;
+export const asNumber = (answer: unknown): number => answer as number;
+
+const NO_NOTES: readonly Note[] = [];
+
+/** What the group compares for the conditions of a write. @throws `bad-option` */
+function notesOf(access: Access, options: WriteOptions, collection: string, key: Key | undefined): readonly Note[] {
+  const position = ifPositionOf(options);
+  const leases = leaseNotesOf(access, options);
+  if (position === undefined) return leases;
+  return [
+    key === undefined ? { type: "whole", collection, position } : { type: "key", collection, key, position },
+    ...leases,
+  ];
+}
+
+/** @throws `bad-option` */
+export function ifPositionOf({ ifPosition }: WriteOptions): number | undefined {
+  if (ifPosition === undefined || (Number.isSafeInteger(ifPosition) && ifPosition >= 0)) return ifPosition;
+  throw badOption("ifPosition", `must be the \`position\` of an entry, or 0, and is ${kindOf(ifPosition)}`);
+}
+
+/** The member that acquired each lease. Claims are numbered per member, so a lease could match an unrelated claim elsewhere. */
+const OWNERS = new WeakMap<Lease, object>();
+
+export function ownedBy<L extends Lease | undefined>(access: Access, lease: L): L {
+  if (lease !== undefined) OWNERS.set(lease, access.owner);
+  return lease;
+}
+
+/** @throws `bad-option` */
+export function leaseNotesOf(access: Access, { lease }: Options<{ lease: Lease }>): readonly Note[] {
+  if (lease === undefined) return NO_NOTES;
+  const note = noteOfLease(lease);
+  if (OWNERS.get(lease) === access.owner) return [note];
+  if (lease.isHeld) throw badOption("lease", "belongs to another group or node: acquire the lock where you write");
+  // It may date from before this node rejoined the group, so it counts as lost. No claim has the number 0.
+  return [{ type: "lease", collection: note.collection, key: 0, position: note.position, number: 0 }];
+}
+
+/** An upper bound of the bytes that an operation or a note takes in a command. */
+export function encodedBytesMax(step: Operation | Note): number {
+  const { collection, key, value, values } = step as Operation & {
+    key?: Key;
+    value?: string;
+    values?: readonly string[];
+  };
+  let bytes = 40 + Buffer.byteLength(collection) + Buffer.byteLength(String(key ?? "")) + (value?.length ?? 0);
+  for (const item of values ?? []) bytes += item.length + 3;
+  return bytes;
+}
