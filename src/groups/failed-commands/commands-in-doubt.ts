@@ -3,7 +3,7 @@ import type { MemberContext } from "../context.ts";
 import { type CommandPlace, decodeRun, doubtsIn, ENTRY_COMMANDS, readCommands } from "../entries/index.ts";
 
 const KEPT_MAX = 256;
-const PROBLEM_LASTS_MS = 3_600_000;
+const PROBLEM_LASTS_MS = 300_000;
 
 /** A command that counts as failed, although an earlier build may have applied and acknowledged it. */
 export interface CommandInDoubt extends CommandPlace {

@@ -177,14 +177,14 @@ class NamedMachine<State extends object, Chunk> implements TriableMachine<NamedC
     return this.#handlers.commands.get(command.name)?.(this.#state, command.input, context);
   }
 
-  try(command: NamedCommand, context: ApplyContext, { stepsMax, isWatched }: TrialOptions): Trial {
+  try(command: NamedCommand, context: ApplyContext, { stepsMax, isWatched, hasThrown }: TrialOptions): Trial {
     const overlay = new Overlay(stepsMax);
     let isSuspect: boolean;
     try {
       this.#applyTo(overlay.view(this.#state), command, context);
       isSuspect = isWatched && overlay.unstorableIn(this.#state) !== undefined;
     } catch (cause) {
-      isSuspect = !isRejection(cause);
+      isSuspect = hasThrown && !isRejection(cause);
     }
     return { isSuspect: isSuspect && overlay.isExact, steps: overlay.steps };
   }

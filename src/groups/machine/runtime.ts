@@ -89,6 +89,8 @@ export interface TrialOptions {
   readonly stepsMax: number | undefined;
   /** The command also fails if it leaves a value that no snapshot can hold. */
   readonly isWatched: boolean;
+  /** The command threw recently. Otherwise a throw in the trial is left to the real run. */
+  readonly hasThrown: boolean;
 }
 
 /** Why a command failed on a copy of the state. Unless `isThrown`, it left a value that no snapshot can hold. */
@@ -335,7 +337,7 @@ function applyAfterTrial(
 ): CommandOutcome {
   const nextRun = repeatable(context);
   const stepsMax = throwing === undefined ? WATCHED_STEPS_MAX : undefined;
-  const trial = machine.try?.(command.value, nextRun(), { stepsMax, isWatched });
+  const trial = machine.try?.(command.value, nextRun(), { stepsMax, isWatched, hasThrown: throwing !== undefined });
   const failure = trial?.isSuspect ? machine.failureOnCopy?.(command.value, nextRun(), isWatched) : undefined;
   if (failure !== undefined) {
     if (failure.isThrown) trials.onThrow(command.name);
