@@ -47,6 +47,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/env\/logging\/stderr-logger\.ts$/, names: names("Date process") },
   // While a command runs, this file replaces them by the group's time and random numbers.
   { path: /^src\/groups\/machine\/determinism\.ts$/, names: names("globalThis Date Math") },
+  // `checkMachine` changes the time zone and the default locale while it runs.
+  { path: /^src\/env\/real\/other-host\.ts$/, names: names("globalThis Date Intl process") },
   // The end of a turn, which is the same in every run.
   { path: /^src\/env\/waits\/turn\.ts$/, names: names("node:process queueMicrotask") },
   // Virtual time is built on Node's own turns, and detects code that bypasses it.
