@@ -245,6 +245,7 @@ export class GroupMember {
       rules: this.roles.bits,
       ...statusOfRaftNode(this.#raftNode),
       ...(this.founder.isBindingRestored ? { isOpen: true } : {}),
+      ...(this.founder.isFormingAlone ? { leader: this.#o.selfId } : {}),
     };
   }
 

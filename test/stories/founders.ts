@@ -202,3 +202,27 @@ story(
   },
   { faults: { delayMs: [100, 100] } },
 );
+
+story(
+  "a command sent while the other single-member group moves to a later term is applied in the merged group",
+  async (sim) => {
+    const { all } = await foundAlone(sim, "file", ["ada", "bob"]);
+    const [ada, bob] = all as [Founder, Founder];
+    await bob.group.execute({ add: 5 });
+    const { term } = bob.group;
+    await introduce(sim);
+    await sim.until(() => bob.group.term > term, { withinMs: 20_000 });
+    const sent = ada.group.execute({ add: 7 }, { timeoutMs: 20_000 });
+    await Promise.all([sent, sim.until(() => areOne(all), { withinMs: 20_000 })]);
+    for (const { group } of all) equal((await group.query("value")).result, 12);
+  },
+  { faults: { delayMs: [50, 100] } },
+);
+
+story("linked nodes that join together with `expect: 1` and write immediately form one group", async (sim) => {
+  const nodes = [await sim.node("ada"), await sim.node("bob"), await sim.node("cyd")];
+  await sim.until(() => nodes.every(({ network }) => network.status().peers === 2), { withinMs: 10_000 });
+  const groups = nodes.map(({ network }) => network.groups.join("counter", { machine: Counter, expect: 1 }));
+  const writes = await Promise.all(groups.map((group) => group.execute({ add: 1 }, { timeoutMs: 20_000 })));
+  deepEqual(writes.map(({ result }) => result).sort(), [1, 2, 3]);
+});

@@ -29,7 +29,7 @@ export interface MemberStatus {
   readonly isEligible: boolean;
   /** Its Raft term. A member without a vote reports the latest term that it heard of. */
   readonly term: Term;
-  /** The leader that it follows. A leader names itself. */
+  /** The leader that it follows. A leader names itself, and so does a free member that is forming a group alone. */
   readonly leader: PeerId | undefined;
   /** It leads, and takes commands and strong reads now. */
   readonly isServing: boolean;

@@ -68,6 +68,7 @@ export class Founder {
   #imported: Replica | undefined;
   /** The store is being bound to a restored state, or is bound to it and not loaded yet. */
   #isBindingRestored = false;
+  #isFormingAlone = false;
   #foundedHere = false;
   #hasCampaigned = false;
   #foundingSinceUs: number | undefined;
@@ -134,6 +135,11 @@ export class Founder {
   /** The group begins with the restored state of this member, though the member does not run yet. */
   get isBindingRestored(): boolean {
     return this.#raftNode === undefined && this.#isBindingRestored;
+  }
+
+  /** This member is writing the first entry of a single-member group. It already reports itself as the leader, so that others wait for a slow disk. */
+  get isFormingAlone(): boolean {
+    return this.#isFormingAlone && !this.#o.context.diskSpace.isFull;
   }
 
   /** The store is being replaced. Until the new one is open, nothing here tells whether this member has a vote. */
@@ -397,6 +403,8 @@ export class Founder {
     const data = encodeGenesis({ incarnation, timeMs: env.clock.wallMs(), voters });
     this.#foundedHere = true;
     this.#bind(storage, incarnation, [{ index: 1, term: GENESIS_TERM, kind: ENTRY_GENESIS, data }]);
+    this.#isFormingAlone = voters.length === 1;
+    if (this.#isFormingAlone) this.#o.context.onChange();
   }
 
   #foundFrom(replica: Replica, storage: Storage, incarnation: IncarnationId): void {
@@ -471,6 +479,7 @@ export class Founder {
     this.#timer?.cancel();
     this.#raftNode = new RaftNode(this.#o.context, { storage, incarnation, hardState: storage.hardState, stored });
     this.#isBindingRestored = false;
+    this.#isFormingAlone = false;
     this.#o.begin(this.#raftNode);
     this.#campaignWhenAllHold(this.#raftNode);
     for (const bond of this.#o.context.bonds.all) this.onBondChange(bond);

@@ -69,8 +69,9 @@ const rows: readonly (readonly [title: string, view: FoundingView, step: unknown
   ["an observer waits", view(undefined, 0, [seen(1), seen(2), seen(3)]), { type: "wait" }],
   ["alone, after one delay", view(1, 0, []), found([0], 1)],
   ["alone, but somebody is left to ask", view(1, 0, [], false), { type: "wait" }],
-  ["alone beside a lower one that is free too", view(1, 1, [seen(0)]), found([1], 2)],
-  ["alone beside a bound one", view(1, 1, [seen(0, provisional)]), found([1], 1)],
+  ["alone beside a lower one that is free too", view(1, 1, [seen(0)]), found([1], 6)],
+  ["alone beside a bound one", view(1, 1, [seen(0, provisional)]), found([1], 6)],
+  ["alone beside a bound one with a higher id", view(1, 0, [seen(1, provisional)]), found([0], 6)],
   ["alone in sight of a leader", view(1, 1, [seen(0, { ...provisional, leader: peers[0] })]), { type: "wait" }],
   [
     "not in sight of a leader, whoever it is",

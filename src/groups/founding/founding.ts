@@ -4,6 +4,9 @@ import type { IncarnationId } from "../../storage/index.ts";
 import { DISTANCE_MAX, type MemberStatus, NO_STORE } from "../bonds/index.ts";
 import { memberId, peerOf } from "../entries/index.ts";
 
+/** With `expect: 1`, a member waits this many delays for each member that goes first. The wait is bounded because that member may be unable to form the group. */
+const CONTENDER_DELAYS = 5;
+
 /** A member, as its own status describes it. */
 export interface Seen {
   readonly peer: PeerId;
@@ -51,7 +54,8 @@ export type FoundingStep =
  *    leader will name this member, or open its incarnation.
  * 2. With `expect: n`, the n free members with the lowest peer ids found the group. The lowest one founds at once. Each other one waits one delay for each
  *    lower id that it sees or may see soon, so that rivals are rare. They are harmless, since only one incarnation can open.
- * 3. With `expect: 1` a member founds alone after one delay, once there is nobody left to ask.
+ * 3. With `expect: 1` a member founds alone after one delay, once there is nobody left to ask. A second group could acknowledge writes too, so it waits much longer
+ *    for each member that has a lower id or is already bound to an incarnation.
  * 4. A member with a backup to restore founds alone, whatever `expect` says. The others wait for it. Of several, the one with the lowest id founds. They
  *    wait for it however long its disk takes.
  * 5. Nobody founds while a rule keeps it apart from a member. In the view, only members that fit `require.vote` are eligible.
@@ -78,7 +82,7 @@ export function decideFounding(view: FoundingView): FoundingStep {
     const isKnown = view.isSurroundingsKnown || (mayCount && areFoundersHere(view, view.expect, free.length));
     if (!isKnown) return { type: "wait" };
     const self = memberId(view.self.peer, view.self.status.storeId);
-    return { type: "found", voters: [self], afterDelays: isRestoring ? 1 : 1 + rankOf(view.self, free) };
+    return { type: "found", voters: [self], afterDelays: isRestoring ? 1 : 1 + CONTENDER_DELAYS * contendersOf(view) };
   }
   if (free.length < view.expect) return { type: "wait" };
   // A member with a lower id that has an incarnation already may be about to name this one, so it counts too.
@@ -88,6 +92,13 @@ export function decideFounding(view: FoundingView): FoundingStep {
   // A founder votes. If it is not among the lowest ids, it takes the place of the last one.
   const voters = founders.includes(view.self) ? founders : [...founders.slice(0, -1), view.self];
   return { type: "found", voters: voters.map(({ peer, status }) => memberId(peer, status.storeId)), afterDelays: rank };
+}
+
+/** Counts the members that go before this one with `expect: 1`. A member that has bound its store still counts, because it is about to lead. */
+function contendersOf({ self, others }: FoundingView): number {
+  return others.filter(
+    ({ peer, status }) => status.isEligible && (status.role === "free" ? peer < self.peer : status.role === "voter"),
+  ).length;
 }
 
 /**

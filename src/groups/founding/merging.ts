@@ -86,7 +86,10 @@ export class Merging {
     const raftNode = this.#o.raftNode();
     const asked = this.#asked;
     if (asked !== undefined && !this.#isPending(asked, raftNode)) this.#stop();
-    if (raftNode === undefined || this.#asked !== undefined || this.#nowUs() < this.#notBeforeUs) return;
+    if (raftNode === undefined || this.#nowUs() < this.#notBeforeUs) return;
+    const current = this.#asked?.bond;
+    if (current !== undefined && current.status.leader === current.peer) return;
+    // If another member wins the election in the other group, the request moves there, and commands stay on hold.
     const bond = this.#takerOf(raftNode);
     if (bond !== undefined) this.#begin(raftNode, bond);
   }
@@ -145,6 +148,7 @@ export class Merging {
   }
 
   #begin(raftNode: RaftNode, bond: Bond): void {
+    this.#timer?.cancel();
     raftNode.duties.pause();
     const incarnation = bond.status.incarnation as IncarnationId;
     const standing = standingOf(raftNode);
@@ -178,17 +182,15 @@ export class Merging {
     this.#asked = undefined;
   }
 
-  /** True if the request still describes this leader, and the other one can still answer. */
+  /** True if the request still describes this leader, and the other group can still answer. That group has no leader while it moves to a later term. */
   #isPending({ raftNode, standing, bond, incarnation }: Asked, now: RaftNode | undefined): boolean {
-    const { status } = bond;
     return (
       raftNode === now &&
       raftNode.isLeader &&
       !this.#o.context.isLeaving() &&
       raftNode.term === standing.term &&
       bond.isOpen &&
-      status.incarnation === incarnation &&
-      status.leader === bond.peer
+      bond.status.incarnation === incarnation
     );
   }
 
