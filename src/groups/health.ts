@@ -95,7 +95,7 @@ export class Health {
     if (unanswered !== undefined && this.#o.raftNode() === undefined) return { code: "waiting", text: unanswered };
     const withoutCandidate = this.#withoutCandidate;
     if (withoutCandidate !== undefined) return { code: "no-candidate", text: withoutCandidate };
-    const restoring = this.#o.raftNode() === undefined ? this.#restoring : undefined;
+    const restoring = this.#o.raftNode() === undefined ? this.#restoring : this.#awaitingVoters;
     if (restoring !== undefined) return restoring;
     // A member that is kept out must not be told to recover the group.
     const barrier = this.#hasMajority && !isObserver ? undefined : this.#roleProblems.barrier;
@@ -190,6 +190,20 @@ export class Health {
       code: "waiting",
       text: `group \`${this.#o.group}\` waits for ${who}, which has a backup to restore: if that takes long, that node's problems say why`,
     };
+  }
+
+  /** The reason to wait if the group was restored, and still lacks some of its first voters. */
+  get #awaitingVoters(): OfflineReason | undefined {
+    const { group, bonds, roles } = this.#o;
+    const raftNode = this.#o.raftNode();
+    const needed = raftNode?.duties.restoreGate.votersNeeded;
+    if (raftNode === undefined || needed === undefined || !this.#hasMajority) return undefined;
+    const members = bonds().all.filter((bond) => roles.mayVote(bond) && bond.status.isEligible);
+    const awaited = members.filter(({ status }) => status.index === 0).map(({ peer }) => this.#describe(peer));
+    const absent = needed - 1 - members.length;
+    if (absent > 0) awaited.push(`${absent} more to start`);
+    const text = `group \`${group}\` was restored from a backup, and serves once ${needed} voters have the state (\`expect\`)`;
+    return { code: "waiting", text: awaited.length === 0 ? text : `${text}; it waits for ${awaited.join(", ")}` };
   }
 
   /** This member can reach more than half of the voters. */

@@ -1,5 +1,5 @@
 // A group begins with a backup that waits on the disk of one node, as `mosaik restore` leaves it.
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, rejects } from "node:assert/strict";
 import type { WaitingBackup, WaitingBackups } from "../../src/groups/index.ts";
 import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../src/storage/index.ts";
 import { Counter, type Counters, type Nodes, scenario } from "./nodes.ts";
@@ -339,6 +339,63 @@ scenario(
       problems.filter(({ code }) => code === "rival"),
       [],
     );
+  },
+  SEEDS,
+);
+
+/** Returns a function that starts a node with `expect: 3`. Each node has a backup and a disk, which outlive its process. */
+async function nodesWithBackups(nodes: Nodes) {
+  const bytes = await backupOf5(nodes);
+  const kept = new Map<string, { backups: Folder; disk: SimDisk }>();
+  return async (name: string, onRemove = async (): Promise<void> => {}): Promise<Counters> => {
+    const own = kept.get(name) ?? {
+      backups: Object.assign(new Folder(), { bytes, onRemove }),
+      disk: new SimDisk(name, nodes.world.random.fork(name)),
+    };
+    kept.set(name, own);
+    const network = await nodes.start(name, { network: "shop", nodeName: name, ...own });
+    return network.groups.join("counter", { expect: 3, machine: Counter });
+  };
+}
+
+scenario(
+  "a node with a backup acknowledges no write until `expect` members are there",
+  async (nodes) => {
+    const start = await nodesWithBackups(nodes);
+    await nodes.start("beacon", { network: "shop" });
+    const ada = await start("ada");
+    await rejects(ada.execute({ add: 1 }, { timeoutMs: 5_000 }), { outcome: "not-applied" });
+    await told(nodes, "ada", "waiting", /once 3 members are connected/);
+    await Promise.all([start("bob"), start("cyd")]);
+    equal((await ada.execute({ add: 1 })).result, 6);
+    equal(ada.members.filter(({ role }) => role === "voter").length, 3);
+  },
+  SEEDS,
+);
+
+scenario(
+  "a restored group without its voters serves nothing, even after a restart, and gives way to one that formed meanwhile",
+  async (nodes) => {
+    const start = await nodesWithBackups(nodes);
+    const join = async (name: string): Promise<Counters> =>
+      (await nodes.start(name, { network: "shop" })).groups.join("counter", { expect: 3, machine: Counter });
+    // The others die just before ada runs on the restored state.
+    let ada = await start("ada", async () => {
+      for (const name of ["bob", "cyd"]) nodes.kill(name);
+    });
+    await Promise.all([join("bob"), join("cyd")]);
+    for (const isRestarted of [false, true]) {
+      if (isRestarted) ada = await start("ada");
+      await rejects(ada.execute({ add: 1 }, { timeoutMs: 4_000 }), { outcome: "not-applied" });
+      await told(nodes, "ada", "waiting", /serves once 3 voters have the state.*waits for 2 more to start/);
+      equal(ada.isLeader, false);
+      nodes.kill("ada");
+    }
+    // The invariants take a restored position for commands. The rejected calls show that there were none.
+    nodes.invariants.onExtinct();
+    const [bob] = [await start("bob"), await join("cyd"), await join("dan")] as const;
+    equal((await bob.execute({ add: 2 })).result, 7);
+    deepEqual(await stateOf(nodes, await start("ada")), [2, 7]);
   },
   SEEDS,
 );

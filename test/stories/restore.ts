@@ -83,7 +83,7 @@ story("a lost group begins once with its backup, whichever node starts first, an
 });
 
 for (const expect of [1, 2]) {
-  story(`a node with a backup founds its group alone, and \`expect: ${expect}\` changes nothing`, async (sim) => {
+  story(`a node with a backup that starts first restores its group with \`expect: ${expect}\``, async (sim) => {
     const bytes = await backupOf5(sim);
     const [first, ...others] = shuffle(sim, NAMES) as [string, ...string[]];
     // A lone founder waits until its bootstrap addresses answer, and the former node never does.

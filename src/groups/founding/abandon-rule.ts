@@ -4,7 +4,7 @@ import type { IncarnationId } from "../../storage/index.ts";
 import type { MemberContext } from "../context.ts";
 import { memberId, peerOf } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
-import { haveOthersLeft, isGone, isSucceeded, type Seen, shouldSetAside } from "./founding.ts";
+import { haveOthersLeft, isGone, isOvertaken, isSucceeded, type Seen, shouldSetAside } from "./founding.ts";
 import type { LostMembers } from "./lost-members.ts";
 import type { Merging } from "./merging.ts";
 
@@ -58,6 +58,7 @@ export class AbandonRule {
     if (this.founderWentTo(raftNode) !== undefined) return "its founder gave it up before it held anything";
     if (this.#isGone(raftNode)) return "nothing is left of the incarnation that this observer followed";
     if (raftNode.role !== "voter") return undefined;
+    if (this.#isOvertaken(raftNode)) return "its restored state never served, and the group has formed without it";
     if (raftNode.isOpen) return this.#isLeft(raftNode) ? "its other voters left before it held a command" : undefined;
     return this.#isStuck(raftNode) ? "it did not open in time" : undefined;
   }
@@ -121,6 +122,11 @@ export class AbandonRule {
       this.#isLeaderlessFor(timing.removeDeadAfterMs) &&
       isGone(this.#o.self().status, this.#o.others(), this.#o.directory.bootstrapPeers)
     );
+  }
+
+  #isOvertaken({ voters, duties, incarnation }: RaftNode): boolean {
+    const isWaitingAlone = voters.length === 1 && duties.restoreGate.votersNeeded !== undefined;
+    return isWaitingAlone && isOvertaken(incarnation, this.#o.others());
   }
 
   /** True if all other voters left an open incarnation that holds no command. */

@@ -163,12 +163,11 @@ const rows: readonly (readonly [title: string, view: FoundingView, step: unknown
   ],
   [
     "it does not wait for an observer that cannot restore its backup",
-    restoringView(3, 2, [seen(0), seen(1, { ...restoring, isEligible: false })]),
+    restoringView(2, 2, [seen(0), seen(1, { ...restoring, isEligible: false })]),
     found([2], 1),
   ],
-  ["it does so beside fewer than n", restoringView(3, 0, [seen(1)]), found([0], 1)],
-  ["but not before a bootstrap address answered", restoringView(3, 0, [seen(1)], false), { type: "wait" }],
-  ["unless n members are here, which would have found the group", restoringView(2, 0, [seen(1)], false), found([0], 1)],
+  ["it waits beside fewer than n", restoringView(3, 0, [seen(1)]), { type: "wait" }],
+  ["with n members it needs no answer from a bootstrap address", restoringView(2, 0, [seen(1)], false), found([0], 1)],
   [
     "with `expect: 1` nobody can answer for a bootstrap address",
     restoringView(1, 0, [seen(1)], false),
@@ -182,7 +181,7 @@ const rows: readonly (readonly [title: string, view: FoundingView, step: unknown
   ],
   [
     "but not for one whose group can never open without it",
-    { ...restoringView(3, 0, [seen(1, { ...provisional, leader: peers[1] })]), declined: [low] },
+    { ...restoringView(3, 0, [seen(1, { ...provisional, leader: peers[1] }), seen(2)]), declined: [low] },
     found([0], 1),
   ],
   [

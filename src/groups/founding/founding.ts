@@ -56,8 +56,8 @@ export type FoundingStep =
  *    lower id that it sees or may see soon, so that rivals are rare. They are harmless, since only one incarnation can open.
  * 3. With `expect: 1` a member founds alone after one delay, once there is nobody left to ask. A second group could acknowledge writes too, so it waits much longer
  *    for each member that has a lower id or is already bound to an incarnation.
- * 4. A member with a backup to restore founds alone, whatever `expect` says. The others wait for it. Of several, the one with the lowest id founds. They
- *    wait for it however long its disk takes.
+ * 4. A member with a backup to restore forms the group once `expect` members are connected, and `RestoreGate` holds it until they are voters. The others wait
+ *    for that member, however long its disk takes. Of several with a backup, the lowest id goes first.
  * 5. Nobody founds while a rule keeps it apart from a member. In the view, only members that fit `require.vote` are eligible.
  */
 export function decideFounding(view: FoundingView): FoundingStep {
@@ -78,8 +78,7 @@ export function decideFounding(view: FoundingView): FoundingStep {
   );
   if (view.expect === 1 || isRestoring) {
     // With `expect: 1` a single other member may be as new as this one.
-    const mayCount = isRestoring && view.expect > 1;
-    const isKnown = view.isSurroundingsKnown || (mayCount && areFoundersHere(view, view.expect, free.length));
+    const isKnown = view.expect === 1 ? view.isSurroundingsKnown : areFoundersHere(view, view.expect, free.length);
     if (!isKnown) return { type: "wait" };
     const self = memberId(view.self.peer, view.self.status.storeId);
     return { type: "found", voters: [self], afterDelays: isRestoring ? 1 : 1 + CONTENDER_DELAYS * contendersOf(view) };
@@ -105,9 +104,10 @@ function contendersOf({ self, others }: FoundingView): number {
  * True if so many founders are connected that they would have seen an existing group. All others wait for a member with a backup, so it must not wait for a
  * bootstrap address that leads to nobody.
  */
-function areFoundersHere({ others, awaited, declined }: FoundingView, expect: number, free: number): boolean {
+function areFoundersHere(view: FoundingView, expect: number, free: number): boolean {
+  const { others, awaited, declined, isSurroundingsKnown } = view;
   const bound = others.filter(({ status }) => isDeclined(status, declined)).length;
-  return awaited.length === 0 && free + bound >= expect;
+  return (isSurroundingsKnown || awaited.length === 0) && free + bound >= expect;
 }
 
 /**
@@ -187,6 +187,21 @@ export function shouldSetAside(view: ProvisionalView): boolean {
   if (elsewhere) return true;
   const eligible = view.others.filter(({ status }) => status.isEligible && !status.isOpen);
   return eligible.length + 1 >= view.expect && !holdAll(view);
+}
+
+/**
+ * True if a restored group that has never served, and that no other member follows, has to give way to another one. That group serves, has more members or
+ * has the lower id. This happens if its only voter was down while the others restored their own backup.
+ */
+export function isOvertaken(incarnation: IncarnationId, others: readonly Seen[]): boolean {
+  const membersOf = (id: IncarnationId): number =>
+    others.filter(({ status }) => status.incarnation === id && status.isEligible).length;
+  if (membersOf(incarnation) > 0) return false;
+  return others.some(({ status: { incarnation: other, role, isOpen, isServing } }) => {
+    return (
+      other !== undefined && role === "voter" && isOpen && (isServing || membersOf(other) > 1 || other < incarnation)
+    );
+  });
 }
 
 /** True if free members wait for this incarnation to open, and there is no other one. */

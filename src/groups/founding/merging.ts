@@ -106,12 +106,14 @@ export class Merging {
   }
 
   /** True if the two open incarnations may still merge. Until then they are no rivals. */
-  isDue({ peer, status: { incarnation, position } }: Seen): boolean {
+  isDue({ peer, status: { incarnation, position, role, leader, isServing } }: Seen): boolean {
     const raftNode = this.#o.raftNode();
     // A store that is about to end has no rivals.
     if (raftNode === undefined) return true;
     if (incarnation === undefined || isReleased(this.#o.context.bonds.get(peer))) return false;
-    const areBothUsed = position > 0 && raftNode.replica.position > 0;
+    // A restored group has a position before it ever serves, and may be about to give way.
+    const mayBeUnused = role === "voter" && (leader ?? peer) === peer && !isServing;
+    const areBothUsed = position > 0 && !mayBeUnused && raftNode.replica.position > 0;
     return !areBothUsed && !this.#isSeenFor(incarnation, MERGE_MS);
   }
 

@@ -57,7 +57,12 @@ export class Restore {
       return { isRefused: true, text: this.#refusalOf(this.#backup.path, why, mend) };
     }
     const begins = `${this.#group} begins with the backup that waits on this node`;
-    const until = this.#read === undefined ? "once it is read" : "once another node answers, since the group may exist";
+    const { expect = 1 } = this.#context;
+    const others =
+      expect === 1
+        ? "once another node answers, since the group may exist"
+        : `once ${expect} members are connected (\`expect\`): start the others`;
+    const until = this.#read === undefined ? "once it is read" : others;
     return { isRefused: false, text: `${begins}, ${until}` };
   }
 

@@ -11,7 +11,7 @@ import { type NumberedBatch, peerOf, type Support } from "../entries/index.ts";
 import type { Replica } from "../replica/index.ts";
 import { ReadServer } from "../requests/index.ts";
 import type { GroupView, MembershipChange } from "../voters/index.ts";
-import { RollCall, VoterManager } from "../voters/index.ts";
+import { RestoreGate, RollCall, VoterManager } from "../voters/index.ts";
 import type { GroupClock } from "./group-clock.ts";
 import { LeaderAppender } from "./leader-appender.ts";
 import { SessionExpiry, type SessionView } from "./session-expiry.ts";
@@ -40,6 +40,7 @@ export interface LeaderDutiesOptions {
  * should lead. Does nothing while this member does not lead.
  */
 export class LeaderDuties {
+  readonly restoreGate: RestoreGate;
   readonly #o: LeaderDutiesOptions;
   readonly #reads = new ReadServer();
   readonly #removals = new Map<PeerId, number>();
@@ -58,13 +59,18 @@ export class LeaderDuties {
 
   constructor(options: LeaderDutiesOptions) {
     this.#o = options;
+    this.restoreGate = new RestoreGate({
+      expect: options.context.expect,
+      raft: options.driver.raft,
+      replica: options.replica,
+    });
     this.#rollCall = new RollCall(options.self, (member) => this.#bondOf(member));
     this.#sessionExpiry = this.#newSessionExpiry();
   }
 
   /** True while this leader takes commands and strong reads. A member with an outdated machine may lead, but cannot check commands. */
   get isServing(): boolean {
-    if (this.#o.context.timing.neverLeads === true) return false;
+    if (this.#o.context.timing.neverLeads === true || this.restoreGate.votersNeeded !== undefined) return false;
     return this.#appender?.isServing === true && !this.#o.replica.isOutdated && !this.#isPaused;
   }
 
@@ -245,6 +251,7 @@ export class LeaderDuties {
       isLeaving: context.isLeaving(),
       maxVoters: context.maxVoters,
       expect: context.expect,
+      votersNeeded: this.restoreGate.votersNeeded,
       canVote: (peer) => this.#canVote(peer),
       roles: context.roles.bits === 0 ? undefined : context.roles,
       isVolatile: (member) => this.#volatile.has(member),

@@ -188,7 +188,7 @@ export class RaftNode {
   /** This member leads, as its program sees it. A lone member counts before it serves, since it would at the first command. */
   get leads(): boolean {
     if (this.isServing) return true;
-    const mayServe = this.#c.timing.neverLeads !== true;
+    const mayServe = this.#c.timing.neverLeads !== true && this.duties.restoreGate.votersNeeded === undefined;
     return this.isLeader && mayServe && this.voters.length === 1 && this.#isPast(this.term);
   }
   /** The log has an entry that opens the incarnation, committed or not. */

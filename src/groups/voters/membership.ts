@@ -16,6 +16,8 @@ export interface MembershipView {
   /** Members that answered just now, the leader included. */
   readonly heard: ReadonlySet<MemberId>;
   readonly maxVoters: number;
+  /** The number of voters that a restored group needs before it serves. It grows to that number even if it is even. */
+  readonly votersNeeded?: number | undefined;
   /** Undefined in a group without `require`. */
   readonly succession?: Succession | undefined;
 }
@@ -109,10 +111,11 @@ function resizing(view: MembershipView): MembershipChange | undefined {
 }
 
 function growth(view: MembershipView): MembershipChange | undefined {
-  const { self, voters, spares, maxVoters, leaving: asked } = view;
+  const { self, voters, spares, maxVoters, leaving: asked, votersNeeded = 0 } = view;
   // A leader that wants to leave does not count itself, since another member must take over.
   const staying = voters.length - (asked.has(self) && voters.includes(self) ? 1 : 0);
-  return staying < votersTarget(staying + spares.length, maxVoters) ? addition(view) : undefined;
+  const needed = staying + spares.length >= votersNeeded ? votersNeeded : 0;
+  return staying < Math.max(needed, votersTarget(staying + spares.length, maxVoters)) ? addition(view) : undefined;
 }
 
 function addition({ voters, spares, heard }: MembershipView): MembershipChange | undefined {

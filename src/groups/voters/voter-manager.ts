@@ -46,6 +46,8 @@ export interface GroupView {
   readonly maxVoters: number;
   /** The option `expect` of this leader. It is probably the number of founders. */
   readonly expect?: number | undefined;
+  /** The number of voters that a restored group needs before it serves. */
+  readonly votersNeeded?: number | undefined;
   /** True if the peer may vote, and its machine can apply all that the group agreed on. Undefined until both are known. */
   canVote(peer: PeerId): boolean | undefined;
   /** Undefined in a group without `require`. */
@@ -111,7 +113,9 @@ export class VoterManager {
     return decideMembership({
       self: view.self,
       voters: view.voters,
-      spares: readers.filter((member) => this.#isReady(member)),
+      // Nothing is served until a restored group has its voters, so they skip the waiting time.
+      spares: readers.filter((member) => view.votersNeeded !== undefined || this.#isReady(member)),
+      votersNeeded: view.votersNeeded,
       dead,
       leaving: this.#leaving,
       writtenOff: new Set(
@@ -166,11 +170,12 @@ export class VoterManager {
 
   /**
    * Readers that are caught up, the most useful first. A peer whose former store still has a vote is among them. That store counts as dead and loses its
-   * vote first, so that no peer ever has two.
+   * vote first, so that no peer ever has two. In a restored group the first entry is the whole state, so a reader must have that one.
    */
-  #readersOf({ others, incarnation, commit, voters, canVote }: GroupView): MemberId[] {
+  #readersOf({ others, incarnation, commit, voters, canVote, votersNeeded }: GroupView): MemberId[] {
     return candidatesOf({ others, incarnation, canVote })
       .filter(({ status }) => status.role === "reader")
+      .filter(({ status }) => votersNeeded === undefined || status.index > 0)
       .filter(({ peer }) => this.#isCaughtUp(peer, commit))
       .filter((seen) => !voters.includes(memberOf(seen)))
       .sort(byUse)
