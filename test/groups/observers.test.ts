@@ -252,6 +252,32 @@ scenario("an observer whose incarnation is gone starts over in another, and says
   );
 });
 
+for (const [names, observers] of [
+  [["ada"], ["dan"]],
+  [
+    ["ada", "bob", "cyd"],
+    ["dan", "eve"],
+  ],
+] as const) {
+  scenario(
+    `an in-memory group of ${names.length} forms again after a full restart, and its observers get \`reset\``,
+    async (nodes) => {
+      const [before] = await nodes.online(names);
+      await before?.execute({ add: 1 });
+      const watching = await nodes.online(observers, { leadership: "observer" });
+      const seen = watching.map(async (group) => {
+        for await (const change of group.watch()) if (change.type === "reset" && change.position === 0) return;
+      });
+      for (const name of names) nodes.kill(name);
+      nodes.invariants.onExtinct();
+      const [after] = await nodes.join(names);
+      equal((await after?.execute({ add: 7 }, { timeoutMs: 20_000 }))?.result, 7);
+      await nodes.within(5_000, Promise.all(seen));
+      for (const group of watching) deepEqual(await group.query("value"), { position: 1, result: 7 });
+    },
+  );
+}
+
 play("an observer learns what is committed as it comes, and not at the next tick", async (crowd) => {
   await found(crowd, 3);
   const [observer] = (await observe(crowd, 1)) as [Counters];

@@ -54,6 +54,7 @@ export class AbandonRule {
     if (this.#hasSuccessor(raftNode)) return "its group was begun anew from a log that holds all of it";
     if (this.isExtinct(raftNode))
       return "all its voters kept it in memory, and their processes have ended: the group begins empty";
+    if (this.#isOutlived(raftNode)) return "the voters that this observer followed kept it in memory, and have exited";
     if (this.#isEmpty(raftNode)) return "it holds nothing, and neither does anybody in sight";
     if (this.founderWentTo(raftNode) !== undefined) return "its founder gave it up before it held anything";
     if (this.#isGone(raftNode)) return "nothing is left of the incarnation that this observer followed";
@@ -82,15 +83,42 @@ export class AbandonRule {
     const { timing } = this.#o.context;
     if (!status.isVolatile || !status.isEligible || !raftNode.isOpen || raftNode.leader !== undefined) return false;
     const others = raftNode.voters.filter((voter) => voter !== raftNode.self);
-    const isLost = (voter: MemberId): boolean =>
-      this.#o.lost.has(voter) && this.#o.context.bonds.get(peerOf(voter))?.member !== voter;
-    if (others.length === 0 || !others.every(isLost) || !this.#isLeaderlessFor(timing.removeDeadAfterMs)) return false;
-    // The voters may have changed since this member heard of them.
-    const isVoterInSight = this.#o
-      .others()
-      .some(({ status: seen }) => seen.incarnation === raftNode.incarnation && seen.role === "voter");
-    if (isVoterInSight) return false;
+    if (
+      others.length === 0 ||
+      !others.every((voter) => this.#isLost(voter)) ||
+      !this.#isLeaderlessFor(timing.removeDeadAfterMs)
+    )
+      return false;
+    if (this.#seesVoter(raftNode)) return false;
     return raftNode.role === "reader" || !raftNode.hasCommands;
+  }
+
+  /**
+   * True if an observer's in-memory group can never have a leader again, and a new member is waiting. That member would otherwise follow the observer's dead
+   * incarnation forever. An observer connects to few members and can prove nothing about the rest. So once it knows that an in-memory member was lost, a voter
+   * that it never met counts as lost when discovery drops it.
+   */
+  #isOutlived(raftNode: RaftNode): boolean {
+    const { voters, leader, incarnation } = raftNode;
+    if (!this.#o.context.isObserver || voters.length === 0 || leader !== undefined || !this.isLeaderlessForLong)
+      return false;
+    const { lost, directory } = this.#o;
+    const hasExited = (voter: MemberId): boolean =>
+      this.#isLost(voter) || (!lost.hasMet(voter) && directory.get(peerOf(voter)) === undefined);
+    if (lost.all.length === 0 || voters.filter(hasExited).length * 2 < voters.length || this.#seesVoter(raftNode))
+      return false;
+    const isNew = ({ status }: Seen): boolean =>
+      status.isEligible && (status.incarnation !== incarnation || status.last.index === 0);
+    return this.#o.others().some(isNew);
+  }
+
+  #isLost(voter: MemberId): boolean {
+    return this.#o.lost.has(voter) && this.#o.context.bonds.get(peerOf(voter))?.member !== voter;
+  }
+
+  /** The voters may have changed since this member heard of them, so this goes by what the others report. */
+  #seesVoter({ incarnation }: RaftNode): boolean {
+    return this.#o.others().some(({ status }) => status.incarnation === incarnation && status.role === "voter");
   }
 
   /** True for a reader that has no entry and can get none. It must not keep others from founding the group. */

@@ -17,6 +17,8 @@ export class LostMembers {
   readonly #lost = new Set<MemberId>();
   /** The last store in memory of each peer. */
   readonly #seen = new Map<PeerId, MemberId>();
+  /** The members that were ever connected, the newest last. */
+  readonly #met = new Set<MemberId>();
 
   /** @param onLost - called with members that are newly known to be lost */
   constructor(onLost: (members: readonly MemberId[]) => void) {
@@ -31,10 +33,16 @@ export class LostMembers {
     return this.#lost.has(member);
   }
 
+  hasMet(member: MemberId): boolean {
+    return this.#met.has(member);
+  }
+
   /** Notes the store that a peer has. */
   noteStatus({ peer, member, status }: Bond): void {
     // A firewall may have refused connections in its name, so it was taken for lost by mistake.
     this.#lost.delete(member);
+    this.#met.add(member);
+    if (this.#met.size > LIMITS.bondsMax) this.#met.delete(this.#met.keys().next().value as MemberId);
     const before = this.#seen.get(peer);
     if (before !== undefined && before !== member) this.note([before]);
     this.#seen.delete(peer);
