@@ -29,16 +29,19 @@ export function findForRestore({ groups, networkId }: OperatedNode, name: string
 /**
  * Reads a whole backup, and checks it as far as that goes without the program that it is of.
  *
- * @returns the number of commands that led to its state
+ * @returns the number of commands that led to its state, and the name of its group unless 0.1.0 or 0.2.0 wrote it
  * @throws OperatorError if the file cannot be read; `snapshot-refused`; the reason of `signal`
  */
-export async function checkBackup(path: string, signal: AbortSignal): Promise<number> {
+export async function checkBackup(
+  path: string,
+  signal: AbortSignal,
+): Promise<{ position: number; group: string | undefined }> {
   const env = realEnv();
   const scope = new Scope(env, () => {});
   const end = (): void => void scope.close(signal.reason);
   signal.addEventListener("abort", end);
   try {
-    return (await checkExport({ env, scope }, readPieces(realFileSystem(), path))).position;
+    return await checkExport({ env, scope }, readPieces(realFileSystem(), path));
   } catch (cause) {
     if (!MosaikError.is(cause, "snapshot-refused") || cause.details.reason !== "source-failed") throw cause;
     const reason = isError(cause.cause) ? cause.cause.message : String(cause.cause);

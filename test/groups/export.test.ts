@@ -1,11 +1,13 @@
 import { deepEqual, equal, notEqual, ok, rejects, throws } from "node:assert/strict";
 import { test } from "node:test";
-import { MosaikError } from "../../src/env/index.ts";
-import { ExportReader } from "../../src/groups/founding/export.ts";
+import { gunzipSync } from "node:zlib";
+import { MosaikError, Scope } from "../../src/env/index.ts";
+import { checkExport, ExportReader } from "../../src/groups/founding/export.ts";
 import { type AnyMachine, defineMachine, defineStateMachine } from "../../src/groups/index.ts";
 import { ChunkList } from "../../src/groups/machine/index.ts";
 import { SimDisk } from "../../src/storage/index.ts";
 import { DecodeError } from "../../src/wire/index.ts";
+import { recording } from "../released/recordings.ts";
 import { Counter, type Counters, expectErrors, Nodes, scenario } from "./nodes.ts";
 
 async function bytesOf(source: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
@@ -228,4 +230,18 @@ test("an export is whole, however it is cut, or it is refused", async () => {
     if (bit >> 3 === 8) throws(() => read(wrong, 50));
     else throws(() => read(wrong, 50), DecodeError);
   }
+});
+
+const OLD_EXPORT = gunzipSync(Buffer.from(recording<{ export: string }>("0.1.0", "group").export, "base64"));
+
+scenario("an export names its group, up to the longest name, and one of 0.1.0 names none", async (nodes) => {
+  const env = nodes.world.env("cli");
+  const context = { env, scope: new Scope(env, (cause) => nodes.world.fail(cause)) };
+  const network = await nodes.start("ada");
+  for (const name of ["web", `x${"é".repeat(127)}y`]) {
+    const group = network.groups.join(name, { expect: 1, machine: Counter });
+    await group.execute({ add: 1 });
+    deepEqual(await checkExport(context, group.export()), { position: 1, group: name });
+  }
+  equal((await checkExport(context, [OLD_EXPORT])).group, undefined);
 });

@@ -75,6 +75,16 @@ describe("mosaik restore", () => {
     equal(missing.exitCode, 1);
   });
 
+  it("rejects the backup of a different group, unless `--from-group` names it", async () => {
+    const folder = folderOf("renamed");
+    mkdirSync(folder);
+    const asWeb = (...args: readonly string[]) => mosaik(["restore", "web", file, "--data-dir", folder, ...args]);
+    const refused = await asWeb();
+    match(refused.stderr, /is a backup of group `orders`, not of `web`: .*--from-group orders/);
+    deepEqual([refused.exitCode, (await asWeb("--from-group", "carts")).exitCode, readdirSync(folder)], [1, 1, []]);
+    equal((await asWeb("--from-group", "orders")).exitCode, 0);
+  });
+
   it("takes the folder of a node that waits for its founders", async () => {
     const eve = await services.start("eve", { expect: 3 });
     const { exitCode, stdout } = await restore(eve.dataDir, "--json");

@@ -5,6 +5,7 @@ import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure } from "../failure.ts";
 import { operateGroup } from "../operate-node.ts";
 import { DATA_DIR_OPTION, NETWORK_OPTIONS } from "../settings.ts";
+import { shellWord } from "../shell-word.ts";
 import { writeWholeFile } from "../whole-file.ts";
 
 export const restore = defineCommand({
@@ -13,15 +14,20 @@ export const restore = defineCommand({
   summary: "lets a lost group begin with a backup, at the next start of its service",
   details: `
 Run it beside one node, as the user of the service. It checks all of FILE, and
-puts a copy into the data directory. Then start the service on all nodes, as
-always. The others wait for this one.
+puts a copy into the data directory. Then start \`expect\` nodes, including this
+one. The group serves once they all have the state.
 
-It changes nothing if the group exists there.
+It changes nothing if the group exists there, or if FILE is a backup of a group
+with a different name.
 
 Exit codes: 0 done, 1 refused.`,
   example: "mosaik restore orders orders.backup --data-dir new-data",
   usesNetwork: false,
-  options: { ...DATA_DIR_OPTION, network: NETWORK_OPTIONS.network },
+  options: {
+    "from-group": { type: "string", value: "NAME", help: "restore a backup of group NAME as GROUP" },
+    ...DATA_DIR_OPTION,
+    network: NETWORK_OPTIONS.network,
+  },
   async run(call) {
     const { output, settings, signals } = call;
     const [group = "", file = ""] = call.arguments;
@@ -29,7 +35,8 @@ Exit codes: 0 done, 1 refused.`,
     const { realFileSystem } = await import("../../storage/index.ts");
     const dataDir = resolve(settings.dataDir);
     const real = realFileSystem();
-    const position = await checkBackup(file, signals.asked);
+    const { position, group: source } = await checkBackup(file, signals.asked);
+    checkSource(file, source, call.values["from-group"] ?? group);
     const found = await findGroup(call, group);
     await checkRoomFor(group, dataDir, found, () => settings.network);
 
@@ -47,6 +54,14 @@ Exit codes: 0 done, 1 refused.`,
     return EXIT.done;
   },
 });
+
+/** @param source - undefined for a backup that does not name its group @throws `CliFailure` */
+function checkSource(file: string, source: string | undefined, expected: string): void {
+  if (source === undefined || source === expected) return;
+  const text = `${file} is a backup of group \`${source}\`, not of \`${expected}\``;
+  const fix = `use the right file, or pass \`--from-group ${shellWord(source) ?? "NAME"}\` to restore it under a different name`;
+  throw new CliFailure(EXIT.no, "wrong-group", `${text}: ${fix}`);
+}
 
 function whenTaken(found: FoundGroup | undefined): string {
   if (found === undefined) return "the next start of the service takes it";

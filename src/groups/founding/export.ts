@@ -6,7 +6,14 @@ import type { MemberContext } from "../context.ts";
 import { memberId } from "../entries/index.ts";
 import type { ChunkCollector } from "../machine/index.ts";
 import type { RaftNode } from "../node/index.ts";
-import { Chunker, machineFailed, type Replica, type ReplicaState, SnapshotDecoder } from "../replica/index.ts";
+import {
+  Chunker,
+  type FormerIncarnation,
+  machineFailed,
+  type Replica,
+  type ReplicaState,
+  SnapshotDecoder,
+} from "../replica/index.ts";
 import { emptyReplica, Pause, replayStore } from "../replica-runner/index.ts";
 import { firstTerm, writeNewIncarnation } from "./new-incarnation.ts";
 
@@ -15,10 +22,30 @@ const MAGIC = Buffer.from("mosaikex");
 const VERSION = 1;
 const HEAD = Uint8Array.of(...MAGIC, VERSION);
 const HASH_BYTES = 32;
+const NAME_PIECE_BYTES = 32;
 /** The log of a group that is made from an export begins here, as if its first entry had led to the state. */
 const BEGIN = { index: 1, term: 1 };
 /** Positions and times above this would leave no room to count on. */
 const NUMBER_MAX = 2 ** 52;
+
+/**
+ * Encodes the group's name as `origins`, the only field of an export that 0.1.0 and 0.2.0 read and then discard. Each origin holds 32 bytes of the name in its
+ * id and their count in its position, so the eight origins fit the longest name.
+ */
+function nameAsOrigins(name: string): FormerIncarnation[] {
+  const bytes = Buffer.from(name);
+  return Array.from({ length: Math.ceil(bytes.length / NAME_PIECE_BYTES) }, (_, at) => {
+    const id = Buffer.alloc(NAME_PIECE_BYTES);
+    const position = bytes.copy(id, 0, at * NAME_PIECE_BYTES);
+    return { incarnation: id.toString("hex") as IncarnationId, last: { index: 0, term: 0 }, position };
+  });
+}
+
+/** Returns undefined for an export of 0.1.0 or 0.2.0, which has no origins. */
+function nameIn({ origins }: ReplicaState): string | undefined {
+  const pieces = origins.map(({ incarnation, position }) => Buffer.from(incarnation, "hex").subarray(0, position));
+  return pieces.length === 0 ? undefined : Buffer.concat(pieces).toString();
+}
 
 export function snapshotRefused(reason: SnapshotRefusal, cause?: unknown): MosaikError<"snapshot-refused"> {
   return mosaikError("snapshot-refused", REASONS[reason], { outcome: "not-applied", details: { reason }, cause });
@@ -53,6 +80,7 @@ export async function* exportState(
   if (replayed === undefined) throw snapshotRefused("changed");
   const { replica } = replayed;
   replica.beginAnew(raftNode.incarnation);
+  for (const origin of nameAsOrigins(context.name)) replica.beginAnew(raftNode.incarnation, origin);
   const pieces = replica.encodeSnapshot();
   if (pieces === undefined) throw snapshotRefused("no-snapshot");
   const hash = createHash("sha256");
@@ -156,12 +184,12 @@ export async function readImport(
 /** Reads a whole export without the machine that it is of, and keeps nothing of its state. @throws `snapshot-refused`; the reason of the scope's end */
 export async function checkExport(
   context: Pick<MemberContext, "env" | "scope">,
-  source: AsyncIterable<Uint8Array>,
-): Promise<{ readonly position: number }> {
+  source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): Promise<{ readonly position: number; readonly group: string | undefined }> {
   const nothing: ChunkCollector = { add: () => {}, [Symbol.iterator]: () => [].values() };
   const state = await readState({ ...context, runtime: { intake: () => nothing } }, source);
   checkNumbers(state);
-  return state;
+  return { position: state.position, group: nameIn(state) };
 }
 
 /** @throws `snapshot-refused` */

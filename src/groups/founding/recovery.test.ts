@@ -59,6 +59,7 @@ class Bench {
     scope: this.scope,
     selfId: peer("ada"),
     groupId: peer("group"),
+    name: "counter",
     networkId: peer("network"),
     runtime,
     compatibility: { own: { format: LOG_FORMAT } },
