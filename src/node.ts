@@ -358,7 +358,7 @@ export class Node {
 
   get #isReady(): boolean {
     const isOpen = this.#closing === undefined;
-    return isOpen && this.#streams.areOnline && this.#groups.members.every(({ member }) => member.isReady);
+    return isOpen && this.#streams.areOnline && this.#groups.members.every(({ member }) => member.isInService);
   }
 
   inspect(): {

@@ -28,6 +28,7 @@ export class DeployReadiness {
   readonly #o: DeployReadinessOptions;
   #isReached = false;
   #onlineSinceUs: number | undefined;
+  #offlineSinceUs: number | undefined;
   /** The last word of each leader. That of a former leader may arrive after that of the present one. */
   #told = new WeakMap<Bond, { readonly term: number; readonly isVacant: boolean }>();
 
@@ -39,12 +40,18 @@ export class DeployReadiness {
     return this.#isReached;
   }
 
+  /** How long this member has been offline. 0 while it is online. */
+  get offlineMs(): number {
+    return this.#offlineSinceUs === undefined ? 0 : (this.#o.nowUs() - this.#offlineSinceUs) / 1_000;
+  }
+
   onVacancy(leader: Bond, { term, isVacant }: BondFrame & { type: "vacancy" }): void {
     this.#told.set(leader, { term, isVacant });
   }
 
   /** Called at every change, and once a second. */
   update(raftNode: RaftNode | undefined, isOnline: boolean): void {
+    this.#offlineSinceUs = isOnline ? undefined : (this.#offlineSinceUs ?? this.#o.nowUs());
     if (this.#isReached || raftNode === undefined || !isOnline) return;
     this.#onlineSinceUs ??= this.#o.nowUs();
     this.#isReached = !this.#o.isEligible || raftNode.isLeader || !this.#isVacant(raftNode);

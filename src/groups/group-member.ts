@@ -56,6 +56,8 @@ export type JoinOptions = MemberOptions & {
 };
 
 const TICKS_PER_SECOND = 1_000 / TICK_MS;
+/** An election ends within this many election timeouts, even after a split vote. */
+const ELECTION_TIMEOUTS_MAX = 4;
 
 /**
  * This node as a member of one group. It owns the connections to other members, the store with all that runs on it, and the node's own commands and reads on their
@@ -191,6 +193,15 @@ export class GroupMember {
   /** A deploy may go on to the next member. See `Readiness`. */
   get isReady(): boolean {
     return this.isOnline && this.readiness.isReached;
+  }
+
+  /** Like `isReady`, but stays true through an election. All members go offline together then, and a load balancer would remove every node. */
+  get isInService(): boolean {
+    if (this.isOnline) return this.readiness.isReached;
+    // An observer is connected to few voters, so it reports `no-quorum` during any election.
+    const mayElect = this.state === "offline" || (this.#o.isObserver && this.state === "no-quorum");
+    const isBrief = this.readiness.offlineMs < ELECTION_TIMEOUTS_MAX * this.#o.timing.electionTimeoutMs;
+    return this.readiness.isReached && mayElect && isBrief && this.#raftNode?.isSound === true;
   }
 
   /** The error that ended this member or its machine. */

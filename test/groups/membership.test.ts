@@ -405,3 +405,32 @@ scenario("status, inspect and metrics tell of the group, as plain JSON", async (
   throws(() => network.groups.join("late", { expect: 1 }), { code: "closed" });
   await rejects(network.when.ready(), { code: "closed" });
 });
+
+scenario(
+  "`ready` stays true through a leadership transfer and a failover, and turns false without a quorum",
+  async (nodes) => {
+    const names = ["ada", "bob", "cyd"];
+    const groups = await nodes.online(names);
+    await nodes.online(["dan"], { leadership: "observer" });
+    const running = new Set([...names, "dan"]);
+    for (const name of running) await nodes.network(name).when.ready();
+    const unready = (): string[] => [...running].filter((name) => !nodes.network(name).status().ready);
+    const staysReady = async (ms: number): Promise<void> => {
+      for (const endMs = nodes.nowMs() + ms; nodes.nowMs() < endMs; await nodes.sleep(5)) deepEqual(unready(), []);
+    };
+    const killLeader = (): void => {
+      const leader = names.find((name, at) => running.has(name) && groups[at]?.isLeader) as string;
+      running.delete(leader);
+      nodes.kill(leader);
+    };
+    nodes.slownessUs = 10_000;
+    await Promise.all([groups.find(({ isLeader }) => isLeader)?.transferLeadership(), staysReady(300)]);
+    killLeader();
+    await staysReady(2_000);
+    killLeader();
+    await nodes.within(
+      6_000,
+      nodes.until(() => unready().length === 2),
+    );
+  },
+);
