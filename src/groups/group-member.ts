@@ -417,6 +417,7 @@ export class GroupMember {
       roles: this.roles,
       machine: { name: runtime.name, version: runtime.version, codec: runtime.codecName },
       isResting: () => this.#ticker.isResting,
+      mayHaveFormed: () => this.#storage === undefined || this.#storage.incarnation !== undefined,
       status: () => this.status(),
       openings: () => (this.#storage === undefined ? NO_STORE_HISTORY : storeHistoryOf(this.#storage)),
       refusalOf: (peer, version) => this.compatibility.refusalOf(peer, version),

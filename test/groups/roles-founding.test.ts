@@ -127,3 +127,14 @@ scenario(
   },
   [1, 2, 3, 4],
 );
+
+scenario("a stray node with a different rule stops delaying formation when it closes", async (nodes) => {
+  await member(nodes, "stray", ["other"], { require: { tags: "other" } });
+  const groups = await nodes.join(["ada", "bob"], { expect: 3 });
+  await nodes.sleep(1_000);
+  groups.push(...(await nodes.join(["cyd"], { expect: 3 })));
+  await nodes.sleep(3_000);
+  equal(inspected(nodes, "ada").incarnation, undefined);
+  await nodes.network("stray").close();
+  await nodes.within(5_000, Promise.all(groups.map((group) => group.when.online())));
+});

@@ -82,6 +82,7 @@ class Bench {
       isObserver: false,
       sharedLinks: new SharedLinks(),
       isResting: () => false,
+      mayHaveFormed: () => true,
       logger: silentLogger,
       status: () => statusOf({}),
       openings: () => this.openings,

@@ -10,7 +10,7 @@ import { type BondHello, decodeHello } from "./frames.ts";
 import { BondHandshake, type BondHandshakeOptions, type BondRefusal } from "./handshake.ts";
 import { MemberVersions } from "./member-versions.ts";
 import { ObserverPeers, observersOf } from "./observer-peers.ts";
-import { type KeptApart, Refusals } from "./refusals.ts";
+import { type KeptApart, NO_GROUP_YET, Refusals } from "./refusals.ts";
 import { GROUP_FEATURE, type SharedLinks } from "./shared-links.ts";
 import { isSameProgress, isSameStatus, type MemberStatus } from "./status.ts";
 import { KnownStores } from "./store-history.ts";
@@ -75,6 +75,8 @@ export interface BondsOptions extends BondHandshakeOptions, BondSecretsOptions {
   readonly sharedLinks: SharedLinks;
   /** Nothing changed in this group for a second, and nothing is pending. */
   readonly isResting: () => boolean;
+  /** False only if the store of this member is open and belongs to no incarnation. */
+  readonly mayHaveFormed: () => boolean;
   readonly handlers: Omit<BondHandlers, "doubt"> & {
     onOpen(bond: Bond): void;
     onAttempted(peer: PeerId, error: Error): void;
@@ -152,7 +154,12 @@ export class Bonds {
     const refused = this.#o.isObserver ? [] : this.#advertised("refused");
     const judging = [...this.#attempts].filter(([, { isJudging }]) => isJudging).map(([peer]) => peer);
     const undecided = [...judging, ...this.#advertised("undecided")];
-    return [...this.#refusals.keptApart(refused), ...undecided.map((peer) => ({ peer, why: "undecided" }) as const)];
+    const isAdvertised = (peer: PeerId): boolean =>
+      this.#o.directory.get(peer)?.groups.includes(this.#o.group) === true;
+    return [
+      ...this.#refusals.keptApart(refused, isAdvertised),
+      ...undecided.map((peer) => ({ peer, why: "undecided" }) as const),
+    ];
   }
 
   /** Disconnects the members that `require` does not admit any more, and reports those that it keeps out. @param peer - default: all */
@@ -215,7 +222,8 @@ export class Bonds {
       // only one of its secrets.
       const isTemporary = refusal.refuse === CLOSE.groupNotFound || refusal.refuse === CLOSE.groupInvalidProof;
       if (attempt !== undefined) attempt.wasTried ||= !isTemporary;
-      return refusal;
+      const isStray = refusal.refuse === CLOSE.groupNotAllowed && !this.#o.mayHaveFormed();
+      return isStray ? { ...refusal, reason: refusal.reason + NO_GROUP_YET } : refusal;
     }
     const bond = this.#bonds.get(stream.remoteId);
     if (this.#isCrowded(stream.remoteId, said.status)) return CROWDED;
@@ -447,7 +455,7 @@ export class Bonds {
     if (code === CLOSE.groupNotAllowed && by === "us") return;
     // An observer with a stricter rule must not keep the members from beginning.
     const isObserver = this.#o.directory.get(peer)?.groups.includes(this.#observers) === true;
-    if (code === CLOSE.groupNotAllowed && by === "peer" && !isObserver) this.#refusals.onRefusedBy(peer);
+    if (code === CLOSE.groupNotAllowed && by === "peer" && !isObserver) this.#refusals.onRefusedBy(peer, reason);
     this.#handshake.report(peer, code, reason);
     if (code === CLOSE.groupStaleStore && by === "peer") this.#o.handlers.onDoubted(peer);
   }

@@ -4,6 +4,9 @@ import type { PeerId } from "../../identity/index.ts";
 /** A refusal or a hello counts for this long. The other member may be restarting, and the group exists all the same. */
 const REFUSED_US = 60_000_000;
 
+/** Ends the reason of a refusal if the refusing member has no incarnation. Versions 0.1.0 and 0.2.0 never send it, and only log it. */
+export const NO_GROUP_YET = " (its group has not formed)";
+
 export interface KeptApart {
   readonly peer: PeerId;
   /**
@@ -13,12 +16,16 @@ export interface KeptApart {
    * - `undecided`: one of the two has not judged the other yet.
    */
   readonly why: "refusing" | "serving" | "unheard" | "undecided";
+  /** The refusing member has no incarnation, so the refusal ends when it leaves. */
+  readonly isStray?: boolean;
 }
 
 /** Members that a rule keeps apart from this node. While one of them may serve the group, this node must not found it. */
 export class Refusals {
   readonly #clock: Clock;
   readonly #refusingUs = new Map<PeerId, number>();
+  /** Refusals by members without an incarnation. They hold no data, so they count only while the member is advertised. */
+  readonly #straysUs = new Map<PeerId, number>();
   readonly #servingUs = new Map<PeerId, number>();
   /** When each member that this node refuses has last said hello. */
   readonly #heardUs = new Map<PeerId, number>();
@@ -28,17 +35,19 @@ export class Refusals {
   }
 
   /** @param refused - the advertised members that this node refuses */
-  keptApart(refused: readonly PeerId[]): readonly KeptApart[] {
+  keptApart(refused: readonly PeerId[], isAdvertised: (peer: PeerId) => boolean): readonly KeptApart[] {
+    const strays = this.#recent(this.#straysUs).filter((peer) => isAdvertised(peer) && !this.#refusingUs.has(peer));
     const heard = new Set(this.#recent(this.#heardUs));
     return [
       ...this.#recent(this.#refusingUs).map((peer): KeptApart => ({ peer, why: "refusing" })),
+      ...strays.map((peer): KeptApart => ({ peer, why: "refusing", isStray: true })),
       ...this.#recent(this.#servingUs).map((peer): KeptApart => ({ peer, why: "serving" })),
       ...refused.filter((peer) => !heard.has(peer)).map((peer): KeptApart => ({ peer, why: "unheard" })),
     ];
   }
 
-  onRefusedBy(peer: PeerId): void {
-    this.#note(this.#refusingUs, peer);
+  onRefusedBy(peer: PeerId, reason: string): void {
+    this.#note(reason.endsWith(NO_GROUP_YET) ? this.#straysUs : this.#refusingUs, peer);
   }
 
   /** Called with the hello of a member that this node refuses. @param isOpen - its incarnation takes commands */
@@ -49,6 +58,7 @@ export class Refusals {
 
   onBonded(peer: PeerId): void {
     this.#refusingUs.delete(peer);
+    this.#straysUs.delete(peer);
     this.#servingUs.delete(peer);
     this.#heardUs.delete(peer);
   }

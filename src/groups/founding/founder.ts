@@ -247,7 +247,7 @@ export class Founder {
     const standings = voters.map((voter) => roles.standingOf("vote", peerOf(voter)).type);
     this.#held = undefined;
     // The founder may not know of the member that has refused this one, and that may serve the group.
-    const apart = bonds.keptApart.map(({ why }) => why);
+    const apart = bonds.keptApart.map(({ why, isStray }) => (isStray === true ? "stray" : why));
     if (standings.includes("refused") || apart.includes("refusing") || apart.includes("serving")) return;
     // A member that was admitted while the entry was held may serve the group. A new entry does not wait for dials, since others would found a rival.
     const mayBeServed = wasHeld && (bonds.awaited.length > 0 || this.#decide().type === "follow");
