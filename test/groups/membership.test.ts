@@ -1,6 +1,7 @@
 import { deepEqual, equal, notEqual, ok, rejects, throws } from "node:assert/strict";
 import { MosaikError } from "../../src/env/index.ts";
 import { defineMachine, type Group } from "../../src/groups/index.ts";
+import { memoryStorageFactory } from "../../src/storage/index.ts";
 import { Counter, type Counters, counted, type Nodes, scenario } from "./nodes.ts";
 
 const Other = defineMachine("other", {
@@ -432,5 +433,25 @@ scenario(
       6_000,
       nodes.until(() => unready().length === 2),
     );
+  },
+);
+
+scenario(
+  "a member with `expect: 1` waits for one that is still writing its first entry to a slow disk",
+  async (nodes) => {
+    const factory = memoryStorageFactory(nodes.world.env("ada"));
+    const open: typeof factory.open = async (group) => {
+      const store = await factory.open(group);
+      const write = store.write.bind(store);
+      store.write = (change) =>
+        change.incarnation === undefined ? write(change) : nodes.sleep(9_000).then(() => write(change));
+      return store;
+    };
+    const groups = await nodes.join(["ada"], { expect: 1 }, { storage: { ...factory, open } });
+    await nodes.sleep(1_500);
+    groups.push(...(await nodes.join(["bob"], { expect: 1 })));
+    const writes = await Promise.all(groups.map((group) => group.execute({ add: 1 }, { timeoutMs: 20_000 })));
+    deepEqual(writes.map(({ result }) => result).sort(), [1, 2]);
+    equal(groups[0]?.isLeader, true);
   },
 );
