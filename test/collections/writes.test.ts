@@ -264,3 +264,19 @@ test("places of dead processes leave the line from version 2 on, even if no writ
     equal(replicas.state.line.size, version === 1 ? 1 : 0);
   }
 });
+
+scenario("plain writes are not starved by later updates of the same process", async (nodes) => {
+  const counts = (await alone(nodes)).collection(Counts);
+  let updates = 0;
+  const updaters = Array.from({ length: 5 }, async () => {
+    for (; updates < 100; updates++) await counts.update("a", (count = 0) => count + 1);
+  });
+  const writes: Promise<unknown>[] = [];
+  for (let round = 3; round < 9; round++) {
+    await counts.set("other", round);
+    writes.push(counts.increment("a"));
+  }
+  await Promise.all(writes);
+  ok(updates < 60, `the writes waited for ${updates} updates`);
+  await Promise.all(updaters);
+});

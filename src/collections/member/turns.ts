@@ -49,7 +49,7 @@ interface Lane {
   readonly collection: string;
   readonly key: Key | undefined;
   readonly waiters: Waiter[];
-  /** Set once only held writes are left: they wait for the places that existed at this position, but not beyond `endUs`. */
+  /** Set once the held writes are the only plain ones: they wait for the places that existed at this position, but not beyond `endUs`. */
   hold: { readonly position: number; readonly endUs: number } | undefined;
 }
 
@@ -88,7 +88,7 @@ export class Turns {
     const { env, client, live } = this.#o;
     return new Promise((resolve, reject) => {
       const { id, collection, key } = laneOf(call.request);
-      const lane = this.#lanes.get(id) ?? { collection, key, waiters: [], hold: undefined };
+      const lane: Lane = this.#lanes.get(id) ?? { collection, key, waiters: [], hold: undefined };
       const stop = (): void => {
         this.#size--;
         timer.cancel();
@@ -150,7 +150,10 @@ export class Turns {
       this.#isScheduled = false;
       const state = this.#readable();
       for (const [id, lane] of this.#lanes) {
-        if (state !== undefined) this.#advance(lane, state);
+        if (state !== undefined) {
+          this.#advance(lane, state);
+          this.#releaseHeld(lane, state);
+        }
         if (lane.waiters.length === 0) this.#lanes.delete(id);
       }
       if (this.#size > 0) return;
@@ -168,23 +171,29 @@ export class Turns {
     }
   }
 
-  #advance(lane: Lane, { line, position }: CollectionsState): void {
-    const { client, env } = this.#o;
+  /** Sends the held writes once no earlier plain write waits. They do not wait for updates here, because new ones would keep overtaking them. */
+  #releaseHeld(lane: Lane, { line, position }: CollectionsState): void {
     const { collection, key, waiters } = lane;
-    while (waiters[0]?.isHeld === false && !line.has(client, waiters[0].first)) waiters.shift()?.go();
-    const [head] = waiters;
-    if (head === undefined) return;
-    if (head.isHeld) {
-      const nowUs = env.clock.monotonicUs();
-      // Only a command makes the group drop a dead process's place, so the hold has a time limit.
-      lane.hold ??= { position, endUs: nowUs + STAY_MS * 1_000 };
-      const needs: Needs = new Map([[collection, key === undefined ? "all" : new Set([key])]]);
-      if (nowUs < lane.hold.endUs && line.isNeeded(needs, lane.hold.position)) return;
+    if (waiters.at(-1)?.isHeld !== true) {
       lane.hold = undefined;
-      for (const waiter of waiters.splice(0)) waiter.go();
       return;
     }
-    if (!line.isFirst(client, head.first)) return;
+    const at = waiters.findIndex(({ request }) => request.isComputed !== true);
+    if (waiters[at]?.isHeld !== true) return;
+    const nowUs = this.#o.env.clock.monotonicUs();
+    // Only a command makes the group drop a dead process's place, so the hold has a time limit.
+    lane.hold ??= { position, endUs: nowUs + STAY_MS * 1_000 };
+    const needs: Needs = new Map([[collection, key === undefined ? "all" : new Set([key])]]);
+    if (nowUs < lane.hold.endUs && line.isNeeded(needs, lane.hold.position)) return;
+    lane.hold = undefined;
+    for (const waiter of waiters.splice(at)) waiter.go();
+  }
+
+  #advance({ collection, key, waiters }: Lane, { line }: CollectionsState): void {
+    const { client } = this.#o;
+    while (waiters[0]?.isHeld === false && !line.has(client, waiters[0].first)) waiters.shift()?.go();
+    const [head] = waiters;
+    if (head === undefined || head.isHeld || !line.isFirst(client, head.first)) return;
     waiters.shift()?.go();
     if (head.request.isComputed === true) return;
     // Plain writes do not depend on each other's results, so those that are next in the line share the round trip.
