@@ -4,7 +4,13 @@ export type CollectionsInvariantName =
   | "counters"
   | "transactions"
   | "lifetimes"
+  | "real-time-ttl"
   | "locks"
+  | "lock-holders"
+  | "keeps-locks"
+  | "tokens-grow"
+  | "terms-grow"
+  | "one-history"
   | "stocks"
   | "watched-changes"
   | "unexplained-failure";

@@ -99,6 +99,15 @@ export const REACH_FAULTS = ["late-name", "silent-name", "self-dial", "dead-addr
 export const OPERATOR_FAULTS = ["replacement", "crash-loop", "restart-all", "surge", "write-off"] as const;
 
 /**
+ * Faults that aim at what applications see.
+ *
+ * - `majority-restart`: all members but one restarted while that one was cut off, and the group worked again
+ * - `flapping`: snapshots that were installed while a member's link went up and down
+ * - `saturation`: writes that a member rejected because it had too many in flight
+ */
+const APPLICATION_FAULTS = ["majority-restart", "flapping", "saturation"] as const;
+
+/**
  * All kinds of faults. These are in none of the lists above:
  *
  * - `rival`: members that reported that their group exists twice
@@ -116,6 +125,7 @@ export const FAULT_KINDS = [
   ...MEMBERSHIP_FAULTS,
   ...REACH_FAULTS,
   ...OPERATOR_FAULTS,
+  ...APPLICATION_FAULTS,
   "rival",
   "discard",
   "rolled-back",

@@ -7,6 +7,7 @@ import type { CollectionsPlan } from "./plan.ts";
 
 /** The timeout of one operation. */
 const TIMEOUT_MS = 3_000;
+const DEATH_POLL_MS = 500;
 /** Codes of errors that a call may give while members are cut off, paused or down. */
 const EXPLAINED = ["group-offline", "outcome-unknown", "overloaded", "closed"] as const;
 
@@ -15,7 +16,7 @@ export interface CollectionsRunContext {
   readonly simulation: Simulation;
   readonly waits: PendingCalls;
   readonly operations: { ok: number; notApplied: number; unknown: number };
-  readonly plan: CollectionsPlan;
+  readonly plan: Pick<CollectionsPlan, "thinkMsMax">;
   /** All faults are over, and all members have recovered. From now on no call may fail. */
   isCalm: boolean;
   /** Programs end after their present operation. */
@@ -46,8 +47,7 @@ export interface Usage {
 /** What is known of a call. `failed`: it had no effect. */
 export type CallResult<T> =
   | { readonly type: "ok"; readonly value: T }
-  | { readonly type: "failed" }
-  | { readonly type: "unknown" };
+  | { readonly type: "failed" | "unknown"; readonly error: unknown };
 
 /** A client of one member, until its process ends. It calls, waits, thinks, and calls again, on the node's own clock. */
 export class Client {
@@ -73,18 +73,36 @@ export class Client {
     return this.#hasEnded || !isAlive(this.home);
   }
 
+  /** True once the client should finish its operation. */
+  get isStopping(): boolean {
+    return this.#context.isOver || !isAlive(this.home);
+  }
+
   /** @param usages - picks the next operation among these */
-  async run(usages: readonly Usage[]): Promise<void> {
-    await untilClosed(this.#operate(usages));
+  run(usages: readonly Usage[]): Promise<void> {
+    return this.runProgram(() => this.#operate(usages));
+  }
+
+  /** Runs one program instead of random operations. */
+  async runProgram(program: (client: Client) => Promise<void>): Promise<void> {
+    await untilClosed(program(this));
     this.#hasEnded = true;
+  }
+
+  /** Waits for calls on any member. Those of a killed process never settle, so its death ends the wait too. */
+  async unlessDead({ node, life }: Home, calls: Promise<unknown>): Promise<void> {
+    const settled = calls.then(() => true);
+    while (node.machine.life === life) {
+      if (await Promise.race([settled, this.#context.simulation.sleep(DEATH_POLL_MS)])) return;
+    }
   }
 
   async #operate(usages: readonly Usage[]): Promise<void> {
     const { waits } = this.#context;
     await waits.ends(this.home.node, "when.online", this.group.when.online());
-    while (!this.#context.isOver && isAlive(this.home)) {
+    while (!this.isStopping) {
       await this.#think();
-      if (this.#context.isOver || !isAlive(this.home)) break;
+      if (this.isStopping) break;
       await this.random.pick(usages).operate(this);
       for (const usage of usages) if (isAlive(this.home)) usage.look?.(this);
     }
@@ -99,16 +117,18 @@ export class Client {
    * Waits for a call of the product, and counts it.
    *
    * @param isExpected - true for an error that the caller provoked
+   * @param home - the member that is called
    * @throws RunViolation `unexplained-failure`
    */
   async call<T>(
     what: string,
     call: (options: { readonly timeoutMs: number }) => Promise<T>,
     isExpected: (error: unknown) => boolean = () => false,
+    { node }: Home = this.home,
   ): Promise<CallResult<T>> {
     const { waits, operations, isCalm } = this.#context;
     try {
-      const value = await waits.watch(this.home.node, what, call({ timeoutMs: TIMEOUT_MS }));
+      const value = await waits.watch(node, what, call({ timeoutMs: TIMEOUT_MS }));
       operations.ok++;
       return { type: "ok", value };
     } catch (error) {
@@ -116,9 +136,9 @@ export class Client {
       operations[isUnknown ? "unknown" : "notApplied"]++;
       if (!isExpected(error) && (isCalm || !MosaikError.is(error, ...EXPLAINED))) {
         const when = isCalm ? "although all is well" : "which no fault explains";
-        throw new RunViolation("unexplained-failure", `${what} on ${this.home.node.name}: ${error}, ${when}`, error);
+        throw new RunViolation("unexplained-failure", `${what} on ${node.name}: ${error}, ${when}`, error);
       }
-      return { type: isUnknown ? "unknown" : "failed" };
+      return { type: isUnknown ? "unknown" : "failed", error };
     }
   }
 

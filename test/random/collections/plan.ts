@@ -16,6 +16,8 @@ export interface CollectionsPlan {
   readonly onlyUsage: number | undefined;
   /** Each kind comes once, in this order. */
   readonly faults: readonly FaultKind[];
+  /** After the other faults, one member writes more than the group can take. */
+  readonly hasSaturation: boolean;
 }
 
 export const FAULTS: readonly FaultKind[] = [
@@ -37,21 +39,26 @@ export const FAULTS: readonly FaultKind[] = [
   "lost-store",
   "restart-all",
 ];
+/** These last long or cost much, so a run has at most one, in place of two other faults. */
+export const LONG_FAULTS: readonly FaultKind[] = ["majority-restart", "flapping"];
 const FAULTS_OF_A_RUN = 6;
 /** The number of things that clients can do. */
-export const USAGES = 8;
+export const USAGES = 9;
 
 export function drawCollectionsPlan(random: SeededRandom): CollectionsPlan {
   const joiners = random.chance(1, 3) ? ["dan"] : [];
   const faults: FaultKind[] = joiners.map(() => "late-join");
   while (faults.length < FAULTS_OF_A_RUN) faults.push(random.pick(FAULTS));
   const isBusy = random.chance(1, 8);
+  if (!isBusy && random.chance(2, 3)) faults.splice(random.between(1, faults.length - 2), 2, random.pick(LONG_FAULTS));
+  // A member that served a snapshot keeps its log for a while, so after another fault the flapping member would rarely need one.
+  faults.sort((one, two) => Number(two === "flapping") - Number(one === "flapping"));
   return {
     founders: ["ada", "bob", "cyd"],
     joiners,
     // Logs are compacted often, so that a member that was away needs a snapshot.
     tuning: {
-      snapshotEveryEntries: random.pick([8, 20, 60]),
+      snapshotEveryEntries: faults.includes("flapping") ? 8 : random.pick([8, 20, 60]),
       promoteAfterMs: 300,
       removeDeadAfterMs: 3_000,
       ...(random.chance(1, 2) && { sessionTtlMs: 1_000 }),
@@ -60,5 +67,6 @@ export function drawCollectionsPlan(random: SeededRandom): CollectionsPlan {
     thinkMsMax: isBusy ? 50 : 200,
     onlyUsage: isBusy ? random.below(USAGES) : undefined,
     faults,
+    hasSaturation: random.chance(1, 16),
   };
 }

@@ -22,12 +22,15 @@ import { AccountUsage, Transfers } from "./accounts.ts";
 import { Client, type CollectionsRunContext, type Home, isAlive, type Usage, untilClosed } from "./client.ts";
 import { CounterUsage } from "./counters.ts";
 import { DutyUsage } from "./duties.ts";
+import { COLLECTIONS_EPISODES, type CollectionsEpisodeContext, saturation } from "./episodes.ts";
+import { LedgerUsage } from "./ledger.ts";
 import { Guarded, LockUsage } from "./locks.ts";
 import { type CollectionsPlan, drawCollectionsPlan, USAGES } from "./plan.ts";
 import { Reader } from "./reader.ts";
 import { Registers, RegisterUsage } from "./registers.ts";
 import { Sessions, SessionUsage } from "./sessions.ts";
 import { STOCKS, StockUsage } from "./stocks.ts";
+import { Terms } from "./terms.ts";
 
 const CLIENTS_PER_NODE = 2;
 const EPISODES_AT_ONCE = 2;
@@ -73,6 +76,8 @@ class CollectionsRun {
   readonly context: CollectionsRunContext;
   readonly registers: RegisterUsage;
   readonly #sessions: SessionUsage;
+  readonly #locks = new LockUsage();
+  readonly #terms: Terms;
   readonly #usages: readonly Usage[];
   readonly #plan: CollectionsPlan;
   readonly #random: SeededRandom;
@@ -97,14 +102,20 @@ class CollectionsRun {
       isCalm: false,
       isOver: false,
     };
+    this.#terms = new Terms(this.context);
+    simulation.onEvent = () => this.#locks.holders.check();
     this.registers = new RegisterUsage(simulation);
-    this.#sessions = new SessionUsage((position) => {
-      const [incarnation] = this.#cast.incarnations;
-      return (incarnation && simulation.invariants.timeAt(incarnation, position)) ?? 0;
-    });
+    this.#sessions = new SessionUsage(
+      (position) => {
+        const [incarnation] = this.#cast.incarnations;
+        return (incarnation && simulation.invariants.timeAt(incarnation, position)) ?? 0;
+      },
+      () => simulation.world.nowUs / 1_000,
+    );
     this.#usages = [
       ...[this.registers, new CounterUsage(), new AccountUsage(), new DutyUsage(), this.#sessions],
-      ...[new LockUsage(), ...STOCKS.map((stock) => new StockUsage(stock))],
+      ...[this.#locks, ...STOCKS.map((stock) => new StockUsage(stock))],
+      new LedgerUsage(),
     ];
     assert(this.#usages.length === USAGES, "the plan knows how many usages there are");
     simulation.groupCode = { ...THIS_CODE, compareEveryMs: COMPARE_EVERY_MS };
@@ -158,7 +169,7 @@ class CollectionsRun {
     const { waits, simulation } = this.context;
     void waits.watch(node, "closed", group.closed).then((cause) => {
       if (cause !== undefined)
-        simulation.world.fail(new RunViolation("no-bug", `the group of ${node.name} ended`, cause));
+        simulation.world.fail(new RunViolation("no-bug", `the group of ${node.name} ended: ${cause}`, cause));
     });
     return home;
   }
@@ -170,15 +181,30 @@ class CollectionsRun {
     const usages = this.#usages.filter((_, i) => onlyUsage === undefined || onlyUsage === i);
     this.#clients = this.#clients.filter(({ isDone }) => !isDone);
     this.#readers = this.#readers.filter((reader) => isAlive(reader.home));
-    for (let i = 0; i < CLIENTS_PER_NODE; i++) {
-      const client = new Client(context, home, ++this.#clientIds);
-      this.#clients.push(client);
-      client.run(usages).catch((error: unknown) => world.fail(error));
+    for (const own of [...Array.from({ length: CLIENTS_PER_NODE }, () => usages), [this.#locks.jobs]]) {
+      this.#addClient(home)
+        .run(own)
+        .catch((error: unknown) => world.fail(error));
     }
+    this.#terms.watch(home);
     for (const reader of this.#readersOf(home)) {
       this.#readers.push(reader);
       untilClosed(reader.run()).catch((error: unknown) => world.fail(error));
     }
+  }
+
+  #addClient(home: Home): Client {
+    const client = new Client(this.context, home, ++this.#clientIds);
+    this.#clients.push(client);
+    return client;
+  }
+
+  async #runOn(node: SimulatedNode, program: (client: Client) => Promise<void>): Promise<void> {
+    const home = this.#homes.get(node);
+    if (home === undefined || !isAlive(home)) return;
+    const client = this.#addClient(home);
+    const running = client.runProgram(program).catch((error: unknown) => this.context.simulation.world.fail(error));
+    await client.unlessDead(home, running);
   }
 
   /** One reader in two is slow. */
@@ -225,9 +251,11 @@ class CollectionsRun {
     const running = new Set<Promise<void>>();
     for (const kind of this.#plan.faults) {
       if (running.size >= EPISODES_AT_ONCE) await Promise.race(running);
-      const episode = { ...GROUP_EPISODES, ...DISK_EPISODES, ...OPERATOR_EPISODES }[kind];
+      const episode = { ...GROUP_EPISODES, ...DISK_EPISODES, ...OPERATOR_EPISODES, ...COLLECTIONS_EPISODES }[kind];
       const ending = (episode?.(this.#scene()) ?? Promise.resolve()).finally(() => running.delete(ending));
       running.add(ending);
+      // A second fault would often stop the majority, which then takes no snapshots.
+      if (kind === "flapping") await ending;
       await simulation.sleep(this.#random.between(50, 1_000));
     }
     await Promise.all(running);
@@ -241,6 +269,10 @@ class CollectionsRun {
     await this.#expect("all are online after the heal", HEAL_MS, () => this.#cast.areAllOnline);
     await simulation.sleep(RECOVER_MS + (this.#plan.faults.includes("half-open") ? HALF_OPEN_MS : 0));
     await this.#expect("all are online some time later", HEAL_MS, () => this.#cast.areAllOnline);
+    if (this.#plan.hasSaturation) {
+      await saturation(this.#scene());
+      await simulation.sleep(RECOVER_MS);
+    }
     simulation.trace.add("sim", "all is calm");
     this.context.isCalm = true;
   }
@@ -268,7 +300,7 @@ class CollectionsRun {
     for (const home of homes) for (const usage of this.#usages) usage.judge(home);
   }
 
-  #scene(): GroupEpisodeContext {
+  #scene(): CollectionsEpisodeContext {
     const cast = this.#cast;
     const { simulation, waits } = this.context;
     // So few stores can never found the group a second time.
@@ -299,6 +331,9 @@ class CollectionsRun {
       random: this.#random,
       waits,
       cast,
+      context: this.context,
+      locks: this.#locks,
+      runOn: (node, program) => this.#runOn(node, program),
       isDurable: true,
       victim: (wanted) => cast.victim(wanted),
       mortal: (wanted) => cast.victim(wanted),

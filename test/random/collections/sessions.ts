@@ -1,5 +1,6 @@
 import { defineMap, type ReplicatedMap, type Written } from "../../../src/index.ts";
 import { RunViolation } from "../../../src/sim/group-invariants.ts";
+import { DRIFT_PPM_MAX } from "../../../src/sim/time-invariants.ts";
 import { type CallResult, type Client, type Home, isAlive, type Usage } from "./client.ts";
 
 export const Sessions = defineMap<string, number>("sessions");
@@ -10,26 +11,37 @@ const TTL_MS = [50, 300, 1_000, 3_000] as const;
 interface End {
   /** The group's time at which the key may be gone. */
   readonly dueMs: number;
+  /** The real time at which the key may be gone, counted from the call. */
+  readonly realDueMs: number;
   /** The position of the write that gave the lifetime. What went up to there had an earlier one. */
   readonly since: number;
 }
 
 const NEVER = Number.POSITIVE_INFINITY;
 /** Nothing is known of the key, so it may be gone at any time. */
-const UNKNOWN: End = { dueMs: 0, since: 0 };
+const UNKNOWN: End = { dueMs: 0, realDueMs: 0, since: 0 };
+/** The group's time is in whole milliseconds, rounded down at both ends of a TTL. */
+const ROUNDING_MS = 2;
+/** The speed of the fastest clock, relative to real time. */
+const FASTEST = 1 + DRIFT_PPM_MAX / 1_000_000;
 
 /**
  * Entries with a lifetime, each written by one client. None may end before the group's time has come, whoever leads and whatever a member's clock says.
- * The time of each position is taken from the log.
+ * The time of each position is taken from the log. Nor may an entry end early in real time, beyond what clock drift explains.
  */
 export class SessionUsage implements Usage {
   readonly #ends = new Map<string, End>();
   /** The last key of each client. */
   readonly #keys = new Map<Client, string>();
   readonly #timeAt: (position: number) => number;
+  readonly #realMs: () => number;
 
-  /** @param timeAt - the group's time of the command at this position */
-  constructor(timeAt: (position: number) => number) {
+  /**
+   * @param timeAt - the group's time of the command at this position
+   * @param realMs - the simulator's own clock
+   */
+  constructor(timeAt: (position: number) => number, realMs: () => number) {
+    this.#realMs = realMs;
     this.#timeAt = timeAt;
   }
 
@@ -52,15 +64,20 @@ export class SessionUsage implements Usage {
    * Called when a key is gone, as this member shows it.
    *
    * @param position - where it went. Default: before what the member shows now
-   * @throws RunViolation `lifetimes`
+   * @throws RunViolation `lifetimes`, `real-time-ttl`
    */
   checkEnd(key: string, { node, group }: Home, position = group.position): void {
-    const { dueMs, since } = this.#ends.get(key) ?? UNKNOWN;
+    const { dueMs, realDueMs, since } = this.#ends.get(key) ?? UNKNOWN;
     const timeMs = this.#timeAt(position);
     // A write removes what is due at its key first, so the former value may go at the same position.
-    if (position <= since || timeMs >= dueMs) return;
-    const text = dueMs === NEVER ? "though it had no end" : `${dueMs - timeMs} ms early`;
-    throw new RunViolation("lifetimes", `session ${key} is gone on ${node.name} at ${position}, ${text}`);
+    if (position <= since) return;
+    const gone = `session ${key} is gone on ${node.name} at ${position}`;
+    if (timeMs < dueMs) {
+      const text = dueMs === NEVER ? "though it had no end" : `${dueMs - timeMs} ms early`;
+      throw new RunViolation("lifetimes", `${gone}, ${text}`);
+    }
+    const earlyMs = Math.floor(realDueMs - this.#realMs());
+    if (earlyMs > 0) throw new RunViolation("real-time-ttl", `${gone}, at least ${earlyMs} ms early in real time`);
   }
 
   /** True if only sessions without an end are left. */
@@ -115,11 +132,16 @@ export class SessionUsage implements Usage {
   ): Promise<CallResult<Awaited<Written>>> {
     const before = this.#ends.get(key) ?? UNKNOWN;
     const soonestMs = this.#timeAt(client.group.position) + ttlMs;
-    this.#ends.set(key, { ...before, dueMs: Math.min(before.dueMs, soonestMs) });
+    const realDueMs = this.#realMs() + ttlMs / FASTEST - ROUNDING_MS;
+    this.#ends.set(key, {
+      since: before.since,
+      dueMs: Math.min(before.dueMs, soonestMs),
+      realDueMs: Math.min(before.realDueMs, realDueMs),
+    });
     const written = await client.call("a lifetime", write);
     if (written.type !== "ok" || !written.value.result) return written;
     const { position } = written.value;
-    this.#ends.set(key, { dueMs: this.#timeAt(position) + ttlMs, since: position });
+    this.#ends.set(key, { dueMs: this.#timeAt(position) + ttlMs, realDueMs, since: position });
     return written;
   }
 

@@ -130,7 +130,7 @@ export const OPERATOR_EPISODES: Readonly<Partial<Record<FaultKind, Episode<Group
 };
 
 /** Does an operator's work once all members are ready. The same group must be there afterwards. */
-async function operate(scene: GroupEpisodeContext, kind: FaultKind, work: () => Promise<void>): Promise<void> {
+export async function operate(scene: GroupEpisodeContext, kind: FaultKind, work: () => Promise<void>): Promise<void> {
   const { simulation, cast } = scene;
   if (!cast.beginDeploy()) return;
   // A program that has closed its group is `ready`, too, so each node must also be in the group.
@@ -177,15 +177,17 @@ async function replaceStore(scene: GroupEpisodeContext, node: SimulatedNode): Pr
   scene.onRestarted(node, keepKey ? "lost-store" : "lost-disk");
 }
 
-async function comes(
-  { simulation }: GroupEpisodeContext,
+/** Waits until the condition is true. @returns false after a timeout */
+export async function comes(
+  { simulation }: Pick<GroupEpisodeContext, "simulation">,
   withinMs: number,
   condition: () => boolean,
+  everyMs = LOOK_MS,
 ): Promise<boolean> {
   const untilUs = simulation.world.nowUs + withinMs * 1_000;
   while (!condition()) {
     if (simulation.world.nowUs >= untilUs) return false;
-    await simulation.sleep(LOOK_MS);
+    await simulation.sleep(everyMs);
   }
   return true;
 }
