@@ -11,6 +11,7 @@ export type CollectionsInvariantName =
   | "tokens-grow"
   | "terms-grow"
   | "one-history"
+  | "outcomes"
   | "stocks"
   | "watched-changes"
   | "unexplained-failure";

@@ -43,7 +43,7 @@ export const FAULTS: readonly FaultKind[] = [
 export const LONG_FAULTS: readonly FaultKind[] = ["majority-restart", "flapping"];
 const FAULTS_OF_A_RUN = 6;
 /** The number of things that clients can do. */
-export const USAGES = 9;
+export const USAGES = 10;
 
 export function drawCollectionsPlan(random: SeededRandom): CollectionsPlan {
   const joiners = random.chance(1, 3) ? ["dan"] : [];

@@ -25,6 +25,7 @@ import { DutyUsage } from "./duties.ts";
 import { COLLECTIONS_EPISODES, type CollectionsEpisodeContext, saturation } from "./episodes.ts";
 import { LedgerUsage } from "./ledger.ts";
 import { Guarded, LockUsage } from "./locks.ts";
+import { OutcomeUsage } from "./outcomes.ts";
 import { type CollectionsPlan, drawCollectionsPlan, USAGES } from "./plan.ts";
 import { Reader } from "./reader.ts";
 import { Registers, RegisterUsage } from "./registers.ts";
@@ -115,7 +116,7 @@ class CollectionsRun {
     this.#usages = [
       ...[this.registers, new CounterUsage(), new AccountUsage(), new DutyUsage(), this.#sessions],
       ...[this.#locks, ...STOCKS.map((stock) => new StockUsage(stock))],
-      new LedgerUsage(),
+      ...[new LedgerUsage(), new OutcomeUsage(() => [...this.#homes.values()].filter(isAlive))],
     ];
     assert(this.#usages.length === USAGES, "the plan knows how many usages there are");
     simulation.groupCode = { ...THIS_CODE, compareEveryMs: COMPARE_EVERY_MS };
