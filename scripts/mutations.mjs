@@ -39,6 +39,8 @@ export async function runMutations(args) {
         const result = await tryMutation(mutation, wanted, passesUnchanged);
         if (!result.caught || !result.controlOk) failed++;
         else if (wanted.pin) pinMutation(name, result.seed);
+        // The process exits with this code if its output is closed early.
+        if (failed > 0) process.exitCode = 1;
         console.log(wanted.json ? JSON.stringify(result) : describe(result, mutation, wanted));
       }
     };

@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { Compiled } from "./compile.mjs";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
 
+const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"];
+
 /**
  * @param args - the arguments after `node --import tsx`: options, a file, its arguments
  * @param options.typeScript - false if only JavaScript runs
@@ -19,7 +21,7 @@ export function runNode(args, { env = {}, cwd = process.cwd(), typeScript = true
   });
   // A terminal sends SIGINT to the child as well, so this process only waits for its end. A supervisor sends SIGTERM to this process alone.
   process.on("SIGINT", () => {});
-  process.on("SIGTERM", () => child.kill("SIGTERM"));
+  for (const signal of ["SIGTERM", "SIGHUP"]) process.on(signal, () => child.kill("SIGTERM"));
   child.on("error", (error) => {
     console.error(error.message);
     process.exit(3);
@@ -35,16 +37,26 @@ export function runTypeScript(file, args) {
 export async function runCompiled(file, args) {
   ensureDependencies();
   const source = join(ROOT, file);
-  const compiled = new Compiled();
   // If this fails, esbuild has printed the errors.
-  await compiled.addWithPrograms([source]).catch(() => process.exit(3));
-  runNode(["--enable-source-maps", compiled.pathOf(source), ...args], {
-    typeScript: false,
-    env: { MOSAIK_COMPILED: compiled.folder },
-  });
+  const compiled = await compile([source]).catch(() => process.exit(3));
+  const env = { MOSAIK_COMPILED: compiled.folder };
+  runNode(["--enable-source-maps", compiled.pathOf(source), ...args], { typeScript: false, env });
+}
+
+/** Compiles files and the programs that they start. After a signal it exits only when esbuild is done, so that no file is left behind. */
+export async function compile(sources) {
+  let isInterrupted = false;
+  for (const signal of SIGNALS) process.on(signal, () => (isInterrupted = true));
+  try {
+    const compiled = new Compiled();
+    await compiled.addWithPrograms(sources);
+    return compiled;
+  } finally {
+    if (isInterrupted) process.exit(3);
+  }
 }
 
 /** Turns signals into a normal exit, so that `exit` listeners can remove files and stop child processes. */
 export function exitOnSignals() {
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => process.exit(3));
+  for (const signal of SIGNALS) process.on(signal, () => process.exit(3));
 }

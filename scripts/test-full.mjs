@@ -1,25 +1,32 @@
 // npm run test:full [-- [--only NAME]... [--shard I/N] [--list]]
 //
 // Runs what `.ci/run` leaves out: more seeds, more versions, exhaustive searches and all mutations. A failed part does not stop the others.
-// Exit codes: 0 all parts passed; 1 a part failed; 2 wrong usage.
-import { spawnSync } from "node:child_process";
+// Exit codes: 0 all parts passed; 1 a part failed; 2 wrong usage, or a program that a part needs is not available; 3 a part could not run.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { ROOT } from "./ensure-dependencies.mjs";
+import { exitOnSignals } from "./run.mjs";
 import { PARTS, selectParts } from "./test-parts.mjs";
+
+/** Twice what a part may take, so only a part that hangs is stopped. */
+const PART_MS_MAX = 40 * 60_000;
 
 const { parts, isListing } = parse();
 if (isListing) {
   for (const { name, minutes, script, args } of parts)
     console.log(`${name.padEnd(18)} ${String(minutes).padStart(2)} min  ${[script, ...args].join(" ")}`);
 } else {
-  const results = parts.map(runPart);
+  exitOnSignals();
+  const results = [];
+  for (const part of parts) results.push(await runPart(part));
   console.log();
-  for (const { name, hasPassed, seconds } of results)
-    console.log(`${name}: ${hasPassed ? "passed" : "FAILED"} in ${seconds} s`);
-  const failed = results.filter(({ hasPassed }) => !hasPassed).length;
-  console.log(`${results.length - failed} passed, ${failed} failed`);
-  process.exitCode = failed === 0 ? 0 : 1;
+  for (const { name, code, seconds } of results)
+    console.log(`${name}: ${code === 0 ? "passed" : `FAILED with ${code}`} in ${seconds} s`);
+  const failed = results.filter(({ code }) => code !== 0);
+  console.log(`${results.length - failed.length} passed, ${failed.length} failed`);
+  process.exitCode = failed.length === 0 ? 0 : Math.min(...failed.map(({ code }) => code));
 }
 
 function parse() {
@@ -34,15 +41,18 @@ function parse() {
   }
 }
 
-function runPart({ name, script, args, env }) {
+async function runPart({ name, script, args, env }) {
   console.log(`test:full: ${name}`);
   const startMs = Date.now();
-  const { status } = spawnSync(process.execPath, [join(ROOT, "scripts", `${script}.mjs`), ...args], {
+  const child = spawn(process.execPath, [join(ROOT, "scripts", `${script}.mjs`), ...args], {
     cwd: ROOT,
     stdio: "inherit",
     env: { ...process.env, ...env },
-    // Three times what a part may take, so only a part that hangs is stopped.
-    timeout: 3_600_000,
+    timeout: PART_MS_MAX,
   });
-  return { name, hasPassed: status === 0, seconds: Math.round((Date.now() - startMs) / 1000) };
+  const stop = () => child.kill();
+  process.on("exit", stop);
+  const [code] = await once(child, "exit");
+  process.off("exit", stop);
+  return { name, code: code ?? 3, seconds: Math.round((Date.now() - startMs) / 1000) };
 }

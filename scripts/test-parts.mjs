@@ -10,8 +10,8 @@ const part = (name, minutes, script, args, env = {}) => ({ name, minutes, script
 const seeds = (name, minutes, ...args) => part(`seeds-${name}`, minutes, "sim", args);
 
 export const PARTS = [
-  part("scenarios", 12, "test", ["--isolate"], { MOSAIK_TEST_SEEDS: "3" }),
-  part("stories", 4, "test", ["test/stories"], { MOSAIK_TEST_SEEDS: "5" }),
+  part("quick", 12, "test", ["--isolate"], { MOSAIK_TEST_SEEDS: "3" }),
+  part("long", 15, "test", ["--long"], { MOSAIK_TEST_SEEDS: "5" }),
   part("models", 2, "test", ["--full"]),
   part("mutations", 14, "sim", ["--mutations"]),
   seeds("1", 9, "--seed=101", "--seeds=100"),

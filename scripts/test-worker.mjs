@@ -1,51 +1,63 @@
 // Runs test files in one process, one after another. Loading the library and warming up V8 then happen once, not once per file.
 import dns from "node:dns";
 import fs, { appendFileSync, mkdirSync } from "node:fs";
+import fsPromises from "node:fs/promises";
 import { Socket } from "node:net";
 import os from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 
+/** After its last test, a process has this long to exit. */
+const EXIT_WITHIN_MS = 60_000;
 // Tests replace `performance.now`.
 const now = performance.now.bind(performance);
 
 /**
  * Runs the files that no other worker has claimed yet. Each file becomes a suite, so its top-level `before` and `after` hooks apply only to its own
- * tests. Its duration is appended to `folder/times` for the reporter.
+ * tests. The reporter finds the claims in `folder`, and the duration of each finished file in `folder/times`.
  *
  * @param files - the `name` of each source, the `url` of its compiled form, and whether it may share its process (`isShared`)
  */
 export async function runFiles(files, folder) {
-  let current;
-  // A test that calls `process.exit(0)` must not make the rest of its file disappear from the run.
-  process.on("exit", () => {
-    if (current === undefined) return;
-    console.error(`The process exited during ${current}.`);
-    process.exitCode = 1;
-  });
+  const names = [];
   for (const { name, url, isShared } of files) {
     if (!claim(folder, name)) continue;
     const startMs = now();
     const before = sharedValues();
-    current = name;
+    names.push(name);
     // Node counts failed tests but not failed suites, so an error while loading becomes a test.
     await describe(name, () => import(url).catch((error) => test(name, () => Promise.reject(error))));
-    current = undefined;
     if (isShared) await reportChanges(name, before);
     appendFileSync(join(folder, "times"), `${JSON.stringify({ name, ms: now() - startMs })}\n`);
   }
+  setTimeout(() => {
+    const resources = process.getActiveResourcesInfo().join(", ");
+    console.error(
+      `The process did not exit because of: ${resources}. One of these files left it open: ${names.join(", ")}`,
+    );
+    process.exit(1);
+  }, EXIT_WITHIN_MS).unref();
 }
 
 /** What tests tend to replace. */
-const SHARED = { globalThis, Date, Math, fs, os, dns, "dns.promises": dns.promises, Socket: Socket.prototype };
+const SHARED = {
+  ...{ globalThis, Date, Math, performance, console, stdout: process.stdout, stderr: process.stderr },
+  ...{ fs, fsPromises, os, dns, dnsPromises: dns.promises, Socket: Socket.prototype },
+};
 
 function sharedValues() {
   const functions = Object.entries(SHARED).flatMap(([owner, object]) =>
-    Object.entries(Object.getOwnPropertyDescriptors(object))
-      .filter(([, { value }]) => typeof value === "function")
-      .map(([key, { value }]) => [`${owner}.${key}`, value]),
+    methodsOf(object).map((key) => [`${owner}.${key}`, object[key]]),
   );
   return new Map([...functions, ["process.env", JSON.stringify(process.env)], ["process.cwd()", process.cwd()]]);
+}
+
+/** Includes inherited methods, because a test replaces those by adding a property. */
+function methodsOf(object) {
+  if (object === null || object === Object.prototype) return [];
+  const descriptors = Object.entries(Object.getOwnPropertyDescriptors(object));
+  const own = descriptors.filter(([, { value }]) => typeof value === "function").map(([key]) => key);
+  return [...own, ...methodsOf(Object.getPrototypeOf(object))];
 }
 
 /** Fails the file that changed the process. Otherwise a later file would fail instead, and only in the runs that put both in one worker. */

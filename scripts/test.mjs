@@ -8,9 +8,8 @@ import { existsSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { Compiled } from "./compile.mjs";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
-import { runNode } from "./run.mjs";
+import { compile, runNode } from "./run.mjs";
 import { filesAt, filesOfTier, tierOf } from "./test-files.mjs";
 
 const TIER_FLAGS = ["--lint", "--long", "--full"];
@@ -34,13 +33,9 @@ ensureDependencies();
 const needsSources =
   options.some((option) => /^--(watch|experimental-test-coverage)/.test(option)) ||
   files.some((file) => !file.startsWith(ROOT));
-// An interrupted run deletes the compiled files, but only after nothing writes them any more.
-let isInterrupted = false;
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => (isInterrupted = true));
-const compiled = needsSources ? undefined : await compileTests().catch(reportWhy);
-if (isInterrupted) process.exit(3);
-// A closed terminal ends the run as a supervisor does.
-process.on("SIGHUP", () => process.kill(process.pid, "SIGTERM"));
+const compiled = needsSources ? undefined : await compile(files).catch(reportWhy);
+// Workers wrap each file in a suite. Node's filters would hide that suite's failures, and only our reporter notices a file that did not finish.
+const usesWorkers = compiled !== undefined && !options.some((one) => /^--test-(only|\w+-pattern|reporter)/.test(one));
 
 const defaults = {
   "--test-concurrency": String(PROCESSES),
@@ -60,7 +55,7 @@ runNode(
     ...sourceMaps,
     ...settings,
     ...options,
-    ...(compiled === undefined ? files : batches().map(writeWorker)),
+    ...(usesWorkers ? writeWorkers() : files.map((file) => compiled?.pathOf(file) ?? file)),
   ],
   {
     cwd: ROOT,
@@ -73,6 +68,10 @@ runNode(
 );
 
 function wantedFiles() {
+  const isOfNode = (one) =>
+    /^--(test-|experimental-test-|watch|cpu-prof)/.test(one) || process.allowedNodeEnvironmentFlags.has(one);
+  const unknown = options.find((one) => !isOfNode(one));
+  if (unknown !== undefined) exitWithUsage(`unknown option: ${unknown}`);
   const paths = given.filter((argument) => !argument.startsWith("-"));
   const tiers = TIER_FLAGS.filter((flag) => given.includes(flag)).map((flag) => flag.slice(2));
   for (const path of paths) if (!existsSync(path)) exitWithUsage(`no such file or folder: ${path}`);
@@ -85,20 +84,15 @@ function wantedFiles() {
 }
 
 function exitWithUsage(message) {
-  console.error(message);
+  console.error(
+    `${message}\nusage: npm test -- [--lint | --long | --full] [--isolate] [--update] [node options] [PATH...]`,
+  );
   process.exit(2);
-}
-
-async function compileTests() {
-  const result = new Compiled();
-  await result.addWithPrograms(files);
-  return result;
 }
 
 /** The runner then runs the sources, so that only the broken file fails. */
 function reportWhy(error) {
-  if (!isInterrupted)
-    console.error(`tests run from their sources, because compiling them failed: ${error.message.split("\n")[0]}`);
+  console.error(`tests run from their sources, because compiling them failed: ${error.message.split("\n")[0]}`);
   return undefined;
 }
 
@@ -112,6 +106,12 @@ function batches() {
   const others = files.filter((file) => !quick.includes(file) && !lint.includes(file));
   const shared = quick.slice(0, PROCESSES).map((first) => [first, ...quick.slice(PROCESSES)]);
   return [...shared, lint, ...others.map((file) => [file])].filter((batch) => batch.length > 0);
+}
+
+function writeWorkers() {
+  const names = files.map((file) => JSON.stringify(relative(ROOT, file)));
+  writeFileSync(join(compiled.folder, "files"), names.join("\n"));
+  return batches().map(writeWorker);
 }
 
 /** Writes the program that runs a batch, and returns its path. Node runs the programs in the order of their names. */

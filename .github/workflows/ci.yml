@@ -15,7 +15,7 @@ jobs:
   ci:
     runs-on: ubuntu-24.04
     # .ci/run takes under 15 minutes on two idle cores. The rest is for setup and slow runners.
-    timeout-minutes: 35
+    timeout-minutes: 55
     container:
       # The tests use Debian packages and run as root. On Ubuntu, `chromium` is only available as a snap.
       image: node:20-bookworm

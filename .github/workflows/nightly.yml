@@ -17,7 +17,7 @@ jobs:
         shard: [1, 2, 3, 4, 5, 6, 7, 8]
     runs-on: ubuntu-24.04
     # A shard takes at most 20 minutes on two idle cores. The rest is for setup and slow runners.
-    timeout-minutes: 45
+    timeout-minutes: 65
     container:
       # The tests use Debian packages and run as root. On Ubuntu, `chromium` is only available as a snap.
       image: node:20-bookworm

@@ -31,7 +31,7 @@ test("a test that ends its process", () => process.exit(0));
 after(() => Promise.reject(new Error("in a hook")));
 test("a test that passes", () => {});
 `,
-  "src/leaks.test.ts": "Math.random = () => 0;\n",
+  "src/leaks.test.ts": "Math.random = performance.now = () => 0;\n",
   "src/slow.long.test.ts": `import { test } from "node:test";
 test("a long test", () => {});
 `,
@@ -121,13 +121,23 @@ test("the suffix of a file decides its tier, and the slowest files are listed be
 test("a file fails if it exits early, if its hook throws, or if it changes a shared process", async () => {
   const hooked = await run(["src/hook.test.ts"]);
   equal(hooked.status, 1);
-  match(hooked.output, /in a hook/);
+  match(hooked.output, /^ℹ fail 1$.*in a hook/ms);
   const exited = await run(["src/exits.test.ts"]);
   equal(exited.status, 1);
-  match(exited.output, /The process exited during src\/exits\.test\.ts/);
+  match(exited.output, /^✖ src\/exits\.test\.ts did not finish$/m);
   const leaked = await run(["src/leaks.test.ts"]);
   equal(leaked.status, 1);
-  match(leaked.output, /src\/leaks\.test\.ts did not restore Math\.random/);
+  match(leaked.output, /src\/leaks\.test\.ts did not restore Math\.random, performance\.now/);
+});
+
+test("a filter of Node does not hide a file that fails to load, and an unknown option is wrong usage", async () => {
+  const files = ["src/passes.test.ts", "src/throws.test.ts"] as const;
+  const [filtered, misspelled] = await Promise.all([
+    run(files, { args: ["--test-name-pattern=neighbours"] }),
+    run(files, { args: ["--lnog"] }),
+  ]);
+  deepEqual([filtered.status, misspelled.status], [1, 2]);
+  match(filtered.output, /outside a test/);
 });
 
 test("a file that does not compile fails alone", async () => {

@@ -1,6 +1,6 @@
 // Every test runs in some tier: its file has a name that a command picks up, and `.ci/run` or `npm run test:full` calls that command.
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { test } from "node:test";
 // @ts-expect-error: a plain script has no types
@@ -42,7 +42,20 @@ test("every test file is in a tier", () => {
     ...TOOLS.map(({ tests }) => tests),
   ];
   deepEqual(filesLeftOut(readSources("src", "test", "bench", "demo", "examples"), run), []);
+  const named = allFiles("").filter(
+    (path) => /\.(test|spec|tools)\.[cm]?[jt]sx?$/.test(path) && !isInOtherProject(path),
+  );
+  deepEqual(named.sort(), run.sort());
 });
+
+/** Every file of the checkout, in any language and any folder. */
+function allFiles(folder: string): readonly string[] {
+  return readdirSync(join(ROOT, folder), { withFileTypes: true }).flatMap((entry) => {
+    const path = posix.join(folder, entry.name);
+    if (entry.name === "node_modules" || path === ".git") return [];
+    return entry.isDirectory() ? allFiles(path) : [path];
+  });
+}
 
 test("a misspelled suffix and a forgotten file are found", () => {
   const names = ["a.test.ts", "a.lint.test.ts", "a.long.test.ts", "a.full.test.ts", "a.tools.ts", "a.slow.test.ts"];

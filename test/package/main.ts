@@ -4,7 +4,7 @@
  *     npm run test:package [-- NAME...]
  *
  * With names, only trials run that have one of them in their own name. The last line says what was left out since it cannot be had here.
- * Exit codes: 0 all is well; 1 a trial failed; 2 wrong usage; 3 the package cannot be built.
+ * Exit codes: 0 all is well; 1 a trial failed; 2 wrong usage, or a trial that was asked for by name was left out; 3 the package cannot be built.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -46,6 +46,7 @@ const given = await prepare().catch((error: Error) => {
   process.exit(3);
 });
 await Promise.all(Array.from({ length: AT_ONCE }, runTrials));
+if (leftOut.length > 0 && process.argv.length > 2) process.exitCode ??= 2;
 console.log(leftOut.length === 0 ? "left out: nothing" : `left out: ${leftOut.join("; ")}`);
 
 async function prepare(): Promise<Given> {
