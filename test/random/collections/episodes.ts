@@ -120,7 +120,7 @@ const flapping: CollectionsEpisode = async (scene) => {
 };
 
 /** More concurrent writes than a member may have in flight. */
-const WRITERS = 4_200;
+const WRITERS = 4_120;
 /** A slow link keeps the member saturated with few writes per second, which keeps the run cheap. */
 const SLOW_LINK = { fromUs: 400_000, toUs: 400_000 };
 
@@ -142,7 +142,8 @@ export const saturation: CollectionsEpisode = async (scene) => {
       const backOff = (error: unknown): Promise<void> => {
         if (!MosaikError.is(error, "overloaded")) throw error;
         simulation.faults.count("saturation");
-        return pause(client.home, 500);
+        // Short, uneven pauses refill a free slot before another call can take it.
+        return pause(client.home, client.random.between(1, 40));
       };
       const write = async (): Promise<void> => {
         while (isWriting && isAlive(client.home)) await rows.set(0, 0).catch(backOff);
