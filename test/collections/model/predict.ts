@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Key } from "../../../src/collections/index.ts";
 import { LIMITS } from "../../../src/env/index.ts";
-import { LIFETIME } from "./inputs.ts";
+import { DEADLINE, LIFETIME } from "./inputs.ts";
 import type { Given, Item, Model } from "./model.ts";
 import { type Action, type Call, isWrite, KINDS, type KindName, methodOf, type Transaction } from "./steps.ts";
 
@@ -20,8 +20,18 @@ function optionErrors(options: Given): string[] {
   return [...(isBad ? ["bad-option"] : []), ...(options["signal"] === "aborted" ? ["aborted"] : [])];
 }
 
+/** The options that a call ignores with a warning, because rejecting them would break programs written for 0.2.0. */
+export function ignoredBy(call: Call, isInside: boolean): string[] {
+  const removes = ["delete", "clear"].includes(String(call.name)) && call.kind !== "definePriorityQueue";
+  return Object.keys(call.options).filter((name) => (removes && name in LIFETIME) || (isInside && name in DEADLINE));
+}
+
+const withoutIgnored = (call: Call, isInside: boolean): Given =>
+  Object.fromEntries(Object.entries(call.options).filter(([name]) => !ignoredBy(call, isInside).includes(name)));
+
 /** Tries a call on a copy of the model. `unmet` has the errors of conditions that do not hold. */
-function attempt(before: Model, call: Call, position: number) {
+function attempt(before: Model, given: Call, position: number, isInside = false) {
+  const call = { ...given, options: withoutIgnored(given, isInside) };
   const { type, options: declared, implied, expect } = methodOf(call);
   const model = before.fork(position, { ...call.definition, ...call.options });
   const result = expect(model, call.args);
@@ -69,9 +79,8 @@ function predictTransaction(
   const reads: unknown[] = [];
   let bytes = 0;
   for (const call of calls) {
-    const { model, result, unmet, mayReject } = attempt(draft[call.kind], call, position);
-    const hasDeadline = isWrite(call) && ("signal" in call.options || "timeoutMs" in call.options);
-    if ((mayReject || hasDeadline) && isDeepStrictEqual(actual, { error: "bad-option" })) return actual;
+    const { model, result, unmet, mayReject } = attempt(draft[call.kind], call, position, true);
+    if (mayReject && isDeepStrictEqual(actual, { error: "bad-option" })) return actual;
     errors.push(...model.errors, ...unmet);
     draft[call.kind] = model;
     bytes += model.bytes;

@@ -3,11 +3,20 @@ import { deepEqual, equal, fail, ok, throws } from "node:assert/strict";
 import { inspect, isDeepStrictEqual } from "node:util";
 import * as collections from "../../../src/collections/index.ts";
 import { MosaikError, type Subscription } from "../../../src/env/index.ts";
-import { Nodes } from "../../groups/nodes.ts";
+import { type LogLine, Nodes } from "../../groups/nodes.ts";
 import { CODEC, expand, LIFETIME, mutate, observe, SHORT_MS } from "./inputs.ts";
 import type { Caller } from "./kind.ts";
 import { type Given, Model } from "./model.ts";
-import { comparable, comparableReads, eventsOf, type Models, type Outcome, positionFor, predict } from "./predict.ts";
+import {
+  comparable,
+  comparableReads,
+  eventsOf,
+  ignoredBy,
+  type Models,
+  type Outcome,
+  positionFor,
+  predict,
+} from "./predict.ts";
 import {
   type Action,
   type Call,
@@ -255,6 +264,11 @@ class Run {
     const method = (...input: unknown[]): unknown => {
       const options = this.#optionsOf(given, signal);
       const result = member.apply(view, Object.keys(declared).length > 0 ? [...input, options] : input);
+      for (const option of ignoredBy(call, on !== undefined)) {
+        const warns = ({ fields }: LogLine) =>
+          fields["option"] === option && String(fields["method"]).endsWith(String(call.name));
+        ok(this.nodes.log.some(warns), `\`${option}\` was ignored silently`);
+      }
       mutate(input);
       for (const name of Object.keys(options)) options[name] = "mutated";
       return result;
