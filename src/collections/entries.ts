@@ -46,7 +46,7 @@ const KEYED = { takes: ALL_OPTIONS, spelling: ALL_OPTIONS };
 const METHOD = {
   set: { ...KEYED, name: "set" },
   add: { ...KEYED, name: "add" },
-  setOnce: { name: "set", takes: ALL_OPTIONS },
+  setOnce: { name: "set", takes: [...CONDITIONAL, "ttlMs"] },
   delete: { ...KEYED, name: "delete", takes: CONDITIONAL, tolerates: LIFETIME },
   clear: { name: "clear", takes: LEASED, tolerates: LIFETIME },
   touch: { ...KEYED, name: "touch" },

@@ -129,7 +129,8 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
     const { from, below } = boundsOf(range, ["from", "below", "descending"]);
     // Also finds out whether this member may answer yet.
     this.#read();
-    return { [Symbol.iterator]: () => this.#items(from, below, range.descending === true) };
+    const isDescending = range.descending === true;
+    return { [Symbol.iterator]: () => this.#items(from, below, isDescending) };
   }
 
   [Symbol.iterator](): Iterator<Ranked<K, V>> {

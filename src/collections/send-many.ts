@@ -1,5 +1,5 @@
 import { orAborted, type Timer } from "../env/index.ts";
-import type { Positioned } from "../groups/index.ts";
+import { checkTimeout, type Positioned } from "../groups/index.ts";
 import type { Access } from "./member/access.ts";
 import type { LeaseOptions, Written } from "./options.ts";
 import type { Operation, WriteAnswer } from "./state/index.ts";
@@ -80,6 +80,8 @@ class Batch {
 
   constructor(access: Access, options: LeaseOptions) {
     const { signal, timeoutMs } = options;
+    // An empty source sends no command, whose options would be checked.
+    if (timeoutMs !== undefined) checkTimeout(timeoutMs);
     const notes = leaseNotesOf(access, options);
     this.#access = access;
     this.#send = (operations, values) =>

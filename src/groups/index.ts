@@ -21,6 +21,7 @@
  */
 export type { GroupRule } from "./access/index.ts";
 export { GROUP_PROTOCOL } from "./bonds/index.ts";
+export { checkTimeout } from "./client-calls.ts";
 export type { GroupMonitor, LeaderChoice, LogStart, MonitorSource } from "./driver/index.ts";
 export {
   ENTRY_COMMANDS,

@@ -238,7 +238,7 @@ export class CollectionsMember {
     readonly outcome: { result: R } | { error: unknown };
   } {
     if (this.#draft !== undefined) throw wrongCall("transaction", "a transaction cannot run another one");
-    const draft = new TransactionDraft(this.applied, OPERATION_TYPES);
+    const draft = new TransactionDraft(this.applied, OPERATION_TYPES, this.#o.member.timeMs);
     this.#draft = draft;
     try {
       return { draft, outcome: { result: work(draft) } };

@@ -36,13 +36,14 @@ export class TransactionDraft extends Store {
   /** Collections that were emptied here. */
   readonly #dropped = new Set<string>();
 
-  constructor(state: CollectionsState, types: OperationTypes) {
+  /** @param nowMs - the group's time as this member estimates it. In an idle group, that of the last command is long ago */
+  constructor(state: CollectionsState, types: OperationTypes, nowMs: number) {
     super();
     this.#state = state;
     this.#types = types;
     this.clients = state.clients;
     this.client = newClient(0, state.timeMs);
-    this.timeMs = state.timeMs;
+    this.timeMs = Math.max(state.timeMs, nowMs);
     this.version = state.version;
     // Where entries have a position, those of this transaction come last.
     this.position = state.position + 1;
@@ -101,12 +102,19 @@ export class TransactionDraft extends Store {
     return copy;
   }
 
+  /** The draft has no client whose commands could renew a lease, so a lease reads like a TTL until the transaction commits. */
+  override lifetimeOf(...[change, former]: Parameters<Store["lifetimeOf"]>): ReturnType<Store["lifetimeOf"]> {
+    const isLease = typeof change === "object" && "leaseMs" in change;
+    return super.lifetimeOf(isLease ? { ttlMs: change.leaseMs } : change, former);
+  }
+
   override drop(name: string): void {
     super.drop(name);
     this.#dropped.add(name);
   }
 
   onChange(collection: Collection): void {
+    collection.changedAt = this.position;
     if (collection.size === 0) this.drop(collection.name);
   }
 

@@ -124,5 +124,7 @@ export class Model {
   #record(change: Change): void {
     this.changes = [...this.changes, change];
     this.#changedAt = this.position;
+    // An empty collection leaves no trace.
+    if (this.items.length === 0) this.droppedAt = 0;
   }
 }
