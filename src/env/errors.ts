@@ -173,11 +173,12 @@ export interface ErrorDetails {
   "group-offline": Rejected<{ state: GroupState }>;
   /**
    * The command was sent, and its outcome was not known when the deadline passed, the signal aborted or the group
-   * closed. `outcomeOf(receipt)` finds out.
+   * closed. `outcomeOf(receipt)` finds out. If `position` is set, the command was committed at that position or before
+   * it, but the group no longer knows whether it was rejected: read the state to find out.
    *
    * @outcome `unknown`
    */
-  "outcome-unknown": Rejected<{ receipt: Receipt }>;
+  "outcome-unknown": Rejected<{ receipt: Receipt; position?: number }>;
   /**
    * The command was applied, at `position` or before it. This node got the state by a snapshot, which has no results.
    *

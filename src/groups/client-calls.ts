@@ -19,13 +19,13 @@ import type { RaftNode } from "./node/index.ts";
 import type { AppliedBatch } from "./replica/index.ts";
 import {
   type MayStayUnhandled,
+  outcomeForgotten,
   outcomeUnknown,
   overloaded,
   PendingCall,
   type ResultOf,
   rejectedWithoutReason,
   resultsOf,
-  resultUnavailable,
   StrongRead,
   type Submission,
   writeRefused,
@@ -156,7 +156,7 @@ export class ClientCalls {
     }
     if (fate.type === "never") return undefined;
     if (fate.type === "forgotten") throw outcomeUnknown(receipt, []);
-    if (fate.position === undefined) throw resultUnavailable(this.#member.position);
+    if (fate.position === undefined) throw outcomeForgotten(receipt, [], this.#member.position);
     if (fate.isRejected) throw rejectedWithoutReason(fate.position, parts.count);
     return { position: fate.position, result: undefined };
   }

@@ -346,6 +346,9 @@ play("a command that is sent again after its sender got a snapshot is applied on
   equal(position, 82);
   ok(snapshotsOf(nodes, names[1] as string).fetched > 0, "by snapshot");
   for (const outcome of await settled) {
-    if (outcome.status === "rejected") equal((outcome.reason as { code: string }).code, "result-unavailable");
+    if (outcome.status === "fulfilled") continue;
+    // The snapshot says only of the last 32 calls that they were not rejected. All of them name a position, because they were committed.
+    const { code, details } = outcome.reason as { code: string; details: { position?: number } };
+    ok(["result-unavailable", "outcome-unknown"].includes(code) && details.position !== undefined, code);
   }
 });

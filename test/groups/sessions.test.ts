@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { MosaikError, type Receipt } from "../../src/env/index.ts";
+import { defineMachine, Rejection } from "../../src/groups/index.ts";
 import { type Counters, counted, type Nodes, scenario } from "./nodes.ts";
 
 const NAMES = ["ada", "bob", "cyd"];
@@ -135,3 +136,24 @@ scenario(
     await rejects(leader.outcomeOf("nonsense" as Receipt), { code: "bad-option", details: { option: "receipt" } });
   },
 );
+
+scenario("outcomeOf never reports an old rejected command as applied", async (nodes) => {
+  const machine = defineMachine("picky", {
+    state: () => ({}),
+    commands: {
+      take(_state, isWanted: boolean) {
+        if (!isWanted) throw new Rejection("unwanted");
+      },
+    },
+    queries: {},
+  });
+  const join = async (name: string) => (await nodes.start(name)).groups.join("picky", { machine, expect: 2 });
+  const [ada, bob] = [await join("ada"), await join("bob")];
+  await ada.execute({ take: true });
+  nodes.cut(["ada"], ["bob"]);
+  const receipt = await receiptOf(ada.execute({ take: false }, { timeoutMs: 100 }));
+  nodes.heal();
+  await rejects(bob.outcomeOf(receipt), { code: "command-rejected" });
+  for (let count = 0; count < 33; count++) await ada.execute({ take: true });
+  await rejects(bob.outcomeOf(receipt), { code: "outcome-unknown", outcome: "unknown" });
+});

@@ -159,9 +159,10 @@ export class Sender {
       position = outcome.position;
     } catch (error) {
       if (MosaikError.is(error, "command-rejected")) return undefined;
-      if (!MosaikError.is(error, "result-unavailable")) throw error;
+      const committedBy = positionIn(error);
+      if (committedBy === undefined) throw error;
       // The group knows that the command took a position, but no longer whether it was rejected.
-      position = error.details.position;
+      position = committedBy;
       isApplied = false;
     }
     const kept = late && ((await this.#keptOutcome(late.call, position, options)) ?? late.outcome);
@@ -276,7 +277,7 @@ export class Sender {
     call: number,
     options: Deadline,
   ): Promise<WriteOutcome> {
-    if (resultOf !== undefined && MosaikError.is(error, "outcome-unknown")) {
+    if (resultOf !== undefined && MosaikError.is(error, "outcome-unknown") && positionIn(error) === undefined) {
       this.#awaitLate(error.details.receipt, { call, resultOf, isTake });
       throw error;
     }
@@ -305,8 +306,9 @@ export class Sender {
     if (isRefused && error.details.reason !== "unknown") {
       return { position: this.#o.group.position, reason: error.details.reason, data: error.details.data };
     }
-    if (!isRefused && !MosaikError.is(error, "result-unavailable")) throw error;
-    const known = await this.#keptOutcome(call, isRefused ? 0 : error.details.position, options);
+    const position = isRefused ? 0 : positionIn(error);
+    if (position === undefined) throw error;
+    const known = await this.#keptOutcome(call, position, options);
     if (known === undefined || "isLost" in known) throw error;
     return known;
   }
@@ -371,3 +373,8 @@ function resultOfRefusal<R>({ operations, otherwise, failure, values }: Request<
 }
 
 function ignore(): void {}
+
+/** If the error says that the command was committed, a position at which the state includes it. */
+function positionIn(error: unknown): number | undefined {
+  return MosaikError.is(error, "result-unavailable", "outcome-unknown") ? error.details.position : undefined;
+}

@@ -7,10 +7,10 @@ export { type MayStayUnhandled, noResult, PendingCall, type ResultOf, resultOf, 
 export { Proposer, type Submission } from "./proposer.ts";
 export {
   type NoLeaderReason,
+  outcomeForgotten,
   outcomeUnknown,
   overloaded,
   rejectedWithoutReason,
-  resultUnavailable,
   writeRefused,
 } from "./proposer-errors.ts";
 export { ReadRequests, ReadServer } from "./read-requests.ts";

@@ -61,6 +61,17 @@ export function outcomeUnknown(
   });
 }
 
+/** The error of a committed command that may have been rejected. @param position - a position at which the state includes it */
+export function outcomeForgotten(receipt: Receipt, rejected: readonly unknown[], position: number): MosaikError {
+  const text =
+    "the command was committed, but the group no longer knows whether it was rejected: read the state to find out";
+  return mosaikError("outcome-unknown", text, {
+    outcome: "unknown",
+    details: { receipt, position },
+    hidden: { rejected },
+  });
+}
+
 /** @param members - the members that cannot apply the command yet. Empty if the leader runs the same build and still cannot decode it */
 export function unsupported(rejected: readonly unknown[], members: readonly PeerId[]): MosaikError {
   if (members.length === 0) {

@@ -10,6 +10,7 @@ import {
   DEFAULT_NO_LEADER_REASON,
   type NoLeaderReason,
   noLeaderBeforeDeadline,
+  outcomeForgotten,
   outcomeUnknown,
   overloaded,
   rejectedWithoutReason,
@@ -218,7 +219,7 @@ export class Proposer {
   /** Called when this node's replica has applied the end of a session, whose last batch was `last`. */
   onSessionEnd(session: SessionIndex, last: number): void {
     if (session !== this.#session) return;
-    this.#failWithoutResult(last, () => resultUnavailable(0));
+    this.#failWithoutResult(last, (operation) => outcomeForgotten(this.#receipt(operation), operation.call.values, 0));
     this.#beginNextSession();
   }
 
@@ -236,9 +237,11 @@ export class Proposer {
     const session = this.#session;
     const record = table.open.get(session) ?? table.ended.get(session);
     if (record?.key !== this.#key) return this.onSessionLost();
-    this.#failWithoutResult(record.last, ({ number, call }) => {
+    this.#failWithoutResult(record.last, (operation) => {
+      const { number, call } = operation;
       const fate = table.outcomeOf(session, this.#key, number);
-      if (fate.type !== "applied" || fate.position === undefined) return resultUnavailable(position);
+      if (fate.type !== "applied" || fate.position === undefined)
+        return outcomeForgotten(this.#receipt(operation), call.values, position);
       return fate.isRejected
         ? rejectedWithoutReason(fate.position, call.batch.count)
         : resultUnavailable(fate.position);
