@@ -18,6 +18,8 @@ export interface Content {
   readonly kind: string | undefined;
   /** Of one key: where it was last written. Otherwise the position of the last change. 0: there is none. */
   readonly position: number;
+  /** The incarnation of the group. Positions can be compared only within one. */
+  readonly history?: string | undefined;
   /** The number of all items, also of those that are left out. */
   readonly size: number;
   /** They never change. */
@@ -54,7 +56,7 @@ const WAIT_MS = 20_000;
 /** @throws the reason of `signal`; `not-ready` if the member does not know its state */
 export async function readContent(
   env: Env,
-  member: Pick<CollectionsMember, "applied" | "until">,
+  member: Pick<CollectionsMember, "applied" | "history" | "until">,
   { collection, key, known }: ContentRequest,
   signal: AbortSignal,
 ): Promise<Content> {
@@ -71,7 +73,7 @@ export async function readContent(
       timer.cancel();
     }
   }
-  return contentOf(member.applied, collection, key);
+  return { ...contentOf(member.applied, collection, key), history: member.history };
 }
 
 function positionOf(state: CollectionsState, name: string, key: string | undefined): number {

@@ -3,7 +3,7 @@ import type { Note } from "./state/index.ts";
 
 /** A lock that this process holds. It is renewed while the process lives. */
 export interface Lease extends AsyncDisposable {
-  /** Grows with each lease of the group. A resource outside of it can refuse lower ones. */
+  /** Grows with each lease of the group, even across a restore, so an external resource can reject lower ones. Needs a 64-bit column. */
   readonly token: number;
   /** Aborts when the lease is lost, but not while the event loop is blocked. */
   readonly signal: AbortSignal;

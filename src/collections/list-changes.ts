@@ -1,5 +1,6 @@
 import type { Reset } from "../groups/index.ts";
 import type { ListChange } from "./list.ts";
+import type { Resumable } from "./member/resume.ts";
 import type { ChangeBuffer } from "./member/watches.ts";
 import { type Collection, type ItemChange, KIND, type ListCollection, type ListItem } from "./state/index.ts";
 
@@ -33,6 +34,7 @@ interface Backlog {
  * The position of an event says from where a reader can go on later. So several items of one command have the position before it, but for the last one.
  */
 export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
+  readonly resumable: Resumable;
   readonly #decode: (value: string) => V;
   #backlog: Backlog | undefined;
   #waiting: ItemChange[] = [];
@@ -48,15 +50,19 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   /** Changes up to this position are in the backlog. */
   #backlogTo = 0;
   #isReset = false;
+  /** The reader is ahead of this replica. */
+  #isPaused = false;
 
   /** @param since - undefined: begin with the next change */
   constructor(decode: (value: string) => V, list: ListCollection | undefined, since: number | undefined) {
     this.#decode = decode;
     this.#told = since ?? list?.changedAt ?? 0;
     if (since !== undefined && list !== undefined) this.#begin(list);
+    this.resumable = { since, pause: () => this.#pause(), resume: (now, reset) => this.#resume(now, reset) };
   }
 
   add(change: ItemChange, now: Collection | undefined, nowAt: number): void {
+    if (this.#isPaused) return;
     const { before, after, position } = change;
     const isTooMuch = this.#waiting.length - this.#read > CHANGES_MAX || this.#deletedSize > DELETED_MAX;
     // The changes of one command stay together, however many there are.
@@ -70,6 +76,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   }
 
   replace(before: Collection | undefined, after: Collection | undefined, position: number): void {
+    if (this.#isPaused) return;
     const [old, now] = [before, after] as readonly (ListCollection | undefined)[];
     const oldAt = old?.changedAt ?? this.#told;
     this.#backlogTo = 0;
@@ -101,6 +108,24 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     this.#backlog = undefined;
     this.#isReset = false;
     this.#dropWaiting();
+  }
+
+  #pause(): void {
+    this.clear();
+    this.#isPaused = true;
+    this.#told = this.resumable.since ?? 0;
+  }
+
+  #resume(...[now, reset]: Parameters<Resumable["resume"]>): void {
+    this.#isPaused = false;
+    this.#told = reset?.since ?? this.#told;
+    if (now !== undefined) this.#begin(now as ListCollection);
+    if (reset === undefined) return;
+    this.#isReset = true;
+    // If no item of the earlier history follows, the reset gets a position of this one, so a reader that stores it is not reset again.
+    const backlog = this.#backlog;
+    const isOldNext = backlog?.next !== undefined && (!backlog.isInOrder || backlog.next.item.position <= reset.start);
+    if (!isOldNext) this.#told = Math.max(this.#told, reset.start);
   }
 
   /** Continues with what the list has and the reader does not know. */

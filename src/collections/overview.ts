@@ -39,7 +39,7 @@ export interface LockNumbers {
   /** The peer that holds it. Of several holders, the first one. */
   readonly holder: PeerId;
   readonly holders: number;
-  /** The token of the first holder's lease: the position at which it was granted. */
+  /** The position at which the first holder's lease was granted. */
   readonly token: number;
   /** Calls that wait for it. */
   readonly waiting: number;

@@ -88,7 +88,8 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     return this.#member.health.votersConnected;
   }
   get term(): number {
-    return this.#member.term;
+    const { term, raftNode } = this.#member;
+    return term === 0 ? 0 : term + (raftNode?.termBase ?? 0);
   }
 
   get members(): readonly Member[] {
@@ -239,7 +240,8 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
 
   /** As `#leadingTerm`, but only while no other node can do the same work. */
   #leasedTerm(): number | undefined {
-    return this.#member.raftNode?.driver.hasLease === true ? this.#leadingTerm() : undefined;
+    const { raftNode } = this.#member;
+    return raftNode?.driver.hasLease === true && raftNode.knowsTermBase ? this.#leadingTerm() : undefined;
   }
 
   /** Runs the work of a leader. @returns true if it was told to end before it was done */

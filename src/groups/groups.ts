@@ -53,7 +53,12 @@ export interface GroupCode {
 export const THIS_CODE: GroupCode = {
   versionMin: 1,
   versionMax: 1,
-  features: GROUP_FEATURE.sharedHeartbeats | GROUP_FEATURE.carrier | GROUP_FEATURE.removal | GROUP_FEATURE.roles,
+  features:
+    GROUP_FEATURE.sharedHeartbeats |
+    GROUP_FEATURE.carrier |
+    GROUP_FEATURE.removal |
+    GROUP_FEATURE.roles |
+    GROUP_FEATURE.termBase,
   logFormat: LOG_FORMAT,
 };
 const DEFAULT_TIMEOUT_MS = 10_000;

@@ -30,6 +30,7 @@ export {
   ENTRY_SESSION,
   encodeGenesis,
   peerOf,
+  startOf,
   timeOf,
   votersOf,
 } from "./entries/index.ts";

@@ -172,7 +172,7 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
   readonly isLeader: boolean;
   /**
    * The term of the last leader seen, and 0 before the first. Each leader has a higher one, so a database can refuse
-   * writes of older terms.
+   * writes of older terms. It keeps growing after a restore, a recovery or a full restart, and needs a 64-bit column.
    */
   readonly term: number;
   readonly members: readonly Member[];
@@ -222,9 +222,8 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
    * Elsewhere it is `undefined`.
    *
    * @throws `command-rejected`: it was rejected. On other nodes the reason is `unknown`
-   * @throws `result-unavailable`: it was applied, too long ago to say where. `details.position` is a later position
-   * @throws `outcome-unknown`: there was no final answer before the deadline, or the command is too old for anybody to
-   *   know
+   * @throws `outcome-unknown`: there was no final answer before the deadline, or the command is too old. The group
+   *   remembers the outcomes of each process's last 32 calls
    */
   outcomeOf(receipt: Receipt, options?: Deadline): Promise<Positioned<unknown> | undefined>;
   /**

@@ -7,6 +7,8 @@ export interface ReadCollection {
   readonly kind: string | undefined;
   /** Of one key: where it was last written. Otherwise the position of the last change. 0: there is none. */
   readonly position: number;
+  /** The incarnation of the group. Positions can be compared only within one. Undefined if the member runs 0.2.0. */
+  readonly history?: string | undefined;
   /** The number of all items. There are fewer `items` if they did not fit in one answer. */
   readonly size: number;
   readonly items: readonly ReadItem[];
@@ -30,6 +32,7 @@ export function readCollection(document: unknown): ReadCollection {
   return {
     kind: fields.optional("kind", "text"),
     position: fields.number("position"),
+    history: fields.optional("history", "text"),
     size: fields.number("size"),
     items: fields.list("items").map((item) => ({
       key: keyOf(item.optional("key", "text"), item.optional("type", "text")),

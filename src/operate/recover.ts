@@ -43,5 +43,6 @@ export async function recover(
   signal: AbortSignal,
 ): Promise<{ readonly group: string; readonly position: number }> {
   await member.founder.recovery.run(isForced ? "no-answer" : "none", TIMEOUT_MS, signal);
-  return { group: name, position: member.position };
+  // The new history starts at a much higher position, and the operator wants to know how much of the old one was kept.
+  return { group: name, position: member.raftNode?.replica.origins.at(-1)?.position ?? member.position };
 }

@@ -136,6 +136,23 @@ describe("mosaik get --watch", () => {
     equal((await once(child, "exit"))[0], 0);
   });
 
+  it("prints the new items of a list after its group has started again", async () => {
+    const Lines = defineList<string>("lines");
+    const first = service.collections.join("again", { expect: 1 });
+    for (const line of ["a", "b", "c", "old"]) await first.collection(Lines).push(line);
+    await first.collection(Lines).splice(0, 3);
+    const child = startMosaik(["get", "again/lines", "--watch"], { env });
+    const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream })[Symbol.asyncIterator]();
+    equal((await lines.next()).value, '"old"');
+    await first.close();
+    const second = service.collections.join("again", { expect: 1 });
+    await second.collection(Lines).push("new");
+    equal((await lines.next()).value, '"new"');
+    child.kill("SIGTERM");
+    await once(child, "exit");
+    await second.close();
+  });
+
   it("tells who holds a lock, and not how many calls wait", async () => {
     const gates = group.collection(defineLocks("gates"));
     const lease = await gates.acquire("front");

@@ -61,7 +61,7 @@ async function play(at: number, end: End): Promise<{ readonly calls: number; rea
     deepEqual(filesLeft(disk), []);
     const again = await start();
     await nodes.within(20_000, again.when.online());
-    deepEqual(await nodes.within(10_000, again.execute({ add: 1 })), { position: 2, result: 6 });
+    equal((await nodes.within(10_000, again.execute({ add: 1 }))).result, 6);
     const { origins } = nodes.network("ada").inspect().groups[0] as unknown as { origins: readonly unknown[] };
     equal(origins.length, outcome === "recovered" ? 1 : 0);
     await nodes.closeAll();

@@ -1,5 +1,5 @@
 // A member that dies while it recovers its group, at each call to its disk.
-import { deepEqual, notEqual, ok } from "node:assert/strict";
+import { equal, notEqual, ok } from "node:assert/strict";
 import { test } from "node:test";
 import type { Network } from "../../src/network.ts";
 import { FileDisk } from "../../src/storage/index.ts";
@@ -60,7 +60,7 @@ async function play(at: number): Promise<{ readonly steps: number; readonly isLa
     if (!isLater) await nodes.within(10_000, again.recover({ ...ACCEPTED, force: true }));
     await nodes.within(20_000, again.when.online());
     notEqual(incarnationOf(nodes.network("ada")), former);
-    deepEqual(await nodes.within(10_000, again.execute({ add: 1 })), { position: 6, result: 16 });
+    equal((await nodes.within(10_000, again.execute({ add: 1 }))).result, 16);
     await nodes.closeAll();
     return { steps, isLater };
   });

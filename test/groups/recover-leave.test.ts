@@ -89,7 +89,7 @@ scenario("a member that leaves waits for the store of what it begins anew, and i
   await rejects(nodes.within(10_000, leaving), { code: "last-voter" });
   await nodes.within(10_000, ada.when.online());
   notEqual(cast.incarnation("ada"), former);
-  deepEqual(await nodes.within(10_000, ada.execute({ add: 1 })), { position: 2, result: 6 });
+  equal((await nodes.within(10_000, ada.execute({ add: 1 }))).result, 6);
 });
 
 scenario("a member that leaves and finds no room for the store of what it begins anew stays", async (nodes) => {
@@ -104,7 +104,7 @@ scenario("a member that leaves and finds no room for the store of what it begins
   cast.empty();
   await nodes.within(5_000, recovery);
   await nodes.within(10_000, ada.when.online());
-  deepEqual(await nodes.within(10_000, ada.execute({ add: 1 })), { position: 2, result: 6 });
+  equal((await nodes.within(10_000, ada.execute({ add: 1 }))).result, 6);
   // Each member looks for rivals once a second.
   await nodes.sleep(2_000);
 });

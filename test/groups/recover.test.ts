@@ -82,7 +82,9 @@ play("a survivor begins the group anew: nothing it held is lost, and others join
   );
   equal(after.voters.length, 1);
   ok(ada.term > term);
-  deepEqual(await ada.execute({ add: 1 }), { position: 21, result: 211 });
+  const { position } = ada;
+  ok(position > 1e15);
+  deepEqual(await ada.execute({ add: 1 }), { position: position + 1, result: 211 });
   const line = nodes.log.find(({ message }) => message.startsWith("recovered:"));
   deepEqual([line?.level, line?.fields.succeeds, line?.fields.position], ["warn", before.incarnation, 20]);
 
@@ -282,7 +284,7 @@ play("it is refused in sight of a newer log; recovered there, the other one star
   await nodes.within(10_000, dan.recover(ACCEPTED));
   await nodes.within(
     20_000,
-    nodes.until(() => eve.position === 2),
+    nodes.until(() => eve.position === dan.position),
   );
   equal(await countOf(eve), 11);
   equal(cast.inspect("eve").incarnation, cast.inspect("dan").incarnation);

@@ -1,4 +1,5 @@
 // A group begins with a backup that waits on the disk of one node, as `mosaik restore` leaves it.
+
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import type { WaitingBackup, WaitingBackups } from "../../src/groups/index.ts";
 import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../src/storage/index.ts";
@@ -84,9 +85,10 @@ function slowStorage(
   };
 }
 
+/** The number of commands since the group was formed or restored, and its value. A restore starts at a multiple of 1,000. */
 async function stateOf(nodes: Nodes, group: Counters): Promise<readonly number[]> {
   await nodes.within(30_000, group.when.online());
-  return [group.position, (await group.query("value")).result];
+  return [group.position % 1_000, (await group.query("value")).result];
 }
 
 const SEEDS = [1];
@@ -116,14 +118,14 @@ scenario(
     let removals = 0;
     backups.onRemove = async () => void removals++;
     const ada = await start();
-    deepEqual(await stateOf(nodes, ada), [1, 5]);
+    deepEqual(await stateOf(nodes, ada), [0, 5]);
     equal(removals, 1);
     await over(nodes, "ada", "waiting");
     deepEqual(nodes.network("ada").status().problems, []);
     await ada.execute({ add: 1 });
     nodes.kill("ada");
     disk.crash();
-    deepEqual(await stateOf(nodes, await start()), [2, 6]);
+    deepEqual(await stateOf(nodes, await start()), [1, 6]);
   },
   SEEDS,
 );
@@ -149,8 +151,8 @@ scenario(
     );
     backups.bytes = bytes;
     await over(nodes, "ada", "restore-failed");
-    deepEqual(await stateOf(nodes, ada), [1, 5]);
-    deepEqual(await stateOf(nodes, bob), [1, 5]);
+    deepEqual(await stateOf(nodes, ada), [0, 5]);
+    deepEqual(await stateOf(nodes, bob), [0, 5]);
   },
   SEEDS,
 );
@@ -192,7 +194,7 @@ scenario(
       groups.push(network.groups.join("counter", { expect: 3, machine: Counter }));
     }
     const [ada, bob, cyd] = groups as [Counters, Counters, Counters];
-    for (const group of groups) deepEqual(await stateOf(nodes, group), [1, 5]);
+    for (const group of groups) deepEqual(await stateOf(nodes, group), [0, 5]);
     await ada.execute({ add: 1 });
     await bob.execute({ add: 1 });
     equal((await cyd.query("value")).result, 7);
@@ -220,7 +222,7 @@ scenario(
     for (const name of ["ada", "bob", "cyd"]) nodes.kill(name);
     disk.crash();
     const groups = await startAll();
-    for (const group of groups) deepEqual(await stateOf(nodes, group), [1, 5]);
+    for (const group of groups) deepEqual(await stateOf(nodes, group), [0, 5]);
   },
   SEEDS,
 );
@@ -258,7 +260,7 @@ scenario(
     const ada = network.groups.join("counter", { expect: 1, machine: Counter });
     await nodes.sleep(3_000);
     backups.bytes = later;
-    deepEqual(await stateOf(nodes, ada), [1, 9]);
+    deepEqual(await stateOf(nodes, ada), [0, 9]);
     deepEqual([backups.bytes, backups.aside], [undefined, undefined]);
   },
   SEEDS,
@@ -275,7 +277,7 @@ scenario(
     const ada = network.groups.join("counter", { expect: 1, machine: Counter });
     await nodes.sleep(3_000);
     backups.bytes = later;
-    deepEqual(await stateOf(nodes, ada), [1, 5]);
+    deepEqual(await stateOf(nodes, ada), [0, 5]);
     deepEqual([backups.bytes, backups.aside], [undefined, later]);
     await told(nodes, "ada", "restore-failed", /existed already/);
   },
@@ -395,7 +397,7 @@ scenario(
     nodes.invariants.onExtinct();
     const [bob] = [await start("bob"), await join("cyd"), await join("dan")] as const;
     equal((await bob.execute({ add: 2 })).result, 7);
-    deepEqual(await stateOf(nodes, await start("ada")), [2, 7]);
+    deepEqual(await stateOf(nodes, await start("ada")), [1, 7]);
   },
   SEEDS,
 );

@@ -1,4 +1,4 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, ok } from "node:assert/strict";
 import { Counter } from "./cast.ts";
 import { story } from "./story.ts";
 
@@ -13,13 +13,14 @@ story("a survivor of three begins the group anew, and the others start over in i
   await sim.until(() => ada.group.state === "no-quorum", { withinMs: 20_000 });
   await ada.group.recover({ acceptDataLoss: true });
   await sim.until(() => ada.group.isLeader, { withinMs: 20_000 });
-  equal((await ada.group.execute({ add: 11 })).position, 11);
+  const { position } = await ada.group.execute({ add: 11 });
+  ok(position > 11);
 
   // Bob and cyd were not lost, after all. The new incarnation has all that they hold, so they start over in it, and get votes.
   await bob.restart();
-  await sim.until(() => bob.group.position === 11, { withinMs: 60_000 });
+  await sim.until(() => bob.group.position === position, { withinMs: 60_000 });
   await cyd.restart();
-  await sim.until(() => cyd.group.position === 11, { withinMs: 60_000 });
+  await sim.until(() => cyd.group.position === position, { withinMs: 60_000 });
   await sim.until(() => ada.group.members.filter(({ role }) => role === "voter").length === 3, { withinMs: 60_000 });
   ada.crash();
   await sim.until(() => bob.group.leader !== undefined && bob.group.state === "online", { withinMs: 60_000 });

@@ -50,7 +50,8 @@ async function assertRestored(
   const [other] = [...groups].find(([node]) => node !== restored) as [SimNode, Group<typeof Counter>];
   const after = await (groups.get(other) as Group<typeof Counter>).execute({ add: 1 }, { timeoutMs: 30_000 });
   equal(after.result, 6);
-  equal(after.position, 3);
+  // A restored group counts on from a whole millisecond, in microseconds.
+  equal(after.position % 1_000, 1);
   restored.crash();
   await restored.restart();
   const again = join(restored, expect);

@@ -98,6 +98,8 @@ class Printer {
   readonly #hasKey: boolean;
   readonly #nameOf: (id: string) => string;
   readonly #storedValue: typeof storedValue;
+  /** The highest position printed in this history. A member that lags may answer with a lower one. */
+  #printedTo = 0;
 
   /** @param hasKey - the user named a key, so no line repeats it */
   constructor(output: CliCall["output"], hasKey: boolean, nameOf: (id: string) => string, decode: typeof storedValue) {
@@ -130,12 +132,16 @@ class Printer {
   /** Prints what is new, and what is gone. Of a list, only what is new. Of a lock only its holders: calls that begin to wait are no change. */
   changes(before: ReadCollection | undefined, now: ReadCollection): void {
     this.#checkKey(now.kind);
+    const isReset = before?.history !== undefined && now.history !== undefined && before.history !== now.history;
+    if (isReset) this.#reset();
+    const printedTo = this.#printedTo;
+    this.#printedTo = Math.max(printedTo, now.position);
     const known = new Map(before?.items.map((item) => [idOf(item), item]));
     for (const item of now.items.map((one) => ({ ...one, waiting: undefined }))) {
       const isList = now.kind === "list";
       const isKnown = isList
-        ? item.position <= (before?.position ?? 0)
-        : known.get(idOf(item))?.position === item.position;
+        ? item.position <= printedTo
+        : !isReset && known.get(idOf(item))?.position === item.position;
       known.delete(idOf(item));
       if (isKnown) continue;
       if (this.#output.isJson) this.#output.print({ type: "set", ...this.#documentOf(item) }, "");
@@ -146,6 +152,12 @@ class Printer {
       if (this.#output.isJson) this.#output.print({ type: "delete", key }, "");
       else this.#output.line(this.#hasKey || key === undefined ? "deleted" : `${oneLine(String(key))} deleted`);
     }
+  }
+
+  #reset(): void {
+    this.#printedTo = 0;
+    if (this.#output.isJson) this.#output.print({ type: "reset" }, "");
+    else this.#output.note("the group was restored or has started again, so its whole content follows");
   }
 
   /** @throws CliFailure if the user named a key, and there are none */

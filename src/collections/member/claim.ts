@@ -25,6 +25,8 @@ export class Claim {
   state: "wanted" | "held" | "over" = "wanted";
   /** 0 while the group has not granted it. */
   token = 0;
+  /** What the application sees: `token` plus the base of the history. */
+  fencingToken = 0;
   /** The group has answered the request. A state without the claim has dropped it since. */
   isKnown = false;
   readonly #lost = new AbortController();
@@ -44,7 +46,8 @@ export class Claim {
     return this.#lost.signal;
   }
 
-  grant(token: number): void {
+  grant(token: number, base: number): void {
+    if (this.state === "wanted") this.fencingToken = base + token;
     this.token = token;
     this.isKnown = true;
     this.#decide();
@@ -73,7 +76,7 @@ export class Claim {
   lossOf(cause?: unknown): MosaikError {
     const { collection, leaseMs } = this.request;
     const text = `a lease in \`${collection}\` was lost: the group has started again, or may not have heard this process for ${leaseMs} ms`;
-    return mosaikError("lease-lost", text, { details: { token: this.token }, cause });
+    return mosaikError("lease-lost", text, { details: { token: this.fencingToken }, cause });
   }
 }
 
@@ -92,11 +95,11 @@ export class HeldLease implements Lease {
     this.#release = release;
     bindMethods(this);
     const { collection, key } = claim.request;
-    registerLease(this, { type: "lease", collection, key, position: claim.token, number: claim.number });
+    registerLease(this, { type: "lease", collection, key, position: claim.fencingToken, number: claim.number });
   }
 
   get token(): number {
-    return this.#claim.token;
+    return this.#claim.fencingToken;
   }
   get signal(): AbortSignal {
     return this.#claim.signal;

@@ -8,7 +8,14 @@ import {
   type Wait,
   wrongCall,
 } from "../../env/index.ts";
-import { allowUnhandledIn, type Deadline, type Group, type JoinedMember, type Positioned } from "../../groups/index.ts";
+import {
+  allowUnhandledIn,
+  type Deadline,
+  type Group,
+  type JoinedMember,
+  type Positioned,
+  startOf,
+} from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { Key } from "../keys.ts";
@@ -29,6 +36,7 @@ import { TransactionDraft } from "./draft.ts";
 import { Expiry } from "./expiry.ts";
 import { ignoredOptionLog } from "./ignored-options.ts";
 import { Leases } from "./leases.ts";
+import { type ReadReplica, resume } from "./resume.ts";
 import { Sender } from "./sender.ts";
 import { type ChangeBuffer, Watches } from "./watches.ts";
 
@@ -43,7 +51,8 @@ export interface MemberParts {
   readonly group: Pick<
     Group<CollectionsMachine>,
     "state" | "isLeader" | "position" | "execute" | "outcomeOf" | "close"
-  >;
+  > &
+    Partial<Pick<Group<CollectionsMachine>, "query">>;
   readonly selfId: PeerId;
   readonly logger?: Logger;
   /** False unless `require.write` admits this node. Default: it does. */
@@ -99,6 +108,8 @@ export class CollectionsMember {
       send: (operations, options) => this.#sender.send(operations, options),
       state: () => this.#state,
       live: () => this.#live,
+      // Version 0.2.0 adds no base, so its tokens would be lower than earlier ones while it can still take part.
+      tokenBase: () => (this.version >= 2 ? startOf(member.incarnation).tokenBase : 0),
       onWatch: () => this.#watchState(),
     });
     this.#expiry = new Expiry({
@@ -124,6 +135,11 @@ export class CollectionsMember {
   /** The version of the state machine that the group has agreed on, as far as this member has applied the log. */
   get version(): number {
     return this.#o.member.raftNode?.replica.agreed?.version ?? this.#live?.version ?? 1;
+  }
+
+  /** The incarnation that `applied` belongs to. */
+  get history(): IncarnationId | undefined {
+    return this.#incarnation;
   }
 
   get isReady(): boolean {
@@ -229,7 +245,20 @@ export class CollectionsMember {
     this.#look();
     const subscription = this.#watches.open(name, buffer, wait);
     this.#watchState();
+    if (buffer.resumable !== undefined) {
+      const sync = async (): Promise<unknown> => this.#o.group.query?.("nothing", { timeoutMs: DUTY_TIMEOUT_MS });
+      void resume(buffer.resumable, subscription, { view: () => this.#viewOf(name), sync });
+    }
     return subscription;
+  }
+
+  #viewOf(name: string): ReturnType<ReadReplica["view"]> {
+    this.#look();
+    const state = this.applied;
+    const start = startOf(this.#incarnation).position;
+    // The state does not count failed commands, and learns of a restore only with the next command.
+    const position = state === this.#live ? this.#o.group.position : Math.max(start, state.position);
+    return { start, position, now: state.find(name) };
   }
 
   /** Runs `work`, whose reads and writes go to a draft. */

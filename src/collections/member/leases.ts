@@ -25,6 +25,8 @@ export interface LeasesOptions {
   readonly state: () => CollectionsState | undefined;
   /** The state of the replica, which includes every command that was answered. Undefined while it is being replaced. */
   readonly live: () => CollectionsState | undefined;
+  /** What is added to the position of a grant to make its fencing token. */
+  readonly tokenBase: () => number;
   /** Makes the state keep its changes for `tell`. */
   readonly onWatch: () => void;
 }
@@ -101,7 +103,7 @@ export class Leases {
     try {
       const answer = await this.#send([claim.acquisition(this.#o.peer, false)], options);
       if (answer === false) this.#drop(claim);
-      else claim.grant(answer as number);
+      else claim.grant(answer as number, this.#o.tokenBase());
       options.signal?.throwIfAborted();
       return this.#take(claim);
     } catch (error) {
@@ -241,7 +243,7 @@ export class Leases {
         const token = await this.#send([claim.acquisition(this.#o.peer, true)]);
         if (token === false) throw this.#tooMany(claim);
         claim.isKnown = true;
-        if (token !== 0) claim.grant(token as number);
+        if (token !== 0) claim.grant(token as number, this.#o.tokenBase());
         // The group passes over who was silent for long, perhaps before this node learnt of the answer.
         else if (this.#o.live() !== undefined && this.#found(claim) === undefined) void this.#release(claim);
         return;
@@ -290,7 +292,7 @@ export class Leases {
     } else if (found === undefined) {
       // A repeated request may still be in flight, and would create the claim again.
       void this.#release(claim);
-    } else if (found.token > 0) claim.grant(found.token);
+    } else if (found.token > 0) claim.grant(found.token, this.#o.tokenBase());
   }
 
   /** An older state, as from a backup, can have claims that this process has released since. They would last as long as the process keeps writing. */

@@ -1,8 +1,11 @@
-import { BufferedSubscription, type EventBuffer, type Subscription, type Wait } from "../../env/index.ts";
+import { BufferedSubscription, type EventBuffer, type Wait } from "../../env/index.ts";
 import type { Collection, CollectionsState, ItemChange } from "../state/index.ts";
+import type { Resumable } from "./resume.ts";
 
 /** Gathers the changes of one collection for one reader. */
 export interface ChangeBuffer<T> extends EventBuffer<T> {
+  /** Set if the reader may continue from a stored position. */
+  readonly resumable?: Resumable;
   /**
    * @param now - the collection after this change and those that come with it. Undefined: it is empty
    * @param nowAt - the position of the last of them
@@ -27,7 +30,7 @@ export class Watches {
     return this.#watches.size === 0;
   }
 
-  open<T>(name: string, buffer: ChangeBuffer<T>, { signal }: Wait): Subscription<T> {
+  open<T>(name: string, buffer: ChangeBuffer<T>, { signal }: Wait): BufferedSubscription<T> {
     const subscription = new BufferedSubscription(buffer, { signal, onEnd: (ended) => this.#forget(name, ended) });
     if (subscription.isEnded) return subscription;
     const known = this.#watches.get(name) ?? new Map();

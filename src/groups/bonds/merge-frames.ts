@@ -18,6 +18,8 @@ export type MergeFrame =
       readonly isOpen: boolean;
       /** The sender may have answered strong reads. */
       readonly hasAnswered: boolean;
+      /** What the sender adds to its term for the application. Since 0.3.0. */
+      readonly termBase?: number;
     }
   /**
    * Answers `merge-ask`. If `isTaken`, the asking members may follow: the sender leads in the later term `term`, and its state contradicts nothing
@@ -37,6 +39,7 @@ export function writeMergeFrame(writer: ByteWriter, frame: MergeFrame): number {
   writer.varint(frame.request).varint(frame.term);
   if (frame.type === "merge-ask") writer.bool(frame.isOpen).bool(frame.hasAnswered);
   else writer.bool(frame.isTaken);
+  if (frame.type === "merge-ask" && frame.termBase !== undefined) writer.varint(frame.termBase);
   return MERGE_FRAMES[frame.type];
 }
 
@@ -51,6 +54,7 @@ export function readMergeFrame(kind: number, reader: ByteReader): MergeFrame | u
         term: reader.varint(),
         isOpen: reader.bool(),
         hasAnswered: reader.bool(),
+        ...(reader.remaining > 0 ? { termBase: reader.varint(2 ** 52) } : {}),
       };
     case MERGE_FRAMES["merge-reply"]:
       return { type: "merge-reply", request: reader.varint(), term: reader.varint(), isTaken: reader.bool() };

@@ -14,6 +14,8 @@ export const GROUP_FEATURE = {
   removal: 4,
   /** The node knows `require` of groups, and waits while a member has not judged it. */
   roles: 8,
+  /** The member adds the history's base to the term that it reports to the application. Since 0.3.0. */
+  termBase: 16,
 } as const;
 
 /** A link with a longer queue carries no heartbeats of other groups, since they could come too late. */

@@ -50,6 +50,7 @@ export {
   timeOf,
   votersOf,
 } from "./entries.ts";
+export { encodeIncarnation, START_MAX, startOf } from "./history-start.ts";
 export { memberId, peerOf, storeOf } from "./member-id.ts";
 export {
   appliedIn,
@@ -59,10 +60,12 @@ export {
   encodeApplied,
   encodeDoubts,
   encodeFailures,
+  encodeTermBase,
   failuresIn,
   isComparison,
   PLACES_MAX,
   readPlaces,
+  termBaseIn,
   writePlaces,
 } from "./no-op-records.ts";
 export {

@@ -12,6 +12,7 @@ const NOOP_FAILURES = 2;
 const NOOP_COMPARISON = 3;
 const NOOP_APPLIED = 4;
 const NOOP_DOUBTS = 5;
+const NOOP_TERM_BASE = 6;
 /** Commands that one entry or frame names. */
 export const PLACES_MAX = 4_096;
 
@@ -72,6 +73,16 @@ export function appliedIn(entries: readonly Entry[]): Index {
       applied = Math.max(applied, new ByteReader(data.subarray(1)).varint());
   }
   return applied;
+}
+
+/** The data of a no-op that raises the base of the public term. Versions 0.1.0 and 0.2.0 skip it, because they report Raft's term. */
+export function encodeTermBase(base: number): Uint8Array {
+  return writer.u8(NOOP_TERM_BASE).varint(base).finish();
+}
+
+/** The base that `encodeTermBase` wrote into this entry, or 0. @throws DecodeError */
+export function termBaseIn({ kind, data }: Entry): number {
+  return kind === ENTRY_NOOP && data[0] === NOOP_TERM_BASE ? new ByteReader(data.subarray(1)).varint() : 0;
 }
 
 /** The data of a no-op after which each member takes a digest of its machine's state. Version 0.1.0 skips no-ops. */

@@ -17,7 +17,8 @@ import { isImported, readImport, snapshotRefused, writeImport } from "./export.t
 import { decideFounding, type FoundingStep, type FoundingView, type Seen, seesCompany } from "./founding.ts";
 import type { LostMembers } from "./lost-members.ts";
 import { isReleased, Merging } from "./merging.ts";
-import { drawIncarnation, logRecovered, type NewIncarnation, Recovery, tellProbe } from "./recovery.ts";
+import { drawIncarnation } from "./new-incarnation.ts";
+import { logRecovered, type NewIncarnation, Recovery, tellProbe } from "./recovery.ts";
 import { Restore } from "./restore.ts";
 
 /** A founder waits this long for each member with a lower id. A lone one waits once. */
@@ -395,8 +396,8 @@ export class Founder {
 
   #found(storage: Storage, voters: readonly MemberId[]): void {
     const { env } = this.#o.context;
-    const incarnation = drawIncarnation(this.#o.context);
     const state = this.#imported ?? this.restore.state;
+    const incarnation = drawIncarnation(this.#o.context, state);
     if (state !== undefined) return this.#foundFrom(state, storage, incarnation);
     // The backup is still being read, or cannot be restored. An empty group would take its place.
     if (this.restore.isWaiting) return;

@@ -8,6 +8,7 @@ import { RELEASED_FORMAT } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import { openOnes, type Seen } from "./founding.ts";
 import { decideMerge, type LeaderPromises, staysBefore } from "./merge-rule.ts";
+import { mayRaiseTerms } from "./new-incarnation.ts";
 
 type Ask = Extract<BondFrame, { type: "merge-ask" }>;
 type Reply = Extract<BondFrame, { type: "merge-reply" }>;
@@ -118,7 +119,7 @@ export class Merging {
   }
 
   /** @throws DecodeError */
-  onAsk(bond: Bond, { incarnation, request, term, isOpen, hasAnswered }: Ask): void {
+  onAsk(bond: Bond, { incarnation, request, term, isOpen, hasAnswered, termBase = 0 }: Ask): void {
     const raftNode = this.#o.raftNode();
     if (raftNode?.isLeader !== true || raftNode.incarnation === incarnation || this.#o.context.isLeaving()) return;
     if (term > raftNode.term + TERM_STEP_MAX) throw new DecodeError("a term that no election led to");
@@ -134,6 +135,8 @@ export class Merging {
     if (!raftNode.isServing) return;
     if (answer === "later-term") raftNode.driver.leadAfter(term);
     if (answer !== "take") return;
+    // The asker repeats its request, and is taken once the higher base is committed.
+    if (termBase > raftNode.termBase && mayRaiseTerms(this.#o.context)) return raftNode.duties.raiseTermBase(termBase);
     if (hasAnswered) raftNode.duties.noteAnswered();
     bond.send({ type: "merge-reply", request, term: raftNode.term, isTaken: true });
   }
@@ -168,7 +171,8 @@ export class Merging {
       return;
     }
     const { incarnation, term, isOpen, hasAnswered } = standing;
-    bond.send({ type: "merge-ask", incarnation, request, term, isOpen, hasAnswered });
+    const { termBase } = asked.raftNode;
+    bond.send({ type: "merge-ask", incarnation, request, term, isOpen, hasAnswered, termBase });
     this.#timer = this.#o.context.scope.after(ASK_EVERY_MS, () => this.#ask());
   }
 

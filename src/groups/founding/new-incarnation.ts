@@ -1,8 +1,9 @@
 import type { LogPosition, Term } from "../../raft/index.ts";
 import type { IncarnationId, Storage, StoreOwner } from "../../storage/index.ts";
+import { GROUP_FEATURE } from "../bonds/index.ts";
 import type { MemberContext } from "../context.ts";
-import { encodeConfiguration, memberId } from "../entries/index.ts";
-import { Chunker } from "../replica/index.ts";
+import { encodeConfiguration, encodeIncarnation, memberId, START_MAX } from "../entries/index.ts";
+import { Chunker, type Replica } from "../replica/index.ts";
 import type { Pause } from "../replica-runner/index.ts";
 
 /** Terms that lost members may have used. A program fences with terms, so leaders of the new incarnation begin after them. */
@@ -11,6 +12,27 @@ const TERMS_LEFT_OUT = 1_000;
 /** The first term in the store of a new incarnation. @param term - the latest one that the state's log had */
 export function firstTerm(term: Term): Term {
   return term + TERMS_LEFT_OUT;
+}
+
+/** False if a connected member runs 0.1.0 or 0.2.0. It would report Raft's term as the leader, so the public term would go backwards. */
+export function mayRaiseTerms({ bonds }: MemberContext): boolean {
+  return bonds.all.every(({ link }) => (link.features & GROUP_FEATURE.termBase) !== 0);
+}
+
+/**
+ * Creates the id of an incarnation whose tokens and terms are above those of all earlier ones.
+ *
+ * @param state - what it starts with, after a restore or a recovery. It sets a minimum in case the wall clock is behind
+ */
+export function drawIncarnation(context: MemberContext, state?: Replica): IncarnationId {
+  const { clock, random } = context.env;
+  const nowUs = Math.min(Math.floor(clock.wallMs() * 1_000), START_MAX);
+  const termBase = state?.termBase ?? 0;
+  return encodeIncarnation(random.bytes(32), {
+    start: Math.max(nowUs, (state?.token ?? 0) + 1, termBase + 1),
+    hasState: state !== undefined,
+    raisesTerms: termBase > 0 || mayRaiseTerms(context),
+  });
 }
 
 /**

@@ -63,7 +63,7 @@ class Bench {
     networkId: peer("network"),
     runtime,
     compatibility: { own: { format: LOG_FORMAT } },
-    bonds: { awaited: [] },
+    bonds: { awaited: [], all: [] },
     roles: NO_ROLES,
     isLeaving: () => false,
   } as unknown as MemberContext;

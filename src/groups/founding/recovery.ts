@@ -1,6 +1,6 @@
 import type { PeerDirectory } from "../../discovery/index.ts";
 import { MosaikError, mosaikError, type RecoverRefusal } from "../../env/index.ts";
-import { type PeerId, UniqueId } from "../../identity/index.ts";
+import type { PeerId } from "../../identity/index.ts";
 import type { Index, LogPosition } from "../../raft/index.ts";
 import type { IncarnationId, Successor } from "../../storage/index.ts";
 import { notAllowed } from "../access/index.ts";
@@ -11,7 +11,7 @@ import type { FormerIncarnation } from "../replica/index.ts";
 import { Pause, replayStore } from "../replica-runner/index.ts";
 import type { StoreContent } from "../snapshots/index.ts";
 import { isNewer, type Seen } from "./founding.ts";
-import { writeNewIncarnation } from "./new-incarnation.ts";
+import { drawIncarnation, writeNewIncarnation } from "./new-incarnation.ts";
 
 /** A living member may need this long to be found and connected. Recovery waits so long after the last open question. */
 const LOOK_AROUND_MS = 1_000;
@@ -219,7 +219,7 @@ async function prepareRecovery(
   assertWhole(raftNode, last);
   const { term } = raftNode.driver.raft;
   const origin = { incarnation: raftNode.incarnation, last, position: replica.position };
-  const incarnation = drawIncarnation(context);
+  const incarnation = drawIncarnation(context, replica);
   replica.beginAnew(incarnation, origin);
   const pieces = replica.encodeSnapshot();
   if (pieces === undefined) throw refused("no-snapshot");
@@ -237,10 +237,6 @@ async function prepareRecovery(
 function assertWhole({ driver }: RaftNode, end: LogPosition): void {
   const { last } = driver.raft;
   if (last.index !== end.index || last.term !== end.term) throw refused("changed");
-}
-
-export function drawIncarnation({ env }: MemberContext): IncarnationId {
-  return UniqueId.fromBytes(env.random.bytes(32)) as IncarnationId;
 }
 
 export function tellProbe(

@@ -1,6 +1,6 @@
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { Entry, Index, MemberId, Term } from "../../raft/index.ts";
+import { ENTRY_NOOP, type Entry, type Index, type MemberId, type Term } from "../../raft/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { Draft } from "../driver/index.ts";
 import {
@@ -16,6 +16,7 @@ import {
   encodeRun,
   encodeSession,
   encodeSessionEnd,
+  encodeTermBase,
   encodeVersion,
   type NumberedBatch,
   type Support,
@@ -61,6 +62,7 @@ export class LeaderAppender {
   /** The last agreement on commands in the log, applied or not. */
   #agreed: Support | undefined;
   #nextAgreed: Support | undefined;
+  #nextTermBase: number | undefined;
   #isServing = false;
 
   /** @param tail - the log after what the replica applied */
@@ -86,7 +88,7 @@ export class LeaderAppender {
   }
   /** The next step has something to append. */
   get wantsToAppend(): boolean {
-    if (this.#change !== undefined || this.#nextAgreed !== undefined) return true;
+    if (this.#change !== undefined || this.#nextAgreed !== undefined || this.#nextTermBase !== undefined) return true;
     if (this.#wantsOpen && this.#openAt === undefined) return true;
     if (this.#wantsEstablished && this.#establishedAt === undefined) return true;
     if (!this.#isServing) return false;
@@ -210,6 +212,11 @@ export class LeaderAppender {
     this.#agreed = support;
   }
 
+  /** Raises the base of the public term with the next step. */
+  raiseTermBase(base: number): void {
+    this.#nextTermBase = Math.max(base, this.#nextTermBase ?? 0);
+  }
+
   /** The entries of the next step. The first one gets `firstIndex`. */
   takeDrafts(firstIndex: Index): readonly Draft[] {
     const drafts: Draft[] = [];
@@ -220,6 +227,10 @@ export class LeaderAppender {
     if (this.#wantsEstablished && this.#establishedAt === undefined) {
       this.#establishedAt = firstIndex + drafts.length;
       drafts.push({ kind: ENTRY_OPEN, data: encodeOpen() });
+    }
+    if (this.#nextTermBase !== undefined) {
+      drafts.push({ kind: ENTRY_NOOP, data: encodeTermBase(this.#nextTermBase) });
+      this.#nextTermBase = undefined;
     }
     if (this.#change !== undefined) {
       drafts.push({ kind: ENTRY_CONFIGURATION, data: encodeConfiguration(this.#change) });

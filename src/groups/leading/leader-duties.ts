@@ -175,6 +175,11 @@ export class LeaderDuties {
     return this.#appender?.agreed ?? this.#o.replica.agreed;
   }
 
+  raiseTermBase(base: number): void {
+    this.#appender?.raiseTermBase(base);
+    this.#o.driver.wake();
+  }
+
   openSession(key: string, owner: PeerId): void {
     this.#appender?.openSession(key, owner, (isEnding) => this.#sessionExpiry.oldest(this.#sessionView(), isEnding));
     this.#o.driver.wake();

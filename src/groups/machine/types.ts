@@ -5,9 +5,9 @@ import type { StateMachine, StateMachineDefinition } from "./state-machine.ts";
  * What a command may use besides its state and input. It is the same on all members, whenever they apply the command.
  */
 export type ApplyContext = Readonly<{
-  /** The number of this command in the group's history, from 1, without gaps. */ position: number;
+  /** The number of this command in the group's history, from 1. Only a restore or `recover` leaves a gap. */ position: number;
   /** The number of the log entry that holds it. Commands of one `executeMany` share it. */ index: number;
-  term: number;
+  /** Raft's term of that entry. It is no fencing token: use `group.term` for that. */ term: number;
   /** The time of the group, in ms since 1970. It never goes back. */ timeMs: number;
   /** The version of the machine that all voters have. */ version: number;
   groupId: UniqueId;

@@ -23,6 +23,7 @@ import {
   memberId,
   type NumberedBatch,
   peerOf,
+  startOf,
   timeOf,
   votersOf,
 } from "../entries/index.ts";
@@ -217,6 +218,16 @@ export class RaftNode {
   get term(): Term {
     const { term } = this.driver.raft;
     return this.role === "voter" ? term : Math.max(term, this.#leaderHints.hearsay?.term ?? 0);
+  }
+
+  /** What is added to `term` for the application. The incarnation has it before the replica has applied anything. */
+  get termBase(): number {
+    return Math.max(this.replica.termBase, startOf(this.incarnation).termBase);
+  }
+
+  /** The replica has applied the entries of earlier terms, which may have raised `termBase`. */
+  get knowsTermBase(): boolean {
+    return this.#isPast(this.term);
   }
 
   get leader(): PeerId | undefined {

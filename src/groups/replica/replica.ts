@@ -24,6 +24,8 @@ import {
   readCommands,
   type Stamp,
   type Support,
+  startOf,
+  termBaseIn,
   valueFormOf,
 } from "../entries/index.ts";
 import {
@@ -161,6 +163,7 @@ export class Replica {
   #openIndex: Index | undefined;
   #establishedIndex: Index | undefined;
   #origins: readonly FormerIncarnation[] = [];
+  #raisedTermBase: number | undefined;
 
   constructor(options: {
     runtime: MachineRuntime;
@@ -192,7 +195,7 @@ export class Replica {
   get effectiveIndex(): Index {
     return Math.min(this.#index, this.#haltedIndex - 1);
   }
-  /** User commands applied, rejected and failed ones included. */
+  /** Grows by one with each user command, rejected and failed ones included. A restore or a recovery advances it: see `HistoryStart`. */
   get position(): number {
     return this.#position;
   }
@@ -218,6 +221,14 @@ export class Replica {
   /** The incarnations from which the state was carried over, the latest last. */
   get origins(): readonly FormerIncarnation[] {
     return this.#origins;
+  }
+  /** What is added to Raft's term to make the public term. */
+  get termBase(): number {
+    return this.#raisedTermBase ?? startOf(this.#incarnation).termBase;
+  }
+  /** The fencing token that belongs to the current position. */
+  get token(): number {
+    return startOf(this.#incarnation).tokenBase + this.#position;
   }
   get sessions(): SessionTable {
     return this.#sessions;
@@ -287,7 +298,7 @@ export class Replica {
     if (openIndex === undefined || establishedIndex === undefined) return undefined;
     const { position, timeMs } = this;
     const open = { openIndex, establishedIndex };
-    const lineage = { incarnation, origins: this.#origins };
+    const lineage = { incarnation, origins: this.#origins, raisedTermBase: this.#raisedTermBase };
     const facts = { ...lineage, position, timeMs, ...open, agreed: this.#agreed, machine: { name, version } };
     if (this.capturesState) return encodeSnapshot(facts, this.#sessions.copy(), snapshot(version));
     // The machine's `snapshot` is called when the first piece is taken, so its errors are thrown there.
@@ -310,6 +321,7 @@ export class Replica {
     this.#establishedIndex = state.establishedIndex;
     this.#sessions = state.sessions;
     this.#origins = state.origins;
+    this.#raisedTermBase = state.raisedTermBase;
     if (state.agreed !== undefined) this.#agree(state.agreed, "by");
     const { version } = state.machine;
     if (version > this.#runtime.version) this.#outdate(`has a snapshot of ${this.#versionText(version)}`);
@@ -330,6 +342,8 @@ export class Replica {
    */
   beginAnew(incarnation: IncarnationId, origin?: FormerIncarnation): void {
     this.#incarnation = incarnation;
+    this.#position = Math.max(this.#position, startOf(incarnation).position);
+    this.#raisedTermBase = undefined;
     this.#openIndex = this.#index;
     this.#establishedIndex = this.#index;
     this.#origins = origin === undefined ? [] : [...this.#origins, origin].slice(-ORIGINS_MAX);
@@ -387,6 +401,7 @@ export class Replica {
         this.#voters = decodeConfiguration(entry.data);
         break;
       case ENTRY_NOOP:
+        if (termBaseIn(entry) > this.termBase) this.#raisedTermBase = termBaseIn(entry);
         break;
       default:
         // The entry is of a later version. Without it, this state would differ from that of the others.

@@ -19,6 +19,8 @@ const PART = { facts: 0, sessions: 1, chunk: 2, end: 3 } as const;
 
 /** Former incarnations that are remembered. Earlier ones are forgotten. */
 export const ORIGINS_MAX = 8;
+/** `raisedTermBase` is stored as the position of an origin with this id, because 0.1.0 and 0.2.0 reject any new field but keep origins. */
+const TERM_BASE_ORIGIN = "ff".repeat(32) as IncarnationId;
 
 /** An incarnation that lost its majority, and from whose log another was begun. */
 export interface FormerIncarnation {
@@ -41,6 +43,8 @@ export interface ReplicaFacts {
   readonly establishedIndex: Index;
   /** Former incarnations, the latest last. */
   readonly origins: readonly FormerIncarnation[];
+  /** The base of the public term, if a merge has raised it. */
+  readonly raisedTermBase?: number | undefined;
   /** What the log may hold. */
   readonly agreed: Support | undefined;
   /** The machine's name, and the lowest version that can restore the chunks. */
@@ -74,7 +78,7 @@ export function* encodeSnapshot(
     .varint(facts.machine.version)
     .bool(facts.agreed !== undefined);
   if (facts.agreed !== undefined) writeSupport(writer, facts.agreed);
-  writeOrigins(writer, facts.origins);
+  writeOrigins(writer, storedOrigins(facts));
   yield part(writer.finish());
   for (const piece of encodeSessions(sessions)) yield part(writer.u8(PART.sessions).fixed(piece).finish());
   let count = 0;
@@ -245,7 +249,15 @@ function readFacts(reader: ByteReader): ReplicaFacts {
     origins: readOrigins(reader),
   };
   reader.end();
-  return facts;
+  const last = facts.origins.at(-1);
+  if (last?.incarnation !== TERM_BASE_ORIGIN) return facts;
+  return { ...facts, origins: facts.origins.slice(0, -1), raisedTermBase: last.position };
+}
+
+function storedOrigins({ origins, raisedTermBase }: ReplicaFacts): readonly FormerIncarnation[] {
+  if (raisedTermBase === undefined) return origins;
+  const base = { incarnation: TERM_BASE_ORIGIN, last: { index: 0, term: 0 }, position: raisedTermBase };
+  return [...origins, base].slice(-ORIGINS_MAX);
 }
 
 export function writeOrigins(writer: ByteWriter, origins: readonly FormerIncarnation[]): void {

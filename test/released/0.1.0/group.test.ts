@@ -18,11 +18,11 @@ const machine = stockOf(mosaik);
 const { network: name, group: groupName, secret } = RECORDED;
 const BARE = { listen: "127.0.0.1:0", secret, logger: false } as const;
 
-async function assertWhole(group: mosaik.Group<typeof machine>): Promise<void> {
-  deepEqual(await group.query("stock"), { position: 30, result: RECORDED_STATE.stock });
+async function assertWhole(group: mosaik.Group<typeof machine>, position = 30): Promise<void> {
+  deepEqual(await group.query("stock"), { position, result: RECORDED_STATE.stock });
   equal((await group.query("entries")).result, RECORDED_STATE.entries);
   const next = await group.execute({ add: { item: "plums", count: 1 } });
-  deepEqual(next, { position: 31, result: RECORDED_STATE.total + 1 });
+  deepEqual(next, { position: position + 1, result: RECORDED_STATE.total + 1 });
 }
 
 async function withFiles(files: typeof GROUP.files, use: (dataDir: string) => Promise<void>): Promise<void> {
@@ -62,6 +62,8 @@ test("a group that a command halted under 0.1.0 goes on without that command, al
 
 test("an export of 0.1.0 makes a group", async () => {
   const network = await mosaik.Network.create(name, BARE);
-  await assertWhole(network.groups.join(groupName, { machine, expect: 1, from: [unpack(GROUP.export)] }));
+  const group = network.groups.join(groupName, { machine, expect: 1, from: [unpack(GROUP.export)] });
+  await group.when.online();
+  await assertWhole(group, group.position);
   await network.close();
 });

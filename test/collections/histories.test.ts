@@ -1,0 +1,95 @@
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { type CollectionGroup, defineList, defineLocks, defineMap } from "../../src/collections/index.ts";
+import { type Nodes, scenario } from "../groups/nodes.ts";
+import { three } from "./members.ts";
+
+const Locks = defineLocks("locks");
+const Messages = defineList<string>("messages");
+const Stock = defineMap<string, number>("stock");
+
+/** Each node has a network to itself, so its group is a new history. */
+async function alone(nodes: Nodes, name: string, from?: Uint8Array[]): Promise<CollectionGroup> {
+  await nodes.sleep(1_000);
+  const network = await nodes.start(name, { network: name, bootstrap: [] });
+  const group = network.collections.join("shop", { expect: 1, from });
+  await nodes.within(20_000, group.when.online());
+  return group;
+}
+
+async function backUp(group: CollectionGroup): Promise<Uint8Array[]> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of group.export()) chunks.push(chunk);
+  return chunks;
+}
+
+const tokenOf = (group: CollectionGroup): Promise<number> => group.collection(Locks).run("k", ({ token }) => token);
+
+/** What a reader gets up to the message `last`. */
+async function readUpToLast(group: CollectionGroup, since: number): Promise<string[]> {
+  const seen: string[] = [];
+  for await (const change of group.collection(Messages).watch({ since })) {
+    seen.push(change.type === "reset" ? "reset" : change.value);
+    if (seen.at(-1) === "last") break;
+  }
+  return seen;
+}
+
+scenario("tokens and terms grow across restores of one backup and an empty restart", async (nodes) => {
+  let group = await alone(nodes, "ada");
+  ok((await group.collection(Stock).set("tea", 1)).position < 10);
+  const backup = await backUp(group);
+  for (const [name, from] of [["bob", backup], ["cyd", backup], ["dan"]] as const) {
+    await tokenOf(group);
+    const [token, term] = [await tokenOf(group), group.term];
+    group = await alone(nodes, name, from);
+    ok((await tokenOf(group)) > token, `the token of ${name}`);
+    ok(group.term > term, `the term of ${name}`);
+  }
+});
+
+scenario("tokens grow across a recovery on a member that missed the last ones", async (nodes) => {
+  const [ada, bob] = await three(nodes);
+  await tokenOf(ada);
+  nodes.cut(["ada"], ["bob", "cyd"]);
+  await nodes.sleep(5_000);
+  let token = 0;
+  for (let count = 0; count < 10; count++) token = await tokenOf(bob);
+  const { term } = bob;
+  for (const name of ["bob", "cyd"]) nodes.kill(name);
+  await nodes.within(30_000, ada.recover({ acceptDataLoss: true, force: true }));
+  ok((await tokenOf(ada)) > token);
+  ok(ada.term > term);
+});
+
+scenario("positions of a lost history reset a reader, and fail `ifPosition` after a restore", async (nodes) => {
+  const ada = await alone(nodes, "ada");
+  await ada.collection(Messages).push("old");
+  const backup = await backUp(ada);
+  const { position } = await ada.collection(Stock).set("tea", 1);
+  let since = 0;
+  for (let count = 0; count < 20; count++) since = (await ada.collection(Messages).push("lost")).position;
+
+  const restored = await alone(nodes, "bob", backup);
+  await restored.collection(Stock).set("tea", 2);
+  equal((await restored.collection(Stock).set("tea", 3, { ifPosition: position })).result, false);
+  for (const group of [restored, await alone(nodes, "cyd")]) {
+    const first = await group.collection(Messages).push("new");
+    await group.collection(Messages).push("last");
+    deepEqual(await nodes.within(5_000, readUpToLast(group, since)), ["reset", "new", "last"]);
+    deepEqual(await readUpToLast(group, first.position), ["last"]);
+  }
+});
+
+scenario("a reader that is ahead of its replica waits, and gets nothing twice", async (nodes) => {
+  const groups = await three(nodes);
+  const names = ["ada", "bob", "cyd"];
+  const away = groups.findIndex((group) => !group.isLeader);
+  const messages = (groups.find((group) => group.isLeader) as CollectionGroup).collection(Messages);
+  nodes.cut([names[away] as string], names.toSpliced(away, 1));
+  const { position } = await messages.push("handled");
+  const reading = readUpToLast(groups[away] as CollectionGroup, position);
+  await messages.push("last");
+  await nodes.sleep(6_000);
+  nodes.heal();
+  deepEqual(await nodes.within(30_000, reading), ["last"]);
+});
