@@ -1,6 +1,6 @@
 import type { DiscoveryService } from "./discovery/index.ts";
 import { VERSION } from "./env/index.ts";
-import type { JoinedMember } from "./groups/index.ts";
+import { type JoinedMember, startOf } from "./groups/index.ts";
 import { type PeerId, UniqueId } from "./identity/index.ts";
 import { INSPECTION_PROTOCOL } from "./inspection/index.ts";
 import { peersWithoutFirstSecret } from "./inspection/server/index.ts";
@@ -92,7 +92,10 @@ export class NetworkMetrics {
         [METRICS.groupCommitIndex, () => member.raftNode?.commit],
         [METRICS.groupAppliedIndex, () => member.raftNode?.replica.index],
         // While a member reads its store, the position goes from 0 to where it was. That is no rate of writes.
-        [METRICS.groupCommandsApplied, () => (member.state === "joining" ? undefined : member.position)],
+        [
+          METRICS.groupCommandsApplied,
+          () => (member.state === "joining" ? undefined : member.position - startOf(member.incarnation).position),
+        ],
         [METRICS.groupCommandsWaiting, () => member.proposer.pending],
         [METRICS.groupCommandSeconds, () => figures.calls],
         [METRICS.groupApplySeconds, () => figures.turns],

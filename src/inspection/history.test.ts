@@ -12,7 +12,7 @@ test("the history of a group has its last points, the oldest first, and a rate",
   const calls = { sumSeconds: 0, buckets: [[Number.POSITIVE_INFINITY, 0]] };
   const member = { state: "online", position: 0, figures: { calls } };
   const note = (): void => history.note([{ id, member }] as never);
-  deepEqual([history.of(id), history.perSecond(id, 0)], [[], undefined]);
+  deepEqual([history.of(id), history.perSecond(id, member)], [[], undefined]);
   for (let count = 1; count <= LIMITS.historyPointsMax + 20; count++) {
     nowMs += 5_000;
     member.position += 50;
@@ -27,7 +27,11 @@ test("the history of a group has its last points, the oldest first, and a rate",
   equal(points.length, LIMITS.historyPointsMax);
   deepEqual(points[0], { atMs: 21 * 5_000, position: 21 * 50, calls: 20, callsMs: 200 });
   deepEqual(points.at(-1), { atMs: nowMs, position: member.position, calls: 200, callsMs: 2_000 });
-  equal(history.perSecond(id, member.position), 10);
+  equal(history.perSecond(id, member), 10);
+  Object.assign(member, { incarnation: "recovered", position: 1e15 });
+  equal(history.perSecond(id, member), undefined);
+  note();
+  equal(history.of(id).length, 1);
   history.note([]);
   deepEqual(history.of(id), []);
 });

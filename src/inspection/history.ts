@@ -37,7 +37,10 @@ export class History {
       // While a member reads its store, the position goes from 0 to where it was. That is no rate of commands.
       if (member.state === "joining") continue;
       const { sumSeconds, buckets } = member.figures.calls;
-      const points = this.#groups.get(id) ?? new Points();
+      const known = this.#groups.get(id);
+      // Positions jump with a new incarnation, which is no rate either.
+      const points =
+        known !== undefined && known.incarnation === member.incarnation ? known : new Points(member.incarnation);
       this.#groups.set(id, points);
       const calls = buckets.at(-1)?.[1] ?? 0;
       points.add({ atMs, position: member.position, calls, callsMs: Math.round(sumSeconds * 1_000) });
@@ -52,12 +55,16 @@ export class History {
   /**
    * Commands applied in a second, from half a minute ago until now.
    *
-   * @param position - the present one
+   * @param member - its present position and incarnation
    * @returns undefined while the remembered time is too short
    */
-  perSecond(group: UniqueId, position: number): number | undefined {
-    const first = this.#groups.get(group)?.last(RATE_POINTS)[0];
-    if (first === undefined) return undefined;
+  perSecond(
+    group: UniqueId,
+    { position, incarnation }: { position: number; incarnation?: string | undefined },
+  ): number | undefined {
+    const points = this.#groups.get(group);
+    const first = points?.last(RATE_POINTS)[0];
+    if (first === undefined || points?.incarnation !== incarnation) return undefined;
     const ms = this.#clock.wallMs() - first.atMs;
     return ms < RATE_MS_MIN ? undefined : Math.max(0, ((position - first.position) * 1_000) / ms);
   }
@@ -65,9 +72,14 @@ export class History {
 
 /** The last points of one group, as plain numbers. Every node keeps them for every group, and objects would take three times the memory. */
 class Points {
+  readonly incarnation: string | undefined;
   /** The fields of each point, in their order. Once it is full, the newest point replaces the oldest. */
   readonly #numbers = new Float64Array(LIMITS.historyPointsMax * POINT_NUMBERS);
   #added = 0;
+
+  constructor(incarnation: string | undefined) {
+    this.incarnation = incarnation;
+  }
 
   add({ atMs, position, calls, callsMs }: HistoryPoint): void {
     this.#numbers.set([atMs, position, calls, callsMs], (this.#added % LIMITS.historyPointsMax) * POINT_NUMBERS);

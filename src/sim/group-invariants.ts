@@ -92,6 +92,8 @@ export class GroupInvariants implements GroupMonitor {
   readonly #steerings = new Map<string, { readonly member: MemberId; readonly steering: LeaderChoice }>();
   /** The entries of each incarnation from index 1, as the first member applied them. */
   readonly #applied = new Map<IncarnationId, Entry[]>();
+  /** The recoveries that led to each incarnation, in order. */
+  readonly #recoveries = new Map<IncarnationId, readonly Recovery[]>();
   /** The position after each entry that changed it, as the first member reported it. */
   readonly #places = new Map<IncarnationId, Map<Index, number>>();
   readonly #names = new Map<MemberId, string>();
@@ -292,6 +294,12 @@ export class GroupInvariants implements GroupMonitor {
     return (incarnation && this.#applied.get(incarnation)) ?? [];
   }
 
+  /** The recoveries among the entries of `appliedIn`, in order. */
+  recoveriesIn(group: UniqueId): readonly Recovery[] {
+    const incarnation = this.#serving.get(group);
+    return (incarnation && this.#recoveries.get(incarnation)) ?? [];
+  }
+
   onApply(source: MonitorSource, entry: Entry, position: number): void {
     this.#guard(() => {
       const fact = factOf(entry);
@@ -338,6 +346,7 @@ export class GroupInvariants implements GroupMonitor {
     if (last !== undefined) history.push({ ...last, voters: [later.member] });
     this.#observers.set(to, new RaftInvariants(history));
     this.#applied.set(to, applied);
+    this.#recoveries.set(to, [...(this.#recoveries.get(from) ?? []), { index: applied.length, from, to }]);
     this.#serving.set(former.group, to);
     this.#stores.onRecover(from);
     this.allowRivals();
@@ -470,4 +479,11 @@ function factOf(entry: Entry): EntryFact {
   const { index, term, kind, data } = entry;
   const digest = createHash("sha256").update(Uint8Array.of(kind)).update(data).digest("hex").slice(0, 16);
   return { index, term, digest, voters: votersOf(entry) };
+}
+
+/** A recovery that took over the log up to `index`. */
+interface Recovery {
+  readonly index: Index;
+  readonly from: IncarnationId;
+  readonly to: IncarnationId;
 }

@@ -185,10 +185,16 @@ export class HistoryChecker {
       }
       atPosition.delete(replica.position);
     };
+    const recoveries = this.#simulation.invariants.recoveriesIn(this.#groupId as UniqueId);
     for (const entry of this.#simulation.invariants.appliedIn(this.#groupId as UniqueId)) {
       const before = replica.position;
       if (atPosition.has(before) && replica.isOpen) answer();
       replica.apply(entry);
+      for (const { index, from, to } of recoveries) {
+        if (index !== entry.index) continue;
+        answer();
+        replica.beginAnew(to, { incarnation: from, last: entry, position: replica.position });
+      }
     }
     answer();
     const [missing] = atPosition.keys();

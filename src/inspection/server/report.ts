@@ -100,7 +100,7 @@ export function reportGroup({ id, name, isHidden, member }: JoinedMember, node: 
     voterIds: raftNode?.voters.map(peerOf) ?? [],
     missingIds: health.missingVoters,
     position: member.position,
-    perSecond: history.perSecond(id, member.position),
+    perSecond: history.perSecond(id, member),
     lag: lagOf(member),
     collections: reportCollections(id, node),
   };
@@ -112,7 +112,7 @@ function reportCollections(group: UniqueId, node: ReportedNode): CollectionsRepo
   const numbers = collections(group, listedMax);
   if (numbers === undefined) return undefined;
   const points = numbers.locks.length === 0 ? [] : history.of(group);
-  // The token of a lease is the position at which it was granted.
+  // The reported token is the position at which it was granted.
   const sinceMs = (token: number): number => points.find(({ position }) => position >= token)?.atMs ?? clock.wallMs();
   return { ...numbers, locks: numbers.locks.map((lock) => ({ ...lock, sinceMs: sinceMs(lock.token) })) };
 }
