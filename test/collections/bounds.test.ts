@@ -142,6 +142,25 @@ scenario(
   },
 );
 
+scenario("giving lifetimes to the entries of a full group ends no observer, and its backup restores", async (nodes) => {
+  const maxBytes = BYTES_MAX;
+  const ada = (await nodes.start("ada")).collections.join("shop", { expect: 1, maxBytes });
+  const dan = (await nodes.start("dan")).collections.join("shop", { leadership: "observer", maxBytes });
+  await online(nodes, [ada, dan]);
+  await fill(ada, "a");
+  const texts = ada.collection(Texts);
+  await Promise.all([...texts.keys()].map((key) => texts.touch(key, { ttlMs: 60_000 })));
+  await dan.sync();
+  await nodes.sleep(1_500);
+  equal(dan.state, "online");
+  const from: Uint8Array[] = [];
+  for await (const part of ada.export()) from.push(part);
+  const other = await nodes.start("eve", { network: "other", bootstrap: [], hasUnseenHistory: true });
+  const restored = other.collections.join("shop", { expect: 1, maxBytes, from });
+  await online(nodes, [restored]);
+  equal(restored.collection(Texts).size, texts.size);
+});
+
 scenario("one node has one bound for a group", async (nodes) => {
   const group = await join(nodes, "ada");
   const { collections } = nodes.network("ada");

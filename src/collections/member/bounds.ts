@@ -26,7 +26,7 @@ export interface BoundsOptions {
  * Keeps the memory of a group's collections within what its voters allow.
  *
  * Each voter tells the group its `maxBytes`. The smallest one counts, and the group refuses what would exceed it. A member without a vote has no say: it
- * ends once the collections outgrow it.
+ * ends if it allows less than the voters and the collections outgrow it.
  */
 export class Bounds {
   readonly #o: BoundsOptions;
@@ -75,12 +75,12 @@ export class Bounds {
     this.#tellFull(state);
   }
 
-  #lookAtOwn({ bounds, bytes }: CollectionsState, told: number | undefined): void {
+  #lookAtOwn({ bytes, bytesMax }: CollectionsState, told: number | undefined): void {
     const { env, room, end } = this.#o;
     const isVoter = this.#voters.includes(room.peer);
     // A founder may have commands in its new group before its bound.
     const isNew = isVoter && told === undefined;
-    if (!isNew && !hasRoom(room, bounds, bytes)) {
+    if (!isNew && !hasRoom(room, bytesMax, bytes)) {
       this.#isEnding = true;
       env.after(0, () => end(noRoom(room, bytes)));
     } else if (isVoter) this.#send([setBound(room.peer, room.bytesMax)]);

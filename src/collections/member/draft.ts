@@ -1,14 +1,12 @@
-import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
 import {
   assertKind,
-  type Collection,
   type CollectionsState,
   type Note,
-  newClient,
   type Operation,
   type OperationTypes,
-  Store,
+  Overlay,
+  type Store,
 } from "../state/index.ts";
 import { withRefusalErrors } from "./refusals.ts";
 
@@ -19,8 +17,7 @@ const NOTED_KEYS_MAX = 4_096;
  * What a transaction reads and writes, before the group knows of it. It lies on top of the applied state, which does not change meanwhile, since a
  * transaction runs in one turn.
  */
-export class TransactionDraft extends Store {
-  readonly clients;
+export class TransactionDraft extends Overlay {
   readonly operations: Operation[] = [];
   /** False once the transaction's function has returned. */
   isOpen = true;
@@ -33,20 +30,13 @@ export class TransactionDraft extends Store {
   readonly #leases = new Set<Note>();
   /** Collections in which a write may have removed keys, depending on all other keys. Any later read depends on all of them too. */
   readonly #entangled = new Set<string>();
-  /** Collections that were emptied here. */
-  readonly #dropped = new Set<string>();
 
   /** @param nowMs - the group's time as this member estimates it. In an idle group, that of the last command is long ago */
   constructor(state: CollectionsState, types: OperationTypes, nowMs: number) {
-    super();
+    super(state, 0);
     this.#state = state;
     this.#types = types;
-    this.clients = state.clients;
-    this.client = newClient(0, state.timeMs);
     this.timeMs = Math.max(state.timeMs, nowMs);
-    this.version = state.version;
-    // Where entries have a position, those of this transaction come last.
-    this.position = state.position + 1;
   }
 
   /** Notes a read. @param key - undefined: several keys, the size or the order */
@@ -94,34 +84,9 @@ export class TransactionDraft extends Store {
     this.operations.push(operation);
   }
 
-  override find(name: string): Collection | undefined {
-    const own = super.find(name);
-    if (own !== undefined || this.#dropped.has(name)) return own;
-    const copy = this.#state.find(name)?.fork();
-    if (copy !== undefined) this.put(copy);
-    return copy;
-  }
-
   /** The draft has no client whose commands could renew a lease, so a lease reads like a TTL until the transaction commits. */
   override lifetimeOf(...[change, former]: Parameters<Store["lifetimeOf"]>): ReturnType<Store["lifetimeOf"]> {
     const isLease = typeof change === "object" && "leaseMs" in change;
     return super.lifetimeOf(isLease ? { ttlMs: change.leaseMs } : change, former);
   }
-
-  override drop(name: string): void {
-    super.drop(name);
-    this.#dropped.add(name);
-  }
-
-  onChange(collection: Collection): void {
-    collection.changedAt = this.position;
-    if (collection.size === 0) this.drop(collection.name);
-  }
-
-  // Only the group's own housekeeping does these.
-  onTimed(): void {}
-  removeDue(): void {}
-  forget(): void {}
-  bound(_peer: PeerId): void {}
-  stay(): void {}
 }

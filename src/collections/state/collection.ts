@@ -50,8 +50,10 @@ export interface Collection {
    * Adds an item of a snapshot.
    *
    * @param onTimed - called with what may become due, once the item is there
-   * @returns its memory
+   * @returns the item
    * @throws DecodeError
    */
-  readItem(reader: ByteReader, onTimed: (key: Key, subject: object) => void): number;
+  readItem(reader: ByteReader, onTimed: (key: Key, subject: object) => void): object;
+  /** The memory of one of `items()`, as this version of the state machine counts it. */
+  bytesOf(item: object, version: number): number;
 }

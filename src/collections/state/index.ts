@@ -7,7 +7,6 @@
  * Each kind of collection has a file with its data and one with its operations. To add a kind: `kinds.ts` makes it, `machine.ts` lists its operations.
  */
 export type { CallOutcome } from "./answers.ts";
-export { newClient } from "./clients.ts";
 export { assertKind, type Collection, KIND, KIND_TEXT, type Kind } from "./collection.ts";
 export { EXPIRED_KEYS_MAX, expire, forgetClient, isUpkeep, isUrgent, setBound, stayInLine } from "./duties.ts";
 export { textOfKey } from "./key-map.ts";
@@ -21,6 +20,7 @@ export type { Acquire, Release } from "./lock-operations.ts";
 export { type LockClaim, LockCollection, type SeenLock } from "./locks.ts";
 export { type CollectionsMachine, collectionsMachine, OPERATION_TYPES, OPERATIONS } from "./machine.ts";
 export { type Operation, operationType } from "./operation.ts";
+export { Overlay } from "./overlay.ts";
 export { OwnKeys } from "./own-keys.ts";
 export { type RankedItem, RankingCollection } from "./ranking.ts";
 export type { Rank, RankedAnswer, Rerank, TakeRanked, Unrank, UnrankRange } from "./ranking-operations.ts";

@@ -3,8 +3,9 @@ import { decodeMessagePack, encodeMessagePackText } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import { bytesOf } from "../values.ts";
 import { KIND } from "./collection.ts";
-import { entryBytes, type KeyedCollection, type StoredEntry } from "./keyed.ts";
+import type { KeyedCollection, StoredEntry } from "./keyed.ts";
 import { type LifetimeChange, readLifetimeChange, writeLifetimeChange } from "./lifetimes.ts";
+import { entryBytes } from "./memory.ts";
 import { type Operation, operationType } from "./operation.ts";
 import { refuse, type Store } from "./store.ts";
 
@@ -207,7 +208,7 @@ export function putEntry(
   after: StoredEntry,
 ): void {
   collection.entries.set(after.key, after);
-  store.bytes += entryBytes(after) - (before === undefined ? 0 : entryBytes(before));
+  store.bytes += entryBytes(after, store.version) - (before === undefined ? 0 : entryBytes(before, store.version));
   store.onChange(collection, { before, after });
   noteLifetime(store, collection.name, before, after);
 }
@@ -219,9 +220,10 @@ function changeLifetime(
   entry: StoredEntry,
   change: LifetimeChange,
 ): true {
-  const after = { ...entry, lifetime: store.lifetimeOf(change, entry.lifetime) };
-  entries.set(entry.key, after);
-  store.bytes += entryBytes(after) - entryBytes(entry);
+  const { key, value, position } = entry;
+  const after = { key, value, position, lifetime: store.lifetimeOf(change, entry.lifetime) };
+  entries.set(key, after);
+  store.bytes += entryBytes(after, store.version) - entryBytes(entry, store.version);
   noteLifetime(store, name, entry, after);
   return true;
 }
@@ -233,7 +235,7 @@ function noteLifetime(store: Store, collection: string, before: StoredEntry | un
 
 export function removeEntry(store: Store, collection: KeyedCollection, before: StoredEntry, isExpired: boolean): void {
   collection.entries.delete(before.key);
-  store.bytes -= entryBytes(before);
+  store.bytes -= entryBytes(before, store.version);
   store.onChange(collection, { before, isExpired });
 }
 
@@ -245,7 +247,9 @@ function keyedIn(store: Store, name: string): KeyedCollection | undefined {
 function growth(store: Store, { collection, key }: Put | Add, value: string, change: LifetimeChange): number {
   const entry = keyedIn(store, collection)?.entries.get(key);
   const lifetime = change === "kept" ? entry?.lifetime : change;
-  return entryBytes({ key, value, lifetime }) - (entry === undefined ? 0 : entryBytes(entry));
+  return (
+    entryBytes({ key, value, lifetime }, store.version) - (entry === undefined ? 0 : entryBytes(entry, store.version))
+  );
 }
 
 /** Undefined if the value is no number, or if the program encodes its values itself. */

@@ -1,11 +1,12 @@
 import { LIMITS } from "../../env/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
-import { type Key, keySize, readKey, writeKey } from "../keys.ts";
+import { type Key, readKey, writeKey } from "../keys.ts";
 import type { Clients } from "./clients.ts";
 import type { Collection, Kind } from "./collection.ts";
 import { KeyMap } from "./key-map.ts";
 import { type ItemMap, LayeredMap } from "./layered-map.ts";
 import { dueMsOf, type Lifetime, readLifetime, writeLifetime } from "./lifetimes.ts";
+import { entryBytes } from "./memory.ts";
 
 /** A key with its value. It never changes. */
 export interface StoredEntry {
@@ -15,20 +16,6 @@ export interface StoredEntry {
   /** The position at which the value was written. */
   readonly position: number;
   readonly lifetime: Lifetime | undefined;
-}
-
-/** The memory of an entry besides its key and value, as measured on Node 20. All members have to count alike, so it never changes. */
-const ENTRY_BYTES = 120;
-/** The memory of a lifetime, with its place in the schedule. It never changes either. */
-const LIFETIME_BYTES = 130;
-
-/** @param entry.lifetime - what matters is whether there is one */
-export function entryBytes({ key, value, lifetime }: Sized): number {
-  return ENTRY_BYTES + keySize(key) + value.length + (lifetime === undefined ? 0 : LIFETIME_BYTES);
-}
-
-interface Sized extends Pick<StoredEntry, "key" | "value"> {
-  readonly lifetime: object | undefined;
 }
 
 /** Entries by their keys, in order of insertion: a map, a set, a cell, or a value that is set once. */
@@ -81,12 +68,16 @@ export class KeyedCollection implements Collection {
     writeLifetime(writer, lifetime);
   }
 
-  readItem(reader: ByteReader, onTimed: (key: Key, subject: object) => void): number {
+  readItem(reader: ByteReader, onTimed: (key: Key, subject: object) => void): StoredEntry {
     const key = readKey(reader);
     const value = reader.latin1(LIMITS.commandBytesMax);
     const entry = { key, value, position: reader.varint(), lifetime: readLifetime(reader) };
     this.entries.set(key, entry);
     if (entry.lifetime !== undefined) onTimed(key, entry.lifetime);
-    return entryBytes(entry);
+    return entry;
+  }
+
+  bytesOf(entry: StoredEntry, version: number): number {
+    return entryBytes(entry, version);
   }
 }

@@ -1,9 +1,10 @@
 import { LIMITS } from "../../env/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import { KIND } from "./collection.ts";
-import { entryBytes, KeyedCollection } from "./keyed.ts";
+import { KeyedCollection } from "./keyed.ts";
 import { putEntry, removeEntry } from "./keyed-operations.ts";
 import { LIFETIME_MS_MAX } from "./lifetimes.ts";
+import { entryBytes } from "./memory.ts";
 import { type Operation, operationType } from "./operation.ts";
 
 // What a process does for its keys that live as long as it does. The program's own writes are in `keyed-operations.ts`.
@@ -60,7 +61,7 @@ const again = operationType<PutAgain>({
     leaseMs: reader.varint(LIFETIME_MS_MAX),
     value: reader.latin1(LIMITS.commandBytesMax),
   }),
-  growthOf: (_store, operation) => entryBytes({ ...operation, lifetime: operation }),
+  growthOf: ({ version }, operation) => entryBytes({ ...operation, lifetime: operation }, version),
   apply(store, { collection: name, kind, key, leaseMs, value }) {
     const collection = store.open(name, kind) as KeyedCollection;
     if (collection.entries.get(key) !== undefined) return false;

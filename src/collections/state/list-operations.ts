@@ -1,7 +1,8 @@
 import { LIMITS } from "../../env/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import { KIND } from "./collection.ts";
-import { itemBytes, type ListCollection, type ListItem } from "./list.ts";
+import type { ListCollection, ListItem } from "./list.ts";
+import { itemBytes } from "./memory.ts";
 import { type Operation, operationType } from "./operation.ts";
 import type { Store } from "./store.ts";
 

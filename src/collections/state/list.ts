@@ -1,6 +1,7 @@
 import { LIMITS } from "../../env/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import { type Collection, KIND } from "./collection.ts";
+import { itemBytes } from "./memory.ts";
 import { Sequence } from "./sequence.ts";
 
 /** An item of a list. It never changes. */
@@ -9,13 +10,6 @@ export interface ListItem {
   readonly value: string;
   /** The position at which it was inserted. */
   readonly position: number;
-}
-
-/** The memory of an item besides its value, roughly. */
-const ITEM_BYTES = 60;
-
-export function itemBytes(value: string): number {
-  return ITEM_BYTES + value.length;
 }
 
 /** What a list stores beside its items. Written as an item of position 0, which no item has. */
@@ -70,15 +64,19 @@ export class ListCollection implements Collection {
     else writer.varint(item.position).latin1(item.value);
   }
 
-  readItem(reader: ByteReader): number {
+  readItem(reader: ByteReader): ListFacts | ListItem {
     const position = reader.varint();
     if (position === 0) {
       this.droppedAt = reader.varint();
-      return 0;
+      return { droppedAt: this.droppedAt };
     }
     const item = { value: reader.latin1(LIMITS.commandBytesMax), position };
     if (position < (this.sequence.at(this.size - 1)?.position ?? 0)) this.isInOrder = false;
     this.sequence.push(item);
-    return itemBytes(item.value);
+    return item;
+  }
+
+  bytesOf(item: ListFacts | ListItem): number {
+    return "value" in item ? itemBytes(item.value) : 0;
   }
 }

@@ -3,7 +3,8 @@ import type { PeerId } from "../../identity/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import { KIND } from "./collection.ts";
 import { LIFETIME_MS_MAX } from "./lifetimes.ts";
-import { claimBytes, LockCollection } from "./locks.ts";
+import { LockCollection } from "./locks.ts";
+import { claimBytes, collectionBytes, lockBytes } from "./memory.ts";
 import { type Operation, operationType } from "./operation.ts";
 import type { Store } from "./store.ts";
 
@@ -50,7 +51,12 @@ const acquire = operationType<Acquire>({
     permits: reader.varint(LIMITS.lockPermitsMax),
     mayWait: reader.bool(),
   }),
-  growthOf: (_store, { key }) => claimBytes(key),
+  growthOf(store, { collection, kind, key }) {
+    const { version } = store;
+    const locks = locksIn(store, collection);
+    const ofLock = locks?.get(key) === undefined ? lockBytes(version) : 0;
+    return claimBytes(key, version) + ofLock + (locks === undefined ? collectionBytes(collection, kind, version) : 0);
+  },
   apply(store, { collection: name, kind, key, number, mayWait, ...terms }) {
     const { client } = store;
     const locks = locksIn(store, name);

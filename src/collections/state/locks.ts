@@ -1,10 +1,11 @@
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
-import { type Key, keySize, readKey, writeKey } from "../keys.ts";
+import { type Key, readKey, writeKey } from "../keys.ts";
 import type { Clients } from "./clients.ts";
 import { type Collection, KIND } from "./collection.ts";
 import { KeyMap } from "./key-map.ts";
+import { claimBytes, lockBytes } from "./memory.ts";
 import type { Store } from "./store.ts";
 
 /** A call that holds a lock, or waits for it. It never changes. */
@@ -42,13 +43,6 @@ export type SeenLock = Readonly<Pick<Lock, "key" | "changedAt">> & {
 interface LockItem extends Pick<Lock, "key" | "changedAt"> {
   readonly holders: readonly LockClaim[];
   readonly waiters: readonly LockClaim[];
-}
-
-/** The memory of a claim besides its key, roughly. */
-const CLAIM_BYTES = 300;
-
-export function claimBytes(key: Key): number {
-  return CLAIM_BYTES + keySize(key);
 }
 
 /** The locks that somebody holds or waits for. Nobody waits for a lock that is free. */
@@ -109,11 +103,12 @@ export class LockCollection implements Collection {
 
   /** Adds a claim, and grants it if the lock is free. */
   add(store: Store, key: Key, claim: LockClaim): void {
+    if (this.#locks.get(key) === undefined) store.bytes += lockBytes(store.version);
     const lock = this.#locks.get(key) ?? newLock(key);
     this.#locks.set(key, lock);
     lock.waiters.set(idOf(claim), claim);
     store.lockWaiters++;
-    store.bytes += claimBytes(key);
+    store.bytes += claimBytes(key, store.version);
     store.onChange(this, { after: claim });
     store.onTimed(this.name, key, claim);
     this.#grant(store, lock);
@@ -152,12 +147,7 @@ export class LockCollection implements Collection {
   }
 
   items(): readonly LockItem[] {
-    return Array.from(this.#locks.values(), ({ key, changedAt, holders, waiters }) => ({
-      key,
-      changedAt,
-      holders: [...holders.values()],
-      waiters: [...waiters.values()],
-    }));
+    return Array.from(this.#locks.values(), itemOf);
   }
 
   writeItem(writer: ByteWriter, { key, changedAt, holders, waiters }: LockItem): void {
@@ -169,7 +159,7 @@ export class LockCollection implements Collection {
     }
   }
 
-  readItem(reader: ByteReader, onTimed: (key: Key, subject: object) => void): number {
+  readItem(reader: ByteReader, onTimed: (key: Key, subject: object) => void): LockItem {
     const key = readKey(reader);
     const lock: Lock = { ...newLock(key), changedAt: reader.varint() };
     for (const [claims, max] of [
@@ -183,7 +173,11 @@ export class LockCollection implements Collection {
     }
     this.#locks.set(key, lock);
     for (const claims of [lock.holders, lock.waiters]) for (const claim of claims.values()) onTimed(key, claim);
-    return (lock.holders.size + lock.waiters.size) * claimBytes(key);
+    return itemOf(lock);
+  }
+
+  bytesOf({ key, holders, waiters }: LockItem, version: number): number {
+    return lockBytes(version) + (holders.length + waiters.length) * claimBytes(key, version);
   }
 
   /** Grants the lock to those who have waited longest. Whoever would be due at once is passed over. */
@@ -213,8 +207,11 @@ export class LockCollection implements Collection {
     const id = idOf(claim);
     if (lock.waiters.delete(id)) store.lockWaiters--;
     else if (lock.holders.delete(id)) lock.changedAt = store.position;
-    if (lock.holders.size + lock.waiters.size === 0) this.#locks.delete(lock.key);
-    store.bytes -= claimBytes(lock.key);
+    if (lock.holders.size + lock.waiters.size === 0) {
+      this.#locks.delete(lock.key);
+      store.bytes -= lockBytes(store.version);
+    }
+    store.bytes -= claimBytes(lock.key, store.version);
     store.onChange(this, { before: claim, isExpired });
   }
 }
@@ -224,6 +221,10 @@ function permitsOf({ version }: Store, { holders }: Lock): number {
   let permits = Number.POSITIVE_INFINITY;
   if (version >= 2) for (const holder of holders.values()) permits = Math.min(permits, holder.permits);
   return permits;
+}
+
+function itemOf({ key, changedAt, holders, waiters }: Lock): LockItem {
+  return { key, changedAt, holders: [...holders.values()], waiters: [...waiters.values()] };
 }
 
 function newLock(key: Key): Lock {

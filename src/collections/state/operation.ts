@@ -34,7 +34,7 @@ export interface OperationType<O extends Operation = Operation> {
   readonly isDuty?: boolean;
   /** It only ends something of its client. In a collection of another kind there is nothing to end, so it is never refused. */
   readonly isEnding?: boolean;
-  /** The memory that it adds, at most. Default: none. */
+  /** The memory that it adds to the present state, at most. Every type that can add any must have it: see `fits`. */
   growthOf?(store: Store, operation: O): number;
   /** Throws a `Rejection` if it cannot be done. Changes nothing. For a command of several operations, `checkSums` takes its place. */
   check?(store: Store, operation: O): void;

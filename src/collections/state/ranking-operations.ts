@@ -2,8 +2,9 @@ import { LIMITS } from "../../env/index.ts";
 import { type ByteReader, DecodeError } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import { KIND } from "./collection.ts";
+import { rankedBytes } from "./memory.ts";
 import { type Operation, operationType } from "./operation.ts";
-import { type RankedItem, type RankingCollection, rankedBytes, readPriority } from "./ranking.ts";
+import { type RankedItem, type RankingCollection, readPriority } from "./ranking.ts";
 import type { Store } from "./store.ts";
 
 /** An item as an answer has it. */
@@ -71,7 +72,10 @@ const rank = operationType<Rank>({
     const isFull = known === undefined && sizeMax > 0 && (ranking?.size ?? 0) >= sizeMax;
     if (isFull && lowest !== undefined && priority < lowest.priority) return 0;
     const replaced = isFull ? lowest : known;
-    return Math.max(0, rankedBytes(operation) - (replaced === undefined ? 0 : rankedBytes(replaced)));
+    return Math.max(
+      0,
+      rankedBytes(operation, store.version) - (replaced === undefined ? 0 : rankedBytes(replaced, store.version)),
+    );
   },
   apply(store, { collection: name, kind, key, value, priority, sizeMax }) {
     const ranking = store.open(name, kind) as RankingCollection;
@@ -174,13 +178,13 @@ function rankingIn(store: Store, name: string): RankingCollection | undefined {
 function put(store: Store, ranking: RankingCollection, item: Omit<RankedItem, "arrival">): void {
   const before = ranking.get(item.key);
   const after = ranking.put(item);
-  store.bytes += rankedBytes(after) - (before === undefined ? 0 : rankedBytes(before));
+  store.bytes += rankedBytes(after, store.version) - (before === undefined ? 0 : rankedBytes(before, store.version));
   store.onChange(ranking, { before, after });
 }
 
 function remove(store: Store, ranking: RankingCollection, before: RankedItem): RankedItem {
   ranking.remove(before);
-  store.bytes -= rankedBytes(before);
+  store.bytes -= rankedBytes(before, store.version);
   store.onChange(ranking, { before });
   return before;
 }

@@ -1,9 +1,10 @@
 import { LIMITS } from "../../env/index.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../wire/index.ts";
-import { type Key, keySize, readKey, writeKey } from "../keys.ts";
+import { type Key, readKey, writeKey } from "../keys.ts";
 import { type Collection, KIND } from "./collection.ts";
 import { KeyMap } from "./key-map.ts";
 import { type ItemMap, LayeredMap } from "./layered-map.ts";
+import { rankedBytes } from "./memory.ts";
 import { Sequence } from "./sequence.ts";
 
 /** A key with its priority. It never changes. */
@@ -16,13 +17,6 @@ export interface RankedItem {
   readonly position: number;
   /** Decides among items of one priority: the lower one came first. Members may have other numbers, in the same order. */
   readonly arrival: number;
-}
-
-/** The memory of an item besides its key and value, roughly. */
-const ITEM_BYTES = 160;
-
-export function rankedBytes({ key, value }: Pick<RankedItem, "key" | "value">): number {
-  return ITEM_BYTES + keySize(key) + value.length;
 }
 
 /** Keys in the order of their priorities. */
@@ -82,7 +76,8 @@ export class RankingCollection implements Collection {
     const former = this.#entries.get(item.key);
     if (former !== undefined) this.remove(former);
     const arrival = former?.priority === item.priority ? former.arrival : this.#arrivals++;
-    const ranked = { ...item, arrival };
+    // Written out, because an object made by a spread takes several times the memory.
+    const ranked = { key: item.key, value: item.value, priority: item.priority, position: item.position, arrival };
     this.#entries.set(item.key, ranked);
     this.#sequence.insertAfter((other) => isBefore(other, ranked), ranked);
     return ranked;
@@ -118,7 +113,7 @@ export class RankingCollection implements Collection {
   }
 
   /** The items come in their order. */
-  readItem(reader: ByteReader): number {
+  readItem(reader: ByteReader): RankedItem {
     const key = readKey(reader);
     const value = reader.latin1(LIMITS.commandBytesMax);
     const priority = readPriority(reader);
@@ -128,7 +123,11 @@ export class RankingCollection implements Collection {
     }
     this.#entries.set(key, item);
     this.#sequence.push(item);
-    return rankedBytes(item);
+    return item;
+  }
+
+  bytesOf(item: RankedItem, version: number): number {
+    return rankedBytes(item, version);
   }
 }
 

@@ -8,12 +8,11 @@ export interface Room {
 }
 
 /**
- * True if the member may hold so much.
- *
- * @param bounds - those that the group knows. If the member's own is among them, the group has kept to it since then
+ * True if the member may hold so much. It accepts whatever the group accepted under a bound no higher than its own, even if that exceeds the bound:
+ * version 1 lets `touch` overfill a group, and version 2 counts more for the same data.
  */
-export function hasRoom({ peer, bytesMax }: Room, bounds: ReadonlyMap<PeerId, number>, bytes: number): boolean {
-  return bytes <= bytesMax || bounds.get(peer) === bytesMax;
+export function hasRoom({ bytesMax }: Room, groupBytesMax: number, bytes: number): boolean {
+  return bytes <= bytesMax || groupBytesMax <= bytesMax;
 }
 
 /** The error that ends a member which cannot hold the collections. */

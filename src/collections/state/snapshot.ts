@@ -6,7 +6,6 @@ import { type Key, readKey, writeKey } from "../keys.ts";
 import type { Answers, KeptOutcome } from "./answers.ts";
 import type { Client } from "./clients.ts";
 import { type Collection, KIND_TEXT, type Kind } from "./collection.ts";
-import { newCollection } from "./kinds.ts";
 import { captureLapses, readLapses } from "./lapses.ts";
 import type { PlaceInLine } from "./line.ts";
 import { hasRoom, noRoom, type Room } from "./room.ts";
@@ -94,8 +93,11 @@ function readPart(reader: ByteReader, state: CollectionsState, room: Room | unde
   if (type === PART.facts) readFacts(reader, state, room);
   else if (type === PART.client) readClient(reader, state.clients);
   else if (type === PART.place) state.line.add(readPlace(reader));
-  else if (type === PART.lapses) readLapses(reader, state.lapses);
-  else if (type === PART.items) readItems(reader, state);
+  else if (type === PART.lapses) {
+    // Every state of version 2 has this part, and it precedes the items, whose memory depends on the version.
+    state.version = 2;
+    readLapses(reader, state.lapses);
+  } else if (type === PART.items) readItems(reader, state);
   else throw new DecodeError("a part of a snapshot of an unknown type");
 }
 
@@ -107,7 +109,7 @@ function readFacts(reader: ByteReader, state: CollectionsState, room: Room | und
   for (let left = reader.count(Number.MAX_SAFE_INTEGER, 33); left > 0; left--) {
     state.bound(reader.id() as PeerId, reader.varint());
   }
-  if (room !== undefined && !hasRoom(room, state.bounds, bytes)) throw noRoom(room, bytes);
+  if (room !== undefined && !hasRoom(room, state.bytesMax, bytes)) throw noRoom(room, bytes);
 }
 
 function* encodeItems(
@@ -131,11 +133,10 @@ function readItems(reader: ByteReader, state: CollectionsState): void {
   const kind = reader.u8() as Kind;
   if (!(kind in KIND_TEXT)) throw new DecodeError("a collection of an unknown kind");
   const name = reader.text(LIMITS.nameBytesMax);
-  const collection = state.find(name) ?? newCollection(name, kind);
-  state.put(collection);
+  const collection = state.open(name, kind);
   collection.changedAt = reader.varint();
   const onTimed = (key: Key, subject: object): void => state.schedule.addFirst({ collection: name, key, subject });
-  while (reader.remaining > 0) state.bytes += collection.readItem(reader, onTimed);
+  while (reader.remaining > 0) state.bytes += collection.bytesOf(collection.readItem(reader, onTimed), state.version);
 }
 
 interface CapturedClient extends Omit<Client, "answers"> {

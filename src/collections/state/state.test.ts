@@ -170,8 +170,10 @@ test("a command cannot use one name for two kinds", () => {
   const addToText = [replicas.put("new", "k", "text"), { ...add("k", 1), collection: "new" } as Operation];
   equal(replicas.write(addToText), "refused: not-a-number");
   // Version 1 checks an increment only against the state before the command.
-  replicas.version = 1;
-  equal(replicas.write(addToText), 1);
+  const released = new Replicas();
+  released.version = 1;
+  equal(released.write(addToText), 1);
+  released.check();
   replicas.check();
 });
 
@@ -209,8 +211,9 @@ test("what ends a lock or a key is never refused", () => {
   replicas.check();
 });
 
-test("a command that writes a key twice cannot grow beyond the bound", () => {
+test("in version 1, a command that writes a key twice cannot grow beyond the bound", () => {
   const replicas = new Replicas();
+  replicas.version = 1;
   const big = "v".repeat(900);
   for (const key of ["a", "b", "c"]) equal(replicas.write([replicas.put("map", key, big)]), true);
   replicas.write([setBound(UniqueId.from("ada") as PeerId, replicas.state.bytes + 125)]);

@@ -4,12 +4,14 @@ import type { Key } from "../keys.ts";
 import { keptOutcome } from "./answers.ts";
 import { type Client, Clients } from "./clients.ts";
 import type { Collection, Kind } from "./collection.ts";
+import { fits } from "./growth.ts";
 import { KeyedCollection, type StoredEntry } from "./keyed.ts";
 import { checkSums, removeIfDue } from "./keyed-operations.ts";
 import { Lapses } from "./lapses.ts";
 import type { Lifetime } from "./lifetimes.ts";
 import { Line, type Needs } from "./line.ts";
 import { LockCollection } from "./locks.ts";
+import { collectionBytes } from "./memory.ts";
 import type { Operation } from "./operation.ts";
 import type { OwnKeys } from "./own-keys.ts";
 import { Schedule, type Timed } from "./schedule.ts";
@@ -50,7 +52,7 @@ export class CollectionsState extends Store {
 
   /** @throws Rejection, with a `Refusal` */
   apply(write: Write, { position, timeMs, version }: ApplyContext): WriteAnswer {
-    this.version = version;
+    if (version !== this.version) this.#switchTo(version);
     this.position = position;
     if (version >= 2) this.lapses.completeFrom ??= position;
     this.timeMs = Math.max(this.timeMs, timeMs);
@@ -84,7 +86,7 @@ export class CollectionsState extends Store {
     }
     if (this.line.size > 0) this.#waitForTurn(write);
     for (const note of notes) if (!this.#holds(note)) this.#onChanged(write, note);
-    this.#checkRoom(operations);
+    if (!fits(this, this.#types, operations, this.#bytesMax - this.bytes)) refuse("full", this.#bytesMax);
     if (this.version >= 2 && operations.length > 1) checkSums(this, operations);
     else for (const operation of operations) this.#types.of(operation).check?.(this, operation);
     let answer: WriteAnswer = true;
@@ -223,39 +225,13 @@ export class CollectionsState extends Store {
     return needs;
   }
 
-  /** Refuses a command that adds to the memory, if there is no room. One that adds nothing goes on in a full group. */
-  #checkRoom(operations: readonly Operation[]): void {
-    const { bytesMax } = this;
-    let most = 0;
-    for (const operation of operations) most += Math.max(0, this.#growthOf(operation));
-    if (this.bytes + most <= bytesMax || most === 0) return;
-    const growth = this.#growthOfAll(operations);
-    if (growth > 0 && this.bytes + growth > bytesMax) refuse("full", bytesMax);
-  }
-
-  /** The growth by a whole command. Of several writes to one key the largest counts, since any of them may be the last that has an effect. */
-  #growthOfAll(operations: readonly Operation[]): number {
-    const ofKeys = new Map<string, Map<Key, number>>();
-    let growth = 0;
-    for (const operation of operations) {
-      const { collection } = operation;
-      const key = this.#types.of(operation).keyOf(operation);
-      const own = this.#growthOf(operation);
-      if (key === undefined) {
-        growth += Math.max(0, own);
-        continue;
-      }
-      const known = ofKeys.get(collection) ?? new Map<Key, number>();
-      ofKeys.set(collection, known);
-      const before = known.get(key);
-      if (before !== undefined && before >= own) continue;
-      known.set(key, own);
-      growth += own - (before ?? 0);
+  /** Each version counts the memory in its own way. */
+  #switchTo(version: number): void {
+    this.version = version;
+    this.bytes = 0;
+    for (const collection of this.all) {
+      this.bytes += collectionBytes(collection.name, collection.kind, version);
+      for (const item of collection.items()) this.bytes += collection.bytesOf(item, version);
     }
-    return growth;
-  }
-
-  #growthOf(operation: Operation): number {
-    return this.#types.of(operation).growthOf?.(this, operation) ?? 0;
   }
 }

@@ -5,6 +5,7 @@ import { type Client, type Clients, newClient } from "./clients.ts";
 import type { Collection, Kind } from "./collection.ts";
 import { newCollection } from "./kinds.ts";
 import { dueMsOf, type Lifetime, type LifetimeChange } from "./lifetimes.ts";
+import { collectionBytes } from "./memory.ts";
 
 /** What happened to an item, for those who watch. */
 export interface ItemChange {
@@ -50,7 +51,7 @@ export function refuse(reason: Refusal, data?: unknown): never {
 export abstract class Store {
   readonly #collections = new Map<string, Collection>();
   abstract readonly clients: Clients;
-  /** The memory that the collections take, roughly. Equal on all members. */
+  /** The memory that the collections take, as `version` counts it. It depends only on their contents, so it is equal on all members. */
   bytes = 0;
   /** Calls that wait for a lock. */
   lockWaiters = 0;
@@ -84,6 +85,7 @@ export abstract class Store {
     if (known !== undefined) return known;
     const made = newCollection(name, kind);
     this.put(made);
+    this.bytes += collectionBytes(name, kind, this.version);
     return made;
   }
 
@@ -93,7 +95,10 @@ export abstract class Store {
 
   /** An empty collection is none, so names that are no longer used leave nothing. */
   drop(name: string): void {
+    const known = this.#collections.get(name);
+    if (known === undefined) return;
     this.#collections.delete(name);
+    this.bytes -= collectionBytes(name, known.kind, this.version);
   }
 
   isDue(lifetime: Lifetime | undefined): boolean {

@@ -1,0 +1,47 @@
+import { newClient } from "./clients.ts";
+import type { Collection } from "./collection.ts";
+import { Store } from "./store.ts";
+
+/** Changes on top of a state, which must stay as it is meanwhile. `bytes` is what they add. Locks cannot be changed here. */
+export class Overlay extends Store {
+  readonly clients;
+  readonly #base: Store;
+  /** Collections that were emptied here. */
+  readonly #dropped = new Set<string>();
+
+  constructor(base: Store, client: number) {
+    super();
+    this.#base = base;
+    this.clients = base.clients;
+    this.client = newClient(client, base.timeMs);
+    this.timeMs = base.timeMs;
+    this.version = base.version;
+    // Where entries have a position, those written here come last.
+    this.position = base.position + 1;
+  }
+
+  override find(name: string): Collection | undefined {
+    const own = super.find(name);
+    if (own !== undefined || this.#dropped.has(name)) return own;
+    const copy = this.#base.find(name)?.fork();
+    if (copy !== undefined) this.put(copy);
+    return copy;
+  }
+
+  override drop(name: string): void {
+    super.drop(name);
+    this.#dropped.add(name);
+  }
+
+  onChange(collection: Collection): void {
+    collection.changedAt = this.position;
+    if (collection.size === 0) this.drop(collection.name);
+  }
+
+  // Only the group's own housekeeping does these.
+  onTimed(): void {}
+  removeDue(): void {}
+  forget(): void {}
+  bound(): void {}
+  stay(): void {}
+}

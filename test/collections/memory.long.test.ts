@@ -1,0 +1,91 @@
+import { ok } from "node:assert/strict";
+import { test } from "node:test";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { type CollectionsState, collectionsMachine, KIND, type Operation } from "../../src/collections/state/index.ts";
+import { runtimeOf } from "../../src/groups/index.ts";
+import { UniqueId } from "../../src/identity/index.ts";
+import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
+
+setFlagsFromString("--expose-gc");
+const gc = runInNewContext("gc") as () => void;
+const ID = UniqueId.from("test");
+const COUNT = 4_000;
+
+const put = (collection: string, key: unknown, more: object = {}) =>
+  ({ code: 1, kind: KIND.map, collection, key, value: "\x01", ...more }) as Operation;
+const push = (collection: string, value = "\x01") =>
+  ({ code: 10, kind: KIND.list, collection, lengthMax: 0, value }) as Operation;
+const rank = (collection: string, key: unknown) =>
+  ({ code: 20, kind: KIND.ranking, collection, key, value: "\x01", priority: 0.5, sizeMax: 0 }) as Operation;
+const lock = (collection: string, key: string, number: number) =>
+  ({
+    code: 30,
+    kind: KIND.locks,
+    collection,
+    key,
+    number,
+    peer: ID,
+    leaseMs: 9e4,
+    permits: 1,
+    mayWait: true,
+  }) as Operation;
+
+const SHAPES: Record<string, (i: number) => Operation> = {
+  "one map": (i) => put("map", `user-${i}`),
+  "values of 100 bytes": (i) => put("map", `user-${i}`, { value: "v".repeat(100) }),
+  "numbers as keys": (i) => put("map", 1e12 + i),
+  "long bigints as keys": (i) => put("map", 10n ** 400n + BigInt(i)),
+  "long keys beyond Latin-1": (i) => put("map", `${"я".repeat(400)}${i}`),
+  "long keys that start with a zero": (i) => put("map", `\0${"k".repeat(800)}${i}`),
+  "entries with a lifetime": (i) => put("map", `user-${i}`, { lifetime: { ttlMs: 9e4 } }),
+  "a map per user": (i) => put(`user-${i}`, "k"),
+  "long names of maps": (i) => put(`${"n".repeat(200)}${i}`, "k"),
+  "lifetimes in maps with long names": (i) => put(`${"n".repeat(200)}${i % 2}`, `k${i}`, { lifetime: { ttlMs: 9e4 } }),
+  "one list": () => push("list"),
+  "one list of short texts": (i) => push("list", `item-${i}`),
+  "a list per room": (i) => push(`room-${i}`),
+  "a list of two per room": (i) => push(`room-${i >> 1}`),
+  "one priority queue": (i) => rank("queue", `job-${i}`),
+  "a priority queue per user": (i) => rank(`user-${i}`, "k"),
+  "one set of locks": (i) => lock("locks", `key-${i}`, i),
+  "one lock with waiters": (i) => lock("locks", "key", i),
+  "a set of locks per user": (i) => lock(`user-${i}`, "k", i),
+};
+
+function heapBytes(): number {
+  gc();
+  gc();
+  return process.memoryUsage().heapUsed;
+}
+
+/** Applies the operations as a member does, from their bytes. */
+function filled(operationOf: (i: number) => Operation, count: number): CollectionsState {
+  const runtime = runtimeOf(collectionsMachine());
+  const machine = runtime.create();
+  const context = { term: 1, timeMs: 1.7e12, version: 2, groupId: ID, networkId: ID, random: () => 0 };
+  const writer = new ByteWriter();
+  for (let call = 1; call <= count; call++) {
+    const operations = [operationOf(call)];
+    const common = { client: 2 ** 47, call, settled: call - 1, first: call, isRepeated: false };
+    runtime.writeCommand(writer, { ...common, doubtful: [], notes: [], operations });
+    const bytes = writer.finish();
+    const command = runtime.readCommand(new ByteReader(bytes), bytes.length);
+    machine.apply(command, { ...context, position: call, index: call });
+  }
+  return machine.query("state") as CollectionsState;
+}
+
+test("the memory that counts toward maxBytes is within a factor of 1.5 of the heap, for any shape of data", () => {
+  // The first state warms up the code. All stay reachable, so that none is collected while the next one is measured.
+  const states = [filled(SHAPES["one map"] as (i: number) => Operation, COUNT)];
+  const ratios = Object.entries(SHAPES).map(([shape, operationOf]) => {
+    const before = heapBytes();
+    const state = filled(operationOf, COUNT);
+    states.push(state);
+    const heap = heapBytes() - before;
+    return { shape, ratio: heap / state.bytes };
+  });
+  const wrong = ratios.filter(({ ratio }) => ratio > 1.5 || ratio < 1 / 1.5);
+  ok(wrong.length === 0, JSON.stringify(wrong));
+});
