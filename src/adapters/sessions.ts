@@ -1,5 +1,11 @@
-import { type CollectionGroup, defineMap, type ReplicatedMap } from "../collections/index.ts";
-import type { Options } from "../env/index.ts";
+import {
+  type CollectionGroup,
+  defineMap,
+  type LeaseOptions,
+  type Lifetime,
+  type ReplicatedMap,
+} from "../collections/index.ts";
+import { MosaikError, type Options } from "../env/index.ts";
 import { checkStoreOptions, readFrom, type StoreOptions } from "./options.ts";
 
 /** Options of `sessionStore`. */
@@ -107,21 +113,19 @@ class Sessions {
   }
 
   async put(id: string, session: Session): Promise<void> {
-    const lifetime = this.#lifetimeOf(session);
-    if (lifetime.ttlMs <= 0) await this.delete(id);
-    else await this.#sessions.set(id, dataOf(session), lifetime);
+    if (isOver(session)) return this.delete(id);
+    const data = dataOf(session);
+    await this.#write(session, (lifetime) => this.#sessions.set(id, data, lifetime));
   }
 
   /** Does nothing if another request has destroyed the session meanwhile. */
   async replace(id: string, session: Session): Promise<void> {
-    const lifetime = this.#lifetimeOf(session);
-    const data = lifetime.ttlMs <= 0 ? undefined : dataOf(session);
-    await this.#sessions.update(id, (now) => now && data, { ...lifetime, ttlMs: Math.max(1, lifetime.ttlMs) });
+    const data = isOver(session) ? undefined : dataOf(session);
+    await this.#write(session, (lifetime) => this.#sessions.update(id, (now) => now && data, lifetime));
   }
 
   async touch(id: string, session: Session): Promise<void> {
-    const lifetime = this.#lifetimeOf(session);
-    if (lifetime.ttlMs > 0) await this.#sessions.touch(id, lifetime);
+    if (!isOver(session)) await this.#write(session, (lifetime) => this.#sessions.touch(id, lifetime));
   }
 
   async delete(id: string): Promise<void> {
@@ -137,10 +141,26 @@ class Sessions {
     return readFrom(this.#group, this.#options, read);
   }
 
-  #lifetimeOf({ cookie: { expires } }: Session): { ttlMs: number; timeoutMs: number | undefined } {
+  /** A session ends with its cookie by the wall clock, because express-session accepts any session that the store returns. */
+  async #write(
+    { cookie: { expires } }: Session,
+    write: (lifetime: Lifetime & LeaseOptions) => Promise<unknown>,
+  ): Promise<unknown> {
     const { ttlMs = DAY_MS, timeoutMs } = this.#options;
-    return { ttlMs: expires ? new Date(expires).getTime() - Date.now() : ttlMs, timeoutMs };
+    if (!expires) return write({ ttlMs, timeoutMs });
+    const expiresAt = new Date(expires);
+    try {
+      return await write({ expiresAt, timeoutMs });
+    } catch (error) {
+      // The group is still being upgraded.
+      if (!MosaikError.is(error, "command-unsupported")) throw error;
+      return write({ ttlMs: Math.max(1, expiresAt.getTime() - Date.now()), timeoutMs });
+    }
   }
+}
+
+function isOver({ cookie: { expires } }: Session): boolean {
+  return expires ? new Date(expires).getTime() <= Date.now() : false;
 }
 
 /** A session is an object of several classes, which say by `toJSON` what is to be stored. */

@@ -15,6 +15,7 @@ import {
 import { sendMany } from "./send-many.ts";
 import {
   checkSum,
+  expiresAtOf,
   type KeyedCollection,
   KIND,
   type Kind,
@@ -33,6 +34,7 @@ import {
   checkOptions,
   failing,
   ifPositionOf,
+  KEYED_SPELLING,
   LEASED,
   LIFETIME,
   leaseNotesOf,
@@ -42,11 +44,11 @@ import {
   writeComputed,
 } from "./writes.ts";
 
-const KEYED = { takes: ALL_OPTIONS, spelling: ALL_OPTIONS };
+const KEYED = { takes: ALL_OPTIONS, spelling: KEYED_SPELLING };
 const METHOD = {
   set: { ...KEYED, name: "set" },
   add: { ...KEYED, name: "add" },
-  setOnce: { name: "set", takes: [...CONDITIONAL, "ttlMs"] },
+  setOnce: { name: "set", takes: [...CONDITIONAL, "ttlMs", "expiresAt"] },
   delete: { ...KEYED, name: "delete", takes: CONDITIONAL, tolerates: LIFETIME },
   clear: { name: "clear", takes: LEASED, tolerates: LIFETIME },
   touch: { ...KEYED, name: "touch" },
@@ -74,10 +76,16 @@ export class Entries<K extends Key, V, In> {
     this.#parts = parts;
   }
 
+  get size(): number {
+    const collection = this.#read();
+    if (collection === undefined) return 0;
+    const hasDeadlines = collection.earliestExpiresAt !== Number.POSITIVE_INFINITY;
+    return hasDeadlines ? collection.sizeAt(this.#access.env.clock.wallMs()) : collection.size;
+  }
+
   /** All entries, in order of insertion. */
-  get all(): KeyedCollection["entries"] {
-    const { name, kind } = this.#parts;
-    return (this.#access.read(name, kind) as KeyedCollection | undefined)?.entries ?? NONE;
+  *all(): Generator<StoredEntry, void, void> {
+    for (const entry of this.#read()?.entries.values() ?? []) if (this.#isLive(entry)) yield entry;
   }
 
   get(key: K): StoredEntry | undefined {
@@ -129,7 +137,11 @@ export class Entries<K extends Key, V, In> {
   add(key: K, by: number, options: WriteOptions & Lifetime): Written<number> {
     if (this.#parts.values.hasSchema) return this.#addValidated(key, by, options);
     return write(this.#access, METHOD.increment, options, () => ({
-      operation: this.#operation(4, { by: this.#addend(by), key: this.#checked(key), lifetime: lifetimeOf(options) }),
+      operation: this.#operation(4, {
+        by: this.#addend(by),
+        key: this.#checked(key),
+        lifetime: lifetimeOf(options),
+      }),
       resultOf: asNumber,
       otherwise: OR_NAN,
     }));
@@ -223,13 +235,23 @@ export class Entries<K extends Key, V, In> {
     const now = this.#access.read(name, kind);
     const changes = new EntryChanges(isWanted, eventOf);
     if (first !== undefined) changes.push(first);
-    if (initial === true) changes.begin(now);
+    if (initial === true) changes.begin(now, (entry) => this.#isLive(entry));
     return this.#access.watch(name, changes, { signal });
   }
 
   #stored(key: Key): StoredEntry | undefined {
-    const { name, kind } = this.#parts;
-    return (this.#access.read(name, kind, key) as KeyedCollection | undefined)?.entries.get(key);
+    const entry = this.#read(key)?.entries.get(key);
+    return entry !== undefined && this.#isLive(entry) ? entry : undefined;
+  }
+
+  #read(key?: Key): KeyedCollection | undefined {
+    return this.#access.read(this.#parts.name, this.#parts.kind, key) as KeyedCollection | undefined;
+  }
+
+  /** Reads skip an entry past its `expiresAt`, because there may be no leader to remove it, or one that has only just started. */
+  #isLive({ lifetime }: StoredEntry): boolean {
+    const expiresAt = expiresAtOf(lifetime);
+    return expiresAt === Number.POSITIVE_INFINITY || this.#access.env.clock.wallMs() < expiresAt;
   }
 
   #addend(by: number): number {
@@ -255,5 +277,3 @@ export class Entries<K extends Key, V, In> {
 }
 
 const OR_NAN = { result: Number.NaN };
-
-const NONE: KeyedCollection["entries"] = new Map();

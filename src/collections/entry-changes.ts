@@ -52,8 +52,10 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
   }
 
   /** Starts with the entries that exist. They do not count toward the bound, because the map holds them anyway. */
-  begin(collection: Collection | undefined): void {
-    for (const change of this.#differences(undefined, collection, 0)) this.push(change, 0);
+  begin(collection: Collection | undefined, isLive: (entry: StoredEntry) => boolean = () => true): void {
+    for (const change of this.#differences(undefined, collection, 0)) {
+      if (isLive(change.after as StoredEntry)) this.push(change, 0);
+    }
   }
 
   add({ before, after, position, isExpired }: ItemChange): void {

@@ -19,6 +19,7 @@ import type { LeaseOptions, Written } from "./options.ts";
 import type { ReadsOf } from "./read-only.ts";
 import type { CollectionsMachine } from "./state/index.ts";
 import { type On, transact } from "./transaction.ts";
+import { DEADLINE, logUnknownOptions } from "./writes.ts";
 
 /**
  * A member's handle of one group of collections. It has all that a group has, but commands of one's own: for these, join
@@ -133,6 +134,7 @@ class Handle implements CollectionGroup {
   }
 
   sync(options: Deadline = {}): Promise<void> {
+    logUnknownOptions(this.#access, { name: "sync", takes: [...DEADLINE, "atLeast"] }, options);
     const read = this.#group.query("nothing", { ...options, consistency: "strong" }).then(() => undefined);
     return this.#access.allowUnhandled(read, options);
   }
@@ -143,6 +145,7 @@ class Handle implements CollectionGroup {
   }
 
   outcomeOf(receipt: Receipt, options?: Deadline): ReturnType<Group["outcomeOf"]> {
+    logUnknownOptions(this.#access, { name: "outcomeOf", takes: DEADLINE }, options);
     return this.#member.outcomeOf(receipt, options);
   }
   whileLeader(...input: Parameters<Group["whileLeader"]>): Promise<void> {

@@ -19,7 +19,9 @@ import { Values } from "./values.ts";
 export type MapEntry<V> = Readonly<{
   value: V;
   /** Where it was last written, for `ifPosition`. */ position: number;
-  /** What is left of its lifetime, by the group's time. */ expiresInMs: number | undefined;
+  /** What is left of its lifetime, by the group's time, or by the wall clock for `expiresAt`. */ expiresInMs:
+    | number
+    | undefined;
 }>;
 
 /**
@@ -104,7 +106,7 @@ class MapView<K extends Key, V, In> implements ReplicatedMap<K, V, In> {
   }
 
   get size(): number {
-    return this.#entries.all.size;
+    return this.#entries.size;
   }
   get [Symbol.toStringTag](): string {
     return "ReplicatedMap";
@@ -127,15 +129,15 @@ class MapView<K extends Key, V, In> implements ReplicatedMap<K, V, In> {
   }
 
   *keys(): MapIterator<K> {
-    for (const key of this.#entries.all.keys()) yield key as K;
+    for (const { key } of this.#entries.all()) yield key as K;
   }
 
   *values(): MapIterator<V> {
-    for (const { value } of this.#entries.all.values()) yield this.#values.decode(value);
+    for (const { value } of this.#entries.all()) yield this.#values.decode(value);
   }
 
   *entries(): MapIterator<[K, V]> {
-    for (const { key, value } of this.#entries.all.values()) yield [key as K, this.#values.decode(value)];
+    for (const { key, value } of this.#entries.all()) yield [key as K, this.#values.decode(value)];
   }
 
   [Symbol.iterator](): MapIterator<[K, V]> {

@@ -18,8 +18,12 @@ export type LeaseOptions = Deadline & Options<{ lease: Lease }>;
  * `ttlMs`: the entry lives for so long, by the group's time. `leaseMs`: it lives as long as this process, and so long
  * after that was last heard. Time in which no leader served does not count. Neither ends early. Without them the entry
  * lives for ever, whatever was said before.
+ *
+ * `expiresAt`: it lives until this time by the wall clock, a `Date` or milliseconds since 1970, so it does not outlive an
+ * outage or come back with a backup. A write with it fails with `command-unsupported` until the group has been upgraded
+ * to 0.3.0.
  */
-export type Lifetime = Options<{ ttlMs: number; leaseMs: number }>;
+export type Lifetime = Options<{ ttlMs: number; leaseMs: number; expiresAt: number | Date }>;
 /** `keys` gives the type of the keys, and checks them. */
 export type KeyOptions<K> = Options<{ keys: Schema<K> }>;
 /** `schema` gives the type of the values, and checks what enters. It does not look at what is stored already. */
@@ -31,7 +35,11 @@ export type WatchOptions<K> = Wait & Options<{ initial: boolean; where: (key: K)
 const LEASE_MS_MIN = 5_000;
 
 /** @throws `bad-option` */
-export function lifetimeOf({ ttlMs, leaseMs }: Lifetime): LifetimeChange {
+export function lifetimeOf({ ttlMs, leaseMs, expiresAt }: Lifetime): LifetimeChange {
+  if (expiresAt !== undefined) {
+    if (ttlMs === undefined && leaseMs === undefined) return { expiresAt: deadlineOf(expiresAt) };
+    throw badOption("expiresAt", "excludes `ttlMs` and `leaseMs`: pass only one of them");
+  }
   if (ttlMs !== undefined && leaseMs !== undefined) throw badOption("ttlMs", "excludes `leaseMs`: give one of them");
   if (ttlMs !== undefined) return { ttlMs: wholeMs("ttlMs", ttlMs, 1) };
   return leaseMs === undefined ? undefined : { leaseMs: leaseMsOf(leaseMs) };
@@ -41,6 +49,23 @@ export function lifetimeOf({ ttlMs, leaseMs }: Lifetime): LifetimeChange {
 export function leaseMsOf(leaseMs: number): number {
   // Members cannot decode a longer lease, and this one already lasts for centuries.
   return Math.min(wholeMs("leaseMs", leaseMs, LEASE_MS_MIN), LIFETIME_MS_MAX);
+}
+
+/** As milliseconds these are times before 1974, and as seconds they are present dates, such as the `exp` of a JWT. */
+const LIKELY_SECONDS = { from: 1e9, below: 1e11 } as const;
+
+function deadlineOf(expiresAt: number | Date): number {
+  const ms: unknown = typeof expiresAt === "object" ? expiresAt?.getTime?.() : expiresAt;
+  if (typeof ms !== "number" || !Number.isFinite(ms)) {
+    throw badOption("expiresAt", `must be a valid Date or milliseconds since 1970, got ${kindOf(expiresAt)}`);
+  }
+  if (ms === expiresAt && ms >= LIKELY_SECONDS.from && ms < LIKELY_SECONDS.below) {
+    throw badOption(
+      "expiresAt",
+      `must be milliseconds since 1970, got ${ms}, which looks like seconds: multiply it by 1000`,
+    );
+  }
+  return Math.min(Math.max(0, Math.ceil(ms)), LIFETIME_MS_MAX);
 }
 
 function wholeMs(option: string, ms: unknown, min: number): number {

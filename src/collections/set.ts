@@ -52,7 +52,7 @@ class SetView<K extends Key> implements ReplicatedSet<K> {
   }
 
   get size(): number {
-    return this.#entries.all.size;
+    return this.#entries.size;
   }
 
   has(key: K): boolean {
@@ -60,7 +60,7 @@ class SetView<K extends Key> implements ReplicatedSet<K> {
   }
 
   *keys(): Generator<K, undefined, unknown> {
-    for (const key of this.#entries.all.keys()) yield key as K;
+    for (const { key } of this.#entries.all()) yield key as K;
     return undefined;
   }
 

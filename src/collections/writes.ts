@@ -22,15 +22,17 @@ export interface Method {
 export const DEADLINE = ["signal", "timeoutMs"];
 export const LEASED = [...DEADLINE, "lease"];
 export const CONDITIONAL = [...LEASED, "ifPosition"];
-export const LIFETIME = ["ttlMs", "leaseMs"];
+export const LIFETIME = ["ttlMs", "leaseMs", "expiresAt"];
 export const ALL_OPTIONS = [...CONDITIONAL, ...LIFETIME];
+/** The `spelling` of maps, sets and cells. */
+export const KEYED_SPELLING = [...CONDITIONAL, "ttlMs", "leaseMs"];
 
 /** An option works, is rejected because only other methods take it, or is logged as unknown. @throws `bad-option` */
 export function checkOptions(access: Access, method: Method, options: unknown): void {
   const { name, takes, tolerates, spelling } = method;
   if (typeof options !== "object" || options === null) {
     // Maps, sets and cells have always rejected this.
-    if (spelling === ALL_OPTIONS || options === null) {
+    if (spelling === KEYED_SPELLING || options === null) {
       throw badOption("options", `must be an object, such as \`{ timeoutMs: 5_000 }\`, got ${kindOf(options)}`);
     }
     checkCallOptions(options, takes);
@@ -47,6 +49,14 @@ export function checkOptions(access: Access, method: Method, options: unknown): 
       throw badOption(field, `is not supported by \`${name}\`, which takes \`${takes.join("`, `")}\``);
     }
     access.logIgnored(access.isDraft ? `on(…).${name}` : name, field);
+  }
+}
+
+/** For methods that have never rejected an option: logs those that the method does not take. */
+export function logUnknownOptions(access: Access, { name, takes }: Method, options: unknown): void {
+  if (typeof options !== "object" || options === null) return;
+  for (const [field, value] of Object.entries(options)) {
+    if (value !== undefined && !takes.includes(field)) access.logIgnored(name, field);
   }
 }
 

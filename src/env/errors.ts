@@ -209,7 +209,8 @@ export interface ErrorDetails {
   "command-rejected": { readonly reason: string; readonly data: unknown };
   /**
    * The `members` run a build whose machine lacks this command. They are voters, or members that are about to get a
-   * vote. The command can be sent once they run a newer build.
+   * vote. The command can be sent once they run a newer build. `expiresAt` fails this way, with no `members`, until a
+   * group of collections has switched to version 2.
    *
    * @outcome `not-applied`
    */

@@ -262,6 +262,8 @@ export const LIMITS = {
   transactionStepsMax: 131_072,
   /** Calls of all processes that wait in line for keys that others write as well. Members have to agree on it, so it never changes. */
   linePlacesMax: 10_000,
+  /** Writes of one process that wait behind one with `expiresAt` until their group is online. */
+  heldWritesMax: 10_000,
   /** Calls that wait for a lock, in one group. It never changes either. */
   lockWaitersMax: 10_000,
   /** Calls that hold one lock at a time. */

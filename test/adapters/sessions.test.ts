@@ -2,10 +2,12 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { describe, it } from "node:test";
+import { promisify } from "node:util";
 import express, { type NextFunction, type Request, type Response } from "express";
 import session from "express-session";
 import { type SessionOptions, sessionStore } from "../../src/adapters/index.ts";
-import { defineMap } from "../../src/index.ts";
+import { mosaikError } from "../../src/env/index.ts";
+import { defineMap, type Lifetime } from "../../src/index.ts";
 import { Pair, type PairNode } from "./pair.ts";
 
 declare module "express-session" {
@@ -97,6 +99,19 @@ describe("sessions", () => {
       ["short", 2],
     ]);
     await group.when.matches(() => sessions.size === 0);
+  });
+
+  it("end by the wall clock, or by a TTL while the group is being upgraded", async () => {
+    const expires = new Date(Date.now() + 3_600_000);
+    const lifetimes: Lifetime[] = [];
+    const set = async (_id: string, _data: unknown, lifetime: Lifetime): Promise<void> => {
+      lifetimes.push(lifetime);
+      if (lifetime.expiresAt === undefined) return;
+      throw mosaikError("command-unsupported", "version 1", { details: { members: [] }, hidden: { rejected: [] } });
+    };
+    const store = sessionStore(session.Store, { collection: () => ({ set }) } as never);
+    await promisify(store.set.bind(store))("id", { cookie: { expires } } as never);
+    deepEqual([lifetimes[0]?.expiresAt, Math.round(Number(lifetimes[1]?.ttlMs) / 3_600_000)], [expires, 1]);
   });
 
   it("without a majority a request fails, and with `weak` reads go on", async () => {

@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { type CollectionGroup, defineLocks, defineMap } from "../../src/collections/index.ts";
 import { type Nodes, scenario } from "../groups/nodes.ts";
 import { snapshotsOf, three } from "./members.ts";
@@ -59,6 +59,45 @@ async function alone(nodes: Nodes): Promise<CollectionGroup> {
   await group.when.online();
   return group;
 }
+
+scenario(
+  "a delete wins over the owner's attempt to write its expired key again that is already in flight",
+  async (nodes) => {
+    const ada = await alone(nodes);
+    const dan = (await nodes.start("dan")).collections.join("shop", { leadership: "observer" });
+    const workers = ada.collection(Workers);
+    const deleted = Array.from({ length: 30 }, (_, at) => `${at}`);
+    await dan.collection(Workers).setMany(
+      [...deleted, "expired"].map((key) => [key, ""] as const),
+      { leaseMs: 5_000 },
+    );
+    nodes.world.node("dan").pause();
+    await nodes.sleep(7_000);
+    equal(workers.size, 0);
+    nodes.slownessUs = 100_000;
+    nodes.world.node("dan").resume();
+    // Some of these deletes are applied while the owner's command is in flight.
+    for (const key of deleted) {
+      await workers.delete(key);
+      await nodes.sleep(50);
+    }
+    await nodes.sleep(2_000);
+    deepEqual([...workers.keys()], ["expired"]);
+    nodes.slownessUs = 0;
+  },
+);
+
+scenario("sync and outcomeOf log an unknown option once", async (nodes) => {
+  const group = await alone(nodes);
+  const options = { timeoutMs: 1_000, retries: 3 };
+  await Promise.all([group.sync(options), group.sync(options)]);
+  await rejects(group.outcomeOf("no receipt" as never, options));
+  const logged = nodes.log.filter(({ fields }) => "option" in fields).map(({ fields }) => fields);
+  deepEqual(
+    logged.map(({ method, option }) => `${method} ${option}`),
+    ["sync retries", "outcomeOf retries"],
+  );
+});
 
 /** More keys of the maximum length than fit in one command. */
 const LONG_KEYS = Array.from({ length: 1_100 }, (_, at) => `${at}`.padEnd(1_024, "x"));

@@ -50,7 +50,7 @@ export interface Access {
   assertAlone(method: string): void;
   /** Returns the same outcome, but a program need not await it: an error of a close then does not end its process. */
   allowUnhandled<T>(call: Promise<T>, wait: Wait): Promise<T>;
-  /** What is left of a lifetime, by the group's time. Undefined: it has no end. */
+  /** What is left of a lifetime, by the clock that ends it. Undefined: it has no end. */
   leftMs(lifetime: StoredEntry["lifetime"]): number | undefined;
   /**
    * Sends a request. `request` is called again only if it `isComputed`.

@@ -38,6 +38,7 @@ import { ignoredOptionLog } from "./ignored-options.ts";
 import { Leases } from "./leases.ts";
 import { type ReadReplica, resume } from "./resume.ts";
 import { Sender } from "./sender.ts";
+import { VersionGate } from "./version-gate.ts";
 import { type ChangeBuffer, Watches } from "./watches.ts";
 
 export interface MemberParts {
@@ -78,11 +79,13 @@ const DUTY_TIMEOUT_MS = 5_000;
 export class CollectionsMember {
   readonly #o: MemberParts;
   readonly #sender: Sender;
+  readonly #gate: VersionGate;
   /** Sends the upkeep of a voter that may not write. */
   #upkeepSender: Sender | undefined;
   readonly #watches = new Watches();
   readonly #logIgnored: Access["logIgnored"];
-  readonly #expiry: Expiry;
+  /** One goes by the group's time, and one by the wall clock. */
+  readonly #expiries: readonly Expiry[];
   readonly leases: Leases;
   /** The state that reads see. Undefined before this member was online for the first time. */
   #state: CollectionsState | undefined;
@@ -101,6 +104,13 @@ export class CollectionsMember {
     this.#o = parts;
     this.#logIgnored = ignoredOptionLog(parts.logger);
     this.#sender = this.#newSender();
+    this.#gate = new VersionGate({
+      env,
+      version: () => this.#knownVersion,
+      state: () => group.state,
+      send: (request, options, defaultMs) => this.#sender.write(request, options, defaultMs),
+      allowUnhandled: (call, wait) => allowUnhandledIn(group, call, wait),
+    });
     this.leases = new Leases({
       env,
       client: this.#sender.client,
@@ -112,12 +122,12 @@ export class CollectionsMember {
       tokenBase: () => (this.version >= 2 ? startOf(member.incarnation).tokenBase : 0),
       onWatch: () => this.#watchState(),
     });
-    this.#expiry = new Expiry({
-      env,
-      led: () => (group.isLeader ? this.#live : undefined),
-      timeMs: () => member.timeMs,
-      send: (operations) => this.sendUpkeep(operations, DUTY_TIMEOUT_MS),
-    });
+    const led = (): CollectionsState | undefined => (group.isLeader ? this.#live : undefined);
+    const send = (operations: readonly Operation[]): Promise<void> => this.sendUpkeep(operations, DUTY_TIMEOUT_MS);
+    this.#expiries = [
+      new Expiry({ env, led, send, scheduleOf: ({ schedule }) => schedule, timeMs: () => member.timeMs }),
+      new Expiry({ env, led, send, scheduleOf: ({ deadlines }) => deadlines, timeMs: () => env.clock.wallMs() }),
+    ];
     this.#stopListening = member.conditions.listen(() => this.#look());
   }
 
@@ -168,6 +178,8 @@ export class CollectionsMember {
   }
 
   leftMs(lifetime: StoredEntry["lifetime"]): number | undefined {
+    if (lifetime !== undefined && "expiresAt" in lifetime)
+      return Math.max(0, lifetime.expiresAt - this.#o.env.clock.wallMs());
     return lifetime && Math.max(0, dueMsOf(lifetime, this.applied.clients) - this.#o.member.timeMs);
   }
 
@@ -177,7 +189,7 @@ export class CollectionsMember {
       const mend = "write `on(orders).set(…)`, and not `orders.set(…)`";
       throw wrongCall("transaction", `a transaction writes by its \`on\`: ${mend}`);
     }
-    return this.#sender.write(request, options, defaultMs);
+    return this.#gate.write(request, options, defaultMs);
   }
 
   /**
@@ -286,9 +298,10 @@ export class CollectionsMember {
 
   async #close(): Promise<void> {
     await this.leases.close();
+    this.#gate.close();
     this.#isClosed = true;
     this.#stopListening();
-    this.#expiry.stop();
+    for (const expiry of this.#expiries) expiry.stop();
     this.#watches.close();
     await this.#o.group.close();
   }
@@ -296,7 +309,27 @@ export class CollectionsMember {
   #newSender(): Sender {
     const { env, group } = this.#o;
     const until = <T>(probe: () => T | undefined, wait: Wait): Promise<T> => this.until(probe, wait);
-    return new Sender({ env, group, state: () => this.applied, live: () => this.#live, until });
+    return new Sender({
+      env,
+      group,
+      state: () => this.applied,
+      live: () => this.#live,
+      until,
+      wallMs: () => this.#wallMs,
+    });
+  }
+
+  /** Undefined before a new group's first agreement, and while a replica may still be replaying an outdated one. A closed member does not wait. */
+  get #knownVersion(): number | undefined {
+    const agreed = this.#o.member.raftNode?.replica.agreed?.version;
+    if (agreed !== undefined && (agreed >= 2 || this.#state !== undefined)) return agreed;
+    return this.#isClosed ? this.version : undefined;
+  }
+
+  /** Commands carry the wall clock only while entries have `expiresAt`, so no member of version 1 gets it. */
+  get #wallMs(): number | undefined {
+    const hasDeadlines = (this.#state ?? this.#live)?.deadlines.nextMs !== undefined;
+    return hasDeadlines && this.version >= 2 ? Math.max(0, Math.floor(this.#o.env.clock.wallMs())) : undefined;
   }
 
   /** The state of the replica. Undefined while it is being replaced. */
@@ -322,7 +355,8 @@ export class CollectionsMember {
       this.leases.tell(changes, this.#state);
     }
     if (this.#state !== undefined) this.leases.look(this.#state);
-    this.#expiry.look();
+    for (const expiry of this.#expiries) expiry.look();
+    this.#gate.look();
   }
 
   /**

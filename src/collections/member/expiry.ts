@@ -1,5 +1,12 @@
 import type { Env, Timer } from "../../env/index.ts";
-import { type CollectionsState, EXPIRED_KEYS_MAX, expire, forgetClient, type Operation } from "../state/index.ts";
+import {
+  type CollectionsState,
+  EXPIRED_KEYS_MAX,
+  expire,
+  forgetClient,
+  type Operation,
+  type Schedule,
+} from "../state/index.ts";
 import { piecesOf } from "./pieces.ts";
 
 /** What could not be removed, since this member no longer leads for example, is tried again after this time. */
@@ -20,7 +27,8 @@ export interface ExpiryOptions {
   readonly env: Env;
   /** Undefined while this member does not lead. */
   readonly led: () => CollectionsState | undefined;
-  /** The group's time. */
+  readonly scheduleOf: (state: CollectionsState) => Schedule;
+  /** The clock of that schedule. */
   readonly timeMs: () => number;
   readonly send: (operations: readonly Operation[]) => Promise<void>;
 }
@@ -33,7 +41,7 @@ export class Expiry {
   /** When the timer should run. */
   #timerMs = 0;
   #isSending = false;
-  /** Since when this member leads and hears the clients, by the group's time. */
+  /** Since when this member leads and hears the clients, by the schedule's clock. */
   #hearsSinceMs: number | undefined;
 
   constructor(options: ExpiryOptions) {
@@ -44,7 +52,7 @@ export class Expiry {
   look(): void {
     const state = this.#o.led();
     this.#hearsSinceMs = state && (this.#hearsSinceMs ?? this.#o.timeMs());
-    const nextMs = state?.schedule.nextMs;
+    const nextMs = state && this.#o.scheduleOf(state).nextMs;
     if (nextMs === undefined || this.#isSending) return;
     if (this.#timer !== undefined && this.#atMs <= nextMs) return;
     this.#timer?.cancel();
@@ -67,7 +75,8 @@ export class Expiry {
     const nowMs = this.#o.timeMs();
     if (nowMs - this.#timerMs > STOOD_STILL_MS) this.#hearsSinceMs = nowMs;
     const isEarly = nowMs - (this.#hearsSinceMs ?? nowMs) < HEAR_CLIENTS_MS;
-    const due = state.schedule
+    const due = this.#o
+      .scheduleOf(state)
       .take(nowMs, nowMs + AGAIN_AFTER_MS, EXPIRED_KEYS_MAX)
       .filter(({ subject }) => !isEarly || !("leaseMs" in subject || "leaseMsMax" in subject));
     if (due.length === 0) return this.look();

@@ -30,6 +30,8 @@ export interface SenderOptions {
   readonly state: () => CollectionsState;
   /** The state of the replica. Undefined while it is being replaced. */
   readonly live: () => CollectionsState | undefined;
+  /** The wall clock, if commands have to carry it. */
+  readonly wallMs?: () => number | undefined;
   /** Waits until `probe` returns a value. It is called after each change. What it throws rejects the wait. */
   readonly until: <T>(probe: () => T | undefined, wait: Wait) => Promise<T>;
 }
@@ -255,6 +257,7 @@ export class Sender {
       first,
       isRepeated,
       waitMs: shortWaitOf(waitMs),
+      wallMs: this.#o.wallMs?.(),
       notes: failure === undefined ? notes : [...notes, NEVER],
       operations,
     };

@@ -113,7 +113,7 @@ export function isUpkeep({ notes, operations }: Write): boolean {
 }
 
 /** Release, the end of a leased key, writing it again, and upkeep. */
-const LEASE_CODES: readonly number[] = [31, 32, 33, expireType.code, forget.code, bound.code];
+const LEASE_CODES: readonly number[] = [31, 32, 33, 34, expireType.code, forget.code, bound.code];
 
 /** True for a command that keeps leases and lifetimes on time, so it must get through an overload. One without operations is a renewal. */
 export function isUrgent({ notes, operations }: Write): boolean {

@@ -12,7 +12,7 @@ export { EXPIRED_KEYS_MAX, expire, forgetClient, isUpkeep, isUrgent, setBound, s
 export { textOfKey } from "./key-map.ts";
 export { KeyedCollection, type StoredEntry } from "./keyed.ts";
 export { type Add, type Clear, checkSum, type Delete, type Put, type Touch } from "./keyed-operations.ts";
-export { dueMsOf, LIFETIME_MS_MAX, type LifetimeChange } from "./lifetimes.ts";
+export { dueMsOf, expiresAtOf, LIFETIME_MS_MAX, type LifetimeChange } from "./lifetimes.ts";
 export { type Needs, SILENT_MS } from "./line.ts";
 export { ListCollection, type ListItem } from "./list.ts";
 export type { Push, Splice, TakeItem } from "./list-operations.ts";
@@ -25,6 +25,7 @@ export { OwnKeys } from "./own-keys.ts";
 export { type RankedItem, RankingCollection } from "./ranking.ts";
 export type { Rank, RankedAnswer, Rerank, TakeRanked, Unrank, UnrankRange } from "./ranking-operations.ts";
 export { hasRoom, noRoom, type Room } from "./room.ts";
+export type { Schedule } from "./schedule.ts";
 export { captureState } from "./snapshot.ts";
 export { CollectionsState } from "./state.ts";
 export { type ItemChange, type Refusal, Store } from "./store.ts";

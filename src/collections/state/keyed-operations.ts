@@ -210,27 +210,29 @@ export function putEntry(
   collection.entries.set(after.key, after);
   store.bytes += entryBytes(after, store.version) - (before === undefined ? 0 : entryBytes(before, store.version));
   store.onChange(collection, { before, after });
-  noteLifetime(store, collection.name, before, after);
+  noteLifetime(store, collection, before, after);
 }
 
 /** Nobody who watches is told of this. */
-function changeLifetime(
-  store: Store,
-  { name, entries }: KeyedCollection,
-  entry: StoredEntry,
-  change: LifetimeChange,
-): true {
+function changeLifetime(store: Store, collection: KeyedCollection, entry: StoredEntry, change: LifetimeChange): true {
   const { key, value, position } = entry;
   const after = { key, value, position, lifetime: store.lifetimeOf(change, entry.lifetime) };
-  entries.set(key, after);
+  collection.entries.set(key, after);
   store.bytes += entryBytes(after, store.version) - entryBytes(entry, store.version);
-  noteLifetime(store, name, entry, after);
+  noteLifetime(store, collection, entry, after);
   return true;
 }
 
-function noteLifetime(store: Store, collection: string, before: StoredEntry | undefined, after: StoredEntry): void {
+function noteLifetime(
+  store: Store,
+  collection: KeyedCollection,
+  before: StoredEntry | undefined,
+  after: StoredEntry,
+): void {
   const { key, lifetime } = after;
-  if (lifetime !== before?.lifetime) store.onTimed(collection, key, lifetime);
+  if (lifetime === before?.lifetime) return;
+  collection.noteDeadline(lifetime);
+  store.onTimed(collection.name, key, lifetime);
 }
 
 export function removeEntry(store: Store, collection: KeyedCollection, before: StoredEntry, isExpired: boolean): void {

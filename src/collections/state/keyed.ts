@@ -5,7 +5,7 @@ import type { Clients } from "./clients.ts";
 import type { Collection, Kind } from "./collection.ts";
 import { KeyMap } from "./key-map.ts";
 import { type ItemMap, LayeredMap } from "./layered-map.ts";
-import { dueMsOf, type Lifetime, readLifetime, writeLifetime } from "./lifetimes.ts";
+import { dueMsOf, expiresAtOf, type Lifetime, readLifetime, writeLifetime } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
 
 /** A key with its value. It never changes. */
@@ -23,6 +23,8 @@ export class KeyedCollection implements Collection {
   readonly kind: Kind;
   readonly name: string;
   changedAt = 0;
+  /** No entry has an earlier `expiresAt`. A hint for the readers of this node, and no part of the state. */
+  earliestExpiresAt = Number.POSITIVE_INFINITY;
   readonly entries: ItemMap<Key, StoredEntry>;
 
   constructor(name: string, kind: Kind, entries: ItemMap<Key, StoredEntry> = new KeyMap<StoredEntry>()) {
@@ -45,7 +47,24 @@ export class KeyedCollection implements Collection {
 
   dueOf(key: Key, subject: object, clients: Clients): number | undefined {
     const lifetime = this.entries.get(key)?.lifetime;
-    return lifetime !== undefined && lifetime === subject ? dueMsOf(lifetime, clients) : undefined;
+    if (lifetime === undefined || lifetime !== subject) return undefined;
+    return "expiresAt" in lifetime ? lifetime.expiresAt : dueMsOf(lifetime, clients);
+  }
+
+  noteDeadline(lifetime: Lifetime | undefined): void {
+    this.earliestExpiresAt = Math.min(this.earliestExpiresAt, expiresAtOf(lifetime));
+  }
+
+  /** The number of entries whose `expiresAt` has not passed. It visits all entries only if one may have expired. */
+  sizeAt(wallMs: number): number {
+    if (wallMs < this.earliestExpiresAt) return this.size;
+    this.earliestExpiresAt = Number.POSITIVE_INFINITY;
+    let size = 0;
+    for (const { lifetime } of this.entries.values()) {
+      this.noteDeadline(lifetime);
+      if (expiresAtOf(lifetime) > wallMs) size++;
+    }
+    return size;
   }
 
   *timed(): Generator<{ readonly key: Key; readonly subject: Lifetime }> {
@@ -55,6 +74,7 @@ export class KeyedCollection implements Collection {
   fork(): KeyedCollection {
     const copy = new KeyedCollection(this.name, this.kind, new LayeredMap(this.entries));
     copy.changedAt = this.changedAt;
+    copy.earliestExpiresAt = this.earliestExpiresAt;
     return copy;
   }
 
@@ -73,6 +93,7 @@ export class KeyedCollection implements Collection {
     const value = reader.latin1(LIMITS.commandBytesMax);
     const entry = { key, value, position: reader.varint(), lifetime: readLifetime(reader) };
     this.entries.set(key, entry);
+    this.noteDeadline(entry.lifetime);
     if (entry.lifetime !== undefined) onTimed(key, entry.lifetime);
     return entry;
   }

@@ -14,9 +14,9 @@ export interface EndKey extends Operation {
   readonly code: 32;
   readonly key: Key;
 }
-/** Writes a key again that has lapsed, unless there is another one. */
+/** Writes a key again that has lapsed, unless there is another one. Code 34, since version 2, also requires that the lapse is still on record. */
 export interface PutAgain extends Operation {
-  readonly code: 33;
+  readonly code: 33 | 34;
   readonly key: Key;
   readonly leaseMs: number;
   readonly value: string;
@@ -56,7 +56,7 @@ const again = operationType<PutAgain>({
   },
   read: (reader, common) => ({
     ...common,
-    code: 33,
+    code: common.code as PutAgain["code"],
     key: readKey(reader),
     leaseMs: reader.varint(LIFETIME_MS_MAX),
     value: reader.latin1(LIMITS.commandBytesMax),
@@ -71,4 +71,13 @@ const again = operationType<PutAgain>({
   },
 });
 
-export const LEASED_KEY_OPERATIONS = [end, again];
+/** A write or a delete clears the record, so this cannot bring back a key that was deleted while it was in flight. */
+const againIfLapsed = operationType<PutAgain>({
+  ...again,
+  code: 34,
+  read: (reader, common) => again.read(reader, common) as PutAgain,
+  apply: (store, operation) =>
+    store.ownerOfLapsed(operation.collection, operation.key) === store.client.id && again.apply(store, operation),
+});
+
+export const LEASED_KEY_OPERATIONS = [end, again, againIfLapsed];

@@ -1,23 +1,35 @@
 import { type ByteReader, type ByteWriter, DecodeError } from "../../wire/index.ts";
 import type { Clients } from "./clients.ts";
 
-/** How long an entry lives: until `dueMs` by the group's time, or as long as its client is heard. */
+/** A time by the wall clock, in ms since 1970. Since version 2. */
+export interface WallDeadline {
+  readonly expiresAt: number;
+}
+
+/** How long an entry lives: until `dueMs` by the group's time, until a deadline, or as long as its client is heard. */
 export type Lifetime =
   | { readonly dueMs: number }
+  | WallDeadline
   /** Due once nothing was heard of the client for `leaseMs`. */
   | { readonly client: number; readonly leaseMs: number };
 
 /** What a write says of the lifetime. Undefined: for ever. `kept`: as before. */
-export type LifetimeChange = undefined | "kept" | { readonly ttlMs: number } | { readonly leaseMs: number };
+export type LifetimeChange =
+  | undefined
+  | "kept"
+  | { readonly ttlMs: number }
+  | WallDeadline
+  | { readonly leaseMs: number };
 
 /** Longer lifetimes are for ever. */
 export const LIFETIME_MS_MAX = 2 ** 43;
-const TAG = { ever: 0, kept: 1, ttl: 2, lease: 3 } as const;
+const TAG = { ever: 0, kept: 1, ttl: 2, lease: 3, deadline: 4 } as const;
 
 export function writeLifetimeChange(writer: ByteWriter, change: LifetimeChange): void {
   if (change === undefined) writer.u8(TAG.ever);
   else if (change === "kept") writer.u8(TAG.kept);
   else if ("ttlMs" in change) writer.u8(TAG.ttl).varint(Math.min(change.ttlMs, LIFETIME_MS_MAX));
+  else if ("expiresAt" in change) writer.u8(TAG.deadline).varint(change.expiresAt);
   else writer.u8(TAG.lease).varint(Math.min(change.leaseMs, LIFETIME_MS_MAX));
 }
 
@@ -28,12 +40,14 @@ export function readLifetimeChange(reader: ByteReader): LifetimeChange {
   if (tag === TAG.kept) return "kept";
   if (tag === TAG.ttl) return { ttlMs: reader.varint(LIFETIME_MS_MAX) };
   if (tag === TAG.lease) return { leaseMs: reader.varint(LIFETIME_MS_MAX) };
+  if (tag === TAG.deadline) return { expiresAt: reader.varint(LIFETIME_MS_MAX) };
   throw new DecodeError("an unknown lifetime");
 }
 
 export function writeLifetime(writer: ByteWriter, lifetime: Lifetime | undefined): void {
   if (lifetime === undefined) writer.u8(TAG.ever);
   else if ("dueMs" in lifetime) writer.u8(TAG.ttl).varint(lifetime.dueMs);
+  else if ("expiresAt" in lifetime) writer.u8(TAG.deadline).varint(lifetime.expiresAt);
   else writer.u8(TAG.lease).varint(lifetime.client).varint(lifetime.leaseMs);
 }
 
@@ -43,10 +57,17 @@ export function readLifetime(reader: ByteReader): Lifetime | undefined {
   if (tag === TAG.ever) return undefined;
   if (tag === TAG.ttl) return { dueMs: reader.varint() };
   if (tag === TAG.lease) return { client: reader.varint(), leaseMs: reader.varint(LIFETIME_MS_MAX) };
+  if (tag === TAG.deadline) return { expiresAt: reader.varint(LIFETIME_MS_MAX) };
   throw new DecodeError("an unknown lifetime");
 }
 
-/** The group's time at which the lifetime ends, as far as is known now. */
+/** The wall-clock time at which the lifetime ends. Infinity unless it is a deadline. */
+export function expiresAtOf(lifetime: Lifetime | undefined): number {
+  return lifetime !== undefined && "expiresAt" in lifetime ? lifetime.expiresAt : Number.POSITIVE_INFINITY;
+}
+
+/** The group's time at which the lifetime ends, as far as is known now. Infinity for a deadline, which that time never ends. */
 export function dueMsOf(lifetime: Lifetime, clients: Clients): number {
+  if ("expiresAt" in lifetime) return Number.POSITIVE_INFINITY;
   return "dueMs" in lifetime ? lifetime.dueMs : clients.heardMs(lifetime.client) + lifetime.leaseMs;
 }

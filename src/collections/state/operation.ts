@@ -17,7 +17,8 @@ export interface OperationType<O extends Operation = Operation> {
   readonly code: number;
   /**
    * The name of the commands that hold it: `write` for the operations of version 1, and `write-N` for those that version N adds. The group
-   * rejects such a command until all members know it, so check `CollectionsMember.version` before you send one for an existing API.
+   * rejects such a command until all members know it, so check `CollectionsMember.version` before you send one for an existing API. A new
+   * operation that is only ever sent after that check may use `write` too.
    */
   readonly command: string;
   /** The kinds of collections that it fits. */

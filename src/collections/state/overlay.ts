@@ -1,3 +1,4 @@
+import type { Key } from "../keys.ts";
 import { newClient } from "./clients.ts";
 import type { Collection } from "./collection.ts";
 import { Store } from "./store.ts";
@@ -31,6 +32,10 @@ export class Overlay extends Store {
   override drop(name: string): void {
     super.drop(name);
     this.#dropped.add(name);
+  }
+
+  ownerOfLapsed(collection: string, key: Key): number | undefined {
+    return this.#base.ownerOfLapsed(collection, key);
   }
 
   onChange(collection: Collection): void {

@@ -71,7 +71,9 @@ export class OwnKeys {
     for (const { collection, kind, key, leaseMs, lapsed } of this.#lapsed) {
       // The name may belong to a collection of another kind by now.
       const isFree = (state.find(collection)?.kind ?? kind) === kind;
-      if (isFree && lapsed !== undefined) yield { code: 33, collection, kind, key, leaseMs, value: lapsed.value };
+      // Only version 2 has a record, so no older member gets code 34.
+      const code = state.ownerOfLapsed(collection, key) === this.#client ? 34 : 33;
+      if (isFree && lapsed !== undefined) yield { code, collection, kind, key, leaseMs, value: lapsed.value };
     }
   }
 

@@ -24,7 +24,7 @@ export class Schedule {
   #sizeAfterSweep = 0;
   readonly #dueOf: (item: Timed) => number | undefined;
 
-  /** @param dueOf - when the item's subject is due now, by the group's time. Undefined if it is gone */
+  /** @param dueOf - when the item's subject is due now, by the clock of this schedule. Undefined if it is gone */
   constructor(dueOf: (item: Timed) => number | undefined) {
     this.#dueOf = dueOf;
   }

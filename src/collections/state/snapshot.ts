@@ -135,7 +135,8 @@ function readItems(reader: ByteReader, state: CollectionsState): void {
   const name = reader.text(LIMITS.nameBytesMax);
   const collection = state.open(name, kind);
   collection.changedAt = reader.varint();
-  const onTimed = (key: Key, subject: object): void => state.schedule.addFirst({ collection: name, key, subject });
+  const onTimed = (key: Key, subject: object): void =>
+    state.scheduleOf(subject).addFirst({ collection: name, key, subject });
   while (reader.remaining > 0) state.bytes += collection.bytesOf(collection.readItem(reader, onTimed), state.version);
 }
 

@@ -28,6 +28,8 @@ export class CollectionsState extends Store {
   readonly line = new Line();
   readonly lapses = new Lapses();
   readonly schedule = new Schedule((item) => this.#dueOf(item));
+  /** The entries with `expiresAt`, by the wall clock. */
+  readonly deadlines = new Schedule((item) => this.#dueOf(item));
   readonly #bounds = new Map<PeerId, number>();
   #bytesMax = Number.POSITIVE_INFINITY;
   /** Changes that the node has not read yet. Undefined while nobody watches. */
@@ -56,6 +58,7 @@ export class CollectionsState extends Store {
     this.position = position;
     if (version >= 2) this.lapses.completeFrom ??= position;
     this.timeMs = Math.max(this.timeMs, timeMs);
+    this.wallMs = write.wallMs ?? -1;
     this.client = this.clients.hear(write, this.timeMs) ?? this.#meet(write);
     const { answers } = this.client;
     if (this.line.size > 0 && version >= 2) this.line.dropAbandoned(this.timeMs);
@@ -101,14 +104,18 @@ export class CollectionsState extends Store {
   }
 
   /**
-   * Removes an entry whose `ttlMs` is over. One with a lease is left to the leader: after an outage it lets all processes be heard first, so that no lease
-   * of a living one ends.
+   * Removes an entry whose `ttlMs` or `expiresAt` is over. One with a lease is left to the leader: after an outage it lets all processes be heard first,
+   * so that no lease of a living one ends.
    */
   #removeExpired(name: string, key: Key): void {
     const collection = this.find(name);
     if (!(collection instanceof KeyedCollection)) return;
     const lifetime = collection.entries.get(key)?.lifetime;
-    if (lifetime !== undefined && "dueMs" in lifetime) removeIfDue(this, collection, key);
+    if (lifetime !== undefined && !("client" in lifetime)) removeIfDue(this, collection, key);
+  }
+
+  ownerOfLapsed(collection: string, key: Key): number | undefined {
+    return this.lapses.find(collection, key)?.client;
   }
 
   removeDue(name: string, key: Key): void {
@@ -150,10 +157,14 @@ export class CollectionsState extends Store {
   }
 
   onTimed(name: string, key: Key, subject: object | undefined): void {
-    if (subject !== undefined) this.schedule.add({ collection: name, key, subject });
+    if (subject !== undefined) this.scheduleOf(subject).add({ collection: name, key, subject });
     const collection = this.ownKeys && this.find(name);
     if (collection instanceof KeyedCollection)
       this.ownKeys?.onLifetime(collection, key, subject as Lifetime | undefined);
+  }
+
+  scheduleOf(subject: object): Schedule {
+    return "expiresAt" in subject ? this.deadlines : this.schedule;
   }
 
   /** Called once all parts of a snapshot were read. */

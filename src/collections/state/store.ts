@@ -4,7 +4,7 @@ import type { Key } from "../keys.ts";
 import { type Client, type Clients, newClient } from "./clients.ts";
 import type { Collection, Kind } from "./collection.ts";
 import { newCollection } from "./kinds.ts";
-import { dueMsOf, type Lifetime, type LifetimeChange } from "./lifetimes.ts";
+import { dueMsOf, expiresAtOf, type Lifetime, type LifetimeChange } from "./lifetimes.ts";
 import { collectionBytes } from "./memory.ts";
 
 /** What happened to an item, for those who watch. */
@@ -61,6 +61,8 @@ export abstract class Store {
   version = 1;
   /** The group's time. */
   timeMs = 0;
+  /** The wall clock of the process that sent the command being applied. -1 if the command does not carry it. */
+  wallMs = -1;
   /** Who sent the command that is being applied. */
   client: Client = NOBODY;
 
@@ -102,7 +104,8 @@ export abstract class Store {
   }
 
   isDue(lifetime: Lifetime | undefined): boolean {
-    return lifetime !== undefined && dueMsOf(lifetime, this.clients) <= this.timeMs;
+    if (lifetime === undefined) return false;
+    return dueMsOf(lifetime, this.clients) <= this.timeMs || expiresAtOf(lifetime) <= this.wallMs;
   }
 
   /** @param former - the lifetime of the entry that is replaced */
@@ -110,12 +113,15 @@ export abstract class Store {
     if (change === undefined) return undefined;
     if (change === "kept") return former;
     if ("ttlMs" in change) return { dueMs: this.timeMs + change.ttlMs };
+    if ("expiresAt" in change) return { expiresAt: change.expiresAt };
     const { client } = this;
     const { leaseMs } = change;
     client.leaseMsMax = Math.max(client.leaseMsMax, leaseMs);
     return { client: client.id, leaseMs };
   }
 
+  /** The client whose leased key expired here and was not written or deleted since, if that is on record. */
+  abstract ownerOfLapsed(collection: string, key: Key): number | undefined;
   /** Removes what is due at this key. */
   abstract removeDue(collection: string, key: Key): void;
   /** Forgets a client that was silent for long. */

@@ -39,6 +39,8 @@ export interface Write {
   readonly isRepeated: boolean;
   /** The call waits for its turn for so long. Undefined: as long as it is heard. */
   readonly waitMs?: number | undefined;
+  /** The sender's wall clock, which decides whether the entries at the command's keys have reached their `expiresAt`. Since version 2. */
+  readonly wallMs?: number | undefined;
   readonly notes: readonly Note[];
   readonly operations: readonly Operation[];
 }
@@ -47,7 +49,7 @@ export interface Write {
 const DOUBTFUL_MAX = 64;
 
 /** Bits of one byte. */
-const FLAG = { repeated: 1, waits: 2 } as const;
+const FLAG = { repeated: 1, waits: 2, clock: 4 } as const;
 const NOTE = { key: 0, whole: 1, lease: 2 } as const;
 
 /** The types of operations that a build knows, by their codes. */
@@ -91,14 +93,15 @@ export class OperationTypes {
 export function writeCodec(types: OperationTypes): InlineCodec<Write> {
   return {
     name: "mosaik/collections/1",
-    write(writer, { client, call, settled, doubtful, first, isRepeated, waitMs = 0, notes, operations }) {
+    write(writer, { client, call, settled, doubtful, first, isRepeated, waitMs = 0, wallMs, notes, operations }) {
       writer
         .varint(client)
         .varint(call)
         .varint(call - settled)
         .varint(call - first)
-        .u8((isRepeated ? FLAG.repeated : 0) | (waitMs > 0 ? FLAG.waits : 0));
+        .u8((isRepeated ? FLAG.repeated : 0) | (waitMs > 0 ? FLAG.waits : 0) | (wallMs === undefined ? 0 : FLAG.clock));
       if (waitMs > 0) writer.varint(waitMs);
+      if (wallMs !== undefined) writer.varint(wallMs);
       writer.varint(doubtful.length);
       for (const earlier of doubtful) writer.varint(call - earlier);
       writer.varint(notes.length);
@@ -126,13 +129,14 @@ function readWrite(reader: ByteReader, types: OperationTypes): Write {
   const settled = call - reader.varint(call);
   const first = call - reader.varint(call);
   const flags = reader.u8();
-  if (flags > (FLAG.repeated | FLAG.waits)) throw new DecodeError("an unknown flag of a command");
+  if (flags > (FLAG.repeated | FLAG.waits | FLAG.clock)) throw new DecodeError("an unknown flag of a command");
   const isRepeated = (flags & FLAG.repeated) !== 0;
   const waitMs = (flags & FLAG.waits) === 0 ? undefined : reader.varint();
+  const wallMs = (flags & FLAG.clock) === 0 ? undefined : reader.varint();
   const doubtful = readList(reader, DOUBTFUL_MAX, 1, readDoubtful, call);
   const notes = readList(reader, LIMITS.transactionStepsMax, 3, readNote, undefined);
   const operations = readList(reader, LIMITS.transactionStepsMax, 3, readOperation, types);
-  return { client, call, settled, doubtful, first, isRepeated, waitMs, notes, operations };
+  return { client, call, settled, doubtful, first, isRepeated, waitMs, wallMs, notes, operations };
 }
 
 const NOTHING: readonly never[] = [];

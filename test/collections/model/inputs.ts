@@ -32,7 +32,13 @@ export const DEADLINE = { ...WAIT, timeoutMs: [5_000, "invalid"] };
 export const LEASED = { ...DEADLINE, lease: ["held", "released", "invalid"] };
 export const WRITE = { ...LEASED, ifPosition: ["current", 0, "stale", "invalid"] };
 export const SHORT_MS = 1_000;
-export const LIFETIME = { ttlMs: [SHORT_MS, 3_600_000, "invalid"], leaseMs: [60_000, "invalid"] };
+/** How far ahead of the call each `expiresAt` is. */
+export const AHEAD_MS: Readonly<Record<string, number>> = { soon: SHORT_MS, later: 3_600_000 };
+export const LIFETIME = {
+  ttlMs: [SHORT_MS, 3_600_000, "invalid"],
+  leaseMs: [60_000, "invalid"],
+  expiresAt: [...Object.keys(AHEAD_MS), "invalid"],
+};
 export const WATCH = { ...WAIT, initial: [true, false], where: [(one: Key) => one !== "a"] };
 
 function schemaOf(isValid: (input: unknown) => boolean, parse = (input: unknown) => input) {

@@ -1,6 +1,6 @@
 import { serialize } from "node:v8";
 import type { Key } from "../../../src/collections/index.ts";
-import { BAD_KEYS, KEY_SCHEMA, LARGE, SCHEMA } from "./inputs.ts";
+import { AHEAD_MS, BAD_KEYS, KEY_SCHEMA, LARGE, SCHEMA } from "./inputs.ts";
 
 /** The options of a call, together with those of the collection's definition. */
 export type Given = Readonly<Record<string, unknown>>;
@@ -57,8 +57,8 @@ export class Model {
 
   /** The lifetime that the options ask for. */
   get lifetime(): Lifetime | undefined {
-    const { ttlMs, leaseMs } = this.given;
-    const ms = (ttlMs ?? leaseMs) as number | undefined;
+    const { ttlMs, leaseMs, expiresAt } = this.given;
+    const ms = (ttlMs ?? leaseMs ?? AHEAD_MS[expiresAt as string]) as number | undefined;
     return ms === undefined ? undefined : { ms, isLeased: leaseMs !== undefined };
   }
 

@@ -4,7 +4,7 @@ import { inspect, isDeepStrictEqual } from "node:util";
 import * as collections from "../../../src/collections/index.ts";
 import { MosaikError, type Subscription } from "../../../src/env/index.ts";
 import { type LogLine, Nodes } from "../../groups/nodes.ts";
-import { CODEC, expand, LIFETIME, mutate, observe, SHORT_MS } from "./inputs.ts";
+import { AHEAD_MS, CODEC, expand, LIFETIME, mutate, observe, SHORT_MS } from "./inputs.ts";
 import type { Caller } from "./kind.ts";
 import { type Given, Model } from "./model.ts";
 import {
@@ -277,9 +277,11 @@ class Run {
   }
 
   #optionsOf(given: Given, signal?: AbortSignal): Record<string, unknown> {
+    const nowMs = this.nodes.world.env("sim").clock.wallMs();
+    const deadlines = Object.fromEntries(Object.entries(AHEAD_MS).map(([word, ms]) => [word, nowMs + ms]));
     return replaced(
       { ...(signal && { signal }), ...given },
-      { ...this.words, live: signal ?? new AbortController().signal },
+      { ...this.words, ...deadlines, live: signal ?? new AbortController().signal },
     );
   }
 }

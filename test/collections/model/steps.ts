@@ -44,7 +44,7 @@ export const TRANSACTION: ChoicesFor<collections.CollectionGroup["transaction"]>
 /** Plain JavaScript can pass any write the options of its siblings. */
 const choicesOf = (target: Target): Choices =>
   isWrite(target)
-    ? { ifPosition: ["stale"], ttlMs: [SHORT_MS], leaseMs: [60_000], ...methodOf(target).options }
+    ? { ifPosition: ["stale"], ttlMs: [SHORT_MS], leaseMs: [60_000], expiresAt: ["soon"], ...methodOf(target).options }
     : methodOf(target).options;
 const singlesOf = (choices: Choices): Given[] =>
   Object.entries(choices).flatMap(([name, values]) => values.map((one) => ({ [name]: one })));
