@@ -2,10 +2,10 @@ import type { Key } from "../keys.ts";
 import {
   assertKind,
   type CollectionsState,
+  LayeredStore,
   type Note,
   type Operation,
   type OperationTypes,
-  Overlay,
   type Store,
 } from "../state/index.ts";
 import { withRefusalErrors } from "./refusals.ts";
@@ -17,7 +17,7 @@ const NOTED_KEYS_MAX = 4_096;
  * What a transaction reads and writes, before the group knows of it. It lies on top of the applied state, which does not change meanwhile, since a
  * transaction runs in one turn.
  */
-export class TransactionDraft extends Overlay {
+export class TransactionDraft extends LayeredStore {
   readonly operations: Operation[] = [];
   /** False once the transaction's function has returned. */
   isOpen = true;

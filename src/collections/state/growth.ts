@@ -1,8 +1,8 @@
 import type { Key } from "../keys.ts";
 import { KIND } from "./collection.ts";
+import { LayeredStore } from "./layered-store.ts";
 import { addedBytesMax, collectionBytes } from "./memory.ts";
 import type { Operation } from "./operation.ts";
-import { Overlay } from "./overlay.ts";
 import type { Store } from "./store.ts";
 import type { OperationTypes } from "./write.ts";
 
@@ -32,9 +32,9 @@ function growthMax(types: OperationTypes, operations: readonly Operation[]): num
   return bytes;
 }
 
-/** Applies the operations to an overlay, because what each one adds depends on those before it. */
+/** Applies the operations to a layer over the state, because what each one adds depends on those before it. */
 function growthOnTrial(store: Store, types: OperationTypes, operations: readonly Operation[]): number {
-  const trial = new Overlay(store, store.client.id);
+  const trial = new LayeredStore(store, store.client.id);
   let ofLocks = 0;
   for (const operation of operations) {
     const type = types.of(operation);

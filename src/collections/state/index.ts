@@ -12,6 +12,7 @@ export { EXPIRED_KEYS_MAX, expire, forgetClient, isUpkeep, isUrgent, setBound, s
 export { textOfKey } from "./key-map.ts";
 export { KeyedCollection, type StoredEntry } from "./keyed.ts";
 export { type Add, type Clear, checkSum, type Delete, type Put, type Touch } from "./keyed-operations.ts";
+export { LayeredStore } from "./layered-store.ts";
 export { dueMsOf, expiresAtOf, LIFETIME_MS_MAX, type LifetimeChange } from "./lifetimes.ts";
 export { type Needs, SILENT_MS } from "./line.ts";
 export { ListCollection, type ListItem } from "./list.ts";
@@ -20,7 +21,6 @@ export type { Acquire, Release } from "./lock-operations.ts";
 export { type LockClaim, LockCollection, type SeenLock } from "./locks.ts";
 export { type CollectionsMachine, collectionsMachine, OPERATION_TYPES, OPERATIONS } from "./machine.ts";
 export { type Operation, operationType } from "./operation.ts";
-export { Overlay } from "./overlay.ts";
 export { OwnKeys } from "./own-keys.ts";
 export { type RankedItem, RankingCollection } from "./ranking.ts";
 export type { Rank, RankedAnswer, Rerank, TakeRanked, Unrank, UnrankRange } from "./ranking-operations.ts";

@@ -4,7 +4,7 @@ import type { Collection } from "./collection.ts";
 import { Store } from "./store.ts";
 
 /** Changes on top of a state, which must stay as it is meanwhile. `bytes` is what they add. Locks cannot be changed here. */
-export class Overlay extends Store {
+export class LayeredStore extends Store {
   readonly clients;
   readonly #base: Store;
   /** Collections that were emptied here. */
