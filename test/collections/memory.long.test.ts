@@ -8,9 +8,11 @@ import { UniqueId } from "../../src/identity/index.ts";
 import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
 
 setFlagsFromString("--expose-gc");
+// Otherwise unused code is collected during a measurement.
+setFlagsFromString("--no-flush-bytecode");
 const gc = runInNewContext("gc") as () => void;
 const ID = UniqueId.from("test");
-const COUNT = 4_000;
+const COUNT = 6_000;
 
 const put = (collection: string, key: unknown, more: object = {}) =>
   ({ code: 1, kind: KIND.map, collection, key, value: "\x01", ...more }) as Operation;
@@ -77,14 +79,19 @@ function filled(operationOf: (i: number) => Operation, count: number): Collectio
 }
 
 test("the memory that counts toward maxBytes is within a factor of 1.5 of the heap, for any shape of data", () => {
-  // The first state warms up the code. All stay reachable, so that none is collected while the next one is measured.
+  // The first state warms up the code. A state stays reachable until its shape has been measured.
   const states = [filled(SHAPES["one map"] as (i: number) => Operation, COUNT)];
-  const ratios = Object.entries(SHAPES).map(([shape, operationOf]) => {
+  const measure = (operationOf: (i: number) => Operation): number => {
     const before = heapBytes();
     const state = filled(operationOf, COUNT);
     states.push(state);
-    const heap = heapBytes() - before;
-    return { shape, ratio: heap / state.bytes };
+    return (heapBytes() - before) / state.bytes;
+  };
+  // Now and then the heap moves by some 400 KB for reasons of its own, so the median of three counts.
+  const ratios = Object.entries(SHAPES).map(([shape, operationOf]) => {
+    const [, ratio = 0] = [1, 2, 3].map(() => measure(operationOf)).sort((a, b) => a - b);
+    states.length = 0;
+    return { shape, ratio };
   });
   const wrong = ratios.filter(({ ratio }) => ratio > 1.5 || ratio < 1 / 1.5);
   ok(wrong.length === 0, JSON.stringify(wrong));
