@@ -8,7 +8,7 @@ const LOCKS = "locks";
 export const Guarded = defineMap<string, number>("guarded");
 
 const KEYS = ["till", "safe"];
-/** Several clients may hold this key. */
+/** Clients ask for this key with different `permits`. */
 const SHARED_KEY = "pool";
 /** Workers hold this key for seconds, so most faults hit a holder and several waiters. */
 const JOB_KEY = "job";
@@ -36,7 +36,7 @@ export class LockUsage implements Usage {
   async operate(client: Client): Promise<void> {
     const { random, home } = client;
     const key = random.pick([...KEYS, SHARED_KEY]);
-    const permits = key === SHARED_KEY ? 2 : 1;
+    const permits = key === SHARED_KEY ? random.pick([1, 2, 3, 3]) : 1;
     await this.withLock(client, { key, permits, waits: random.chance(1, 3) }, async (lease) => {
       for (let writes = random.between(1, 3); writes > 0; writes--) {
         await pause(home, random.between(HOLD_MS.from, HOLD_MS.to));
