@@ -12,6 +12,7 @@ export type CollectionsInvariantName =
   | "terms-grow"
   | "one-history"
   | "outcomes"
+  | "full-group"
   | "stocks"
   | "watched-changes"
   | "unexplained-failure";

@@ -103,9 +103,10 @@ export const OPERATOR_FAULTS = ["replacement", "crash-loop", "restart-all", "sur
  *
  * - `majority-restart`: all members but one restarted while that one was cut off, and the group worked again
  * - `flapping`: snapshots that were installed while a member's link went up and down
+ * - `full-group`: writes that filled the group until it rejected one
  * - `saturation`: writes that a member rejected because it had too many in flight
  */
-const APPLICATION_FAULTS = ["majority-restart", "flapping", "saturation"] as const;
+const APPLICATION_FAULTS = ["majority-restart", "flapping", "full-group", "saturation"] as const;
 
 /**
  * All kinds of faults. These are in none of the lists above:

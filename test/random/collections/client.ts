@@ -21,6 +21,8 @@ export interface CollectionsRunContext {
   isCalm: boolean;
   /** Programs end after their present operation. */
   isOver: boolean;
+  /** A client has started to fill the group, which explains `group-full`. */
+  mayBeFull: boolean;
 }
 
 /** The member of one process. */
@@ -134,7 +136,8 @@ export class Client {
     } catch (error) {
       const isUnknown = MosaikError.is(error) && (error.outcome === "unknown" || error.outcome === "applied");
       operations[isUnknown ? "unknown" : "notApplied"]++;
-      if (!isExpected(error) && (isCalm || !MosaikError.is(error, ...EXPLAINED))) {
+      const isFull = this.#context.mayBeFull && MosaikError.is(error, "group-full");
+      if (!isExpected(error) && (isCalm || !(isFull || MosaikError.is(error, ...EXPLAINED)))) {
         const when = isCalm ? "although all is well" : "which no fault explains";
         throw new RunViolation("unexplained-failure", `${what} on ${node.name}: ${error}, ${when}`, error);
       }

@@ -3,6 +3,7 @@ import type { FaultKind } from "../../../src/sim/fault-counter.ts";
 import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { NetworkFault } from "../../../src/sim/network-faults.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
+import { GROUP_EPISODES } from "../nodes/episodes.ts";
 import { comes, operate, seize } from "../nodes/operators.ts";
 import type { Episode, GroupEpisodeContext } from "../nodes/scene.ts";
 import { type Client, type CollectionsRunContext, isAlive, pause } from "./client.ts";
@@ -119,6 +120,54 @@ const flapping: CollectionsEpisode = async (scene) => {
   scene.release(node);
 };
 
+const Ballast = defineMap<number, string>("ballast");
+const BALLAST_SIZES = [32_768, 4_096, 512, 1];
+const TOUCHES = 8;
+
+/** A client fills the group up to `maxBytes`, and gives entries a TTL. A member restarts or is replaced while the group is full. */
+const fullGroup: CollectionsEpisode = async (scene) => {
+  const { simulation, random, context } = scene;
+  const node = scene.anybodyOnline();
+  if (node === undefined) return;
+  context.mayBeFull = true;
+  await scene.runOn(node, async (client) => {
+    const ballast = client.group.collection(Ballast);
+    let key = 0;
+    for (const size of BALLAST_SIZES) {
+      for (;;) {
+        const written = await client.call("set", (options) => ballast.set(key, "x".repeat(size), options));
+        if (written.type === "ok") key++;
+        else if (MosaikError.is(written.error, "group-full")) break;
+        else return;
+      }
+      simulation.faults.count("full-group");
+    }
+    for (let touched = 0; touched < Math.min(key, TOUCHES); touched++) {
+      const result = await client.call("touch", (options) => ballast.touch(touched, { ...options, ttlMs: 3_600_000 }));
+      if (result.type !== "ok" && MosaikError.is(result.error, "group-full"))
+        throw new RunViolation("full-group", `touch failed on ${node.name}: ${result.error}`);
+    }
+  });
+  await GROUP_EPISODES[random.pick(["crash", "lost-store"] as const)]?.(scene);
+  await simulation.sleep(random.between(100, 1_000));
+  await emptyBallast(scene);
+};
+
+async function emptyBallast(scene: CollectionsEpisodeContext): Promise<void> {
+  let isEmpty = false;
+  while (!isEmpty) {
+    await scene.simulation.sleep(100);
+    const node = scene.anybodyOnline();
+    if (node === undefined) continue;
+    await scene.runOn(node, async (client) => {
+      const cleared = await client.call("clear", (options) => client.group.collection(Ballast).clear(options));
+      if (cleared.type !== "ok" && MosaikError.is(cleared.error, "group-full"))
+        throw new RunViolation("full-group", `clear failed on ${node.name}: ${cleared.error}`);
+      isEmpty = cleared.type === "ok";
+    });
+  }
+}
+
 /** More concurrent writes than a member may have in flight. */
 const WRITERS = 4_120;
 /** A slow link keeps the member saturated with few writes per second, which keeps the run cheap. */
@@ -163,4 +212,5 @@ export const saturation: CollectionsEpisode = async (scene) => {
 export const COLLECTIONS_EPISODES: Readonly<Partial<Record<FaultKind, CollectionsEpisode>>> = {
   "majority-restart": majorityRestart,
   flapping,
+  "full-group": fullGroup,
 };

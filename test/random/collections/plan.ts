@@ -18,6 +18,8 @@ export interface CollectionsPlan {
   readonly faults: readonly FaultKind[];
   /** After the other faults, one member writes more than the group can take. */
   readonly hasSaturation: boolean;
+  /** Undefined: the default, which no run reaches. */
+  readonly maxBytes: number | undefined;
 }
 
 export const FAULTS: readonly FaultKind[] = [
@@ -40,8 +42,10 @@ export const FAULTS: readonly FaultKind[] = [
   "restart-all",
 ];
 /** These last long or cost much, so a run has at most one, in place of two other faults. */
-export const LONG_FAULTS: readonly FaultKind[] = ["majority-restart", "flapping"];
+export const LONG_FAULTS: readonly FaultKind[] = ["majority-restart", "flapping", "full-group"];
 const FAULTS_OF_A_RUN = 6;
+/** Holds all that the clients write in a run that is not busy. */
+const SMALL_MAX_BYTES = 384 * 1_024;
 /** The number of things that clients can do. */
 export const USAGES = 10;
 
@@ -68,5 +72,6 @@ export function drawCollectionsPlan(random: SeededRandom): CollectionsPlan {
     onlyUsage: isBusy ? random.below(USAGES) : undefined,
     faults,
     hasSaturation: random.chance(1, 16),
+    maxBytes: faults.includes("full-group") ? SMALL_MAX_BYTES : undefined,
   };
 }

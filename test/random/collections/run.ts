@@ -46,7 +46,6 @@ const HALF_OPEN_MS = LIMITS.keepAliveTimeoutMs + LIMITS.keepAliveIntervalMs;
 /** Due entries must be gone, and readers must have caught up, within this time. */
 const SETTLE_MS = 10_000;
 const COMPARE_EVERY_MS = 4_000;
-const MACHINE = collectionsMachine();
 
 export interface CollectionsRunOptions {
   readonly keepTrace?: boolean;
@@ -102,6 +101,7 @@ class CollectionsRun {
       operations: { ok: 0, notApplied: 0, unknown: 0 },
       isCalm: false,
       isOver: false,
+      mayBeFull: false,
     };
     this.#terms = new Terms(this.context);
     simulation.onEvent = () => this.#locks.holders.check();
@@ -148,7 +148,11 @@ class CollectionsRun {
   }
 
   #join(node: SimulatedNode): Home {
-    node.join(WORKLOAD_GROUP, { ...this.#options, machine: MACHINE });
+    const { maxBytes } = this.#plan;
+    // The first handle decides the member's machine, which enforces `maxBytes` when it loads a snapshot.
+    const machine = () =>
+      collectionsMachine(undefined, maxBytes === undefined ? undefined : { peer: node.peerId, bytesMax: maxBytes });
+    node.join(WORKLOAD_GROUP, { ...this.#options, machine });
     this.#noteStore(node);
     return this.#open(node);
   }
@@ -164,7 +168,7 @@ class CollectionsRun {
 
   /** Opens the group as programs do. The simulator has a handle of its own. */
   #open(node: SimulatedNode): Home {
-    const group = node.network.collections.join(WORKLOAD_GROUP, this.#options);
+    const group = node.network.collections.join(WORKLOAD_GROUP, { ...this.#options, maxBytes: this.#plan.maxBytes });
     const home = { node, life: node.machine.life, group };
     this.#homes.set(node, home);
     const { waits, simulation } = this.context;
