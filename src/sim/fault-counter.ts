@@ -105,8 +105,19 @@ export const OPERATOR_FAULTS = ["replacement", "crash-loop", "restart-all", "sur
  * - `flapping`: snapshots that were installed while a member's link went up and down
  * - `full-group`: writes that filled the group until it rejected one
  * - `saturation`: writes that a member rejected because it had too many in flight
+ * - `simultaneous-join`: groups that formed after all members had joined before any was online
+ * - `restore`, `recover`, `memory-restart`: new histories that served writes and locks
  */
-const APPLICATION_FAULTS = ["majority-restart", "flapping", "full-group", "saturation"] as const;
+const APPLICATION_FAULTS = [
+  "majority-restart",
+  "flapping",
+  "full-group",
+  "saturation",
+  "simultaneous-join",
+  "restore",
+  "recover",
+  "memory-restart",
+] as const;
 
 /**
  * All kinds of faults. These are in none of the lists above:

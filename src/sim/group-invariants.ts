@@ -341,7 +341,9 @@ export class GroupInvariants implements GroupMonitor {
   onRecover(former: MonitorSource, later: MonitorSource, log: { base: Index; entries: readonly Entry[] }): void {
     const [from, to] = [former.incarnation as IncarnationId, later.incarnation as IncarnationId];
     const applied = [...(this.#applied.get(from) ?? []).slice(0, log.base), ...log.entries];
-    const history = applied.map(factOf);
+    // No member applies the first entry of a restored incarnation, so only the observer knows its whole log.
+    const compacted = Array.from({ length: log.base }, (_, at) => this.#observers.get(from)?.committedAt(at + 1));
+    const history = [...compacted.filter((fact) => fact !== undefined), ...log.entries.map(factOf)];
     const last = history.pop();
     if (last !== undefined) history.push({ ...last, voters: [later.member] });
     this.#observers.set(to, new RaftInvariants(history));

@@ -5,6 +5,7 @@ import type { Story } from "../stories/story.ts";
 import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";
 import { runGossip } from "./gossip/index.ts";
+import { runHistories } from "./histories/index.ts";
 import type { RunStyle } from "./nodes/plan.ts";
 import { runNodes } from "./nodes/run.ts";
 import { runCore } from "./raft/index.ts";
@@ -24,8 +25,8 @@ export interface SeedReport extends RunReport {
 export type SeedRunner = (seed: number, keepTrace: boolean) => Promise<SeedReport>;
 
 /**
- * Runs one seed in four parts. The first two are core runs, of Raft and of gossip, where messages are lost, doubled and reordered. The third is a
- * node run, where whole nodes talk over byte streams. The last is a run of collections, on whole nodes as well.
+ * Runs one seed in five parts. The first two are core runs, of Raft and of gossip, where messages are lost, doubled and reordered. The third is a
+ * node run, where whole nodes talk over byte streams. The last two are a collections run and a history run, on whole nodes as well.
  *
  * The faults and operations of the report are those of the node run. The trace is that of all parts, one after the other.
  */
@@ -38,15 +39,16 @@ export const runSeed: SeedRunner = async (seed, keepTrace) => {
   const onTrace = (text: string): void => void hash.update(text);
   const nodes = await runNodes(seed, { keepTrace, onTrace });
   const collections = nodes.verdict === "ok" ? await runCollections(seed, { keepTrace, onTrace }) : undefined;
-  const { verdict, invariant, reason } = collections ?? nodes;
+  const histories = collections?.verdict === "ok" ? await runHistories(seed, { keepTrace, onTrace }) : undefined;
+  const { verdict, invariant, reason } = histories ?? collections ?? nodes;
   return {
     ...nodes,
     verdict,
     invariant,
     reason,
-    events: raft.events + gossip.events + nodes.events + (collections?.events ?? 0),
+    events: raft.events + gossip.events + nodes.events + (collections?.events ?? 0) + (histories?.events ?? 0),
     traceHash: hash.digest("hex"),
-    trace: [...raft.trace, ...gossip.trace, ...nodes.trace, ...(collections?.trace ?? [])],
+    trace: [...raft.trace, ...gossip.trace, ...nodes.trace, ...(collections?.trace ?? []), ...(histories?.trace ?? [])],
     core: { ...raft.core, gossip: gossip.core },
   };
 };
@@ -60,6 +62,10 @@ export const runSeedGossip: SeedRunner = async (seed, keepTrace) => {
 
 export const runSeedCollections: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runCollections(seed, { keepTrace })), core: undefined };
+};
+
+export const runSeedHistories: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runHistories(seed, { keepTrace })), core: undefined };
 };
 
 /** Runs streams alone. They are not a part of `runSeed`. */
