@@ -3,7 +3,7 @@ import type { Schema } from "../wire/index.ts";
 import { type EntryChange, EntryChanges, type GapMark } from "./entry-changes.ts";
 import { type Key, parseKey } from "./keys.ts";
 import type { Access, Request } from "./member/access.ts";
-import { conditionFailed, withRefusalErrors } from "./member/refusals.ts";
+import { conditionFailed } from "./member/refusals.ts";
 import {
   type LeaseOptions,
   type Lifetime,
@@ -14,7 +14,6 @@ import {
 } from "./options.ts";
 import { sendMany } from "./send-many.ts";
 import {
-  checkSum,
   expiresAtOf,
   type KeyedCollection,
   KIND,
@@ -40,6 +39,7 @@ import {
   leaseNotesOf,
   type Method,
   OR_FALSE,
+  requestOf,
   write,
   writeComputed,
 } from "./writes.ts";
@@ -135,36 +135,36 @@ export class Entries<K extends Key, V, In> {
 
   /** @throws `bad-option` if the program encodes the numbers itself, since the group could not add to them */
   add(key: K, by: number, options: WriteOptions & Lifetime): Written<number> {
-    if (this.#parts.values.hasSchema) return this.#addValidated(key, by, options);
-    return write(this.#access, METHOD.increment, options, () => ({
-      operation: this.#operation(4, {
-        by: this.#addend(by),
-        key: this.#checked(key),
-        lifetime: lifetimeOf(options),
-      }),
+    const build = () => ({
+      operation: this.#operation(4, { by: this.#addend(by), key: this.#checked(key), lifetime: lifetimeOf(options) }),
       resultOf: asNumber,
       otherwise: OR_NAN,
-    }));
+    });
+    if (!this.#parts.values.hasSchema) return write(this.#access, METHOD.increment, options, build);
+    let request: Request<number> | undefined;
+    return this.#access.write(() => {
+      request ??= requestOf(this.#access, METHOD.increment, options, build);
+      return this.#refusedSum(request) ?? request;
+    }, options ?? {});
   }
 
-  /** Only this process has the schema, so it computes the sum itself, as `update` does. */
-  #addValidated(key: K, by: number, options: WriteOptions & Lifetime): Written<number> {
-    const { name, values } = this.#parts;
-    return writeComputed(this.#access, METHOD.increment, options, () => {
-      this.#addend(by);
-      const [checked, lifetime] = [this.#checked(key), lifetimeOf(options)];
-      const compute = this.#computed(checked, options, (entry, notes): Request<number> => {
-        try {
-          const sum = withRefusalErrors(name, () => checkSum(entry?.value, by));
-          const operation = this.#put(checked, sum as In, entry === undefined ? lifetime : "kept");
-          return { operations: [operation], notes, resultOf: () => values.decode(operation.value) as number };
-        } catch (error) {
-          return failing(notes, error);
-        }
-      });
-      // `increment` may be called before this member is online. The key then counts as absent, and a conflict corrects that.
-      return () => ({ ...compute(this.#access.isReady ? this.#stored(checked) : undefined), otherwise: OR_NAN });
-    });
+  /**
+   * The group adds, which keeps the order of calls, but only this process has the schema. So it validates the sum that its replica predicts.
+   *
+   * @returns a request that fails if the schema rejects that sum. The replica may be stale, so the group first confirms the entry
+   */
+  #refusedSum({ operations, notes = [] }: Request<number>): Request<number> | undefined {
+    const { collection, key, by } = operations[0] as Operation & { readonly key: Key; readonly by: number };
+    const found = this.#access.peek(collection);
+    if (found !== undefined && found.kind !== this.#parts.kind) return undefined;
+    const entry = (found as KeyedCollection | undefined)?.entries.get(key);
+    const position = entry?.position ?? 0;
+    // The group decides on an `ifPosition` that this replica does not meet.
+    if (notes.some((note) => note.type === "key" && note.position !== position)) return undefined;
+    const failure = this.#parts.values.checkSum(entry && this.#isLive(entry) ? entry.value : undefined, by);
+    if (failure === undefined || this.#access.isWriting(collection, key)) return undefined;
+    const refused = failing([...notes, { type: "key", collection, key, position }], failure.error);
+    return { ...refused, isComputed: true, otherwise: OR_NAN, orderedAt: { collection, key } };
   }
 
   update<R extends In | undefined>(
@@ -191,16 +191,14 @@ export class Entries<K extends Key, V, In> {
   #computed<R>(
     key: Key,
     options: WriteOptions,
-    requestOf: (entry: StoredEntry | undefined, notes: readonly Note[]) => Request<R>,
+    build: (entry: StoredEntry | undefined, notes: readonly Note[]) => Request<R>,
   ): (entry: StoredEntry | undefined) => Request<R> {
     const { name: collection } = this.#parts;
     const [ifPosition, leases] = [ifPositionOf(options), leaseNotesOf(this.#access, options)];
     return (entry) => {
       const position = entry?.position ?? 0;
       const notes: Note[] = [...leases, { type: "key", collection, key, position }];
-      return (ifPosition ?? position) === position
-        ? requestOf(entry, notes)
-        : failing(notes, conditionFailed(collection));
+      return (ifPosition ?? position) === position ? build(entry, notes) : failing(notes, conditionFailed(collection));
     };
   }
 

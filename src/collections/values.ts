@@ -66,6 +66,29 @@ export class Values<V, In> {
     return encodeMessagePackText(checked, 2, "value");
   }
 
+  /**
+   * Validates the sum of an increment. A sum is a stored value and a schema describes inputs, so the schema counts only if the two are the same: it
+   * accepts the current number unchanged, and does not transform 1, which exposes a scale that 0 would hide.
+   *
+   * @param stored - undefined counts as 0
+   */
+  checkSum(stored: string | undefined, by: number): { readonly error: unknown } | undefined {
+    const now = stored === undefined ? 0 : this.decode(stored);
+    if (typeof now !== "number" || !(Math.abs(now + by) <= Number.MAX_SAFE_INTEGER)) return undefined;
+    const sum = this.#parse(now + by);
+    if (!("error" in sum)) return undefined;
+    const [current, one] = [this.#parse(now), this.#parse(1)];
+    return "value" in current && current.value === now && ("error" in one || one.value === 1) ? sum : undefined;
+  }
+
+  #parse(value: number): { readonly value: unknown } | { readonly error: unknown } {
+    try {
+      return { value: this.#schema ? parseWithSchema(this.#schema, value, `a value of \`${this.#name}\``) : value };
+    } catch (error) {
+      return { error };
+    }
+  }
+
   /** A copy, which belongs to the caller. */
   decode(text: string): V {
     if (this.#codec !== undefined) return this.#codec.decode(bytesOf(text));

@@ -67,12 +67,14 @@ export interface Step<R> extends Pick<Request<R>, "resultOf" | "otherwise" | "va
 
 /** Writes one operation. `build` runs once, so a retry never reads the caller's objects again. */
 export function write<R>(access: Access, method: Method, options: WriteOptions, build: () => Step<R>): Written<R> {
-  return access.write(() => {
-    checkOptions(access, method, options);
-    const { operation, resultOf, otherwise, values, isTake } = build();
-    const notes = notesOf(access, options, operation.collection, operation.key);
-    return { operations: [operation], notes, resultOf, otherwise, values, isTake };
-  }, options ?? {});
+  return access.write(() => requestOf(access, method, options, build), options ?? {});
+}
+
+export function requestOf<R>(access: Access, method: Method, options: WriteOptions, build: () => Step<R>): Request<R> {
+  checkOptions(access, method, options);
+  const { operation, resultOf, otherwise, values, isTake } = build();
+  const notes = notesOf(access, options, operation.collection, operation.key);
+  return { operations: [operation], notes, resultOf, otherwise, values, isTake };
 }
 
 /** Writes what `compute` derives from the state. `prepare` runs once, and the function that it returns runs for each attempt. */

@@ -18,6 +18,8 @@ export interface Request<R> {
   readonly isComputed?: boolean;
   /** The call fails with this error. The replica may be stale, so the group first confirms the notes that led to it. */
   readonly failure?: { readonly error: unknown };
+  /** The `failure` is final once this process writes this key again, because a retry would apply after that later write. */
+  readonly orderedAt?: { readonly collection: string; readonly key: Key };
   /** It removes items that only its answer holds afterwards. */
   readonly isTake?: boolean | undefined;
   /** The caller's values. An error gives them back if the group refuses them. Default: none. */
@@ -44,6 +46,10 @@ export interface Access {
    * @throws `not-ready`; `definition-conflict` if the collection is of another kind
    */
   read(name: string, kind: Kind, key?: Key): Collection | undefined;
+  /** The collection as it is now, without making a transaction depend on it. Undefined also before this member was online. */
+  peek(name: string): Collection | undefined;
+  /** Whether a call of this process that writes this key has no result yet. Always false in a transaction. */
+  isWriting(name: string, key: Key): boolean;
   /** Finds out whether the collection is of another kind. @throws as `read` */
   checkKind(name: string, kind: Kind): void;
   /** Refuses a call that takes several commands, if it is made in a transaction. */

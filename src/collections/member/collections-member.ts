@@ -218,6 +218,8 @@ export class CollectionsMember {
       get isReady() {
         return member.isReady;
       },
+      peek: (name) => (this.isReady ? this.applied.find(name) : undefined),
+      isWriting: (name, key) => this.#sender.open.isWriting(name, key),
       checkKind: (name, kind) => assertKind((this.#draft ?? this.applied).find(name), kind),
       assertAlone: (method) => this.assertAlone(method),
       allowUnhandled: (call, wait) => allowUnhandledIn(this.#o.group, call, wait),

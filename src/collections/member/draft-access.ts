@@ -28,6 +28,8 @@ export class DraftAccess implements Access {
   allowUnhandled: Access["allowUnhandled"] = (call, wait) => this.#access.allowUnhandled(call, wait);
   logIgnored: Access["logIgnored"] = (method, option) => this.#access.logIgnored(method, option);
   read: Access["read"] = (name, kind, key) => this.#access.read(name, kind, key);
+  peek: Access["peek"] = (name) => this.#draft.find(name);
+  isWriting: Access["isWriting"] = () => false;
   leftMs: Access["leftMs"] = (lifetime) => this.#access.leftMs(lifetime);
 
   write<R>(request: () => Request<R>): Promise<Positioned<R>> {

@@ -12,6 +12,7 @@ import {
 } from "../state/index.ts";
 import type { Request } from "./access.ts";
 import { LateAnswers, type LateCall } from "./late-answers.ts";
+import { OpenWrites } from "./open-writes.ts";
 import { conditionFailed, type Refused, refusalError } from "./refusals.ts";
 import { Turns } from "./turns.ts";
 
@@ -62,6 +63,7 @@ const NEVER: Note = { type: "lease", collection: "", key: 0, position: 0, number
 export class Sender {
   /** The number by which the group knows this process. */
   readonly client: number;
+  readonly open = new OpenWrites();
   readonly #o: SenderOptions;
   readonly #mayStayUnhandled: ReturnType<typeof mayStayUnhandledIn>;
   #calls = 0;
@@ -92,35 +94,45 @@ export class Sender {
     const waitMs = callMs * WAIT_PART;
     const waitEndUs = nowUs + waitMs * 1_000;
     let first = 0;
+    let built: Request<R> | undefined;
     try {
       const now = request();
+      built = now;
       if (now.operations.length === 0 && (now.notes ?? NO_NOTES).length === 0) {
         return Promise.resolve({ position: this.#o.group.position, result: now.resultOf(true) });
       }
       if (now.isTake === true) this.#late.assertRoom();
-      // Numbered only now, because `request` may have written something itself, and calls must be sent in order.
+      const isHeld = this.#turns.admit(now, callMs > 0);
+      // Numbered only now, because `request` and `admit` may have sent something, and calls must be sent in order.
       first = ++this.#calls;
+      this.open.add(now);
       const goOn = (failed?: { readonly error: unknown }): Promise<Positioned<R>> =>
-        this.#goOn({ first, request, beganUs: nowUs, endUs, waitEndUs, signal }, now, failed).catch(
+        this.#goOn({ first, request, beganUs: nowUs, endUs, waitEndUs, signal }, now, failed).then(
+          (written) => {
+            this.open.delete(now);
+            return written;
+          },
           (cause: unknown) => {
+            this.open.delete(now);
             // A program may not await the call. Node ends a process for a rejection that nobody handles.
             if (this.#mayStayUnhandled(cause, signal)) outcome.catch(ignore);
             throw cause;
           },
         );
-      const outcome: Promise<Positioned<R>> =
-        this.#turns.holds(now) && callMs > 0
-          ? goOn()
-          : this.#o.group.execute(this.#command(now, first, first, false, waitMs), { signal, timeoutMs: callMs }).then(
-              ({ position, result }) => {
-                this.#settle(first);
-                return { position, result: now.resultOf(result) };
-              },
-              (error: unknown) => goOn({ error }),
-            );
+      const outcome: Promise<Positioned<R>> = isHeld
+        ? goOn()
+        : this.#o.group.execute(this.#command(now, first, first, false, waitMs), { signal, timeoutMs: callMs }).then(
+            ({ position, result }) => {
+              this.#settle(first);
+              this.open.delete(now);
+              return { position, result: now.resultOf(result) };
+            },
+            (error: unknown) => goOn({ error }),
+          );
       return outcome;
     } catch (error) {
       if (first > 0) this.#settle(first);
+      if (built !== undefined) this.open.delete(built);
       const outcome = Promise.reject(error);
       if (this.#mayStayUnhandled(error, signal)) outcome.catch(ignore);
       return outcome;
@@ -193,7 +205,9 @@ export class Sender {
     );
     let conflicts = 0;
     const again = async (): Promise<WriteOutcome> => {
-      if (attempt.isComputed === true) attempt = request();
+      // Without its notes the failure is final. The command still frees the call's place in the line.
+      if (attempt.failure !== undefined && this.open.isOvertaken(now)) attempt = { ...now, notes: NO_NOTES };
+      else if (attempt.isComputed === true) attempt = request();
       beganUs = this.#nowUs;
       return this.#send(attempt, first, conflicts > 0, this.#left(endUs, signal), (waitEndUs - beganUs) / 1_000);
     };

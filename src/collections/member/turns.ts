@@ -71,12 +71,41 @@ export class Turns {
     this.#o = options;
   }
 
-  /** Whether a new write has to wait here behind earlier ones. */
-  holds(request: Queued): boolean {
-    if (this.#size === 0 || this.#size >= LIMITS.linePlacesMax || request.isComputed === true) return false;
-    if (request.operations.every((operation) => OPERATION_TYPES.of(operation).isDuty === true)) return false;
-    const last = this.#lanes.get(laneOf(request).id)?.waiters.at(-1);
-    return last !== undefined && last.request.isComputed !== true;
+  /**
+   * Admits a new call, and first sends the held writes that it could overtake. They take their places in the line ahead of it.
+   *
+   * @returns whether the call has to wait here behind earlier writes
+   * @throws `overloaded` if more writes would wait than can be sent at once
+   */
+  admit(request: Queued, mayWait: boolean): boolean {
+    if (this.#size === 0) return false;
+    const { operations } = request;
+    if (operations.length > 0 && operations.every((one) => OPERATION_TYPES.of(one).isDuty === true)) return false;
+    // A lane keeps the order of one key, so it cannot hold a request that needs several.
+    const mayBeHeld = mayWait && request.isComputed !== true && operations.length === 1;
+    const own = mayBeHeld ? this.#lanes.get(laneOf(request).id) : undefined;
+    const last = own?.waiters.at(-1);
+    const isHeld = last !== undefined && last.request.isComputed !== true;
+    if (isHeld && this.#size >= LIMITS.windowEntriesMax) throw tooManyWaiting(request);
+    for (const lane of this.#lanesAround(request)) if (!isHeld || lane !== own) sendHeld(lane);
+    return isHeld;
+  }
+
+  /** The lanes of the keys that a request reads or writes. */
+  *#lanesAround({ operations, notes = [] }: Queued): Generator<Lane> {
+    const wholes = new Set<string>();
+    const needs = [
+      ...operations.map((one) => [one.collection, OPERATION_TYPES.of(one).keyOf(one)] as const),
+      ...notes.map((note) => [note.collection, note.type === "whole" ? undefined : note.key] as const),
+    ];
+    for (const [collection, key] of needs) {
+      if (key === undefined) wholes.add(collection);
+      else {
+        const lanes = [this.#lanes.get(idOf(collection, key)), this.#lanes.get(idOf(collection, undefined))];
+        yield* lanes.filter((lane) => lane !== undefined);
+      }
+    }
+    if (wholes.size > 0) for (const lane of this.#lanes.values()) if (wholes.has(lane.collection)) yield lane;
   }
 
   /**
@@ -185,8 +214,7 @@ export class Turns {
     lane.hold ??= { position, endUs: nowUs + STAY_MS * 1_000 };
     const needs: Needs = new Map([[collection, key === undefined ? "all" : new Set([key])]]);
     if (nowUs < lane.hold.endUs && line.isNeeded(needs, lane.hold.position)) return;
-    lane.hold = undefined;
-    for (const waiter of waiters.splice(at)) waiter.go();
+    sendHeld(lane);
   }
 
   #advance({ collection, key, waiters }: Lane, { line }: CollectionsState): void {
@@ -240,7 +268,22 @@ function laneOf({
   const collection = (operation ?? note)?.collection ?? "";
   const noted = note?.type === "key" ? note.key : undefined;
   const key = operation === undefined ? noted : OPERATION_TYPES.of(operation).keyOf(operation);
-  return { id: `${collection.length}/${collection}${key === undefined ? "" : `/${textOfKey(key)}`}`, collection, key };
+  return { id: idOf(collection, key), collection, key };
+}
+
+function idOf(collection: string, key: Key | undefined): string {
+  return `${collection.length}/${collection}${key === undefined ? "" : `/${textOfKey(key)}`}`;
+}
+
+function sendHeld(lane: Lane): void {
+  const { waiters } = lane;
+  lane.hold = undefined;
+  for (const waiter of waiters.splice(waiters.findLastIndex(({ isHeld }) => !isHeld) + 1)) waiter.go();
+}
+
+function tooManyWaiting({ values = [] }: Queued): Error {
+  const text = `${LIMITS.windowEntriesMax} writes of this process already wait for busy keys, so the call had no effect: await earlier writes first`;
+  return mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: values } });
 }
 
 function noTimeLeft({ values = [] }: Queued): Error {

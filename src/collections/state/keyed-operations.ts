@@ -166,7 +166,7 @@ export const KEYED_OPERATIONS = [put, remove, clear, add, touch];
 const NUMBER = " ".repeat(9);
 
 /** The sum of an increment. @param value - the encoded number; undefined counts as 0 @throws Rejection */
-export function checkSum(value: string | undefined, by: number): number {
+function checkSum(value: string | undefined, by: number): number {
   const sum = (value === undefined ? 0 : (numberIn(value) ?? refuse("not-a-number"))) + by;
   if (!(Math.abs(sum) <= Number.MAX_SAFE_INTEGER)) refuse("out-of-range", String(sum));
   return sum;
