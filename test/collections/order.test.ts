@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { type CollectionGroup, defineMap, type ReplicatedMap } from "../../src/collections/index.ts";
 import { localCollections } from "../../src/testing/index.ts";
 import { scenario } from "../groups/nodes.ts";
-import { three } from "./members.ts";
+import { three, withoutAnswers } from "./members.ts";
 
 type Counts = ReplicatedMap<string, number>;
 
@@ -66,3 +66,31 @@ test("`increment` stores the plain sum if the schema transforms its input", asyn
   const parsed = shop.collection(withSchema("parsed", (text) => (typeof text === "string" ? Number(text) : undefined)));
   equal((await parsed.increment("a")).result, 1);
 });
+
+scenario(
+  "a leased key that lapsed returns with its last value, even if the owner never saw that write",
+  async (nodes) => {
+    const groups = await three(nodes);
+    const Workers = defineMap<string, string>("workers");
+    const options = { leaseMs: 5_000, timeoutMs: 60_000 };
+    const owner = groups.find((group) => !group.isLeader) as CollectionGroup;
+    const workers = owner.collection(Workers);
+    await workers.setMany(Object.entries({ set: "old", updated: "old" }), options);
+    const { name, other, calls } = await withoutAnswers(nodes, groups, () => [
+      workers.set("set", "new", options),
+      workers.set("added", "new", options),
+      workers.update("updated", () => "new", { timeoutMs: 60_000 }),
+    ]);
+    equal(other.collection(Workers).size, 0);
+    // Only a snapshot that was taken after the lapse hides the writes from the owner.
+    nodes.cut(
+      [name],
+      ["ada", "bob", "cyd"].filter((one) => one !== name),
+    );
+    for (let at = 0; at < 80; at++) await other.collection(Stock).set("x", at);
+    nodes.heal();
+    await Promise.all(calls);
+    await nodes.sleep(5_000);
+    deepEqual(Object.fromEntries(other.collection(Workers)), { set: "new", added: "new", updated: "new" });
+  },
+);

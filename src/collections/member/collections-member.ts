@@ -378,7 +378,7 @@ export class CollectionsMember {
     this.#state = state;
     this.#incarnation = this.#o.member.incarnation;
     if (former !== undefined) former.changes = undefined;
-    this.leases.replace(former, state, isSameHistory);
+    this.leases.replace(former, state, isSameHistory, this.#sender.leasedPuts);
     if (!this.#isWatched) return;
     state.changes = [];
     this.#watches.replace(former, state);

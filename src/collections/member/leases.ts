@@ -9,6 +9,7 @@ import {
   LockCollection,
   type Operation,
   OwnKeys,
+  type Unanswered,
   type WriteAnswer,
 } from "../state/index.ts";
 import { Claim, HeldLease, type LockRequest } from "./claim.ts";
@@ -139,8 +140,13 @@ export class Leases {
   }
 
   /** Learns from a state that replaced another one. @param isSameHistory - false if the group has started again since `former` */
-  replace(former: CollectionsState | undefined, state: CollectionsState, isSameHistory: boolean): void {
-    state.ownKeys = OwnKeys.of(state, this.#o.client, former, isSameHistory);
+  replace(
+    former: CollectionsState | undefined,
+    state: CollectionsState,
+    isSameHistory: boolean,
+    unanswered: Unanswered = [],
+  ): void {
+    state.ownKeys = OwnKeys.of(state, this.#o.client, former, isSameHistory, unanswered);
     for (const claim of [...this.#claims.values()]) {
       const found = this.#found(claim, state);
       if (found !== undefined || claim.isKnown) this.#update(claim, found);

@@ -4,8 +4,10 @@ import {
   type CallOutcome,
   type CollectionsMachine,
   type CollectionsState,
+  mayBeLeased,
   type Note,
   type Operation,
+  type Put,
   SILENT_MS,
   type Write,
   type WriteAnswer,
@@ -64,6 +66,8 @@ export class Sender {
   /** The number by which the group knows this process. */
   readonly client: number;
   readonly open = new OpenWrites();
+  /** The puts with a lease of the calls that are not settled. */
+  readonly leasedPuts = new Map<number, readonly Put[]>();
   readonly #o: SenderOptions;
   readonly #mayStayUnhandled: ReturnType<typeof mayStayUnhandledIn>;
   #calls = 0;
@@ -263,6 +267,7 @@ export class Sender {
     isRepeated: boolean,
     waitMs: number,
   ): Write {
+    if (operations.some(mayBeLeased)) this.leasedPuts.set(call, operations.filter(mayBeLeased));
     return {
       client: this.client,
       call,
@@ -279,6 +284,7 @@ export class Sender {
 
   /** Calls end nearly in order. */
   #settle(call: number): void {
+    if (this.leasedPuts.size > 0) this.leasedPuts.delete(call);
     if (call !== this.#settled + 1) {
       this.#settledEarly.add(call);
       return;

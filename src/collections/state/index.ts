@@ -21,7 +21,7 @@ export type { Acquire, Release } from "./lock-operations.ts";
 export { type LockClaim, LockCollection, type SeenLock } from "./locks.ts";
 export { type CollectionsMachine, collectionsMachine, OPERATION_TYPES, OPERATIONS } from "./machine.ts";
 export { type Operation, operationType } from "./operation.ts";
-export { OwnKeys } from "./own-keys.ts";
+export { mayBeLeased, OwnKeys, type Unanswered } from "./own-keys.ts";
 export { type RankedItem, RankingCollection } from "./ranking.ts";
 export type { Rank, RankedAnswer, Rerank, TakeRanked, Unrank, UnrankRange } from "./ranking-operations.ts";
 export { hasRoom, noRoom, type Room } from "./room.ts";

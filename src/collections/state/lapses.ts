@@ -12,6 +12,8 @@ interface Lapse {
   readonly key: Key;
   readonly client: number;
   readonly position: number;
+  /** The position at which an application wrote the value that expired. */
+  readonly written: number;
 }
 
 /** Beyond this memory the older half is forgotten. All members have to agree, so it never changes. */
@@ -45,9 +47,11 @@ export class Lapses {
     return this.#byCollection.get(collection)?.get(key);
   }
 
-  onExpired(collection: string, { key, lifetime }: StoredEntry, position: number): void {
+  onExpired(collection: string, { key, lifetime, position: at }: StoredEntry, position: number): void {
     if (this.completeFrom === undefined || lifetime === undefined || !("client" in lifetime)) return;
-    this.add({ collection, key, client: lifetime.client, position });
+    // If the last lapse is still recorded, the owner has only restored the same value since.
+    const written = this.find(collection, key)?.written ?? at;
+    this.add({ collection, key, client: lifetime.client, position, written });
   }
 
   add(lapse: Lapse): void {
@@ -91,9 +95,9 @@ export function captureLapses({ completeFrom, all }: Lapses, type: number, partB
   const lapses = [...all];
   return (function* encode(): Generator<Uint8Array, void, void> {
     const writer = new ByteWriter().u8(type).varint(completeFrom);
-    for (const { collection, key, client, position } of lapses) {
+    for (const { collection, key, client, position, written } of lapses) {
       writeKey(writer.text(collection), key);
-      writer.varint(client).varint(position);
+      writer.varint(client).varint(position).varint(written);
       if (writer.length < partBytes) continue;
       yield writer.finish();
       writer.u8(type).varint(completeFrom);
@@ -107,6 +111,6 @@ export function readLapses(reader: ByteReader, lapses: Lapses): void {
   lapses.completeFrom = reader.varint();
   while (reader.remaining > 0) {
     const [collection, key] = [reader.text(LIMITS.nameBytesMax), readKey(reader)];
-    lapses.add({ collection, key, client: reader.varint(), position: reader.varint() });
+    lapses.add({ collection, key, client: reader.varint(), position: reader.varint(), written: reader.varint() });
   }
 }

@@ -49,7 +49,7 @@ test("a key returns if later lapses have pushed out its record", () => {
   const later = groupAfter(3);
   const long = "x".repeat(1_000);
   for (let key = 0; key < 2_000; key++) {
-    later.state.lapses.add({ collection: "other", key: long + key, client: 3, position: later.position });
+    later.state.lapses.add({ collection: "other", key: long + key, client: 3, position: later.position, written: 1 });
   }
   deepEqual([later.state.lapses.find("map", "expired"), writtenAgain(groupAfter(0), later)], [undefined, KEYS]);
 });
@@ -62,6 +62,9 @@ test("all keys return to a group that has started again empty", () => {
 
 test("lapses are read as 0.3.0 wrote them", () => {
   const { lapses } = new Replicas().state;
-  readLapses(new ByteReader(Buffer.from("01036d617000016b0709", "hex")), lapses);
-  deepEqual([lapses.completeFrom, [...lapses.all]], [1, [{ collection: "map", key: "k", client: 7, position: 9 }]]);
+  readLapses(new ByteReader(Buffer.from("01036d617000016b070904", "hex")), lapses);
+  deepEqual(
+    [lapses.completeFrom, [...lapses.all]],
+    [1, [{ collection: "map", key: "k", client: 7, position: 9, written: 4 }]],
+  );
 });

@@ -3,6 +3,7 @@ import { ShortestTime } from "../shortest-time.ts";
 import type { Kind } from "./collection.ts";
 import { textOfKey } from "./key-map.ts";
 import { KeyedCollection, type StoredEntry } from "./keyed.ts";
+import type { Put } from "./keyed-operations.ts";
 import { type Lapses, TOUCH } from "./lapses.ts";
 import type { EndKey, PutAgain } from "./leased-key-operations.ts";
 import type { Lifetime } from "./lifetimes.ts";
@@ -10,6 +11,15 @@ import type { Operation } from "./operation.ts";
 import type { Store } from "./store.ts";
 
 type OwnedState = Store & { readonly ownKeys: OwnKeys | undefined; readonly lapses: Lapses };
+
+/** The puts of the calls that have no answer yet, by call. */
+export type Unanswered = Iterable<readonly [number, readonly Put[]]>;
+
+/** Whether the operation writes a value that may live as long as its client. */
+export function mayBeLeased(operation: Operation): operation is Put {
+  const { code, lifetime } = operation as Put;
+  return code === 1 && lifetime !== undefined && (lifetime === "kept" || "leaseMs" in lifetime);
+}
 
 /** A key that lives as long as this process. */
 interface OwnKey {
@@ -40,8 +50,15 @@ export class OwnKeys {
    * Finds the keys in a state that replaced another one, and decides which of the missing ones to write again.
    *
    * @param isSameHistory - false if the group has started again since `former`
+   * @param unanswered - the client's puts by their calls. `state` may include some that `former` never showed
    */
-  static of(state: OwnedState, client: number, former: OwnedState | undefined, isSameHistory: boolean): OwnKeys {
+  static of(
+    state: OwnedState,
+    client: number,
+    former: OwnedState | undefined,
+    isSameHistory: boolean,
+    unanswered: Unanswered = [],
+  ): OwnKeys {
     const found = new OwnKeys(client);
     // A client that never had a lease needs no search.
     const isRemembered = (state.clients.get(client)?.leaseMsMax ?? 0) > 0;
@@ -52,8 +69,13 @@ export class OwnKeys {
       const { collection, key } = own;
       if (entryIn(state, collection, key) !== undefined) continue;
       const lapsed = own.lapsed ?? entryIn(former, collection, key);
-      if (lapsed !== undefined && (areAllLost || mayHaveLapsed(own, client, former, state)))
-        found.#add({ ...own, lapsed });
+      // A value that was overwritten before the key lapsed must not return.
+      if (lapsed === undefined || (state.lapses.find(collection, key)?.written ?? 0) > lapsed.position) continue;
+      if (areAllLost || mayHaveLapsed(own, client, former, state)) found.#add({ ...own, lapsed });
+    }
+    for (const [call, puts] of unanswered) {
+      const position = state.clients.get(client)?.answers.get(call)?.position;
+      if (position !== undefined) for (const put of puts) found.#addIfLapsed(put, position, state, former.ownKeys);
     }
     return found;
   }
@@ -106,6 +128,22 @@ export class OwnKeys {
       return;
     }
     for (const own of this.#lapsed) if (own.collection === collection) this.#remove(collection, own.key);
+  }
+
+  /** Notes a put that was applied at `position`, if its value is the one that lapsed. */
+  #addIfLapsed(
+    { collection, kind, key, value, lifetime }: Put,
+    position: number,
+    state: OwnedState,
+    former: OwnKeys,
+  ): void {
+    const lapse = state.lapses.find(collection, key);
+    if (lapse?.client !== this.#client || lapse.written !== position || entryIn(state, collection, key) !== undefined)
+      return;
+    const lease = lifetime === "kept" ? former.#keys.get(idOf(collection, key)) : lifetime;
+    if (lease === undefined || !("leaseMs" in lease)) return;
+    this.#remove(collection, key);
+    this.#add({ collection, kind, key, leaseMs: lease.leaseMs, lapsed: { key, value, position, lifetime: undefined } });
   }
 
   #search(state: Store): void {
