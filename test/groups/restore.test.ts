@@ -1,9 +1,9 @@
 // A group begins with a backup that waits on the disk of one node, as `mosaik restore` leaves it.
 
-import { deepEqual, equal, rejects } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import type { WaitingBackup, WaitingBackups } from "../../src/groups/index.ts";
 import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../src/storage/index.ts";
-import { Counter, type Counters, type Nodes, scenario } from "./nodes.ts";
+import { Counter, type Counters, expectErrors, type Nodes, scenario } from "./nodes.ts";
 import { over, told } from "./problem-kit.ts";
 
 /** A folder with at most one backup, which outlives the process of its node. */
@@ -398,6 +398,150 @@ scenario(
     const [bob] = [await start("bob"), await join("cyd"), await join("dan")] as const;
     equal((await bob.execute({ add: 2 })).result, 7);
     deepEqual(await stateOf(nodes, await start("ada")), [1, 7]);
+  },
+  SEEDS,
+);
+
+/** Nodes with disks that outlive their processes. The first `withBackup` of them have the same backup. */
+async function restoring(
+  nodes: Nodes,
+  count: number,
+  withBackup: number,
+  options: Partial<Parameters<Nodes["join"]>[1]> = {},
+) {
+  const bytes = await backupOf5(nodes);
+  const member = async (name: string, hasBackup: boolean) => {
+    const backups = Object.assign(new Folder(), { bytes: hasBackup ? bytes : undefined });
+    const disk = new SimDisk(name, nodes.world.random.fork(name));
+    const start = async (): Promise<Counters> => {
+      const network = await nodes.start(name, { network: "shop", backups, disk });
+      return network.groups.join("counter", { expect: 3, ...options, machine: Counter });
+    };
+    return { name, backups, start, group: await start() };
+  };
+  type Member = Awaited<ReturnType<typeof member>>;
+  const all: Member[] = [];
+  for (let i = 0; i < count; i++) all.push(await member(`n${i}`, i < withBackup));
+  const find = (): Member | undefined => all.find(({ group }) => group.position > 0);
+  while (find() === undefined) await nodes.sleep(1);
+  const first = find() as Member;
+  return { first, others: all.filter((one) => one !== first) as [Member, Member, ...Member[]], member };
+}
+
+const incarnationAt = (nodes: Nodes, name: string): unknown =>
+  (nodes.network(name).inspect().groups[0] as { incarnation?: string }).incarnation ?? undefined;
+
+/** Kills the restoring node once the others follow it, and before they have its state. */
+async function killWhenFollowed(
+  nodes: Nodes,
+  name: string,
+  others: readonly { name: string; group: Counters }[],
+): Promise<void> {
+  nodes.deafen(
+    [name],
+    others.map((other) => other.name),
+  );
+  while (others.some((other) => incarnationAt(nodes, other.name) === undefined)) await nodes.sleep(1);
+  ok(others.every(({ group }) => group.position === 0));
+  nodes.kill(name);
+  nodes.invariants.onExtinct();
+}
+
+scenario(
+  "if the restoring node dies with the only copy, its followers restore their own backup and report no problem",
+  async (nodes) => {
+    const { first, others } = await restoring(nodes, 4, 4);
+    await killWhenFollowed(nodes, first.name, others);
+    for (const { group } of others) deepEqual(await stateOf(nodes, group), [0, 5]);
+    await nodes.sleep(2_000);
+    for (const { name, backups } of others) {
+      equal(backups.bytes, undefined);
+      ok(
+        nodes
+          .network(name)
+          .status()
+          .problems.every(({ code }) => code !== "restore-failed"),
+      );
+    }
+  },
+  SEEDS,
+);
+
+scenario(
+  "followers of a restore that have no backup wait for one instead of forming an empty group",
+  async (nodes) => {
+    const { first, others, member } = await restoring(nodes, 3, 1);
+    await killWhenFollowed(nodes, first.name, others);
+    await member("empty", false);
+    await rejects(others[0].group.query("value", { timeoutMs: 15_000 }));
+    await member("replacement", true);
+    deepEqual(await stateOf(nodes, others[0].group), [0, 5]);
+  },
+  SEEDS,
+);
+
+scenario(
+  "a restored state whose backup is deleted neither gives way to an empty group nor serves next to it",
+  async (nodes) => {
+    const { first, others, member } = await restoring(nodes, 3, 1);
+    const incarnation = incarnationAt(nodes, first.name);
+    for (const { name } of [first, ...others]) nodes.kill(name);
+    nodes.invariants.allowRivals();
+    const { group: empty } = await member("x", false);
+    for (const name of ["y", "z"]) await member(name, false);
+    await empty.execute({ add: 1 });
+    const restored = await first.start();
+    await rejects(restored.execute({ add: 1 }, { timeoutMs: 8_000 }), { outcome: "not-applied" });
+    equal(incarnationAt(nodes, first.name), incarnation);
+    await told(nodes, first.name, "rival", /exists twice/);
+    const rival = "rival-incarnation: this group exists twice, and both serve; set one aside with `discard`";
+    expectErrors(nodes, rival, rival, rival, rival);
+  },
+  SEEDS,
+);
+
+scenario(
+  "a restored group that never served gives way, with its follower, to one that serves",
+  async (nodes) => {
+    const { first, others } = await restoring(nodes, 5, 5);
+    const [follower, serving, ...rest] = others;
+    nodes.cut(
+      [first.name, follower.name],
+      [serving, ...rest].map(({ name }) => name),
+    );
+    await nodes.until(() => follower.group.position > 0);
+    nodes.invariants.onExtinct();
+    await serving.group.execute({ add: 2 }, { timeoutMs: 60_000 });
+    nodes.heal();
+    for (const { group } of [first, follower]) deepEqual(await stateOf(nodes, group), [1, 7]);
+  },
+  SEEDS,
+);
+
+scenario(
+  "a restored group with a `require` rule serves even if `maxVoters` is below `expect`",
+  async (nodes) => {
+    const { first } = await restoring(nodes, 5, 1, {
+      expect: 5,
+      maxVoters: 3,
+      require: { vote: { where: () => true } },
+    });
+    deepEqual(await stateOf(nodes, first.group), [0, 5]);
+  },
+  SEEDS,
+);
+
+scenario(
+  "a restored group does not serve alone, however often its only voter restarts",
+  async (nodes) => {
+    const { first, others } = await restoring(nodes, 3, 1, { tuning: { snapshotEveryEntries: 8 } });
+    for (const { name } of others) nodes.kill(name);
+    let { group } = first;
+    for (let restarts = 0; restarts < 18; restarts++) {
+      await rejects(group.execute({ add: 1 }, { timeoutMs: 2_000 }), { outcome: "not-applied" });
+      nodes.kill(first.name);
+      group = await first.start();
+    }
   },
   SEEDS,
 );

@@ -4,7 +4,16 @@ import type { IncarnationId } from "../../storage/index.ts";
 import type { MemberContext } from "../context.ts";
 import { memberId, peerOf } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
-import { haveOthersLeft, isGone, isOvertaken, isSucceeded, type Seen, shouldSetAside } from "./founding.ts";
+import {
+  haveOthersLeft,
+  isGone,
+  isOvertaken,
+  isSucceeded,
+  type Seen,
+  servingRival,
+  shouldSetAside,
+  startsWithState,
+} from "./founding.ts";
 import type { LostMembers } from "./lost-members.ts";
 import type { Merging } from "./merging.ts";
 
@@ -17,6 +26,7 @@ interface ReviewOptions {
   readonly merging: Merging;
   readonly context: MemberContext;
   readonly expect: number | undefined;
+  readonly keepsBackup: () => boolean;
   readonly self: () => Seen;
   readonly others: () => readonly Seen[];
 }
@@ -56,12 +66,17 @@ export class AbandonRule {
       return "all its voters kept it in memory, and their processes have ended: the group begins empty";
     if (this.#isOutlived(raftNode)) return "the voters that this observer followed kept it in memory, and have exited";
     if (this.#isEmpty(raftNode)) return "it holds nothing, and neither does anybody in sight";
-    if (this.founderWentTo(raftNode) !== undefined) return "its founder gave it up before it held anything";
+    if (this.#founderWentTo(raftNode) !== undefined) return "its founder gave it up before it held anything";
     if (this.#isGone(raftNode)) return "nothing is left of the incarnation that this observer followed";
-    if (raftNode.role !== "voter") return undefined;
     if (this.#isOvertaken(raftNode)) return "its restored state never served, and the group has formed without it";
+    if (raftNode.role !== "voter") return undefined;
     if (raftNode.isOpen) return this.#isLeft(raftNode) ? "its other voters left before it held a command" : undefined;
     return this.#isStuck(raftNode) ? "it did not open in time" : undefined;
+  }
+
+  /** The incarnation that an abandoned store joins directly, so that it cannot follow the abandoned one again. */
+  nextOf(raftNode: RaftNode): IncarnationId | undefined {
+    return this.#founderWentTo(raftNode) ?? this.#servingRivalOf(raftNode);
   }
 
   /** True if the group was begun anew from a log that holds all of this one. Missing voters may still come, so this takes some time. */
@@ -125,14 +140,21 @@ export class AbandonRule {
   #isEmpty(raftNode: RaftNode): boolean {
     if (this.#o.context.isObserver || raftNode.role === "voter" || raftNode.leader !== undefined) return false;
     if (raftNode.driver.raft.last.index > 0 || !this.isLeaderlessForLong) return false;
+    if (this.#awaitsRestoredState(raftNode)) return false;
     return !this.#o.others().some(({ status }) => status.incarnation === raftNode.incarnation && status.last.index > 0);
+  }
+
+  /** True if this member follows a restored group, and could only form an empty one if it were free: no backup and no other group is in sight. */
+  #awaitsRestoredState({ incarnation }: RaftNode): boolean {
+    if (!startsWithState(incarnation) || this.#o.self().status.isVolatile || this.#o.keepsBackup()) return false;
+    return !this.#o.others().some(({ status }) => status.isRestoring || status.isOpen);
   }
 
   /**
    * The present incarnation of a lone founder whose former one this reader follows. The founder's former store is gone, so the former incarnation never has a
    * leader again, and the present one keeps its promises. A founder that cannot say that it left may have added voters. So this takes some time then.
    */
-  founderWentTo(raftNode: RaftNode): IncarnationId | undefined {
+  #founderWentTo(raftNode: RaftNode): IncarnationId | undefined {
     const [founder] = raftNode.voters;
     if (founder === undefined || raftNode.role === "voter" || raftNode.isUsed || raftNode.leader !== undefined)
       return undefined;
@@ -152,9 +174,16 @@ export class AbandonRule {
     );
   }
 
-  #isOvertaken({ voters, duties, incarnation }: RaftNode): boolean {
-    const isWaitingAlone = voters.length === 1 && duties.restoreGate.votersNeeded !== undefined;
-    return isWaitingAlone && isOvertaken(incarnation, this.#o.others());
+  #isOvertaken(raftNode: RaftNode): boolean {
+    const { role, voters, duties, incarnation } = raftNode;
+    const isWaitingAlone = role === "voter" && voters.length === 1 && duties.restoreGate.votersNeeded !== undefined;
+    if (isWaitingAlone && isOvertaken(incarnation, this.#o.others())) return true;
+    return this.#servingRivalOf(raftNode) !== undefined;
+  }
+
+  /** A log that the gate holds has no command, so giving it up loses no acknowledged write. */
+  #servingRivalOf({ duties, incarnation }: RaftNode): IncarnationId | undefined {
+    return duties.restoreGate.votersNeeded === undefined ? undefined : servingRival(incarnation, this.#o.others());
   }
 
   /** True if all other voters left an open incarnation that holds no command. */

@@ -14,7 +14,15 @@ import { loadStore, loadStoreOrClose, type StoreContent } from "../snapshots/ind
 import type { WaitingBackups } from "../waiting-backups.ts";
 import { AbandonRule } from "./abandon-rule.ts";
 import { isImported, readImport, snapshotRefused, writeImport } from "./export.ts";
-import { decideFounding, type FoundingStep, type FoundingView, type Seen, seesCompany } from "./founding.ts";
+import {
+  decideFounding,
+  type FoundingStep,
+  type FoundingView,
+  isBeingRestored,
+  type Seen,
+  seesCompany,
+  startsWithState,
+} from "./founding.ts";
 import type { LostMembers } from "./lost-members.ts";
 import { isReleased, Merging } from "./merging.ts";
 import { drawIncarnation } from "./new-incarnation.ts";
@@ -106,6 +114,7 @@ export class Founder {
       directory: options.directory,
       lost: options.lost,
       expect,
+      keepsBackup: () => this.restore.isKept,
       self: () => this.#self(),
       others: () => this.#others(),
     });
@@ -154,11 +163,7 @@ export class Founder {
     if (source !== undefined) this.#imported = await readImport(context, storage, source);
     if (storage.incarnation === undefined) {
       this.#storage = storage;
-      const onBackup = (): void => {
-        context.onChange();
-        this.evaluate();
-      };
-      if (this.restore.isWaiting) context.scope.spawn(() => this.restore.follow(storage, onBackup));
+      this.#followBackup(storage);
       return this.evaluate();
     }
     // Nobody else may know of the restored state. Others would found an empty group while it is loaded.
@@ -167,17 +172,40 @@ export class Founder {
     if (this.#isBindingRestored && (await this.#hasBegunWithout(storage))) return this.#startAnew(storage);
     // The store counts only once its log is read. Before that it would look free, and its vote would be forgotten.
     const stored = await loadStore(storage, this.#o.context);
-    if (this.restore.isWaiting) await this.restore.end(storage);
+    if (this.restore.isWaiting) await this.#settleBackup(storage, stored);
     this.#storage = storage;
     this.#beginRaftNode(storage.incarnation, stored);
   }
 
-  /** A restored state that never ran has promised nothing. While its node was down, others may have begun the group without it. */
+  #followBackup(storage: Storage): void {
+    const { context } = this.#o;
+    const onBackup = (): void => {
+      context.onChange();
+      this.evaluate();
+    };
+    if (this.restore.isWaiting) context.scope.spawn(() => this.restore.follow(storage, onBackup));
+  }
+
+  /** Deals with a backup that the process finds next to a bound store. */
+  async #settleBackup(storage: Storage, { snapshot }: StoreContent): Promise<void> {
+    const self = memberId(this.#o.context.selfId, storage.storeId);
+    if (isImported(storage) && snapshot?.mark.voters.includes(self) === true) await this.restore.end("restored");
+    else if (startsWithState(storage.incarnation)) this.restore.keep(false);
+    else await this.restore.end("existed");
+  }
+
+  /**
+   * A restored state that never ran has promised nothing. While its node was down, others may have begun the group without it. Once the backup is deleted,
+   * the state does not give way to a group that started empty, unless it would otherwise serve next to that one.
+   */
   async #hasBegunWithout({ incarnation }: Storage): Promise<boolean> {
     const endUs = this.#nowUs() + GUIDES_WAIT_MS * 1_000;
+    const yieldsToAny = this.restore.isWaiting || (this.#o.expect ?? 1) === 1;
+    const isBetter = ({ status }: Seen): boolean =>
+      status.isOpen && status.incarnation !== incarnation && (yieldsToAny || startsWithState(status.incarnation));
     for (;;) {
       await this.#o.context.scope.sleep(LOOK_AROUND_MS);
-      if (this.#others().some(({ status }) => status.isOpen && status.incarnation !== incarnation)) return true;
+      if (this.#others().some(isBetter)) return true;
       if (this.#view().isSurroundingsKnown || this.#nowUs() >= endUs) return false;
     }
   }
@@ -216,6 +244,7 @@ export class Founder {
   onChange(): void {
     const raftNode = this.#raftNode;
     if (raftNode?.leader !== undefined) this.#abandonRule.noteLeader();
+    if (this.restore.isKept && !this.#isBusy && raftNode?.isOnline === true) this.restore.release();
     if (raftNode === undefined || raftNode.replica.isOpen) return;
     if (raftNode.isLeader && raftNode.voters.length === 1) this.#openForCompany(raftNode);
   }
@@ -424,7 +453,7 @@ export class Founder {
       // Others wait until the member runs, however long the state takes to load.
       const stored = await loadStore(storage, context);
       this.#imported = undefined;
-      if (this.restore.isWaiting) await this.restore.end(storage);
+      if (this.restore.isWaiting) await this.restore.end("restored");
       this.#foundedHere = true;
       this.#beginRaftNode(incarnation, stored);
     });
@@ -462,9 +491,11 @@ export class Founder {
     this.#termBefore = Math.max(this.#termBefore, storage.hardState.term);
     const term = Math.min(this.#termBefore, termMax);
     const change: StorageWrite = { incarnation, entries, hardState: { term, votedFor: undefined } };
+    const mayNeverServe = isBeingRestored(incarnation, this.#others());
     this.#busy(async () => {
       await this.#o.context.diskSpace.until(() => storage.write(change));
-      if (this.restore.isWaiting) await this.restore.end(storage);
+      if (this.restore.isWaiting && mayNeverServe) this.restore.keep(true);
+      if (this.restore.isWaiting) await this.restore.end("existed");
       this.#beginRaftNode(incarnation, { base: { index: 0, term: 0 }, entries, snapshot: undefined });
     });
   }
@@ -508,7 +539,7 @@ export class Founder {
           bond.send({ type: "dissolve", incarnation: raftNode.incarnation });
       }
     }
-    this.#setAside(raftNode, reason, this.#abandonRule.founderWentTo(raftNode));
+    this.#setAside(raftNode, reason, this.#abandonRule.nextOf(raftNode));
   }
 
   /** @param next - the store that takes its place belongs to this incarnation from the beginning */
@@ -537,6 +568,7 @@ export class Founder {
    */
   #replace(old: Storage, reason: string, left?: IncarnationId, first?: StorageWrite): void {
     const { groupId, diskSpace } = this.#o.context;
+    const wasKept = this.restore.isKept;
     this.#busy(async () => {
       if (first === undefined) await diskSpace.until(() => old.setAside(reason));
       else await this.#succeedBy(old, reason, first);
@@ -546,10 +578,13 @@ export class Founder {
       if (storage.incarnation !== next)
         throw mosaikError("storage-failed", "a new store is not free", { details: { path: UniqueId.short(groupId) } });
       const stored = next === undefined ? undefined : await loadStoreOrClose(storage, this.#o.context);
+      // Others must learn of the free store and of the backup at once.
+      if (next === undefined) await this.restore.resume();
       this.#storage = storage;
       this.#raftNode = undefined;
       this.#foundedHere = false;
       this.#o.end(storage, false);
+      if (next === undefined && wasKept) this.#followBackup(storage);
       if (next !== undefined && stored !== undefined) this.#beginRaftNode(next, stored);
     });
   }

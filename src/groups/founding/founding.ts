@@ -2,7 +2,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { LogPosition, MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { DISTANCE_MAX, type MemberStatus, NO_STORE } from "../bonds/index.ts";
-import { memberId, peerOf } from "../entries/index.ts";
+import { memberId, peerOf, startOf } from "../entries/index.ts";
 
 /** With `expect: 1`, a member waits this many delays for each member that goes first. The wait is bounded because that member may be unable to form the group. */
 const CONTENDER_DELAYS = 5;
@@ -189,18 +189,35 @@ export function shouldSetAside(view: ProvisionalView): boolean {
   return eligible.length + 1 >= view.expect && !holdAll(view);
 }
 
+/** True if the incarnation started with a state, from a backup or from `recover`. False for all that 0.1.0 or 0.2.0 created. */
+export function startsWithState(incarnation: IncarnationId | undefined): boolean {
+  return startOf(incarnation).position > 0;
+}
+
+/** True if the incarnation started with a state, and no member in sight shows that it has served since. */
+export function isBeingRestored(incarnation: IncarnationId, others: readonly Seen[]): boolean {
+  const hasServed = ({ status }: Seen): boolean =>
+    status.incarnation === incarnation && (status.isServing || status.position > startOf(incarnation).position);
+  return startsWithState(incarnation) && !others.some(hasServed);
+}
+
+/** The serving incarnation to which all members of a restored one that has never served give way. Never one that started empty: the backup may be gone. */
+export function servingRival(incarnation: IncarnationId, others: readonly Seen[]): IncarnationId | undefined {
+  if (!isBeingRestored(incarnation, others)) return undefined;
+  return others.find(({ status }) => status.isServing && startsWithState(status.incarnation))?.status.incarnation;
+}
+
 /**
- * True if a restored group that has never served, and that no other member follows, has to give way to another one. That group serves, has more members or
- * has the lower id. This happens if its only voter was down while the others restored their own backup.
+ * True if a restored group that has never served, and that no other member follows, has to give way to another restored one. That group has more members or
+ * the lower id. This happens if its only voter was down while the others restored their own backup.
  */
 export function isOvertaken(incarnation: IncarnationId, others: readonly Seen[]): boolean {
   const membersOf = (id: IncarnationId): number =>
     others.filter(({ status }) => status.incarnation === id && status.isEligible).length;
   if (membersOf(incarnation) > 0) return false;
-  return others.some(({ status: { incarnation: other, role, isOpen, isServing } }) => {
-    return (
-      other !== undefined && role === "voter" && isOpen && (isServing || membersOf(other) > 1 || other < incarnation)
-    );
+  return others.some(({ status: { incarnation: other, role, isOpen } }) => {
+    if (other === undefined || role !== "voter" || !isOpen || !startsWithState(other)) return false;
+    return membersOf(other) > 1 || other < incarnation;
   });
 }
 

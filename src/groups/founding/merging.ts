@@ -4,7 +4,7 @@ import type { IncarnationId } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { Bond, BondFrame } from "../bonds/index.ts";
 import type { MemberContext } from "../context.ts";
-import { RELEASED_FORMAT } from "../entries/index.ts";
+import { RELEASED_FORMAT, startOf } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import { openOnes, type Seen } from "./founding.ts";
 import { decideMerge, type LeaderPromises, staysBefore } from "./merge-rule.ts";
@@ -114,7 +114,9 @@ export class Merging {
     if (incarnation === undefined || isReleased(this.#o.context.bonds.get(peer))) return false;
     // A restored group has a position before it ever serves, and may be about to give way.
     const mayBeUnused = role === "voter" && (leader ?? peer) === peer && !isServing;
-    const areBothUsed = position > 0 && !mayBeUnused && raftNode.replica.position > 0;
+    const isUsedThere = isServing ? position > 0 : position > startOf(incarnation).position && !mayBeUnused;
+    const isUsedHere = raftNode.replica.position > 0 && raftNode.duties.restoreGate.votersNeeded === undefined;
+    const areBothUsed = isUsedThere && isUsedHere;
     return !areBothUsed && !this.#isSeenFor(incarnation, MERGE_MS);
   }
 

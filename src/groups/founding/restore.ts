@@ -3,7 +3,7 @@ import type { Storage } from "../../storage/index.ts";
 import type { MemberContext } from "../context.ts";
 import type { Replica } from "../replica/index.ts";
 import type { WaitingBackup, WaitingBackups } from "../waiting-backups.ts";
-import { isImported, readImport } from "./export.ts";
+import { readImport } from "./export.ts";
 
 /** A backup that cannot be restored is looked at again this often, since somebody may replace or delete it. */
 const LOOK_EVERY_MS = 5_000;
@@ -18,6 +18,8 @@ export interface WaitingReason {
 /**
  * Founds the group from a backup that waits on this node, once. The backup goes away after the store with its state is durable, and before that store answers
  * anything. So after a crash either the store is free and the backup is there, or the store has the state and no command yet.
+ *
+ * A member that follows the restore of another one keeps its own backup until that group serves, because the other one may die with the only copy.
  */
 export class Restore {
   readonly #context: MemberContext;
@@ -29,8 +31,11 @@ export class Restore {
   #foundedWith: string | undefined;
   /** Why the backup cannot be restored. */
   #refusal: string | undefined;
-  /** The store is bound. */
-  #isOver = false;
+  /** Counts the times that the store was bound. Whatever was started for a free store stops when it changes. */
+  #round = 0;
+  /** The backup stays on disk while the store follows a group that may never serve. */
+  #kept: { readonly isSpare: boolean } | undefined;
+  #releasing: Promise<void> | undefined;
 
   constructor(context: MemberContext, backups: WaitingBackups | undefined) {
     this.#context = context;
@@ -72,16 +77,17 @@ export class Restore {
    * @param onChange - called when there is another state to begin with, or none
    */
   async follow(storage: Storage, onChange: () => void): Promise<void> {
+    const round = this.#round;
     let version: string | undefined;
-    while (!this.#isOver && this.#backup !== undefined) {
+    while (round === this.#round && this.#backup !== undefined) {
       if (this.#backup.version !== version) {
         version = await this.#readBackup(storage, this.#backup);
-        if (this.#isOver) return;
+        if (round !== this.#round) return;
         onChange();
       }
       await this.#context.scope.sleep(LOOK_EVERY_MS);
       const found = await this.#backups?.find(this.#context.name);
-      if (this.#isOver) return;
+      if (round !== this.#round) return;
       this.#backup = found;
       if (found === undefined) this.#read = undefined;
       if (this.#read === undefined && this.#refusal === undefined) version = undefined;
@@ -107,6 +113,7 @@ export class Restore {
   /** @returns the version that was read. Undefined if another attempt may succeed */
   async #readBackup(storage: Storage, { path, version, read }: WaitingBackup): Promise<string | undefined> {
     const { scope, isObserver } = this.#context;
+    const round = this.#round;
     this.#read = undefined;
     this.#refusal = undefined;
     if (isObserver) {
@@ -116,7 +123,7 @@ export class Restore {
     try {
       const state = await readImport(this.#context, storage, read());
       // The store may have been bound meanwhile. Then nobody needs the state.
-      if (!this.#isOver) this.#read = { state, version };
+      if (round === this.#round) this.#read = { state, version };
       return version;
     } catch (cause) {
       if (scope.isClosed || !MosaikError.is(cause)) throw cause;
@@ -129,17 +136,54 @@ export class Restore {
     }
   }
 
-  /** The store is bound, and answers nothing yet. So the backup is never used again. */
-  async end(storage: Storage): Promise<void> {
-    this.#isOver = true;
+  get isKept(): boolean {
+    return this.#kept !== undefined;
+  }
+
+  /**
+   * The store is bound to a restored group that may not have served yet. The backup stays until `release` or `resume`.
+   *
+   * @param isSpare - the group is being restored right now from another node's backup, so it is no failure if this one stays unused
+   */
+  keep(isSpare: boolean): void {
+    this.#round++;
+    this.#kept = { isSpare };
+    this.#forget();
+  }
+
+  /** The group serves, so a backup that was kept is set aside. */
+  release(): void {
+    const kept = this.#kept;
+    if (kept === undefined) return;
+    this.#kept = undefined;
+    this.#context.scope.spawn(() => {
+      this.#releasing = this.end(kept.isSpare ? "spare" : "existed");
+      return this.#releasing;
+    });
+  }
+
+  /** The store is free again, so a backup that was kept waits again. */
+  async resume(): Promise<void> {
+    await this.#releasing;
+    if (this.#kept === undefined) return;
+    this.#kept = undefined;
+    await this.find();
+  }
+
+  /** The store is bound for good, so the backup is never used again. */
+  async end(outcome: "restored" | "spare" | "existed"): Promise<void> {
+    this.#round++;
     const { problems, logger, name } = this.#context;
     const backup = await this.#backups?.find(name);
     // A process that died before this line does not know the version any more.
     const isAnother = this.#foundedWith !== undefined && backup?.version !== this.#foundedWith;
     try {
-      if (isImported(storage) && (backup === undefined || !isAnother)) {
+      if (outcome === "restored" && (backup === undefined || !isAnother)) {
         await backup?.remove();
         logger.info({ group: name }, `${this.#group} was restored from a backup`);
+      } else if (backup !== undefined && outcome === "spare") {
+        const path = await backup.setAside();
+        logger.info({ group: name, path }, `${this.#group} was restored from the backup of another node`);
       } else if (backup !== undefined) {
         const path = await backup.setAside();
         const text = `${this.#group} existed already, so its backup was not restored, and lies in ${path} now`;
@@ -152,6 +196,10 @@ export class Restore {
       const reason = isError(cause) ? cause.message : String(cause);
       problems.begin("restore-failed", "kept", `delete ${backup?.path}, which this node cannot do: ${reason}`);
     }
+    this.#forget();
+  }
+
+  #forget(): void {
     this.#backup = undefined;
     this.#read = undefined;
     this.#refusal = undefined;

@@ -427,6 +427,7 @@ export class RaftNode {
       stored,
       leader: () => this.leader,
       source: () => this.#fetcher.source,
+      keepsLog: () => !this.duties.restoreGate.isPassed,
       onApplied: (entry, position) => this.#c.probe?.onApply(this.#source, entry, position),
       onRepair: (place) => this.#c.probe?.onRepair(this.#source, place),
       onProgress: () => this.#c.onApplied(),

@@ -36,6 +36,8 @@ export interface ReplicaRunnerOptions {
   readonly leader: () => PeerId | undefined;
   /** The member that this one fetches entries from. */
   readonly source: () => PeerId | undefined;
+  /** True while no snapshot may be taken. */
+  readonly keepsLog?: () => boolean;
   readonly onApplied: (entry: Entry, position: number) => void;
   /** The replica takes the state of another member, at this position. */
   readonly onRepair: (place: SnapshotMark) => void;

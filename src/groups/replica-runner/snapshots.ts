@@ -22,6 +22,7 @@ export class Snapshots {
     replica: Replica;
     driver: RaftDriver;
     leader: () => PeerId | undefined;
+    keepsLog?: () => boolean;
     settled: (index: Index) => Promise<void>;
   }) {
     const { context, driver, leader } = options;

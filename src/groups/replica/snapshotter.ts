@@ -26,6 +26,8 @@ export interface SnapshotterOptions {
   readonly raft: Raft;
   readonly logger: Logger;
   readonly everyEntries: number;
+  /** True while no snapshot may be taken. */
+  readonly keepsLog?: () => boolean;
   /** Resolves when all writes that were begun are durable. A snapshot never goes further than the log on disk. */
   readonly written: () => Promise<void>;
   /**
@@ -87,6 +89,7 @@ export class Snapshotter {
   }
 
   get #mayTake(): boolean {
+    if (this.#o.keepsLog?.() === true) return false;
     return !this.#isSaving && this.#o.replica.hasSnapshots && this.#nowUs() >= this.#restUntilUs;
   }
 

@@ -105,8 +105,8 @@ function resizing(view: MembershipView): MembershipChange | undefined {
   // A successor was added, and then the voter that it was to replace fitted again.
   const isTooMany =
     voters.length > LIMITS.votersMax || (succession !== undefined && isEven && voters.length > maxVoters);
-  // A leader that leaves has added one voter more on purpose.
-  const isSurplus = isTooMany && !view.leaving.has(self);
+  // A leader that leaves has added one voter more on purpose, and a restored group grows to `expect` whatever `maxVoters` is.
+  const isSurplus = isTooMany && !view.leaving.has(self) && view.votersNeeded === undefined;
   return isSurplus ? removal(voters, others.find((voter) => !heard.has(voter)) ?? others.at(-1)) : growth(view);
 }
 

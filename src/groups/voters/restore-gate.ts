@@ -26,6 +26,11 @@ export class RestoreGate {
     this.#isPassed = (options.expect ?? 1) === 1;
   }
 
+  /** False until the entry that ends the wait is committed. No snapshot may be taken before, because a compacted log counts as having passed. */
+  get isPassed(): boolean {
+    return this.votersNeeded === undefined && this.#isPassed;
+  }
+
   /** The number of voters that the group needs before it serves. Undefined if it waits for none. */
   get votersNeeded(): number | undefined {
     if (this.#isPassed) return undefined;

@@ -113,8 +113,7 @@ export class VoterManager {
     return decideMembership({
       self: view.self,
       voters: view.voters,
-      // Nothing is served until a restored group has its voters, so they skip the waiting time.
-      spares: readers.filter((member) => view.votersNeeded !== undefined || this.#isReady(member)),
+      spares: this.#sparesOf(view, readers),
       votersNeeded: view.votersNeeded,
       dead,
       leaving: this.#leaving,
@@ -283,6 +282,12 @@ export class VoterManager {
     for (const member of [...this.#inSightTicks.keys()])
       if (!readers.includes(member)) this.#inSightTicks.delete(member);
     for (const member of readers) this.#inSightTicks.set(member, (this.#inSightTicks.get(member) ?? 0) + count);
+  }
+
+  /** Nothing is served until a restored group has its voters, so they skip the waiting time. It gets none next to a serving rival, or both would serve. */
+  #sparesOf({ votersNeeded, others, incarnation }: GroupView, readers: readonly MemberId[]): readonly MemberId[] {
+    if (votersNeeded === undefined) return readers.filter((member) => this.#isReady(member));
+    return others.some(({ status }) => status.isServing && status.incarnation !== incarnation) ? [] : readers;
   }
 
   #isReady(member: MemberId): boolean {
