@@ -4,6 +4,7 @@ import {
   type LeaderChoice,
   type LogStart,
   type MonitorSource,
+  startOf,
   timeOf,
   votersOf,
 } from "../groups/index.ts";
@@ -194,7 +195,7 @@ export class GroupInvariants implements GroupMonitor {
       this.#starts.set(source.member, this.startsOf(source.member) + 1);
       this.#logs.set(source.member, { facts: [...facts], base, committed: start?.snapshot.index ?? 0 });
       this.#positions.set(source.member, 0);
-      this.#stores.onStart(this.#name(source), source, entries, { hasSnapshot: start !== undefined });
+      this.#stores.onStart(this.#name(source), source, entries, start?.snapshot.index);
       this.#durability.onStart(this.#name(source), source.member, hardState, entries, start?.base);
       this.#observer(source).onStart(source.member, hardState, facts, start);
     });
@@ -315,7 +316,7 @@ export class GroupInvariants implements GroupMonitor {
     this.#restores++;
     this.#guard(() => {
       this.#logs.set(source.member, { facts: [], base: snapshot.index, committed: snapshot.index });
-      this.#stores.onSnapshot(source.member);
+      this.#stores.onSnapshot(source.member, snapshot.index);
       this.#observer(source).onSnapshot(source.member, snapshot);
     });
   }
@@ -424,7 +425,8 @@ export class GroupInvariants implements GroupMonitor {
       );
     }
     this.#positions.set(source.member, position);
-    if (position === 0 || source.incarnation === undefined || this.#extinct.has(source.incarnation)) return;
+    if (position <= startOf(source.incarnation).position) return;
+    if (source.incarnation === undefined || this.#extinct.has(source.incarnation)) return;
     const serving = this.#serving.get(source.group) ?? source.incarnation;
     this.#serving.set(source.group, serving);
     if (serving === source.incarnation || this.#areRivalsAllowed) return;

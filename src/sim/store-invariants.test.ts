@@ -56,7 +56,7 @@ test("a member that starts with a snapshot has passed both open entries, though 
   stores.onAppend("ada", memberOf("ada"), [entryOf(2, ENTRY_OPEN)]);
   const log = [genesis, entryOf(2, ENTRY_OPEN), entryOf(3, ENTRY_OPEN)];
   // Bob lost his vote before he held the first open entry.
-  doesNotThrow(() => stores.onStart("ada", sourceOf("ada"), log, { hasSnapshot: true }));
+  doesNotThrow(() => stores.onStart("ada", sourceOf("ada"), log, 4));
 });
 
 test("open-before-commands: a command before the second open entry", () => {

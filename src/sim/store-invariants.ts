@@ -59,12 +59,12 @@ export class StoreInvariants {
     return this.#beginnings.get(incarnation)?.isEstablished === true;
   }
 
-  /** @param hasSnapshot - the log begins after a snapshot. Only an incarnation that takes commands makes snapshots */
+  /** @param snapshotIndex - the index of the store's snapshot, if it has one */
   onStart(
     name: string,
     { member, incarnation }: MonitorSource,
     entries: readonly Entry[],
-    { hasSnapshot }: { readonly hasSnapshot: boolean } = { hasSnapshot: false },
+    snapshotIndex?: number,
   ): void {
     if (incarnation === undefined) return;
     const before = this.#bound.get(member) ?? incarnation;
@@ -75,17 +75,19 @@ export class StoreInvariants {
     }
     const store: StoreFacts = { incarnation, opens: [], commands: 0, voters: [] };
     this.#stores.set(member, store);
-    if (!hasSnapshot) return this.onAppend(name, member, entries);
+    if (snapshotIndex === undefined) return this.onAppend(name, member, entries);
     // The log may go back to the first *open* entry. That entry was checked when it was appended.
-    this.onSnapshot(member);
+    this.onSnapshot(member, snapshotIndex);
+    store.commands += entries.filter(({ kind }) => kind === ENTRY_COMMANDS || kind === ENTRY_SESSION).length;
     for (const entry of entries) store.voters = votersOf(entry) ?? store.voters;
   }
 
-  onSnapshot(member: MemberId): void {
+  /** A snapshot at index 1 is a restored backup, which holds no command of this incarnation. Any other one may. */
+  onSnapshot(member: MemberId, index: number): void {
     const store = this.#stores.get(member);
     if (store === undefined) return;
     store.opens = [0, 0];
-    store.commands++;
+    if (index > 1) store.commands++;
   }
 
   onAppend(name: string, member: MemberId, entries: readonly Entry[]): void {

@@ -393,8 +393,6 @@ scenario(
       equal(ada.isLeader, false);
       nodes.kill("ada");
     }
-    // The invariants take a restored position for commands. The rejected calls show that there were none.
-    nodes.invariants.onExtinct();
     const [bob] = [await start("bob"), await join("cyd"), await join("dan")] as const;
     equal((await bob.execute({ add: 2 })).result, 7);
     deepEqual(await stateOf(nodes, await start("ada")), [1, 7]);
@@ -444,7 +442,6 @@ async function killWhenFollowed(
   while (others.some((other) => incarnationAt(nodes, other.name) === undefined)) await nodes.sleep(1);
   ok(others.every(({ group }) => group.position === 0));
   nodes.kill(name);
-  nodes.invariants.onExtinct();
 }
 
 scenario(
@@ -486,7 +483,6 @@ scenario(
     const { first, others, member } = await restoring(nodes, 3, 1);
     const incarnation = incarnationAt(nodes, first.name);
     for (const { name } of [first, ...others]) nodes.kill(name);
-    nodes.invariants.allowRivals();
     const { group: empty } = await member("x", false);
     for (const name of ["y", "z"]) await member(name, false);
     await empty.execute({ add: 1 });
@@ -510,7 +506,6 @@ scenario(
       [serving, ...rest].map(({ name }) => name),
     );
     await nodes.until(() => follower.group.position > 0);
-    nodes.invariants.onExtinct();
     await serving.group.execute({ add: 2 }, { timeoutMs: 60_000 });
     nodes.heal();
     for (const { group } of [first, follower]) deepEqual(await stateOf(nodes, group), [1, 7]);
