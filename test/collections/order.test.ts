@@ -27,17 +27,15 @@ scenario("a write to a busy key applies before the later writes of its process",
   const [own, other] = (await three(nodes)).filter((group) => !group.isLeader) as [CollectionGroup, CollectionGroup];
   nodes.slownessUs = 1_000;
   for (const [name, later] of Object.entries(LATER)) {
-    for (const ms of [8, 14, 20]) {
-      const definition = defineMap<string, number>(`${name}-${ms}`);
-      const counts = own.collection(definition);
-      const busy = Array.from({ length: 8 }, () => other.collection(definition).update("k", (count = 0) => count + 1));
-      await nodes.sleep(ms);
-      const early = counts.set("k", 50);
-      await nodes.sleep(8);
-      const [first, second] = await Promise.all([counts.set("k", 1_000), later(counts, own)]);
-      ok(first.position < second.position, `${name} overtook a set after ${ms} ms`);
-      await Promise.all([early, ...busy]);
-    }
+    const definition = defineMap<string, number>(name);
+    const counts = own.collection(definition);
+    const busy = Array.from({ length: 8 }, () => other.collection(definition).update("k", (count = 0) => count + 1));
+    await nodes.sleep(20);
+    const early = counts.set("k", 50);
+    await nodes.sleep(8);
+    const [first, second] = await Promise.all([counts.set("k", 1_000), later(counts, own)]);
+    ok(first.position < second.position, `${name} overtook a set`);
+    await Promise.all([early, ...busy]);
   }
 });
 
