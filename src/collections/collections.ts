@@ -109,8 +109,9 @@ export class CollectionsRegistry implements Collections {
 
   /** Undefined unless this node has opened the group with `join` of collections, and knows its state. */
   overviewOf(group: UniqueId, listedMax: number): CollectionsOverview | undefined {
-    const bounds = this.#shared.get(group)?.bounds;
-    return bounds?.state && overviewOf(bounds.state, bounds.bytesMax, listedMax);
+    const shared = this.#shared.get(group);
+    const state = shared?.bounds.state;
+    return state && overviewOf(state, shared.bounds.bytesMax, listedMax, shared.member.tokenBase);
   }
 
   /**

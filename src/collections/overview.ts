@@ -39,8 +39,9 @@ export interface LockNumbers {
   /** The peer that holds it. Of several holders, the first one. */
   readonly holder: PeerId;
   readonly holders: number;
-  /** The position at which the first holder's lease was granted. */
+  /** The fencing token of the first holder's lease, and the position at which it was granted. */
   readonly token: number;
+  readonly position: number;
   /** Calls that wait for it. */
   readonly waiting: number;
 }
@@ -56,7 +57,12 @@ export const KIND_NAMES: Readonly<Record<Kind, string>> = {
 };
 
 /** @param listedMax - the collections that are listed, and the locks */
-export function overviewOf(state: CollectionsState, bytesMax: number, listedMax: number): CollectionsOverview {
+export function overviewOf(
+  state: CollectionsState,
+  bytesMax: number,
+  listedMax: number,
+  tokenBase = 0,
+): CollectionsOverview {
   const largest = new Ranking<Collection>(listedMax, (a, b) => b.size - a.size);
   const locks = new Ranking<LockNumbers>(listedMax, (a, b) => b.waiting - a.waiting || a.token - b.token);
   let lockCount = 0;
@@ -64,7 +70,7 @@ export function overviewOf(state: CollectionsState, bytesMax: number, listedMax:
     largest.add(collection);
     if (!(collection instanceof LockCollection)) continue;
     lockCount += collection.size;
-    for (const numbers of numbersOf(collection, listedMax)) locks.add(numbers);
+    for (const numbers of numbersOf(collection, listedMax, tokenBase)) locks.add(numbers);
   }
   return {
     bytes: state.bytes,
@@ -78,14 +84,21 @@ export function overviewOf(state: CollectionsState, bytesMax: number, listedMax:
 }
 
 /** The most wanted locks of one name. They are ranked as they are, since making the numbers of each one would take far longer. */
-function* numbersOf({ name, all }: LockCollection, max: number): Generator<LockNumbers, void, void> {
+function* numbersOf({ name, all }: LockCollection, max: number, tokenBase: number): Generator<LockNumbers, void, void> {
   const ranking = new Ranking<SeenLock>(max, (a, b) => b.waiters.size - a.waiters.size || a.changedAt - b.changedAt);
   for (const lock of all) ranking.add(lock);
   for (const { holders, waiters } of ranking.first) {
     const [first] = holders.values();
     if (first === undefined) continue;
-    const { peer: holder, token } = first;
-    yield { collection: name, holder, holders: holders.size, token, waiting: waiters.size };
+    const { peer: holder, token: position } = first;
+    yield {
+      collection: name,
+      holder,
+      holders: holders.size,
+      token: tokenBase + position,
+      position,
+      waiting: waiters.size,
+    };
   }
 }
 

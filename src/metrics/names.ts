@@ -70,7 +70,7 @@ export const METRICS = {
   groupCommandsApplied: counter(
     "group_commands_applied_total",
     "group",
-    "Commands applied since the group was formed, restored or recovered. All members count the same commands.",
+    "Commands applied since the group was formed, restored or recovered.",
   ),
   groupCommandsWaiting: gauge("group_commands_waiting", "group", "Calls of this node that wait for their result."),
   groupCommandsFailed: counter(

@@ -178,7 +178,10 @@ scenario("messages of Raft that make no sense do not stop a member", async (node
     }
     mallory.link.destroy();
   }
-  const terms = groups.map(({ term }) => term);
+  // This is Raft's own term, without the base that `group.term` adds.
+  const terms = ["ada", "bob", "cyd"].map(
+    (name) => (nodes.network(name).inspect().groups as [{ raft: { term: number } }])[0].raft.term,
+  );
   ok(Math.max(...terms) < 2 ** 40, `terms ${terms}`);
   await Promise.all(groups.map((group) => nodes.within(10_000, group.when.online())));
   await stillWorks(groups);

@@ -118,8 +118,7 @@ export class CollectionsMember {
       send: (operations, options) => this.#sender.send(operations, options),
       state: () => this.#state,
       live: () => this.#live,
-      // Version 0.2.0 adds no base, so its tokens would be lower than earlier ones while it can still take part.
-      tokenBase: () => (this.version >= 2 ? startOf(member.incarnation).tokenBase : 0),
+      tokenBase: () => this.tokenBase,
       onWatch: () => this.#watchState(),
     });
     const led = (): CollectionsState | undefined => (group.isLeader ? this.#live : undefined);
@@ -145,6 +144,11 @@ export class CollectionsMember {
   /** The version of the state machine that the group has agreed on, as far as this member has applied the log. */
   get version(): number {
     return this.#o.member.raftNode?.replica.agreed?.version ?? this.#live?.version ?? 1;
+  }
+
+  /** Added to the position of a grant to make its fencing token. Version 0.2.0 adds nothing, so this is 0 while such a member can still take part. */
+  get tokenBase(): number {
+    return this.version >= 2 ? startOf(this.#o.member.incarnation).tokenBase : 0;
   }
 
   /** The incarnation that `applied` belongs to. */

@@ -16,7 +16,7 @@ const LISTED = { ofGroup: 64, ofAll: 1_024 } as const;
 
 /** The collections of a group in numbers, without the times that a report has. */
 type CollectionsNumbers = Omit<CollectionsReport, "locks"> & {
-  readonly locks: readonly Omit<CollectionsReport["locks"][number], "sinceMs">[];
+  readonly locks: readonly (Omit<CollectionsReport["locks"][number], "sinceMs"> & { readonly position: number })[];
 };
 
 /** The parts of a node that its report is made of. */
@@ -112,9 +112,9 @@ function reportCollections(group: UniqueId, node: ReportedNode): CollectionsRepo
   const numbers = collections(group, listedMax);
   if (numbers === undefined) return undefined;
   const points = numbers.locks.length === 0 ? [] : history.of(group);
-  // The reported token is the position at which it was granted.
-  const sinceMs = (token: number): number => points.find(({ position }) => position >= token)?.atMs ?? clock.wallMs();
-  return { ...numbers, locks: numbers.locks.map((lock) => ({ ...lock, sinceMs: sinceMs(lock.token) })) };
+  const sinceMs = (granted: number): number =>
+    points.find(({ position }) => position >= granted)?.atMs ?? clock.wallMs();
+  return { ...numbers, locks: numbers.locks.map(({ position, ...lock }) => ({ ...lock, sinceMs: sinceMs(position) })) };
 }
 
 /** Followers that do not answer are no laggards: their loss is a problem of its own. */
