@@ -95,6 +95,8 @@ class Sessions {
   readonly #group: CollectionGroup;
   readonly #options: SessionOptions;
   readonly #sessions: ReplicatedMap<string, Session>;
+  /** Writes that may be sent again with `ttlMs`. A later delete cancels that, because it would be overtaken. */
+  readonly #repeatable = new Set<{ readonly id: string }>();
 
   constructor(group: CollectionGroup, options: SessionOptions) {
     this.#group = group;
@@ -115,24 +117,26 @@ class Sessions {
   async put(id: string, session: Session): Promise<void> {
     if (isOver(session)) return this.delete(id);
     const data = dataOf(session);
-    await this.#write(session, (lifetime) => this.#sessions.set(id, data, lifetime));
+    await this.#write(id, session, (lifetime) => this.#sessions.set(id, data, lifetime));
   }
 
   /** Does nothing if another request has destroyed the session meanwhile. */
   async replace(id: string, session: Session): Promise<void> {
     const data = isOver(session) ? undefined : dataOf(session);
-    await this.#write(session, (lifetime) => this.#sessions.update(id, (now) => now && data, lifetime));
+    await this.#write(id, session, (lifetime) => this.#sessions.update(id, (now) => now && data, lifetime));
   }
 
   async touch(id: string, session: Session): Promise<void> {
-    if (!isOver(session)) await this.#write(session, (lifetime) => this.#sessions.touch(id, lifetime));
+    if (!isOver(session)) await this.#write(id, session, (lifetime) => this.#sessions.touch(id, lifetime));
   }
 
   async delete(id: string): Promise<void> {
+    for (const one of this.#repeatable) if (one.id === id) this.#repeatable.delete(one);
     const { timeoutMs } = this.#options;
     await this.#sessions.delete(id, { timeoutMs });
   }
   async clear(): Promise<void> {
+    this.#repeatable.clear();
     const { timeoutMs } = this.#options;
     await this.#sessions.clear({ timeoutMs });
   }
@@ -143,18 +147,24 @@ class Sessions {
 
   /** A session ends with its cookie by the wall clock, because express-session accepts any session that the store returns. */
   async #write(
+    id: string,
     { cookie: { expires } }: Session,
     write: (lifetime: Lifetime & LeaseOptions) => Promise<unknown>,
   ): Promise<unknown> {
     const { ttlMs = DAY_MS, timeoutMs } = this.#options;
     if (!expires) return write({ ttlMs, timeoutMs });
     const expiresAt = new Date(expires);
+    const call = { id };
+    this.#repeatable.add(call);
     try {
       return await write({ expiresAt, timeoutMs });
     } catch (error) {
       // The group is still being upgraded.
       if (!MosaikError.is(error, "command-unsupported")) throw error;
+      if (!this.#repeatable.has(call)) return undefined;
       return write({ ttlMs: Math.max(1, expiresAt.getTime() - Date.now()), timeoutMs });
+    } finally {
+      this.#repeatable.delete(call);
     }
   }
 }

@@ -114,6 +114,21 @@ describe("sessions", () => {
     deepEqual([lifetimes[0]?.expiresAt, Math.round(Number(lifetimes[1]?.ttlMs) / 3_600_000)], [expires, 1]);
   });
 
+  it("stay destroyed if the write before is sent again with `ttlMs` during an upgrade", async () => {
+    const ids = new Set<string>();
+    const set = async (id: string, _: unknown, { expiresAt }: Lifetime): Promise<void> => {
+      if (expiresAt === undefined) return void ids.add(id);
+      throw mosaikError("command-unsupported", "version 1", { details: { members: [] }, hidden: { rejected: [] } });
+    };
+    const store = sessionStore(session.Store, {
+      collection: () => ({ set, delete: (id: string) => ids.delete(id) }),
+    } as never);
+    const save = (id: string) =>
+      promisify(store.set.bind(store))(id, { cookie: { expires: new Date(Date.now() + 60_000) } } as never);
+    await Promise.all([save("kept"), save("destroyed"), promisify(store.destroy.bind(store))("destroyed")]);
+    deepEqual([...ids], ["kept"]);
+  });
+
   it("without a majority a request fails, and with `weak` reads go on", async () => {
     await using pair = await Pair.open();
     const [strong, weak] = [
