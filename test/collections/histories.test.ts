@@ -93,3 +93,24 @@ scenario("a reader that is ahead of its replica waits, and gets nothing twice", 
   nodes.heal();
   deepEqual(await nodes.within(30_000, reading), ["last"]);
 });
+
+scenario(
+  "a lock that was granted before a recovery, but not yet handed out, gets a token of the new history",
+  async (nodes) => {
+    const [ada] = await three(nodes);
+    const dan = (await nodes.start("dan")).collections.join("shop", { leadership: "observer" });
+    await dan.collection(Locks).run("other", () => {});
+    const before = await tokenOf(ada);
+    await nodes.sleep(200);
+    nodes.deafen(["dan"], ["ada", "bob", "cyd"]);
+    const waiting = dan.collection(Locks).acquire("k", { leaseMs: 120_000 });
+    await nodes.sleep(300);
+    for (const name of ["bob", "cyd"]) nodes.kill(name);
+    await nodes.sleep(15_000);
+    await ada.recover({ acceptDataLoss: true });
+    nodes.heal();
+    const { token } = await nodes.within(60_000, waiting);
+    ok(token > before, `${token} after ${before}`);
+    nodes.log.length = 0;
+  },
+);

@@ -119,6 +119,7 @@ export class CollectionsMember {
       state: () => this.#state,
       live: () => this.#live,
       tokenBase: () => this.tokenBase,
+      start: () => startOf(member.incarnation).position,
       onWatch: () => this.#watchState(),
     });
     const led = (): CollectionsState | undefined => (group.isLeader ? this.#live : undefined);

@@ -28,6 +28,8 @@ export interface LeasesOptions {
   readonly live: () => CollectionsState | undefined;
   /** What is added to the position of a grant to make its fencing token. */
   readonly tokenBase: () => number;
+  /** The position at which this history started. */
+  readonly start: () => number;
   /** Makes the state keep its changes for `tell`. */
   readonly onWatch: () => void;
 }
@@ -274,6 +276,8 @@ export class Leases {
   #take(claim: Claim): HeldLease | undefined {
     const { leaseMs } = claim.request;
     if (claim.state !== "wanted" || claim.token === 0 || this.#heartbeat.isOver(leaseMs)) return undefined;
+    // A grant from an earlier history would get no base, so its token would go backwards.
+    if (claim.token <= this.#o.start()) return undefined;
     // An answer only says that the lock was granted once. If it came with a snapshot, that may be long ago.
     if (this.#found(claim)?.token !== claim.token) return undefined;
     claim.state = "held";
