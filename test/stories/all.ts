@@ -1,5 +1,6 @@
 import "./carriers.ts";
 import "./clocks.ts";
+import "./commands.ts";
 import "./founders.ts";
 import "./founding.ts";
 import "./operators.ts";
