@@ -59,6 +59,8 @@ scenario("fault 1: whoever waits for a lock and is dead is passed over", async (
   await nodes.sleep(LEASE_MS + 1_000);
   await first.release();
   const next = await nodes.within(200, third);
+  // Bob reads his own replica, which may be a moment behind.
+  await settled(nodes);
   equal(holderOf(nodes, bob, "o"), "cyd");
   await next.release();
 });

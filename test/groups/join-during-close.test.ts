@@ -23,8 +23,8 @@ for (const end of ["close", "leave"] as const) {
     await bob.collection(Flags).set("present", 1, { leaseMs: 60_000 });
     const held = await ada.collection(Locks).acquire("k");
     const ending = bob[end]();
-    // A member that leaves starts to close only once the leader has released it.
-    if (end === "leave") await bob.when.offline().catch(() => undefined);
+    // A member that leaves starts to close only once the leader has released it, which rejects this wait.
+    if (end === "leave") await bob.when.reaches(2 ** 40).catch(() => undefined);
     const again = join("bob");
     await nodes.within(10_000, Promise.all([again.when.online(), ending]));
     const changes = again

@@ -31,6 +31,7 @@ function open(t: TestContext) {
     live: state,
     onWatch: () => {},
     tokenBase: () => 0,
+    start: () => 0,
   });
   t.after(() => leases.close());
   const holders = () => [...((state().find("locks") as LockCollection | undefined)?.holders("k") ?? [])];
@@ -97,7 +98,7 @@ test("failed releases of long keys are all sent with the next command, in comman
     };
     return state.apply(write, { position, timeMs: 0 } as never);
   };
-  const parts = { env: realEnv(), client: 1, peer: PEER, send, onWatch: () => {}, tokenBase: () => 0 };
+  const parts = { env: realEnv(), client: 1, peer: PEER, send, onWatch: () => {}, tokenBase: () => 0, start: () => 0 };
   const leases = new Leases({ ...parts, state: () => state, live: () => state });
   t.after(() => leases.close());
   const keys = Array.from({ length: 1_100 }, (_, at) => `${at}`.padEnd(1_024, "x"));

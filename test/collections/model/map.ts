@@ -7,6 +7,7 @@ import {
   LEASED,
   LIFETIME,
   mutate,
+  SCHEMA,
   smallValue,
   sourceOf,
   VALUE_OPTIONS,
@@ -51,7 +52,9 @@ function increment(model: Model, key: Key, by = 1): unknown {
   if (model.given["codec"] || Number.isNaN(by)) model.reject("bad-option");
   if (typeof now !== "number") return model.reject("bad-option");
   if (Math.abs(now + by) > Number.MAX_SAFE_INTEGER) model.reject("bad-option");
-  model.put(key, model.value(now + by), old === undefined ? model.lifetime : old.lifetime);
+  // The guide: the sum is not checked if the schema rejects the current value, which a different definition may have written.
+  const sum = SCHEMA.isValid(now) ? model.value(now + by) : now + by;
+  model.put(key, sum, old === undefined ? model.lifetime : old.lifetime);
   return now + by;
 }
 
