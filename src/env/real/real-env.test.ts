@@ -17,7 +17,7 @@ describe("the real environment", () => {
     deepEqual(fired, []);
   });
 
-  it("goes on while a test suite mocks timers and clocks", async (t) => {
+  it("keeps running while a test suite mocks timers and clocks", async (t) => {
     const { mock } = t;
     const env = realEnv();
     const scope = new Scope(env, () => {});

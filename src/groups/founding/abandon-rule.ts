@@ -144,7 +144,7 @@ export class AbandonRule {
     return !this.#o.others().some(({ status }) => status.incarnation === raftNode.incarnation && status.last.index > 0);
   }
 
-  /** True if this member follows a restored group, and could only form an empty one if it were free: no backup and no other group is in sight. */
+  /** True if this member follows a restored group, and could only form an empty one if it were free: it sees no backup and no other group. */
   #awaitsRestoredState({ incarnation }: RaftNode): boolean {
     if (!startsWithState(incarnation) || this.#o.self().status.isVolatile || this.#o.keepsBackup()) return false;
     return !this.#o.others().some(({ status }) => status.isRestoring || status.isOpen);

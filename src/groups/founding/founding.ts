@@ -194,7 +194,7 @@ export function startsWithState(incarnation: IncarnationId | undefined): boolean
   return startOf(incarnation).position > 0;
 }
 
-/** True if the incarnation started with a state, and no member in sight shows that it has served since. */
+/** True if the incarnation started with a state, and no connected member reports that it has served since. */
 export function isBeingRestored(incarnation: IncarnationId, others: readonly Seen[]): boolean {
   const hasServed = ({ status }: Seen): boolean =>
     status.incarnation === incarnation && (status.isServing || status.position > startOf(incarnation).position);
