@@ -17,10 +17,7 @@ describe("the pages of the manual", () => {
 
   it(`have lines of at most ${LINE_CHARACTERS_MAX} characters`, () => {
     const long = [...pages].flatMap(([path, text]) =>
-      // The rows of its tables are longer.
-      (path === "docs/guides/own-store.md" ? [] : text.split("\n")).flatMap((line, at) =>
-        line.length > LINE_CHARACTERS_MAX ? [`${path}:${at + 1}`] : [],
-      ),
+      text.split("\n").flatMap((line, at) => (line.length > LINE_CHARACTERS_MAX ? [`${path}:${at + 1}`] : [])),
     );
     deepEqual(long, []);
   });
