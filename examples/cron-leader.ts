@@ -1,8 +1,9 @@
-// A nightly job that runs on one node at a time: whoever leads runs it, and stops at once when somebody else does.
+// Leader election for a nightly job. Only the leader runs the job, and it stops as soon as it loses leadership.
 //
 //   node --import tsx examples/cron-leader.ts
 //
-// Alone it is the whole group. For three, start three with CRON_EXPECT=3, one MOSAIK_SECRET, and MOSAIK_BOOTSTRAP=host:port of one that is up.
+// By default this forms a single-node group. For three nodes, set CRON_EXPECT=3 and the same MOSAIK_SECRET on each, and set MOSAIK_BOOTSTRAP to
+// the host:port of a running node.
 import { Network } from "mosaik";
 
 const network = await Network.create("billing", {
@@ -16,8 +17,8 @@ const everyMs = Number(process.env["CRON_EVERY_MS"] ?? 1_000);
 
 await cron.whileLeader(async ({ term, signal }) => {
   while (!signal.aborted) {
-    // Whatever the job writes to should refuse terms lower than the last it saw: then a leader that was cut off does no harm.
+    // Use `term` as a fencing token: if your database rejects terms below the highest it has seen, a stale leader can do no harm.
     console.log(`invoices, in term ${term}`);
     await network.clock.sleep(everyMs, { signal });
   }
-}); // ends when the network closes
+}); // resolves when the network closes

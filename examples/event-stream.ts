@@ -1,10 +1,10 @@
-// A typed event stream with backpressure, and consumers that choose what they get.
+// A typed event stream with backpressure and per-consumer filters.
 //
 //   node --import tsx examples/event-stream.ts produce      # waits for two consumers
-//   node --import tsx examples/event-stream.ts archive      # all orders, as lines
-//   node --import tsx examples/event-stream.ts watch        # the big ones, slowly
+//   node --import tsx examples/event-stream.ts archive      # prints every order as a JSON line
+//   node --import tsx examples/event-stream.ts watch        # prints only large orders, slowly
 //
-// All with one MOSAIK_SECRET; the first with MOSAIK_LISTEN=127.0.0.1:7000, the others with MOSAIK_BOOTSTRAP=127.0.0.1:7000.
+// Use the same MOSAIK_SECRET for all three. Start the first with MOSAIK_LISTEN=127.0.0.1:7000, and the others with MOSAIK_BOOTSTRAP=127.0.0.1:7000.
 import { defineStream, Network } from "mosaik";
 import { z } from "zod";
 
@@ -27,10 +27,10 @@ await using network = await Network.create("shop", {
 });
 
 if (process.argv[2] === "produce") {
-  // `wait`: the slowest consumer sets the pace, and nothing is lost while it stays.
+  // With `wait`, the slowest consumer sets the pace, so a consumer misses nothing while it stays connected.
   const orders = network.streams.produce(Orders, { lagging: "wait", require: { tags: "shop" } });
   await orders.when.subscribed({ minimumOf: 2, signal: AbortSignal.timeout(30_000) });
-  // The default and the coercion are the consumer's.
+  // The consumer applies the schema's default for `source` and coerces `at` to a date.
   await orders.send({ id: "o-1", cents: 1_200, at: "2026-11-22T10:00:00Z" });
   const count = Number(process.env["ORDERS"] ?? 1_000);
   for (let i = 2; i <= count; i++) await orders.send({ id: `o-${i}`, cents: i * 100, at: new Date() });

@@ -1,10 +1,11 @@
-// A counter behind HTTP. Each node of the group answers, and each may be stopped or replaced. docs/operating/deploy.md runs it on Kubernetes, Compose and systemd.
+// A replicated counter served over HTTP. Any node can serve requests, and any node can be stopped or replaced.
+// docs/operating/deploy.md deploys it with Kubernetes, Compose and systemd.
 //
 //   node --import tsx examples/http-service.ts
 //   curl -X POST localhost:8080
 //
-// Alone it is the whole group. For three, start three with MOSAIK_EXPECT=3, one MOSAIK_SECRET and a PORT each; the first with MOSAIK_LISTEN=127.0.0.1:7000,
-// the others with MOSAIK_BOOTSTRAP=127.0.0.1:7000.
+// By default this forms a single-node group. For three nodes, give each MOSAIK_EXPECT=3, the same MOSAIK_SECRET and a different PORT.
+// Start the first with MOSAIK_LISTEN=127.0.0.1:7000, and the others with MOSAIK_BOOTSTRAP=127.0.0.1:7000.
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
@@ -26,18 +27,18 @@ const network = await Network.create("shop", {
   dataDir: process.env["MOSAIK_DATA_DIR"],
 });
 const visits = network.groups.join("visits", { machine: Visits, expect: Number(process.env["MOSAIK_EXPECT"] ?? 1) });
-// Answers /livez, /readyz and /metrics. This service can do nothing without its group, so probes ask for /readyz?group=visits.
+// Serves /livez, /readyz and /metrics. This service cannot work without its group, so probes use /readyz?group=visits.
 const health = handler(network);
 let hasLeft = false;
 
 const server = createServer((request, response) => {
-  // Else a client that keeps its connection would hold up the end.
+  // Otherwise a keep-alive connection would delay shutdown.
   if (!server.listening) response.setHeader("connection", "close");
   health(request, response, () => void answer(request, response));
 });
 
 async function answer({ method, url }: IncomingMessage, response: ServerResponse): Promise<void> {
-  // For whoever removes this node. Not being ready is no proof: it may also mean that the group elects a leader.
+  // Scale-down scripts poll this. They cannot use readiness, because that also fails during a leader election.
   if (url === "/left") {
     response.writeHead(hasLeft ? 200 : 503).end();
     return;
@@ -46,7 +47,7 @@ async function answer({ method, url }: IncomingMessage, response: ServerResponse
     const { result } = await (method === "POST" ? visits.execute("add") : visits.query("count"));
     response.end(`${result}\n`);
   } catch (error) {
-    // 503: another try does no harm. A command whose outcome is unknown may have been counted.
+    // 503 means that a retry is safe. A command with an unknown outcome gets 500, because it may have been counted.
     const isHarmless = MosaikError.is(error) && error.outcome !== "unknown";
     response.writeHead(isHarmless ? 503 : 500).end(`${error}\n`);
   }
@@ -56,13 +57,13 @@ await once(server, "listening");
 console.log(`http://localhost:${(server.address() as AddressInfo).port}`);
 
 process.once("SIGTERM", async () => {
-  server.close(); // takes no new connections, and answers what was asked
+  server.close(); // stops accepting connections and finishes in-flight requests
   await once(server, "close", { signal: AbortSignal.timeout(10_000) }).catch(() => {});
-  await network.close(); // hands leadership over
+  await network.close(); // transfers leadership
   process.exit();
 });
 
-// An operator's word, before this node is removed for good. The process goes on until it is stopped: started anew, it would join again.
+// Send SIGUSR2 before removing this node permanently. The process does not exit, because it would be restarted and rejoin the group.
 process.on("SIGUSR2", async () => {
   try {
     await visits.leave();
@@ -73,7 +74,7 @@ process.on("SIGUSR2", async () => {
   }
 });
 
-// A member that stopped for an error comes back with a new process.
+// If the member stops with an error, exit so that the process is restarted.
 visits.closed.then((cause) => {
   if (cause === undefined) return;
   console.error(`the group's member stopped: ${cause}`);

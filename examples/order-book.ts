@@ -1,4 +1,4 @@
-// An order book as a replicated state machine: an ordinary class, commands with a schema, rejections, and a watch on what is applied.
+// An order book as a replicated state machine: a plain class as the state, schema-validated commands, rejections and `watch`.
 //
 //   node --import tsx examples/order-book.ts
 import { type Applied, command, defineMachine, MosaikError, Network, Rejection } from "mosaik";
@@ -13,7 +13,7 @@ const Order = z.object({
 type Order = z.output<typeof Order>;
 type Fill = Readonly<{ bid: number; ask: number; price: number; quantity: number }>;
 
-/** The machine below only calls it. */
+/** The matching logic. The state machine below is a thin wrapper around it. */
 class Book {
   readonly #open: Order[] = [];
 
@@ -44,7 +44,7 @@ class Book {
     return prices.sort((a, b) => (side === "bid" ? b - a : a - b))[0];
   }
 
-  /** The other side's orders that would trade with this one, best price first; among equals, first in, first out. */
+  /** Returns the opposite side's orders that match this one, best price first, and oldest first at the same price. */
   #crossing({ side, price }: Order): Order[] {
     return this.#open
       .filter((maker) => maker.side !== side && (side === "bid" ? maker.price <= price : maker.price >= price))

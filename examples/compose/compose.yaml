@@ -1,4 +1,4 @@
-# Three members in memory on one machine. docs/operating/deploy.md says what to type.
+# Three in-memory members on one host. See docs/operating/deploy.md for the commands.
 services:
   visits:
     image: registry.example/visits:1
@@ -8,11 +8,11 @@ services:
     environment:
       MOSAIK_SECRET_FILE: /run/secrets/mosaik
       MOSAIK_LISTEN: 0.0.0.0:7000
-      # The service's name leads to all replicas.
+      # The service name resolves to all replicas.
       MOSAIK_BOOTSTRAP: visits:7000
       MOSAIK_EXPECT: "3"
     secrets: [mosaik]
-    # A free port of the machine for each replica.
+    # Publishes each replica on a free host port.
     ports: ["8080"]
     healthcheck:
       test: [CMD, node, -e, "fetch('http://127.0.0.1:8080/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
@@ -20,7 +20,7 @@ services:
       timeout: 5s
       retries: 3
       start_period: 60s
-    # 10 s for requests under way, 10 s for `network.close()`.
+    # Allows 10 s for in-flight requests and 10 s for `network.close()`.
     stop_grace_period: 30s
     restart: unless-stopped
 secrets:

@@ -1,11 +1,11 @@
-# Three members on disk: each pod keeps its volume, and with it its identity and its vote. docs/operating/deploy.md says what to type.
+# Three members on disk. Each pod keeps its volume, so it keeps its identity and its vote. See docs/operating/deploy.md for the commands.
 apiVersion: v1
 kind: Service
 metadata:
   name: orders
 spec:
   clusterIP: None
-  # Members find each other before they are ready: without a majority nobody is.
+  # Members must discover each other before they are ready, because readiness requires a quorum.
   publishNotReadyAddresses: true
   selector:
     app: orders
@@ -13,7 +13,7 @@ spec:
     - name: mosaik
       port: 7000
 ---
-# For clients: ready members alone.
+# The service for clients, which routes only to ready members.
 apiVersion: v1
 kind: Service
 metadata:
@@ -26,7 +26,7 @@ spec:
       port: 80
       targetPort: http
 ---
-# Nodes of the cluster are drained one after the other, however many members there are.
+# Draining Kubernetes nodes evicts only one member at a time, whatever the number of replicas.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -44,7 +44,7 @@ metadata:
 spec:
   serviceName: orders
   replicas: 3
-  # All start at once. One by one, the first pod would wait for a majority that is not started yet. Updates are one by one all the same.
+  # Start all pods together, or the first one would wait forever for a quorum. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -54,7 +54,7 @@ spec:
       labels:
         app: orders
     spec:
-      # 5 s of preStop, 10 s for requests under way, 10 s for `network.close()`.
+      # Allows 5 s for preStop, 10 s for in-flight requests and 10 s for `network.close()`.
       terminationGracePeriodSeconds: 30
       containers:
         - name: orders
@@ -68,10 +68,10 @@ spec:
                   key: secret
             - name: MOSAIK_LISTEN
               value: 0.0.0.0:7000
-            # One name for all pods, so it stays the same when their number changes.
+            # The service name resolves to all pods, so it does not change when you scale.
             - name: MOSAIK_BOOTSTRAP
               value: orders:7000
-            # How many members found the group. It stays as it is when the group grows.
+            # The number of members needed to form the group. Do not change it when you scale.
             - name: MOSAIK_EXPECT
               value: "3"
             - name: MOSAIK_DATA_DIR
@@ -86,7 +86,7 @@ spec:
               path: /readyz?group=visits
               port: http
             periodSeconds: 2
-          # Answers also while the member waits for others: killing it would not bring them back.
+          # Passes even while the member is waiting for others, because killing it would not help.
           livenessProbe:
             httpGet:
               path: /livez
@@ -95,7 +95,7 @@ spec:
             failureThreshold: 6
           lifecycle:
             preStop:
-              # Clients are still sent here for a moment after the pod was told to end.
+              # Kubernetes keeps routing requests to a terminating pod for a moment.
               exec:
                 command: [sleep, "5"]
           volumeMounts:
@@ -105,7 +105,7 @@ spec:
     - metadata:
         name: data
       spec:
-        # One node of the cluster at a time: the lock of a data directory is not for network file systems.
+        # Mount on one host at a time, because the data directory's lock does not work on network file systems.
         accessModes: [ReadWriteOnce]
         resources:
           requests:

@@ -1,8 +1,8 @@
-# A new volume for the first pod of orders.yaml, and a pod in which to put a backup there. docs/operating/backup.md says what to type.
+# A new volume for the first pod of orders.yaml, and a temporary pod for copying a backup to it. See docs/operating/backup.md for the commands.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  # The StatefulSet takes the claim that has this name.
+  # The StatefulSet reuses an existing claim with this name.
   name: data-orders-0
   labels:
     app: orders
@@ -17,7 +17,7 @@ kind: Pod
 metadata:
   name: orders-restore
 spec:
-  # If the StatefulSet has a `securityContext`, write the same one here: the files have to belong to the user of the service.
+  # If the StatefulSet has a `securityContext`, copy it here, because the files must belong to the service's user.
   containers:
     - name: restore
       image: registry.example/orders:1

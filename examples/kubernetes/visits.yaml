@@ -1,11 +1,11 @@
-# Three members in memory: what they hold is gone once a majority of them is killed, or all are stopped. docs/operating/deploy.md says what to type.
+# Three in-memory members. The data is lost if a majority is killed or all are stopped. See docs/operating/deploy.md for the commands.
 apiVersion: v1
 kind: Service
 metadata:
   name: visits
 spec:
   clusterIP: None
-  # Members find each other before they are ready: without a majority nobody is.
+  # Members must discover each other before they are ready, because readiness requires a quorum.
   publishNotReadyAddresses: true
   selector:
     app: visits
@@ -13,7 +13,7 @@ spec:
     - name: mosaik
       port: 7000
 ---
-# For clients: ready members alone.
+# The service for clients, which routes only to ready members.
 apiVersion: v1
 kind: Service
 metadata:
@@ -26,7 +26,7 @@ spec:
       port: 80
       targetPort: http
 ---
-# Nodes of the cluster are drained one after the other, however many members there are.
+# Draining Kubernetes nodes evicts only one member at a time, whatever the number of replicas.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -43,7 +43,7 @@ metadata:
   name: visits
 spec:
   replicas: 3
-  # A new member has the state before an old one goes.
+  # Stop an old member only after a new one has received the state.
   strategy:
     rollingUpdate:
       maxSurge: 1
@@ -56,7 +56,7 @@ spec:
       labels:
         app: visits
     spec:
-      # 5 s of preStop, 10 s for requests under way, 10 s for `network.close()`.
+      # Allows 5 s for preStop, 10 s for in-flight requests and 10 s for `network.close()`.
       terminationGracePeriodSeconds: 30
       containers:
         - name: visits
@@ -70,10 +70,10 @@ spec:
                   key: secret
             - name: MOSAIK_LISTEN
               value: 0.0.0.0:7000
-            # One name for all pods, so it stays the same when their number changes.
+            # The service name resolves to all pods, so it does not change when you scale.
             - name: MOSAIK_BOOTSTRAP
               value: visits:7000
-            # How many members found the group. It stays as it is when the group grows.
+            # The number of members needed to form the group. Do not change it when you scale.
             - name: MOSAIK_EXPECT
               value: "3"
           ports:
@@ -86,7 +86,7 @@ spec:
               path: /readyz?group=visits
               port: http
             periodSeconds: 2
-          # Answers also while the member waits for others: killing it would not bring them back.
+          # Passes even while the member is waiting for others, because killing it would not help.
           livenessProbe:
             httpGet:
               path: /livez
@@ -95,6 +95,6 @@ spec:
             failureThreshold: 6
           lifecycle:
             preStop:
-              # Clients are still sent here for a moment after the pod was told to end.
+              # Kubernetes keeps routing requests to a terminating pod for a moment.
               exec:
                 command: [sleep, "5"]

@@ -1,4 +1,4 @@
-// A counter whose group is kept in LMDB. Start it three times, with a folder, a port and the ports of the others:
+// A replicated counter stored in LMDB. Start three processes, each with a directory, its port and the other two ports:
 //   node --import tsx examples/own-store/counter.ts FOLDER 7001 7002 7003
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -37,7 +37,7 @@ for (;;) {
   await network.clock.sleep(100);
 }
 
-/** The private key of this node. Your service may have it among its secrets instead. */
+/** Loads or creates this node's private key. You could keep it in your secret store instead. */
 function loadIdentity(path: string): Uint8Array {
   mkdirSync(folder, { recursive: true });
   try {

@@ -1,14 +1,14 @@
-// LMDB, with the package `lmdb`: npm install lmdb
+// An LMDB backend. It requires the `lmdb` package: npm install lmdb
 import { open } from "lmdb";
 import type { Database } from "./store.ts";
 
 export function lmdbDatabase(path: string): Database {
-  // Without `overlappingSync: false` a transaction is done before it is synced, and a power loss takes what was acknowledged.
+  // Without `overlappingSync: false`, a transaction resolves before it is synced, so a power failure could lose acknowledged writes.
   const database = open<Buffer, string>({ path, encoding: "binary", overlappingSync: false });
   return {
     get: (key) => database.get(key),
     transaction: async (work) => {
-      // Unlike `transaction`, this one undoes all changes if `work` throws.
+      // Unlike `transaction`, `childTransaction` rolls back all changes if `work` throws.
       await database.childTransaction(() =>
         work({
           put: (key, value) => void database.put(key, Buffer.from(value)),

@@ -1,10 +1,10 @@
-// SQLite, which is part of Node since 22.13. While the disk syncs, the process does nothing else.
+// A backend for the SQLite built into Node.js 22.13 and newer. It is synchronous, so each disk sync blocks the event loop.
 import { DatabaseSync } from "node:sqlite";
 import type { Database } from "./store.ts";
 
 export function sqliteDatabase(path: string): Database {
   const database = new DatabaseSync(path);
-  // With `synchronous = NORMAL` a transaction is done before it is synced, and a power loss takes what was acknowledged.
+  // With `synchronous = NORMAL`, a transaction returns before it is synced, so a power failure could lose acknowledged writes.
   database.exec(`
     PRAGMA busy_timeout = 5000;
     PRAGMA journal_mode = WAL;
@@ -37,6 +37,6 @@ function undo(database: DatabaseSync): void {
   try {
     database.exec("ROLLBACK");
   } catch {
-    // SQLite has done it already, as it does on a full disk.
+    // SQLite has already rolled back, for example because the disk is full.
   }
 }

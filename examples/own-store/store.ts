@@ -1,4 +1,4 @@
-// Keeps groups in a database: any that has ordered keys, and transactions that are on the disk when they are done.
+// Stores groups in any database that has ordered keys and durable transactions.
 import { randomBytes } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
 import type {
@@ -22,21 +22,21 @@ import type {
 
 export interface Database {
   get(key: string): Uint8Array | undefined;
-  /** Calls `work` in a transaction of its own, after those before it. Resolves when it is synced. If it rejects, nothing of it remains. */
+  /** Runs `work` in a new transaction, after all earlier ones. Resolves once it is synced, or rolls back completely and rejects. */
   transaction(work: (changes: Changes) => void): Promise<void>;
 }
 export interface Changes {
   put(key: string, value: Uint8Array): void;
-  /** All keys from `from`, included, to `to`, excluded. */
+  /** Removes all keys from `from` (inclusive) to `to` (exclusive). */
   remove(from: string, to: string): void;
 }
 
-/** All of a store but its entries and the data of its snapshot. */
+/** A store's metadata: everything except its log entries and snapshot data. */
 interface Marks {
   readonly storeId: StoreId;
   readonly incarnation?: IncarnationId | undefined;
   readonly hardState: HardState;
-  /** The last entry that was pruned, or that the snapshot stands for. */
+  /** The last entry that was pruned, or that the snapshot covers. */
   readonly base: LogPosition;
   readonly last: LogPosition;
   readonly snapshot?: (LogPosition & { id: string; configuration: string; bytes: number }) | undefined;
@@ -46,7 +46,7 @@ interface Marks {
 
 interface Change {
   readonly work: (changes: Changes) => void;
-  /** As they are after it. */
+  /** The metadata after this change. */
   readonly marks: Marks;
   readonly resolve: () => void;
   readonly reject: (cause: unknown) => void;
@@ -69,7 +69,7 @@ export function databaseStorage(database: Database): StorageFactory {
           marks = { ...rest, openingIds: [...openingIds, openingId].slice(-256), openingCount: openingCount + 1 };
         }
         const own = `data/${group}/${marks.storeId}`;
-        // Stores that were given up, and snapshots that never became whole.
+        // Delete abandoned stores and incomplete snapshots.
         changes.remove(`data/${group}/`, own);
         changes.remove(`${own}~`, `data/${group}~`);
         changes.remove(`${own}/snapshot/`, `${own}/snapshot/${marks.snapshot?.id ?? "~"}`);
@@ -87,20 +87,20 @@ class DatabaseStore implements Storage {
   readonly predecessor = undefined;
   readonly #database: Database;
   readonly #group: string;
-  /** Whoever opens the store later writes another one into the database, and has the store from then on. */
+  /** Identifies the store's owner. A process that opens the store later writes a new id and takes over. */
   readonly #openingId: string;
   readonly #folder: string;
-  /** After all changes that were called for. */
+  /** The metadata including changes that are not committed yet. */
   #marks: Marks;
   #durable: Marks;
   #waiting: Change[] = [];
   #isCommitting = false;
   #lastChange: Promise<void> = Promise.resolve();
-  /** Of entries that may not be in the database yet. */
+  /** The terms of entries that may not be in the database yet. */
   readonly #terms = new Map<Index, number>();
-  /** Why nothing more can be done with this store. */
+  /** The reason why this store is no longer usable. */
   #end: Error | undefined;
-  /** Snapshots that are read, how often. */
+  /** The number of open readers per snapshot. */
   readonly #readers = new Map<string, number>();
 
   constructor(database: Database, group: string, openingId: string, marks: Marks) {
@@ -224,7 +224,7 @@ class DatabaseStore implements Storage {
     let size = 0;
     let rest = Buffer.alloc(0);
     let isOver = false;
-    /** Each piece has the same length, but the last. */
+    /** All pieces except the last have the same length. */
     const store = async (isLast: boolean): Promise<void> => {
       if (isOver) throw new Error("the snapshot was ended");
       const pieces: [string, Uint8Array][] = [];
@@ -316,7 +316,7 @@ class DatabaseStore implements Storage {
   async close(): Promise<void> {
     while (this.#isCommitting) await this.#lastChange.catch(() => undefined);
     this.#end ??= new Error("the store is closed");
-    // Callers of those changes hear of them first.
+    // Let the callers of those changes resume before `close` resolves.
     await setImmediate();
   }
 
@@ -344,7 +344,7 @@ class DatabaseStore implements Storage {
     if (id !== undefined && !this.#readers.get(id)) changes.remove(folder, `${folder}~`);
   }
 
-  /** Visible at once, and durable when it resolves, after all changes before it. */
+  /** The change is visible immediately. The promise resolves once it and all earlier changes are durable. */
   #change(marks: Marks, work: (changes: Changes) => void): Promise<void> {
     this.#checkOpen();
     const change = new Promise<void>((resolve, reject) => {
@@ -356,7 +356,7 @@ class DatabaseStore implements Storage {
     return change;
   }
 
-  /** What comes while the disk is busy goes together with the next transaction: one sync for all. */
+  /** Changes that arrive during a commit are batched into the next transaction, so they share one sync. */
   async #commit(): Promise<void> {
     this.#isCommitting = true;
     while (this.#waiting.length > 0) {
@@ -372,7 +372,7 @@ class DatabaseStore implements Storage {
         if (this.#waiting.length === 0) this.#terms.clear();
         for (const { resolve } of batch) resolve();
       } catch (cause) {
-        // What came meanwhile goes on from what is not there, so it is refused as well.
+        // Queued changes build on the failed ones, so reject them too.
         this.#marks = this.#durable;
         this.#terms.clear();
         for (const { reject } of [...batch, ...this.#waiting.splice(0)]) reject(cause);
@@ -381,7 +381,7 @@ class DatabaseStore implements Storage {
     this.#isCommitting = false;
   }
 
-  /** Two processes with one store would each promise what the other does not know. */
+  /** Throws if another process has taken over the store, because two owners could cast conflicting votes. */
   #checkUser(): void {
     if (text(this.#database.get(`user/${this.#group}`)) === this.#openingId) return;
     this.#end = new Error("another process has opened this store: stop one of them");
@@ -392,7 +392,7 @@ class DatabaseStore implements Storage {
     if (this.#end !== undefined) throw this.#end;
   }
 
-  /** What was called for is in the database, or was refused. */
+  /** Waits until all pending changes are committed or rejected. */
   async #settled(): Promise<void> {
     this.#checkOpen();
     await this.#lastChange.catch(() => undefined);
@@ -431,7 +431,7 @@ function headOf({ snapshot }: Marks): SnapshotHead | undefined {
   return { index, term, configuration: Uint8Array.from(Buffer.from(configuration, "hex")), bytes };
 }
 
-/** So that keys are in the order of their numbers. */
+/** Pads a number so that keys sort numerically. */
 function number(value: number): string {
   return value.toString(16).padStart(14, "0");
 }

@@ -1,4 +1,4 @@
-// A shop behind HTTP, on as many nodes as you like. README.md beside this file has the commands to try it.
+// The shop's HTTP server, which runs on any number of nodes. See README.md in this folder for commands to try.
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -32,14 +32,14 @@ app.get("/status", (_, response) => {
   response.json({ peer: network.peerId, addresses: network.status().addresses, isLeader, term, position, members });
 });
 
-// One limit for each client and one session for each customer, whichever node they ask.
+// Rate limits and sessions are shared, so it does not matter which node a client reaches.
 const limit = Number(process.env["SHOP_LIMIT"] ?? 100);
 app.use(rateLimit({ windowMs: 10_000, limit, store: rateLimitStore(group) }));
 const secret = process.env["SHOP_COOKIE_SECRET"] ?? "only to try it out";
 app.use(session({ store: sessionStore(session.Store, group), secret, resave: false, saveUninitialized: false }));
 
 app.get("/stock", async (_, response) => {
-  await group.sync(); // what any node has acknowledged
+  await group.sync(); // catch up with writes acknowledged on any node
   response.json(Object.fromEntries(shop.stock));
 });
 app.post("/stock/:item", async ({ params, query }, response) => {
@@ -68,7 +68,7 @@ app.post("/orders/:id/ship", async ({ params }, response) => {
   answer(response, await shop.ship(params.id, endOf(response)));
 });
 
-/** The last changes of orders, and then each new one, line by line. */
+/** Streams recent order changes and then new ones, one JSON object per line. */
 app.get("/live", async (_, response) => {
   const signal = endOf(response);
   try {
@@ -83,7 +83,7 @@ app.get("/live", async (_, response) => {
 
 app.use((error: Error, _: Request, response: Response, next: NextFunction) => {
   if (response.headersSent) return next(error);
-  // 503: try again, here or elsewhere. An order that was taken all the same is not taken twice.
+  // After a 503, the client can retry on any node. If the order did go through, it is not placed twice.
   response.status(error instanceof RangeError ? 400 : 503).json({ error: error.message });
 });
 
@@ -94,7 +94,7 @@ console.log(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
 process.once("SIGTERM", async () => {
   server.close();
   server.closeIdleConnections();
-  await network.close(); // ends `/live`, and hands leadership over
+  await network.close(); // closes `/live` responses and transfers leadership
   process.exit();
 });
 
@@ -108,7 +108,7 @@ function countOf(text: unknown): number {
   throw new RangeError(`a count must be a whole number above 0, and is ${text}`);
 }
 
-/** Aborts when the client is gone, or has its answer. */
+/** Returns a signal that aborts when the client disconnects or the response is complete. */
 function endOf(response: Response): AbortSignal {
   const controller = new AbortController();
   response.once("close", () => controller.abort());

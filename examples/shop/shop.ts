@@ -8,13 +8,13 @@ export interface Order {
   state: "ordered" | "shipped" | "cancelled";
 }
 
-/** The stock, the orders and the journal of the shop. All nodes have the same. */
+/** The shop's stock, orders and journal, replicated on all nodes. */
 export class Shop {
   readonly #group: CollectionGroup;
   readonly #locks;
   readonly stock;
   readonly orders;
-  /** The last 100 changes of orders. */
+  /** The last 100 order changes. */
   readonly journal;
 
   constructor(group: CollectionGroup) {
@@ -26,8 +26,8 @@ export class Shop {
   }
 
   /**
-   * Takes an order and its stock, or neither. The caller chooses the id, so it may try again if it does not know whether
-   * the order was taken: one id is one order. `undefined`: not enough is left.
+   * Places an order and reserves its stock atomically. The caller chooses the id, so it is safe to retry when the
+   * outcome is unknown. Returns `undefined` if there is not enough stock.
    */
   async order(id: string, { customer, item, count }: Omit<Order, "state">): Promise<Order | undefined> {
     const { result } = await this.#group.transaction((on) => {
@@ -41,7 +41,7 @@ export class Shop {
     return result;
   }
 
-  /** Gives the stock back, once. What is shipped stays shipped. */
+  /** Cancels an order and returns its items to stock. Does nothing if it is already cancelled or shipped. */
   async cancel(id: string): Promise<Order | undefined> {
     const { result } = await this.#group.transaction((on) => {
       const order = this.orders.get(id);
@@ -52,17 +52,17 @@ export class Shop {
     return result;
   }
 
-  /** Packs an order on this node, while no other node does. */
+  /** Packs an order under a lock, so that only one node works on it at a time. */
   async ship(id: string, signal: AbortSignal): Promise<Order | undefined> {
     return this.#locks.run(id, (lease) => this.#pack(id, lease), { signal });
   }
 
   async #pack(id: string, lease: Lease): Promise<Order | undefined> {
-    await this.#group.sync(); // what the last holder of the lock has written
+    await this.#group.sync(); // catch up with the previous lock holder's writes
     if (this.orders.get(id)?.state === "ordered") await sleep(2_000, undefined, { signal: lease.signal });
     const { result } = await this.#group.transaction((on) => {
       const order = this.orders.get(id);
-      // It may have been cancelled while it was packed.
+      // The order may have been cancelled during packing.
       if (order?.state !== "ordered") return order;
       return this.#write(on, id, { ...order, state: "shipped" }, lease);
     });
