@@ -15,6 +15,7 @@ import type { WaitingBackups } from "./waiting-backups.ts";
 
 /** What the parts of a member share: its options, its connections, and the calls by which they report changes. */
 export interface MemberContext {
+  readonly knownVoters: KnownVoters;
   readonly env: Env;
   readonly scope: Scope;
   readonly selfId: PeerId;
@@ -78,6 +79,7 @@ export type MemberOptions = Pick<
   | "logger"
   | "problems"
   | "probe"
+  | "knownVoters"
 > &
   Pick<BondsOptions, "endpoint" | "directory" | "secrets" | "settleMs" | "sharedLinks"> & {
     readonly storage: StorageFactory;
@@ -87,7 +89,6 @@ export type MemberOptions = Pick<
     readonly timers: SharedTimers;
     /** The number of groups on this node. */
     readonly groupCount: () => number;
-    readonly knownVoters: KnownVoters;
     /** Remembers new leaders. Default: they are only logged. */
     readonly events?: EventLog | undefined;
     /** The commands and formats that this build can apply. */

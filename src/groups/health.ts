@@ -5,14 +5,14 @@ import type { MemberId } from "../raft/index.ts";
 import type { IncarnationId } from "../storage/index.ts";
 import { CLOSE, type LinkClose } from "../wire/index.ts";
 import type { GroupRoles } from "./access/index.ts";
-import type { Bonds } from "./bonds/index.ts";
+import { type Bonds, DISTANCE_MAX } from "./bonds/index.ts";
 import type { DiskRefusal, Timing } from "./driver/index.ts";
 import { peerOf } from "./entries/index.ts";
 import { restoresBefore, type Seen, type WaitingReason } from "./founding/index.ts";
 import type { KnownVoters } from "./known-voters.ts";
 import { couldLead } from "./leading/index.ts";
 import type { RaftNode } from "./node/index.ts";
-import { type MissingVoter, type OfflineReason, voterLost, whyOffline } from "./offline-reason.ts";
+import { heldByObserver, type MissingVoter, type OfflineReason, voterLost, whyOffline } from "./offline-reason.ts";
 import { RoleProblems } from "./role-problems.ts";
 import { SilentVoters } from "./silent-voters.ts";
 
@@ -100,6 +100,7 @@ export class Health {
     // A member that is kept out must not be told to recover the group.
     const barrier = this.#hasMajority && !isObserver ? undefined : this.#roleProblems.barrier;
     if (barrier !== undefined) return { code: "waiting", text: barrier };
+    if (this.#isHeldByObserver) return heldByObserver(group);
     const eligible = this.#o.bonds().all.filter(({ status }) => status.isEligible);
     const members = eligible.filter((bond) => roles.mayVote(bond)).length;
     const known = directory.inGroup(groupId).length - (eligible.length - members);
@@ -204,6 +205,18 @@ export class Health {
     if (absent > 0) awaited.push(`${absent} more to start`);
     const text = `group \`${group}\` was restored from a backup, and serves once ${needed} voters have the state (\`expect\`)`;
     return { code: "waiting", text: awaited.length === 0 ? text : `${text}; it waits for ${awaited.join(", ")}` };
+  }
+
+  /** True if only observers have this group's state, and new in-memory members follow them instead of forming a group. */
+  get #isHeldByObserver(): boolean {
+    const raftNode = this.#o.raftNode();
+    if (raftNode === undefined || raftNode.leader !== undefined || this.votersConnected > 0) return false;
+    const statuses = [this.#o.self(), ...this.#o.bonds().all]
+      .map(({ status }) => status)
+      .filter(({ incarnation }) => incarnation === raftNode.incarnation);
+    const members = statuses.filter(({ isEligible }) => isEligible);
+    if (members.length === 0 || members.some(({ isVolatile, last }) => !isVolatile || last.index > 0)) return false;
+    return statuses.some(({ last, distance }) => last.index > 0 && distance >= DISTANCE_MAX);
   }
 
   /** This member can reach more than half of the voters. */

@@ -56,6 +56,14 @@ export function whyOffline({ group, expect, voters, members, known, isUnfit }: O
   return { code: "waiting", text: `${waits}; start the others, with the same \`bootstrap\` and \`secret\`` };
 }
 
+/** Unresponsive voters may only be partitioned away, so only an operator can decide that their group is gone. */
+export function heldByObserver(group: string): OfflineReason {
+  const cause = `no voter of group \`${group}\` is reachable, and its new members do not form a new group while an observer still follows the old one`;
+  const fix =
+    "if the old voters kept the group in memory and have exited, stop all observers until the new members are online; otherwise restore the connection to the voters";
+  return { code: "no-quorum", text: `${cause}: ${fix}` };
+}
+
 /** The message of a group that goes on without a voter. */
 export function voterLost(group: string, count: number, missing: readonly MissingVoter[], one: MissingVoter): string {
   const seen = count - missing.length;

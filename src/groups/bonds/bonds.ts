@@ -51,6 +51,8 @@ interface DialState {
   wasTried: boolean;
   /** The peer answered the last dial, and had not judged this node yet. */
   isJudging: boolean;
+  /** Where to dial a peer that discovery has dropped. */
+  lastAddresses?: readonly string[];
 }
 
 const FIRST_DIAL: Readonly<DialState> = {
@@ -204,6 +206,13 @@ export class Bonds {
     if (!this.#bonds.has(leader)) this.refresh();
   }
 
+  /** Makes an observer dial a peer once that discovery has dropped, because the way in which the dial fails may prove that the peer has exited. */
+  probe(peer: PeerId, lastAddresses: readonly string[]): void {
+    if (this.#observerPeers === undefined || this.#isClosed || this.#bonds.has(peer) || this.#attempts.has(peer))
+      return;
+    this.#try(peer, 0, { ...FIRST_DIAL, lastAddresses });
+  }
+
   /** Decides on an incoming link. Its peer has proved before that it is in the network. @throws DecodeError */
   accept(hello: Hello, stream: ProvenLink): LinkDecision {
     const said = decodeHello(hello.payload);
@@ -319,8 +328,7 @@ export class Bonds {
     return this.all.filter(({ status }) => !status.isEligible).length >= max;
   }
 
-  #try(peer: PeerId, delayMs: number): void {
-    const attempt: DialState = { ...FIRST_DIAL };
+  #try(peer: PeerId, delayMs: number, attempt: DialState = { ...FIRST_DIAL }): void {
     this.#attempts.set(peer, attempt);
     this.#arm(peer, attempt, delayMs);
   }
@@ -371,7 +379,8 @@ export class Bonds {
 
   async #dial(peer: PeerId, attempt: DialState): Promise<void> {
     if (this.#isDialling(peer)) return this.#arm(peer, attempt, DIALLING_WAITS_MS);
-    const entry = this.#o.directory.get(peer);
+    const { lastAddresses } = attempt;
+    const entry = this.#o.directory.get(peer) ?? (lastAddresses && { addresses: lastAddresses, groups: [] });
     if (entry === undefined && this.#observerPeers !== undefined) this.#attempts.delete(peer);
     if (entry === undefined || this.#isClosed || this.#bonds.has(peer) || attempt.controller !== undefined) return;
     // The hello tells this member's status, so a peer that is not admitted is not dialled. An observer may have chosen it as the leader.

@@ -19,6 +19,8 @@ import type { Merging } from "./merging.ts";
 
 /** An incarnation that does not open, or has no leader, is abandoned after this time. So is one that was begun anew elsewhere. */
 const ABANDON_AFTER_MS = 10_000;
+/** An observer without a leader dials the last addresses of its missing voters this often. */
+const PROBE_EVERY_MS = 5_000;
 
 interface ReviewOptions {
   readonly directory: PeerDirectory;
@@ -36,6 +38,7 @@ export class AbandonRule {
   readonly #o: ReviewOptions;
   #boundUs = 0;
   #leaderSeenUs = 0;
+  #probedUs = 0;
 
   constructor(options: ReviewOptions) {
     this.#o = options;
@@ -57,6 +60,23 @@ export class AbandonRule {
 
   #isLeaderlessFor(ms: number): boolean {
     return this.#nowUs() - this.#leaderSeenUs > ms * 1_000;
+  }
+
+  /**
+   * Dials the in-memory voters that discovery dropped for being unresponsive, while a new member waits. Their hosts may be back by now, and a refused
+   * connection or a different peer at their address proves that they have exited.
+   */
+  probeVoters({ voters, incarnation }: RaftNode): void {
+    const { context, directory, lost } = this.#o;
+    if (!context.isObserver || !this.isLeaderlessForLong) return;
+    if (this.#nowUs() - this.#probedUs < PROBE_EVERY_MS * 1_000 || !this.#seesNewMember(incarnation)) return;
+    this.#probedUs = this.#nowUs();
+    for (const voter of voters) {
+      const peer = peerOf(voter);
+      if (!lost.isVolatile(voter) || lost.has(voter) || directory.get(peer) !== undefined) continue;
+      const known = context.knownVoters.get(peer);
+      if (known !== undefined) context.bonds.probe(peer, known.addresses);
+    }
   }
 
   /** The reason to set the store aside, if there is one. */
@@ -122,6 +142,10 @@ export class AbandonRule {
       this.#isLost(voter) || (!lost.hasMet(voter) && directory.get(peerOf(voter)) === undefined);
     if (lost.all.length === 0 || voters.filter(hasExited).length * 2 < voters.length || this.#seesVoter(raftNode))
       return false;
+    return this.#seesNewMember(incarnation);
+  }
+
+  #seesNewMember(incarnation: IncarnationId): boolean {
     const isNew = ({ status }: Seen): boolean =>
       status.isEligible && (status.incarnation !== incarnation || status.last.index === 0);
     return this.#o.others().some(isNew);

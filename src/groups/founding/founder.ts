@@ -530,7 +530,7 @@ export class Founder {
 
   #giveUpIfLost(raftNode: RaftNode): void {
     const reason = this.#abandonRule.verdictOn(raftNode);
-    if (reason === undefined) return;
+    if (reason === undefined) return this.#abandonRule.probeVoters(raftNode);
     if (this.#abandonRule.isExtinct(raftNode))
       this.#extinct = [...this.#extinct, raftNode.incarnation].slice(-LEFT_MAX);
     if (raftNode.isLeader && !raftNode.isOpen) {

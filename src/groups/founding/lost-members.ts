@@ -4,6 +4,7 @@ import type { MemberId } from "../../raft/index.ts";
 import { DialError } from "../../transport/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import { type Bond, LOST_TOLD_MAX } from "../bonds/index.ts";
+import { peerOf } from "../entries/index.ts";
 
 /**
  * Knows the members without a disk whose processes have ended. Their promises are gone for good.
@@ -35,6 +36,11 @@ export class LostMembers {
 
   hasMet(member: MemberId): boolean {
     return this.#met.has(member);
+  }
+
+  /** True if this member was connected, and kept its store in memory. */
+  isVolatile(member: MemberId): boolean {
+    return this.#seen.get(peerOf(member)) === member;
   }
 
   /** Notes the store that a peer has. */
