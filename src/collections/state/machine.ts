@@ -13,7 +13,7 @@ import { LOCK_OPERATIONS } from "./lock-operations.ts";
 import type { OperationType } from "./operation.ts";
 import { RANKING_OPERATIONS } from "./ranking-operations.ts";
 import type { Room } from "./room.ts";
-import { captureState, restoreState, StateBuilder } from "./snapshot.ts";
+import { captureState, hasDeadlines, restoreState, StateBuilder } from "./snapshot.ts";
 import { CollectionsState } from "./state.ts";
 import { OperationTypes, type Write, type WriteAnswer, writeCodec } from "./write.ts";
 
@@ -84,6 +84,13 @@ class Machine implements StateMachine<Write, StateQuery, WriteAnswer, Collection
   /** The parameter makes the snapshot name the agreed version, so 0.2.0 can restore it until the group agrees on version 2. */
   snapshot(_version: number): Iterable<Uint8Array> {
     return captureState(this.#state);
+  }
+
+  /** See `TriableMachine`. A restored group does not need the record of lapses, which 0.2.0 cannot read. */
+  downgrade(): number {
+    if (hasDeadlines(this.#state)) return 2;
+    this.#state.lapses.completeFrom = undefined;
+    return 1;
   }
 
   restore(parts: Iterable<unknown>): void {

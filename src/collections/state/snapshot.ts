@@ -6,6 +6,7 @@ import { type Key, readKey, writeKey } from "../keys.ts";
 import type { Answers, KeptOutcome } from "./answers.ts";
 import type { Client } from "./clients.ts";
 import { type Collection, KIND_TEXT, type Kind } from "./collection.ts";
+import { KeyedCollection } from "./keyed.ts";
 import { captureLapses, readLapses } from "./lapses.ts";
 import type { PlaceInLine } from "./line.ts";
 import { hasRoom, noRoom, type Room } from "./room.ts";
@@ -42,6 +43,17 @@ export function captureState(state: CollectionsState): Iterable<Uint8Array> {
     for (const { collection, changedAt, items } of collections)
       yield* encodeItems(writer, collection, changedAt, items);
   })();
+}
+
+/** True if an entry has `expiresAt`, the only data that a snapshot of version 1 cannot hold. */
+export function hasDeadlines({ deadlines, all }: CollectionsState): boolean {
+  // The schedule also lists entries that are gone.
+  if (deadlines.nextMs === undefined) return false;
+  for (const collection of all) {
+    if (!(collection instanceof KeyedCollection)) continue;
+    for (const { subject } of collection.timed()) if ("expiresAt" in subject) return true;
+  }
+  return false;
 }
 
 /** Makes a state of a snapshot. @throws DecodeError */

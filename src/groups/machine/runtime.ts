@@ -60,6 +60,8 @@ export interface MachineInstance {
    * and later ones.
    */
   readonly hasVersionedSnapshots: boolean;
+  /** See `TriableMachine.downgrade`. */
+  readonly downgrade: () => number | undefined;
   /** See `TriableMachine.capturesState`. */
   readonly capturesState: boolean;
   readonly restore: ((chunks: Iterable<unknown>, version: number) => void) | undefined;
@@ -82,6 +84,11 @@ export interface TriableMachine<C> extends StateMachine<C, unknown, unknown, unk
    * they wait until the last chunk is made.
    */
   readonly capturesState?: boolean;
+  /**
+   * Called on a copy of the state before it is exported or imported, so that older builds can restore it. Drops what a new
+   * group does not need, and returns the lowest version that can restore the rest. Only `snapshot` is called afterwards.
+   */
+  readonly downgrade?: () => number;
 }
 
 export interface TrialOptions {
@@ -297,6 +304,7 @@ function instanceOf(machine: TriableMachine<unknown>, name: string, trials: Tria
     query: (query) => checkNotPromise("query", machine.query(query)),
     snapshot: machine.snapshot && ((version) => machine.snapshot?.(version) ?? []),
     hasVersionedSnapshots: (machine.snapshot?.length ?? 0) > 0,
+    downgrade: () => machine.downgrade?.(),
     capturesState: machine.capturesState === true,
     restore: machine.restore && ((chunks, version) => machine.restore?.(chunks, version)),
   };

@@ -135,6 +135,8 @@ export class Replica {
   readonly #format: number;
   #incarnation: IncarnationId | undefined;
   #agreed: Support | undefined;
+  /** Set only on the copy that an export or an import encodes. */
+  #exportVersion: number | undefined;
   #isOutdated = false;
   #failure: MachineFailure | undefined;
   readonly #failures: FailedCommands;
@@ -350,6 +352,7 @@ export class Replica {
     if (origin !== undefined) return;
     this.#sessions = new SessionTable();
     this.#agreed = undefined;
+    this.#exportVersion = this.#machine.downgrade();
   }
 
   /**
@@ -424,6 +427,7 @@ export class Replica {
    * taken back.
    */
   get #snapshotVersion(): number {
+    if (this.#exportVersion !== undefined) return this.#exportVersion;
     const { version } = this.#runtime;
     return this.#machine.hasVersionedSnapshots ? (this.#agreed?.version ?? version) : version;
   }
