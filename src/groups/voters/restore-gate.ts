@@ -19,31 +19,42 @@ export interface RestoreGateOptions {
  */
 export class RestoreGate {
   readonly #o: RestoreGateOptions;
+  /** An observer has no `expect`, so only a command proves to it that the group has served. */
+  readonly #expect: number;
   #isPassed: boolean;
 
   constructor(options: RestoreGateOptions) {
     this.#o = options;
-    this.#isPassed = (options.expect ?? 1) === 1;
+    this.#expect = options.expect ?? Number.POSITIVE_INFINITY;
+    this.#isPassed = this.#expect === 1;
   }
 
-  /** False until the entry that ends the wait is committed. No snapshot may be taken before, because a compacted log counts as having passed. */
+  /**
+   * False until the entry that ends the wait is committed. No snapshot may be taken before, because a compacted log counts as having passed. That includes
+   * observers, because members fetch snapshots from them.
+   */
   get isPassed(): boolean {
-    return this.votersNeeded === undefined && this.#isPassed;
+    return !this.#isHeld() && this.#isPassed;
   }
 
   /** The number of voters that the group needs before it serves. Undefined if it waits for none. */
   get votersNeeded(): number | undefined {
-    if (this.#isPassed) return undefined;
-    const { expect = 1, raft, replica } = this.#o;
-    if (replica.establishedIndex === undefined) return undefined;
+    return this.#o.expect !== undefined && this.#isHeld() ? this.#expect : undefined;
+  }
+
+  #isHeld(): boolean {
+    if (this.#isPassed) return false;
+    const { raft, replica } = this.#o;
+    const expect = this.#expect;
+    if (replica.establishedIndex === undefined) return false;
     const isRestored = replica.establishedIndex === RESTORED_INDEX && replica.origins.length === 0;
     this.#isPassed = !isRestored || raft.base.index > RESTORED_INDEX;
-    if (this.#isPassed) return undefined;
+    if (this.#isPassed) return false;
     const passes = (entry: Entry): boolean => entry.kind === ENTRY_COMMANDS || (votersOf(entry)?.length ?? 0) >= expect;
     const first = raft.entriesFrom(RESTORED_INDEX + 1, raft.last.index, Number.MAX_SAFE_INTEGER).find(passes);
-    if (first === undefined) return expect;
+    if (first === undefined) return true;
     // An uncommitted entry may still be truncated.
     this.#isPassed = first.index <= raft.commit;
-    return undefined;
+    return false;
   }
 }
