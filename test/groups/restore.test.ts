@@ -540,3 +540,77 @@ scenario(
   },
   SEEDS,
 );
+
+scenario(
+  "a restored group does not serve with too few voters because observers have compacted its log",
+  async (nodes) => {
+    const tuning = { snapshotEveryEntries: 8 };
+    const { first, others, member } = await restoring(nodes, 5, 1, { expect: 5, tuning });
+    for (const { name } of others) nodes.kill(name);
+    for (const name of ["one", "two"]) {
+      const network = await nodes.start(name, { network: "shop" });
+      network.groups.join("counter", { leadership: "observer", tuning, machine: Counter });
+    }
+    // Each election adds an entry.
+    for (let restarts = 0; restarts < 5; restarts++) {
+      await nodes.sleep(3_000);
+      nodes.kill(first.name);
+      await first.start();
+    }
+    await nodes.sleep(5_000);
+    // A new member fetches the snapshot that most peers offer.
+    const { group: late } = await member("late", false);
+    await member("later", false);
+    await nodes.within(
+      30_000,
+      nodes.until(() => late.voters === 3),
+    );
+    await nodes.sleep(1_000);
+    nodes.kill(first.name);
+    await rejects(late.execute({ add: 1 }, { timeoutMs: 8_000 }), { outcome: "not-applied" });
+    await told(nodes, "late", "waiting", /serves once 5 voters have the state/);
+  },
+  SEEDS,
+);
+
+scenario(
+  "a late node reports its backup only if the group was not just restored from the same one",
+  async (nodes) => {
+    const [bytes, other] = [await backupOf5(nodes), await backupOf(nodes, 9)];
+    const start = async (name: string, own: Uint8Array, aheadMs = 0) => {
+      const backups = Object.assign(new Folder(), { bytes: own });
+      const network = await nodes.start(name, { network: "shop", backups });
+      nodes.world.node(name).jumpWallClock(aheadMs);
+      const group = network.groups.join("counter", { expect: 1, machine: Counter });
+      await group.execute({ add: 1 }, { timeoutMs: 30_000 });
+      equal(backups.bytes, undefined);
+      return network.status().problems.some(({ code }) => code === "restore-failed");
+    };
+    await nodes.start("beacon", { network: "shop" });
+    const reports = [await start("ada", bytes), await start("bob", bytes), await start("cyd", other)];
+    deepEqual([...reports, await start("dan", bytes, 2 * 3_600_000)], [false, false, true, true]);
+  },
+  SEEDS,
+);
+
+scenario(
+  "a restored state with `expect: 1` that gives way after its backup was deleted is reported",
+  async (nodes) => {
+    const backups = Object.assign(new Folder(), { bytes: (await backupOf5(nodes)) as Uint8Array | undefined });
+    const disk = new SimDisk("ada", nodes.world.random.fork("disk"));
+    const start = async (name: string, own = {}): Promise<Counters> =>
+      (await nodes.start(name, { network: "shop", ...own })).groups.join("counter", { expect: 1, machine: Counter });
+    // The process dies right after it has deleted the backup.
+    backups.onRemove = () => {
+      backups.bytes = undefined;
+      return new Promise(() => {});
+    };
+    await start("ada", { backups, disk, bootstrap: [] });
+    await nodes.until(() => backups.bytes === undefined);
+    nodes.kill("ada");
+    await (await start("bob", { bootstrap: [] })).execute({ add: 7 });
+    deepEqual(await stateOf(nodes, await start("ada", { backups, disk })), [1, 7]);
+    await told(nodes, "ada", "restore-failed", /formed without the restored state.*`mosaik restore`/);
+  },
+  SEEDS,
+);

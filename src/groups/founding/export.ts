@@ -186,10 +186,18 @@ export async function checkExport(
   context: Pick<MemberContext, "env" | "scope">,
   source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): Promise<{ readonly position: number; readonly group: string | undefined }> {
-  const nothing: ChunkCollector = { add: () => {}, [Symbol.iterator]: () => [].values() };
-  const state = await readState({ ...context, runtime: { intake: () => nothing } }, source);
+  const state = await readFacts(context, source);
   checkNumbers(state);
   return { position: state.position, group: nameIn(state) };
+}
+
+/** Like `readState`, but discards the chunks of the state machine. */
+export function readFacts(
+  context: Pick<MemberContext, "env" | "scope">,
+  source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): Promise<ReplicaState> {
+  const nothing: ChunkCollector = { add: () => {}, [Symbol.iterator]: () => [].values() };
+  return readState({ ...context, runtime: { intake: () => nothing } }, source);
 }
 
 /** @throws `snapshot-refused` */

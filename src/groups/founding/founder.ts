@@ -213,6 +213,7 @@ export class Founder {
   async #startAnew(storage: Storage): Promise<void> {
     const { diskSpace } = this.#o.context;
     await diskSpace.until(() => storage.setAside("its group had begun without the restored state"));
+    this.restore.reportDiscarded();
     const next = await diskSpace.until(() => this.#o.openStorage());
     this.#isBindingRestored = false;
     this.#o.end(next, false);
@@ -244,7 +245,7 @@ export class Founder {
   onChange(): void {
     const raftNode = this.#raftNode;
     if (raftNode?.leader !== undefined) this.#abandonRule.noteLeader();
-    if (this.restore.isKept && !this.#isBusy && raftNode?.isOnline === true) this.restore.release();
+    if (this.restore.isKept && !this.#isBusy && raftNode?.isOnline === true) this.restore.release(raftNode.incarnation);
     if (raftNode === undefined || raftNode.replica.isOpen) return;
     if (raftNode.isLeader && raftNode.voters.length === 1) this.#openForCompany(raftNode);
   }
@@ -426,7 +427,7 @@ export class Founder {
   #found(storage: Storage, voters: readonly MemberId[]): void {
     const { env } = this.#o.context;
     const state = this.#imported ?? this.restore.state;
-    const incarnation = drawIncarnation(this.#o.context, state);
+    const incarnation = drawIncarnation(this.#o.context, state, state?.restoredFrom);
     if (state !== undefined) return this.#foundFrom(state, storage, incarnation);
     // The backup is still being read, or cannot be restored. An empty group would take its place.
     if (this.restore.isWaiting) return;
@@ -495,7 +496,7 @@ export class Founder {
     this.#busy(async () => {
       await this.#o.context.diskSpace.until(() => storage.write(change));
       if (this.restore.isWaiting && mayNeverServe) this.restore.keep(true);
-      if (this.restore.isWaiting) await this.restore.end("existed");
+      if (this.restore.isWaiting) await this.restore.endUnused(incarnation);
       this.#beginRaftNode(incarnation, { base: { index: 0, term: 0 }, entries, snapshot: undefined });
     });
   }

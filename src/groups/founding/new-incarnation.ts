@@ -1,13 +1,27 @@
+import { hashBytes } from "../../identity/index.ts";
 import type { LogPosition, Term } from "../../raft/index.ts";
 import type { IncarnationId, Storage, StoreOwner } from "../../storage/index.ts";
 import { GROUP_FEATURE } from "../bonds/index.ts";
 import type { MemberContext } from "../context.ts";
 import { encodeConfiguration, encodeIncarnation, memberId, START_MAX } from "../entries/index.ts";
-import { Chunker, type Replica } from "../replica/index.ts";
+import { Chunker, type Replica, type ReplicaState } from "../replica/index.ts";
 import type { Pause } from "../replica-runner/index.ts";
 
 /** Terms that lost members may have used. A program fences with terms, so leaders of the new incarnation begin after them. */
 const TERMS_LEFT_OUT = 1_000;
+/** The id of a restored incarnation holds a fingerprint of its backup here, after as many random bytes. */
+const FINGERPRINT = { at: 8, bytes: 8 } as const;
+
+/** These two fields identify the state in a backup. */
+type Backup = Pick<ReplicaState, "incarnation" | "position">;
+
+function fingerprintOf({ incarnation, position }: Backup): Buffer {
+  return Buffer.from(hashBytes(`${incarnation}/${position}`).subarray(0, FINGERPRINT.bytes));
+}
+
+export function isRestoredFrom(incarnation: IncarnationId, backup: Backup): boolean {
+  return incarnation.startsWith(fingerprintOf(backup).toString("hex"), 2 * FINGERPRINT.at);
+}
 
 /** The first term in the store of a new incarnation. @param term - the latest one that the state's log had */
 export function firstTerm(term: Term): Term {
@@ -23,12 +37,15 @@ export function mayRaiseTerms({ bonds }: MemberContext): boolean {
  * Creates the id of an incarnation whose tokens and terms are above those of all earlier ones.
  *
  * @param state - what it starts with, after a restore or a recovery. It sets a minimum in case the wall clock is behind
+ * @param backup - where that state comes from, after a restore
  */
-export function drawIncarnation(context: MemberContext, state?: Replica): IncarnationId {
+export function drawIncarnation(context: MemberContext, state?: Replica, backup?: Backup): IncarnationId {
   const { clock, random } = context.env;
   const nowUs = Math.min(Math.floor(clock.wallMs() * 1_000), START_MAX);
   const termBase = state?.termBase ?? 0;
-  return encodeIncarnation(random.bytes(32), {
+  const bytes = random.bytes(32);
+  if (backup !== undefined) bytes.set(fingerprintOf(backup), FINGERPRINT.at);
+  return encodeIncarnation(bytes, {
     start: Math.max(nowUs, (state?.token ?? 0) + 1, termBase + 1),
     hasState: state !== undefined,
     raisesTerms: termBase > 0 || mayRaiseTerms(context),

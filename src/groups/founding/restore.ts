@@ -1,12 +1,17 @@
 import { isError, MosaikError } from "../../env/index.ts";
-import type { Storage } from "../../storage/index.ts";
+import type { IncarnationId, Storage } from "../../storage/index.ts";
 import type { MemberContext } from "../context.ts";
+import { startOf } from "../entries/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { WaitingBackup, WaitingBackups } from "../waiting-backups.ts";
-import { readImport } from "./export.ts";
+import { readFacts, readImport } from "./export.ts";
+import { isRestoredFrom } from "./new-incarnation.ts";
 
 /** A backup that cannot be restored is looked at again this often, since somebody may replace or delete it. */
 const LOOK_EVERY_MS = 5_000;
+/** A node that starts within this time with the same backup is part of the same restore. Later, its operator probably wants to go back to that backup. */
+const SAME_RESTORE_MS = 3_600_000;
+const RESTORE_AGAIN = "to restore it, stop all nodes, move their data directories away, and run `mosaik restore`";
 
 /** What the group waits for while a backup waits here. */
 export interface WaitingReason {
@@ -152,12 +157,12 @@ export class Restore {
   }
 
   /** The group serves, so a backup that was kept is set aside. */
-  release(): void {
+  release(incarnation: IncarnationId): void {
     const kept = this.#kept;
     if (kept === undefined) return;
     this.#kept = undefined;
     this.#context.scope.spawn(() => {
-      this.#releasing = this.end(kept.isSpare ? "spare" : "existed");
+      this.#releasing = kept.isSpare ? this.end("spare") : this.endUnused(incarnation);
       return this.#releasing;
     });
   }
@@ -168,6 +173,24 @@ export class Restore {
     if (this.#kept === undefined) return;
     this.#kept = undefined;
     await this.find();
+  }
+
+  /** The store is bound to an incarnation that this node did not restore. That is a problem, unless another node has just restored the same backup. */
+  async endUnused(incarnation: IncarnationId): Promise<void> {
+    this.#round++;
+    const { env, scope, name } = this.#context;
+    const isRecent = env.clock.wallMs() - startOf(incarnation).position / 1_000 < SAME_RESTORE_MS;
+    const backup = isRecent ? await this.#backups?.find(name) : undefined;
+    const facts = backup && (await readFacts(this.#context, backup.read()).catch(() => undefined));
+    if (scope.isClosed) return;
+    await this.end(facts !== undefined && isRestoredFrom(incarnation, facts) ? "spare" : "existed");
+  }
+
+  /** Reports that a restored state was quarantined. If its backup is still there, `end` reports that instead. */
+  reportDiscarded(): void {
+    if (this.isWaiting) return;
+    const text = `${this.#group} formed without the restored state while this node was down, so that state was set aside`;
+    this.#context.problems.begin("restore-failed", "existed", `${text}; ${RESTORE_AGAIN} with the original file`);
   }
 
   /** The store is bound for good, so the backup is never used again. */
@@ -187,9 +210,7 @@ export class Restore {
       } else if (backup !== undefined) {
         const path = await backup.setAside();
         const text = `${this.#group} existed already, so its backup was not restored, and lies in ${path} now`;
-        const mend =
-          "to restore it, stop all nodes, move their data directories away, and run `mosaik restore` with this file";
-        problems.begin("restore-failed", "existed", `${text}; ${mend}`);
+        problems.begin("restore-failed", "existed", `${text}; ${RESTORE_AGAIN} with this file`);
       }
     } catch (cause) {
       // The state matters more than the file.

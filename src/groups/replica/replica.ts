@@ -156,6 +156,8 @@ export class Replica {
   firstApplierTerm: Term | undefined;
   #index: Index = 0;
   #restoredIndex: Index = 0;
+  /** Identifies the state of the last snapshot that was restored. */
+  restoredFrom: Pick<ReplicaState, "incarnation" | "position"> | undefined;
   #position = 0;
   /** The name of the command at `#position`. */
   #lastName = "?";
@@ -312,6 +314,7 @@ export class Replica {
   restore(place: SnapshotMark, state: ReplicaState): void {
     this.#index = place.index;
     this.#restoredIndex = place.index;
+    this.restoredFrom = { incarnation: state.incarnation, position: state.position };
     this.#damage = undefined;
     this.#reportedBefore = undefined;
     this.#voters = place.voters;
