@@ -161,7 +161,11 @@ class Handle implements CollectionGroup {
     return this.#group.update(...input);
   }
   leave(options?: Wait): Promise<void> {
-    return this.#group.leave(options);
+    // A `join` in the meantime keeps the member open, so this handle has to release its share.
+    return allowUnhandled(
+      this.#group.leave(options).then(() => this.close()),
+      options?.signal,
+    );
   }
   export(options?: Wait): AsyncIterable<Uint8Array> {
     return this.#group.export(options);

@@ -146,6 +146,7 @@ export class GroupRegistry implements Groups {
       assertSame(name, known.options, memberOptions);
       if (options.require !== undefined) assertSameRule(name, known.member.roles.rule, memberOptions.rule);
       this.#compareCode(name, known.machine, options.machine);
+      known.member.shutdown.onJoined();
       return this.#handle(known, timeoutMs, options.machine);
     }
     if (known === undefined && this.#joined.size >= LIMITS.groupsPerNetworkMax) {

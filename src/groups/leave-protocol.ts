@@ -133,11 +133,11 @@ export class LeaveProtocol {
     try {
       if ((await waitWithin(this.#o, timeoutMs, signal, () => this.#hasLeft())) !== undefined) return;
     } catch (error) {
-      this.#stay();
+      this.stay();
       throw error;
     }
     const isLast = this.#isLast();
-    this.#stay();
+    this.stay();
     throw isLast
       ? mosaikError("last-voter", "there is no other member to take over the group")
       : this.#offline("no leader released this member in time, or its new store was not open yet");
@@ -209,7 +209,8 @@ export class LeaveProtocol {
     this.#o.onChange();
   }
 
-  #stay(): void {
+  /** Makes this member eligible for a vote again. */
+  stay(): void {
     this.#isLeaving = false;
     this.#o.onChange();
   }

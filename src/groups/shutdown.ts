@@ -30,6 +30,8 @@ export class Shutdown {
   #closing: Promise<void> | undefined;
   /** The member is closed. Calls that end with it ask for this before `#closing` is set. */
   #isShutDown = false;
+  /** The group was joined again since the last call of `leave`. */
+  #isRejoined = false;
   #resolveClosed: (cause: MosaikError | undefined) => void = () => {};
   /** Resolves at the very end, with the failure if there was one. */
   readonly closed = new Promise<MosaikError | undefined>((resolve) => {
@@ -54,9 +56,19 @@ export class Shutdown {
     return this.#o.leaveProtocol.handOver(HANDOVER_TIMEOUT_MS);
   }
 
+  /**
+   * Called for each `join` that shares this member. After a `leave` in flight, the member then continues as a new one would. The `join` cannot wait for a new
+   * member instead, because the `leave` may fail, and this member may have the only copy of the state.
+   */
+  onJoined(): void {
+    this.#isRejoined = true;
+  }
+
   /** Gives up membership and this node's copy, then closes. @throws `last-voter`, `group-offline`: the member stays */
   async leave(timeoutMs: number, signal?: AbortSignal): Promise<void> {
+    this.#isRejoined = false;
     await this.#o.leaveProtocol.leave(timeoutMs, signal);
+    if (this.#isRejoined && this.#closing === undefined) return this.#o.leaveProtocol.stay();
     this.#closing ??= this.#shutDown(undefined, async () => this.#o.storage()?.setAside("the member left"));
     await this.#closing;
   }

@@ -272,7 +272,8 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
   update(change: GroupUpdate): Promise<void>;
   /**
    * Gives up this node's vote and its copy of the state, then closes. For a node with a `dataDir` that will not come
-   * back: after `close` alone the group expects it back.
+   * back: after `close` alone the group expects it back. If the group is joined again before that, only this handle
+   * closes, and the node continues as a member.
    *
    * @throws `last-voter`: no other member can take over. This one stays
    * @throws `group-offline`: no leader let the member go before the deadline. It stays

@@ -1,6 +1,6 @@
-import { deepEqual, equal, match } from "node:assert/strict";
+import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { type CollectionGroup, defineLocks, defineMap } from "../../src/collections/index.ts";
-import { Counter, counted, scenario } from "./nodes.ts";
+import { Counter, type Counters, counted, scenario } from "./nodes.ts";
 
 scenario("a group can be joined while it closes, even twice in a row", async (nodes) => {
   const [ada, bob] = await nodes.online(["ada", "bob"]);
@@ -38,3 +38,48 @@ for (const end of ["close", "leave"] as const) {
     deepEqual([lease.isHeld, change.value?.value, again.collection(Flags).has("present")], [true, 2, end === "leave"]);
   });
 }
+
+scenario(
+  "a group that is joined right after `leave` was called keeps working, and gets its vote back",
+  async (nodes) => {
+    const [ada, bob] = (await nodes.online(["ada", "bob", "cyd"])) as [Counters, Counters];
+    await ada.execute({ add: 1 });
+    const leaving = bob.leave();
+    const again = nodes.network("bob").groups.join("counter", { expect: 3, machine: Counter });
+    await nodes.within(10_000, leaving);
+    equal(bob.state, "closed");
+    equal((await again.execute({ add: 2 })).result, 3);
+    await nodes.within(
+      30_000,
+      nodes.until(() => again.voters === 3),
+    );
+    await again.leave();
+    deepEqual(nodes.network("bob").status().groups, []);
+  },
+);
+
+scenario("a group that is joined during a `leave` that fails keeps its only copy of the state", async (nodes) => {
+  const [ada] = (await nodes.online(["ada"])) as [Counters];
+  await ada.execute({ add: 1 });
+  const leaving = ada.leave();
+  const again = nodes.network("ada").groups.join("counter", { expect: 1, machine: Counter });
+  await rejects(leaving, { code: "last-voter" });
+  for (const group of [ada, again]) equal(await counted(group, "strong"), 1);
+});
+
+scenario("collections that are joined right after `leave` was called work until they are closed", async (nodes) => {
+  const Flags = defineMap<string, number>("flags");
+  const join = (name: string): CollectionGroup => nodes.network(name).collections.join("shop", { expect: 2 });
+  for (const name of ["ada", "bob"]) await nodes.start(name);
+  const [ada, bob] = [join("ada"), join("bob")];
+  await bob.collection(Flags).set("old", 1);
+  const leaving = bob.leave();
+  const again = join("bob");
+  await nodes.within(10_000, leaving);
+  await again.collection(Flags).set("new", 2);
+  await ada.sync();
+  equal(ada.collection(Flags).size, 2);
+  await again.close();
+  await nodes.sleep(5_000);
+  deepEqual(nodes.network("bob").status().groups, []);
+});
