@@ -64,7 +64,11 @@ export const METRICS = {
     "group",
     "Voters that the leader reaches, itself included. Only the leader has this metric.",
   ),
-  groupTerm: gauge("group_term", "group", "Latest term that this member knows. It grows with each election."),
+  groupTerm: gauge(
+    "group_term",
+    "group",
+    "Latest Raft term that this member knows. It grows with each election. `group.term` adds a base to it.",
+  ),
   groupCommitIndex: gauge("group_commit_index", "group", "Last log entry that this member knows to be committed."),
   groupAppliedIndex: gauge("group_applied_index", "group", "Last log entry that this member has applied."),
   groupCommandsApplied: counter(

@@ -34,7 +34,7 @@ describe("mosaik recover", () => {
     const { exitCode, stdout, stderr } = await recover([]);
     equal(exitCode, 2);
     match(stdout, /^orders: 1 of 3 voters is here, 2 needed\n/);
-    match(stdout, /\n {2}ada {3}log ends at entry \d+ of term \d+, the newest here \(this node\)\n/);
+    match(stdout, /\n {2}ada {3}log ends at entry \d+ of Raft term \d+, the newest here \(this node\)\n/);
     match(stdout, /\n {2}bob {3}silent for \d+ s\n/);
     match(stdout, /\n- Commands that bob and cyd alone held are lost.\n/);
     match(stderr, /nothing was changed/);

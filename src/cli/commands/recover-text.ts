@@ -46,7 +46,7 @@ function voterLines(voters: readonly VoterReport[], nowMs: number): readonly str
       return `  ${name}   ${silenceOf(voter, nowMs)}`;
     }
     const isNewest = last.term === newest?.term && last.index === newest.index;
-    const log = `log ends at entry ${last.index} of term ${last.term}${isNewest ? ", the newest here" : ""}`;
+    const log = `log ends at entry ${last.index} of Raft term ${last.term}${isNewest ? ", the newest here" : ""}`;
     return `  ${name}   ${log}${isThisNode ? " (this node)" : ""}`;
   });
 }
