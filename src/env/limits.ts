@@ -262,7 +262,7 @@ export const LIMITS = {
   transactionStepsMax: 131_072,
   /** Calls of all processes that wait in line for keys that others write as well. Members have to agree on it, so it never changes. */
   linePlacesMax: 10_000,
-  /** Writes of one process that wait behind one with `expiresAt` until their group is online. */
+  /** Writes of one process that wait until their group's version is known. */
   heldWritesMax: 10_000,
   /** Calls that wait for a lock, in one group. It never changes either. */
   lockWaitersMax: 10_000,

@@ -46,7 +46,7 @@ export {
 export { KnownVoters } from "./known-voters.ts";
 export * from "./machine/index.ts";
 export { Replica } from "./replica/index.ts";
-export { writeRefused } from "./requests/index.ts";
+export { type NoLeaderReason, noLeaderBeforeDeadline, writeRefused } from "./requests/index.ts";
 export type {
   Consistency,
   Deadline,

@@ -2,6 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { defineMap } from "../collections/index.ts";
 import { localCollections } from "./index.ts";
+import { START_MS } from "./local-machine.ts";
 
 test("collections in a unit test", async () => {
   const shop = localCollections();
@@ -19,5 +20,16 @@ test("collections in a unit test", async () => {
   await shop.advance(2);
   equal(sessions.has("s"), false);
   await shop.when.matches(() => stock.size === 1);
+  await shop.close();
+});
+
+test("an entry of local collections ends at its `expiresAt`", async () => {
+  const shop = localCollections();
+  const tokens = shop.collection(defineMap<string, number>("tokens"));
+  await tokens.set("a", 1, { expiresAt: START_MS + 1_000 });
+  await shop.advance(999);
+  equal(tokens.has("a"), true);
+  await shop.advance(1);
+  equal(tokens.has("a"), false);
   await shop.close();
 });

@@ -17,7 +17,7 @@ import {
   type TimedEvent,
   type Wait,
 } from "../env/index.ts";
-import type { Positioned } from "../groups/index.ts";
+import { type Positioned, runtimeOf } from "../groups/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { checkMs, START_MS } from "./local-machine.ts";
 import { LocalLog, MachineCopy } from "./machine-copy.ts";
@@ -80,6 +80,7 @@ class Local implements LocalCollections {
       env: this.#env(),
       member,
       group: group as never,
+      version: runtimeOf(collectionsMachine()).version,
       selfId: UniqueId.from("this process") as PeerId,
     });
     this.#access = this.#member.access(10_000);

@@ -2,6 +2,7 @@ import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { type CollectionGroup, defineCell, defineList, defineMap, defineSet } from "../../src/collections/index.ts";
 import { collectionsMachine, type Write } from "../../src/collections/state/index.ts";
+import type { MosaikError } from "../../src/env/index.ts";
 import { attachRuntime, runtimeOf } from "../../src/groups/index.ts";
 import { SimDisk } from "../../src/storage/index.ts";
 import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
@@ -127,6 +128,42 @@ scenario("a write with expiresAt waits for its group to form, and later writes s
   await rejects(aborted, { name: "AbortError" });
   await Promise.all(writes);
   deepEqual([...tokens.keys()], ["b"]);
+});
+
+scenario(
+  "writes that are made before the group is online find no expired entry, and keep their order",
+  async (nodes) => {
+    const disk = new SimDisk("ada", nodes.world.random.fork("disk"));
+    const before = (await alone(nodes, "ada", { disk })).collection(Tokens);
+    await before.setMany(Object.entries({ touch: 5, increment: 5, absent: 5 }), { expiresAt: wallMs(nodes) + 5_000 });
+    nodes.kill("ada");
+    await nodes.sleep(10_000);
+    const tokens = (await nodes.start("ada", { disk })).collections.join("shop", { expect: 1 }).collection(Tokens);
+    const written = await Promise.all([
+      tokens.touch("touch", { ttlMs: 60_000 }),
+      tokens.increment("increment"),
+      tokens.set("absent", 1, { ifPosition: 0 }),
+      tokens.set("increment", 7),
+    ]);
+    deepEqual(
+      written.map(({ result }) => result),
+      [false, 1, true, true],
+    );
+    deepEqual(Object.fromEntries(tokens), { increment: 7, absent: 1 });
+  },
+);
+
+scenario("a write that waits for the group's version fails like any other write", async (nodes) => {
+  const tokens = (await nodes.start("ada")).collections.join("shop", { expect: 3 }).collection(Tokens);
+  const errorOf = ({ code, outcome, message, details }: MosaikError) => [code, outcome, message, { ...details }];
+  const options = { timeoutMs: "2000" as never };
+  const [sent, held] = await Promise.all([
+    tokens.set("a", 1, options).catch(errorOf),
+    tokens.delete("a", options).catch(errorOf),
+  ]);
+  deepEqual(held, sent);
+  await rejects(tokens.delete("a", { timeoutMs: 0 }), { code: "bad-option" });
+  await rejects(tokens.set("a", "x".repeat(2 ** 20) as never, { ifPosition: 0 }), { code: "too-large" });
 });
 
 test("a deadline and the sender's clock are read as 0.3.0 wrote them", () => {

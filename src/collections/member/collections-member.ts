@@ -47,7 +47,7 @@ export interface MemberParts {
     JoinedMember["member"],
     "conditions" | "failure" | "incarnation" | "isOnline" | "peek" | "timeMs"
   > &
-    Partial<Pick<JoinedMember["member"], "raftNode">>;
+    Partial<Pick<JoinedMember["member"], "raftNode" | "offline">>;
   /** A handle of its own, which stays open as long as any handle of the program. */
   readonly group: Pick<
     Group<CollectionsMachine>,
@@ -56,6 +56,8 @@ export interface MemberParts {
     Partial<Pick<Group<CollectionsMachine>, "query">>;
   readonly selfId: PeerId;
   readonly logger?: Logger;
+  /** The version of the state machine, if there is no group to agree on it. */
+  readonly version?: number;
   /** False unless `require.write` admits this node. Default: it does. */
   readonly mayWrite?: () => boolean;
 }
@@ -107,7 +109,7 @@ export class CollectionsMember {
     this.#gate = new VersionGate({
       env,
       version: () => this.#knownVersion,
-      state: () => group.state,
+      offline: () => (member.isOnline ? undefined : member.offline),
       send: (request, options, defaultMs) => this.#sender.write(request, options, defaultMs),
       allowUnhandled: (call, wait) => allowUnhandledIn(group, call, wait),
     });
@@ -144,7 +146,7 @@ export class CollectionsMember {
 
   /** The version of the state machine that the group has agreed on, as far as this member has applied the log. */
   get version(): number {
-    return this.#o.member.raftNode?.replica.agreed?.version ?? this.#live?.version ?? 1;
+    return this.#agreedVersion ?? this.#live?.version ?? 1;
   }
 
   /** Added to the position of a grant to make its fencing token. Version 0.2.0 adds nothing, so this is 0 while such a member can still take part. */
@@ -326,16 +328,21 @@ export class CollectionsMember {
     });
   }
 
-  /** Undefined before a new group's first agreement, and while a replica may still be replaying an outdated one. A closed member does not wait. */
-  get #knownVersion(): number | undefined {
-    const agreed = this.#o.member.raftNode?.replica.agreed?.version;
-    if (agreed !== undefined && (agreed >= 2 || this.#state !== undefined)) return agreed;
-    return this.#isClosed ? this.version : undefined;
+  get #agreedVersion(): number | undefined {
+    return this.#o.version ?? this.#o.member.raftNode?.replica.agreed?.version;
   }
 
-  /** Commands carry the wall clock only while entries have `expiresAt`, so no member of version 1 gets it. */
+  /** Undefined before a new group's first agreement, and while a replica may still be replaying an outdated one. A closed or halted member does not wait. */
+  get #knownVersion(): number | undefined {
+    const agreed = this.#agreedVersion;
+    if (agreed !== undefined && (agreed >= 2 || this.#state !== undefined)) return agreed;
+    return this.#isClosed || this.#o.member.failure !== undefined ? this.version : undefined;
+  }
+
+  /** Commands carry the wall clock only while entries may have `expiresAt`. A member that has not caught up with its history cannot rule that out. */
   get #wallMs(): number | undefined {
-    const hasDeadlines = (this.#state ?? this.#live)?.deadlines.nextMs !== undefined;
+    const state = this.#incarnation === this.#followed ? this.#state : undefined;
+    const hasDeadlines = state === undefined || state.deadlines.nextMs !== undefined;
     return hasDeadlines && this.version >= 2 ? Math.max(0, Math.floor(this.#o.env.clock.wallMs())) : undefined;
   }
 

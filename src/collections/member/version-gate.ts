@@ -1,13 +1,21 @@
-import { badOption, type Env, type GroupState, kindOf, LIMITS, mosaikError, whenAborted } from "../../env/index.ts";
-import type { Deadline, Positioned } from "../../groups/index.ts";
-import type { Put } from "../state/index.ts";
+import { type Env, LIMITS, mosaikError, whenAborted } from "../../env/index.ts";
+import {
+  checkTimeout,
+  type Deadline,
+  type NoLeaderReason,
+  noLeaderBeforeDeadline,
+  type Positioned,
+} from "../../groups/index.ts";
+import { KIND, type Put } from "../state/index.ts";
+import { encodedBytesMax } from "../writes.ts";
 import type { Access, Request } from "./access.ts";
 
 export interface VersionGateOptions {
   readonly env: Env;
   /** The version that the group has agreed on. Undefined while this member does not know it. */
   readonly version: () => number | undefined;
-  readonly state: () => GroupState;
+  /** Why this member is not online. Undefined while it is. */
+  readonly offline: () => NoLeaderReason | undefined;
   readonly send: <R>(request: () => Request<R>, options: Deadline, defaultMs: number) => Promise<Positioned<R>>;
   readonly allowUnhandled: Access["allowUnhandled"];
 }
@@ -18,12 +26,14 @@ interface Held {
 }
 
 /**
- * Keeps `expiresAt` from members of version 1, which could not decode it. While the version is unknown, as right after a join, such a write waits here.
- * Later writes wait behind it, so that they keep their order.
+ * Holds the writes whose command depends on the group's version while that is unknown, as right after a join. Members of version 1 could decode neither
+ * `expiresAt` nor the sender's clock, and without that clock a write could find an entry that has expired. Later writes wait behind a held one, so that
+ * they keep their order.
  */
 export class VersionGate {
   readonly #o: VersionGateOptions;
   readonly #held = new Set<Held>();
+  #heldBytes = 0;
 
   constructor(options: VersionGateOptions) {
     this.#o = options;
@@ -31,7 +41,7 @@ export class VersionGate {
 
   /** See `Access.write`. */
   write<R>(request: () => Request<R>, options: Deadline, defaultMs: number): Promise<Positioned<R>> {
-    const { version, send } = this.#o;
+    const { version, offline, send } = this.#o;
     this.look();
     const known = version();
     if (known !== undefined) return send(known >= 2 ? request : () => this.#checked(request()), options, defaultMs);
@@ -41,16 +51,16 @@ export class VersionGate {
     } catch (error) {
       return this.#o.allowUnhandled(Promise.reject(error), options);
     }
-    const { values = [] } = first;
-    const mustWait = this.#held.size > 0 || hasDeadline(first);
+    const built = first;
+    const mustWait = this.#held.size > 0 || hasDeadline(built) || (findsEntry(built) && offline() !== undefined);
     const replay = (): Request<R> => {
       const now = first ?? request();
       first = undefined;
       return this.#checked(now);
     };
-    if (!mustWait) return send(replay, options, defaultMs);
+    if (!mustWait || isTooLarge(built)) return send(replay, options, defaultMs);
     const { signal, timeoutMs = defaultMs } = options;
-    return this.#o.allowUnhandled(this.#hold(replay, values, signal, timeoutMs), options);
+    return this.#o.allowUnhandled(this.#hold(replay, built, signal, timeoutMs), options);
   }
 
   /** Called after each change. */
@@ -74,30 +84,30 @@ export class VersionGate {
 
   #hold<R>(
     request: () => Request<R>,
-    rejected: readonly unknown[],
+    { operations, values: rejected = [] }: Request<R>,
     signal: AbortSignal | undefined,
-    timeoutMs: number,
+    givenMs: number,
   ): Promise<Positioned<R>> {
-    const { env, state, send } = this.#o;
-    const init = { outcome: "not-applied", hidden: { rejected } } as const;
+    const { env, offline, send } = this.#o;
     const beganUs = env.clock.monotonicUs();
+    const bytes = operations.reduce((sum, operation) => sum + encodedBytesMax(operation), 0);
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
-      if (this.#held.size >= LIMITS.heldWritesMax) {
-        throw mosaikError("overloaded", "too many writes are waiting for the group: await `when.online()` first", init);
+      if (this.#held.size >= LIMITS.heldWritesMax || this.#heldBytes >= LIMITS.windowBytesMax) {
+        const text = "too many writes are waiting for the group: await `when.online()` first";
+        throw mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected } });
       }
-      if (typeof timeoutMs !== "number" || !(timeoutMs >= 0)) {
-        throw badOption("timeoutMs", `must be a number of milliseconds, got ${kindOf(timeoutMs)}`);
-      }
+      const timeoutMs = checkTimeout(givenMs);
       const end = (): void => {
         this.#held.delete(held);
+        this.#heldBytes -= bytes;
         timer?.cancel();
         stopListening?.();
       };
       const held: Held = {
         send: () => {
           end();
-          const leftMs = Math.max(0, timeoutMs - (env.clock.monotonicUs() - beganUs) / 1_000);
+          const leftMs = Math.max(1, timeoutMs - (env.clock.monotonicUs() - beganUs) / 1_000);
           send(request, { signal }, leftMs).then(resolve, reject);
         },
         fail: (error) => {
@@ -105,15 +115,31 @@ export class VersionGate {
           reject(error);
         },
       };
-      const onTimeout = (): void => {
-        const text = "the group was not online before the deadline, so the write was not sent";
-        held.fail(mosaikError("group-offline", text, { ...init, details: { state: state() } }));
-      };
+      const onTimeout = (): void => held.fail(noLeaderBeforeDeadline(rejected, offline() ?? NOT_AGREED, undefined));
       const timer = Number.isFinite(timeoutMs) ? env.after(timeoutMs, onTimeout) : undefined;
       const stopListening = signal && whenAborted(signal, held.fail);
       this.#held.add(held);
+      this.#heldBytes += bytes;
     });
   }
+}
+
+const NOT_AGREED: NoLeaderReason = { state: "online", reason: "the group has not agreed on its version yet" };
+const KEYED_KINDS: readonly number[] = [KIND.map, KIND.set, KIND.cell, KIND.once];
+
+/** Whether the effect or the result of a write depends on the entry at its key. That of a plain `set` does not. */
+function findsEntry({ operations, notes = [] }: Request<unknown>): boolean {
+  const isBlind = notes.every(({ type }) => type === "lease");
+  return operations.some(
+    (one) => KEYED_KINDS.includes(one.kind) && "key" in one && !(isBlind && "value" in one && one.kind !== KIND.set),
+  );
+}
+
+/** Sending such a write fails immediately, which is what its caller needs to see. */
+function isTooLarge({ operations }: Request<unknown>): boolean {
+  let bytes = 0;
+  for (const { value = "" } of operations as readonly Partial<Put>[]) bytes += value.length;
+  return bytes >= LIMITS.commandBytesMax;
 }
 
 function hasDeadline({ operations }: Request<unknown>): boolean {

@@ -7,6 +7,7 @@ export { type MayStayUnhandled, noResult, PendingCall, type ResultOf, resultOf, 
 export { Proposer, type Submission } from "./proposer.ts";
 export {
   type NoLeaderReason,
+  noLeaderBeforeDeadline,
   outcomeForgotten,
   outcomeUnknown,
   overloaded,
