@@ -65,7 +65,7 @@ function notesWithin(draft: TransactionDraft, operations: readonly Operation[]):
   let bytes = ENVELOPE_BYTES;
   for (const steps of [notes, operations]) for (const step of steps) bytes += encodedBytesMax(step);
   if (bytes <= LIMITS.commandBytesMax) return notes;
-  for (const { type, collection } of notes) if (type === "key") draft.note(collection, undefined);
+  for (const { type, collection } of notes) if (type === "key" || type === "number") draft.note(collection, undefined);
   return draft.notes;
 }
 

@@ -14,7 +14,6 @@ import {
 } from "../state/index.ts";
 import type { Request } from "./access.ts";
 import { LateAnswers, type LateCall } from "./late-answers.ts";
-import { OpenWrites } from "./open-writes.ts";
 import { conditionFailed, type Refused, refusalError } from "./refusals.ts";
 import { Turns } from "./turns.ts";
 
@@ -59,13 +58,12 @@ type WriteOutcome = { readonly position: number } & ({ readonly answer: WriteAns
 
 const NO_NOTES: readonly Note[] = [];
 /** Never holds. The command of a call that fails ends with it, so the group confirms the other notes and still records the call as rejected. */
-const NEVER: Note = { type: "lease", collection: "", key: 0, position: 0, number: 0 };
+const NEVER: Note & { readonly type: "lease" } = { type: "lease", collection: "", key: 0, position: 0, number: 0 };
 
 /** Sends the commands of this process, and tries again where others came first. */
 export class Sender {
   /** The number by which the group knows this process. */
   readonly client: number;
-  readonly open = new OpenWrites();
   /** The puts with a lease of the calls that are not settled. */
   readonly leasedPuts = new Map<number, readonly Put[]>();
   readonly #o: SenderOptions;
@@ -109,15 +107,14 @@ export class Sender {
       const isHeld = this.#turns.admit(now, callMs > 0);
       // Numbered only now, because `request` and `admit` may have sent something, and calls must be sent in order.
       first = ++this.#calls;
-      this.open.add(now);
       const goOn = (failed?: { readonly error: unknown }): Promise<Positioned<R>> =>
         this.#goOn({ first, request, beganUs: nowUs, endUs, waitEndUs, signal }, now, failed).then(
           (written) => {
-            this.open.delete(now);
+            now.onEnd?.();
             return written;
           },
           (cause: unknown) => {
-            this.open.delete(now);
+            now.onEnd?.();
             // A program may not await the call. Node ends a process for a rejection that nobody handles.
             if (this.#mayStayUnhandled(cause, signal)) outcome.catch(ignore);
             throw cause;
@@ -128,7 +125,7 @@ export class Sender {
         : this.#o.group.execute(this.#command(now, first, first, false, waitMs), { signal, timeoutMs: callMs }).then(
             ({ position, result }) => {
               this.#settle(first);
-              this.open.delete(now);
+              now.onEnd?.();
               return { position, result: now.resultOf(result) };
             },
             (error: unknown) => goOn({ error }),
@@ -136,7 +133,7 @@ export class Sender {
       return outcome;
     } catch (error) {
       if (first > 0) this.#settle(first);
-      if (built !== undefined) this.open.delete(built);
+      built?.onEnd?.();
       const outcome = Promise.reject(error);
       if (this.#mayStayUnhandled(error, signal)) outcome.catch(ignore);
       return outcome;
@@ -209,9 +206,7 @@ export class Sender {
     );
     let conflicts = 0;
     const again = async (): Promise<WriteOutcome> => {
-      // Without its notes the failure is final. The command still frees the call's place in the line.
-      if (attempt.failure !== undefined && this.open.isOvertaken(now)) attempt = { ...now, notes: NO_NOTES };
-      else if (attempt.isComputed === true) attempt = request();
+      if (attempt.isComputed === true || attempt.isPredicted === true) attempt = request();
       beganUs = this.#nowUs;
       return this.#send(attempt, first, conflicts > 0, this.#left(endUs, signal), (waitEndUs - beganUs) / 1_000);
     };

@@ -52,7 +52,12 @@ export class VersionGate {
       return this.#o.allowUnhandled(Promise.reject(error), options);
     }
     const built = first;
-    const mustWait = this.#held.size > 0 || hasDeadline(built) || (findsEntry(built) && offline() !== undefined);
+    if (built.isPredicted === true) {
+      built.onEnd?.();
+      first = undefined;
+    }
+    const needsVersion = built.isPredicted === true || hasDeadline(built);
+    const mustWait = this.#held.size > 0 || needsVersion || (findsEntry(built) && offline() !== undefined);
     const replay = (): Request<R> => {
       const now = first ?? request();
       first = undefined;
