@@ -17,8 +17,11 @@ export interface Cell<V, In = V> {
   delete(options?: WriteOptions): Written;
   /** As `update` of a map. */
   update<R extends In | undefined>(next: (now: V | undefined) => R, options?: WriteOptions & Lifetime): Written<R>;
-  /** The value as it is now, then after each change. `undefined`: there is none. A slow reader may get the last alone. */
-  watch(options?: Wait): Subscription<V | undefined>;
+  /**
+   * The value as it is now, then after each change. `undefined`: there is none. Values can be skipped in the same cases as the changes of a map.
+   * The subscription's `isAfterGap` is true if that happened just before the value that it yielded last.
+   */
+  watch(options?: Wait): Subscription<V | undefined> & { readonly isAfterGap: boolean };
 }
 
 /** A value that can be set once. The first one stays. */
@@ -114,13 +117,18 @@ class CellView<V, In> extends OnceView<V, In> implements Cell<V, In> {
     return this.entries.update(ONLY, next, options);
   }
 
-  watch(options: Wait = {}): Subscription<V | undefined> {
+  watch(options: Wait = {}): ReturnType<Cell<V>["watch"]> {
     const isEmpty = this.entries.get(ONLY) === undefined;
     const none = { key: ONLY, position: 0, before: undefined, after: undefined, isExpired: false };
-    return this.entries.watch(
+    let isAfterGap = false;
+    const values = this.entries.watch(
       { ...options, initial: true },
-      ({ after }) => after && this.values.decode(after.value),
+      ({ after }, mark) => {
+        isAfterGap = mark !== undefined;
+        return after && this.values.decode(after.value);
+      },
       isEmpty ? none : undefined,
     );
+    return Object.defineProperty(values, "isAfterGap", { get: () => isAfterGap }) as ReturnType<Cell<V>["watch"]>;
   }
 }

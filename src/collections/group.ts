@@ -45,7 +45,7 @@ export interface CollectionGroup
    * `run` is synchronous. What it reads of this group's collections is noted: absent keys, too, and the whole collection
    * if it looked at the size or the order. The group compares the notes, also if nothing is written. If anything had
    * changed, `run` is called again, so it should do nothing else. If it throws, nothing is written, and the call rejects
-   * with that error.
+   * with that error. A `signal` or `timeoutMs` of one of its writes applies to the whole transaction.
    *
    * @throws the errors of `Group.execute`
    * @throws `lease-lost`: the transaction or one of its writes needed a lease that is over

@@ -1,5 +1,12 @@
-import { checkNotPromise, checkSynchronous, LIMITS, type MosaikError, mosaikError } from "../env/index.ts";
-import type { NotAsync } from "../groups/index.ts";
+import {
+  checkNotPromise,
+  checkSynchronous,
+  LIMITS,
+  type MosaikError,
+  mosaikError,
+  withAnySignal,
+} from "../env/index.ts";
+import type { Deadline, NotAsync } from "../groups/index.ts";
 import { viewOf } from "./definition.ts";
 import type { Access, Request } from "./member/access.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";
@@ -7,11 +14,11 @@ import type { TransactionDraft } from "./member/draft.ts";
 import { DraftAccess } from "./member/draft-access.ts";
 import type { LeaseOptions, Written } from "./options.ts";
 import type { Note, Operation } from "./state/index.ts";
-import { DEADLINE, encodedBytesMax, failing, LEASED, leaseNotesOf, type Method, writeComputed } from "./writes.ts";
+import { computedRequestOf, DEADLINE, encodedBytesMax, failing, LEASED, leaseNotesOf, type Method } from "./writes.ts";
 
 /** The writes of a collection that a transaction may use. They return nothing, since the group has not done them yet. */
 export type WritesOf<C> = {
-  readonly [M in keyof C as M extends "update" | "pop" | "shift" | "takeMin" | "takeMax" | `${string}Many`
+  readonly [M in keyof C as M extends "update" | "pop" | "shift" | "takeMin" | "takeMax" | "run" | `${string}Many`
     ? never
     : // biome-ignore lint/suspicious/noExplicitAny: matches methods of any parameters
       C[M] extends (...input: any) => Written<any>
@@ -30,7 +37,8 @@ export function transact<R extends NotAsync>(
   run: (on: On) => R,
   options: LeaseOptions,
 ): Written<R> {
-  return writeComputed(access, METHOD, options, () => {
+  let latest: TransactionDraft | undefined;
+  const request = computedRequestOf(access, METHOD, options, () => {
     checkSynchronous("run", run);
     const leases = leaseNotesOf(access, options);
     return (): Request<R> => {
@@ -42,6 +50,7 @@ export function transact<R extends NotAsync>(
           open.isOpen = false;
         }
       });
+      latest = draft;
       const ending = draft.failure ?? outcome;
       if ("error" in ending) return failing(notesWithin(draft, []), ending.error);
       const { operations } = draft;
@@ -49,6 +58,42 @@ export function transact<R extends NotAsync>(
       return { operations, notes: notesWithin(draft, operations), resultOf: () => ending.result };
     };
   });
+  const attempts = startedNow(request);
+  if (latest === undefined || (latest.signals.size === 0 && latest.timeoutMs === undefined))
+    return access.write(attempts, options ?? {});
+  return writeWithin(latest, access, attempts, options);
+}
+
+/** Runs the first attempt before the write starts, because the options of its writes can limit the call. */
+function startedNow<R>(request: () => Request<R>): () => Request<R> {
+  let first: { readonly built: Request<R> } | { readonly error: unknown } | undefined;
+  try {
+    first = { built: request() };
+  } catch (error) {
+    first = { error };
+  }
+  return () => {
+    const known = first;
+    first = undefined;
+    if (known === undefined) return request();
+    if ("error" in known) throw known.error;
+    return known.built;
+  };
+}
+
+/** The writes of a transaction share one outcome, so any of their signals aborts it, and the shortest timeout ends it. */
+function writeWithin<R>(
+  draft: TransactionDraft,
+  access: Access,
+  request: () => Request<R>,
+  options: Deadline,
+): Written<R> {
+  const timeouts = [draft.timeoutMs, options.timeoutMs].filter((ms) => ms !== undefined);
+  const timeoutMs = timeouts.length === 0 ? undefined : Math.min(...timeouts);
+  const written = withAnySignal([options.signal, ...draft.signals], (signal) =>
+    access.write(request, { signal, timeoutMs }),
+  );
+  return access.allowUnhandled(written, options);
 }
 
 const METHOD: Method = { name: "transaction", takes: LEASED, spelling: DEADLINE };

@@ -42,10 +42,8 @@ export function checkOptions(access: Access, method: Method, options: unknown): 
   const fields = Object.keys(options);
   checkCallOptions(options, spelling ?? fields);
   for (const field of fields) {
-    const isTaken = takes.includes(field);
-    if (isTaken && !(access.isDraft && DEADLINE.includes(field))) continue;
-    if (Reflect.get(options, field) === undefined) continue;
-    if (!isTaken && ALL_OPTIONS.includes(field) && tolerates?.includes(field) !== true) {
+    if (takes.includes(field) || Reflect.get(options, field) === undefined) continue;
+    if (ALL_OPTIONS.includes(field) && tolerates?.includes(field) !== true) {
       throw badOption(field, `is not supported by \`${name}\`, which takes \`${takes.join("`, `")}\``);
     }
     access.logIgnored(access.isDraft ? `on(…).${name}` : name, field);
@@ -84,14 +82,23 @@ export function writeComputed<R>(
   options: Deadline,
   prepare: () => () => Request<R>,
 ): Written<R> {
+  return access.write(computedRequestOf(access, method, options, prepare), options ?? {});
+}
+
+export function computedRequestOf<R>(
+  access: Access,
+  method: Method,
+  options: Deadline,
+  prepare: () => () => Request<R>,
+): () => Request<R> {
   let compute: (() => Request<R>) | undefined;
-  return access.write(() => {
+  return () => {
     if (compute === undefined) {
       checkOptions(access, method, options);
       compute = prepare();
     }
     return { ...compute(), isComputed: true };
-  }, options ?? {});
+  };
 }
 
 /** A request that fails, provided that what it read is still current. */

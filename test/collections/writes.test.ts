@@ -12,7 +12,8 @@ import {
   type On,
 } from "../../src/collections/index.ts";
 import { type Acquire, KIND } from "../../src/collections/state/index.ts";
-import { MosaikError, type Receipt } from "../../src/env/index.ts";
+import { LIMITS, MosaikError, type Receipt } from "../../src/env/index.ts";
+import type { Deadline } from "../../src/groups/index.ts";
 import { type PeerId, UniqueId } from "../../src/identity/index.ts";
 import { localCollections } from "../../src/testing/index.ts";
 import { type Nodes, scenario } from "../groups/nodes.ts";
@@ -279,4 +280,43 @@ scenario("plain writes are not starved by later updates of the same process", as
   await Promise.all(writes);
   ok(updates < 60, `the writes waited for ${updates} updates`);
   await Promise.all(updaters);
+});
+
+scenario("the `signal` and `timeoutMs` of a write in a transaction apply to the transaction", async (nodes) => {
+  const [ada] = await three(nodes);
+  const counts = ada.collection(Counts);
+  const write = (options: Deadline) =>
+    ada.transaction(
+      (on) => {
+        on(counts).set("first", 1);
+        on(counts).set("second", 1, options);
+      },
+      { timeoutMs: 60_000 },
+    );
+  await rejects(write({ signal: AbortSignal.abort() }), { name: "AbortError" });
+  nodes.cut(["ada"], ["bob", "cyd"]);
+  await nodes.sleep(15_000);
+  await rejects(nodes.within(2_000, write({ timeoutMs: 500 })), { code: "group-offline" });
+  const aborter = new AbortController();
+  const aborted = write({ signal: aborter.signal });
+  aborter.abort();
+  await rejects(nodes.within(2_000, aborted), { name: "AbortError" });
+  equal(counts.size, 0);
+  nodes.heal();
+  await write({ signal: new AbortController().signal, timeoutMs: 60_000 });
+  equal(counts.size, 2);
+});
+
+test("the reader of a cell can tell that values were skipped", async () => {
+  const cell = localCollections().collection(defineCell<string>("cell"));
+  const values = cell.watch();
+  const reader = values[Symbol.asyncIterator]();
+  const next = async () => [(await reader.next()).value, values.isAfterGap];
+  deepEqual(await next(), [undefined, false]);
+  const large = "x".repeat(1_000_000);
+  for (let bytes = 0; bytes <= LIMITS.watchBytesMax; bytes += large.length) await cell.set(large);
+  await cell.set("merged");
+  deepEqual(await next(), ["merged", true]);
+  await cell.set("next");
+  deepEqual(await next(), ["next", false]);
 });

@@ -46,3 +46,11 @@ export function readOnly(group: CollectionGroup): void {
   // @ts-expect-error it takes an item
   queue.takeMin();
 }
+
+export function inTransaction(group: CollectionGroup): void {
+  const locks = group.collection(defineLocks<number>("locks"));
+  void group.transaction((on) => {
+    const writes = on(locks);
+    same<keyof typeof writes, never>(true);
+  });
+}

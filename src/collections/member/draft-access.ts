@@ -1,5 +1,5 @@
 import { MosaikError, type Subscription, wrongCall } from "../../env/index.ts";
-import type { Positioned } from "../../groups/index.ts";
+import { checkTimeout, type Deadline, type Positioned } from "../../groups/index.ts";
 import type { Note } from "../state/index.ts";
 import type { Access, Request } from "./access.ts";
 import type { TransactionDraft } from "./draft.ts";
@@ -37,9 +37,13 @@ export class DraftAccess implements Access {
   peek: Access["peek"] = (name) => this.#draft.find(name);
   leftMs: Access["leftMs"] = (lifetime) => this.#access.leftMs(lifetime);
 
-  write<R>(request: () => Request<R>): Promise<Positioned<R>> {
+  write<R>(request: () => Request<R>, { signal, timeoutMs }: Deadline): Promise<Positioned<R>> {
     this.#assertOpen();
     const { operations, notes = [], failure } = request();
+    signal?.throwIfAborted();
+    if (timeoutMs !== undefined)
+      this.#draft.timeoutMs = Math.min(checkTimeout(timeoutMs), this.#draft.timeoutMs ?? Number.POSITIVE_INFINITY);
+    if (signal) this.#draft.signals.add(signal);
     const unmet = notes.find((note) => !this.#holds(note));
     // A failed condition is recorded instead of thrown, so that a `catch` in the transaction cannot commit the rest.
     if (unmet !== undefined) this.#draft.failure ??= { error: conditionFailed(unmet.collection) };

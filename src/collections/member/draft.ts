@@ -20,6 +20,9 @@ const NOTED_KEYS_MAX = 4_096;
  */
 export class TransactionDraft extends LayeredStore {
   readonly operations: Operation[] = [];
+  /** The `signal` and `timeoutMs` of its writes, which apply to the whole transaction. */
+  readonly signals = new Set<AbortSignal>();
+  timeoutMs: number | undefined;
   /** False once the transaction's function has returned. */
   isOpen = true;
   /** Set if a conditional write failed, which fails the whole transaction. */

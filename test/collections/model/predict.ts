@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Key } from "../../../src/collections/index.ts";
 import { LIMITS } from "../../../src/env/index.ts";
-import { DEADLINE, LIFETIME } from "./inputs.ts";
+import { LIFETIME } from "./inputs.ts";
 import type { Given, Item, Model } from "./model.ts";
 import { type Action, type Call, isWrite, KINDS, type KindName, methodOf, type Transaction } from "./steps.ts";
 
@@ -21,17 +21,17 @@ function optionErrors(options: Given): string[] {
 }
 
 /** The options that a call ignores with a warning, because rejecting them would break programs written for 0.2.0. */
-export function ignoredBy(call: Call, isInside: boolean): string[] {
+export function ignoredBy(call: Call): string[] {
   const removes = ["delete", "clear"].includes(String(call.name)) && call.kind !== "definePriorityQueue";
-  return Object.keys(call.options).filter((name) => (removes && name in LIFETIME) || (isInside && name in DEADLINE));
+  return Object.keys(call.options).filter((name) => removes && name in LIFETIME);
 }
 
-const withoutIgnored = (call: Call, isInside: boolean): Given =>
-  Object.fromEntries(Object.entries(call.options).filter(([name]) => !ignoredBy(call, isInside).includes(name)));
+const withoutIgnored = (call: Call): Given =>
+  Object.fromEntries(Object.entries(call.options).filter(([name]) => !ignoredBy(call).includes(name)));
 
 /** Tries a call on a copy of the model. `unmet` has the errors of conditions that do not hold. */
-function attempt(before: Model, given: Call, position: number, isInside = false) {
-  const call = { ...given, options: withoutIgnored(given, isInside) };
+function attempt(before: Model, given: Call, position: number) {
+  const call = { ...given, options: withoutIgnored(given) };
   const { type, options: declared, implied, expect } = methodOf(call);
   const model = before.fork(position, { ...call.definition, ...call.options });
   const result = expect(model, call.args);
@@ -79,7 +79,7 @@ function predictTransaction(
   const reads: unknown[] = [];
   let bytes = 0;
   for (const call of calls) {
-    const { model, result, unmet, mayReject } = attempt(draft[call.kind], call, position, true);
+    const { model, result, unmet, mayReject } = attempt(draft[call.kind], call, position);
     if (mayReject && isDeepStrictEqual(actual, { error: "bad-option" })) return actual;
     errors.push(...model.errors, ...unmet);
     draft[call.kind] = model;

@@ -264,7 +264,7 @@ class Run {
     const method = (...input: unknown[]): unknown => {
       const options = this.#optionsOf(given, signal);
       const result = member.apply(view, Object.keys(declared).length > 0 ? [...input, options] : input);
-      for (const option of ignoredBy(call, on !== undefined)) {
+      for (const option of ignoredBy(call)) {
         const warns = ({ fields }: LogLine) =>
           fields["option"] === option && String(fields["method"]).endsWith(String(call.name));
         ok(this.nodes.log.some(warns), `\`${option}\` was ignored silently`);
