@@ -203,10 +203,12 @@ export class Entries<K extends Key, V, In> {
   ): (entry: StoredEntry | undefined) => Request<R> {
     const { name: collection } = this.#parts;
     const [ifPosition, leases] = [ifPositionOf(options), leaseNotesOf(this.#access, options)];
+    const { history } = this.#access;
     return (entry) => {
       const position = entry?.position ?? 0;
       const notes: Note[] = [...leases, { type: "key", collection, key, position }];
-      return (ifPosition ?? position) === position ? build(entry, notes) : failing(notes, conditionFailed(collection));
+      const isMet = ifPosition === undefined || (ifPosition === position && (position === 0 || !history.aborted));
+      return isMet ? build(entry, notes) : failing(notes, conditionFailed(collection));
     };
   }
 

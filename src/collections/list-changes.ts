@@ -52,6 +52,8 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   #isReset = false;
   /** The reader is ahead of this replica. */
   #isPaused = false;
+  /** Where a new history started, until the reader has moved to it. 0: the reader's positions mean nothing there. */
+  #newStart: number | undefined;
 
   /** @param since - undefined: begin with the next change */
   constructor(decode: (value: string) => V, list: ListCollection | undefined, since: number | undefined) {
@@ -75,16 +77,31 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     if (after === undefined) this.#deletedSize += (before as ListItem).value.length;
   }
 
+  onNewHistory(start: number): void {
+    if (this.#newStart !== 0) this.#newStart = start;
+  }
+
   replace(before: Collection | undefined, after: Collection | undefined, position: number): void {
     if (this.#isPaused) return;
+    const start = this.#newStart;
+    this.#newStart = undefined;
+    if (start === 0) {
+      this.#told = 0;
+      this.#last = undefined;
+      this.#beginAnew(after, position);
+      this.#isReset = true;
+      return;
+    }
     const [old, now] = [before, after] as readonly (ListCollection | undefined)[];
     const oldAt = old?.changedAt ?? this.#told;
     this.#backlogTo = 0;
     const { deleted, known } = compare(old, now);
     const next = now?.sequence.at(known);
     const isAppended = next === undefined || (now?.isInOrder === true && next.position > oldAt);
+    // Items that a new history lacks were not deleted by anyone.
+    const isLost = deleted === undefined || (start !== undefined && deleted.length > 0);
     // Items that came and went meanwhile are in neither of the two lists.
-    if (deleted === undefined || !isAppended || (now?.droppedAt ?? 0) > oldAt) {
+    if (isLost || !isAppended || (now?.droppedAt ?? 0) > oldAt) {
       // The group has begun anew from an earlier state, and these items came after it.
       if (!isAppended && now?.isInOrder === true) this.#told = Math.min(this.#told, next.position - 1);
       this.#beginAnew(now, position);
@@ -116,7 +133,9 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     this.#told = this.resumable.since ?? 0;
   }
 
-  #resume(...[now, reset]: Parameters<Resumable["resume"]>): void {
+  #resume(...[now, given]: Parameters<Resumable["resume"]>): void {
+    const reset = this.#newStart === 0 ? { since: 0, start: 0 } : given;
+    this.#newStart = undefined;
     this.#isPaused = false;
     this.#told = reset?.since ?? this.#told;
     if (now !== undefined) this.#begin(now as ListCollection);

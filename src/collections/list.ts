@@ -75,7 +75,8 @@ export interface ReplicatedList<V, In = V> extends Iterable<V> {
    *
    * A `reset` says that something was left out: `maxLength` had pushed out items that this reader did not know, or it was
    * too slow to get each deletion. After it come the items that were inserted after its position, then further changes.
-   * A `since` from before a restore or a recovery also yields a `reset`. If `since` is ahead of this member, the reader waits.
+   * A `since` from before a restore or a recovery also yields a `reset`, and so does an in-memory group that starts again while you watch.
+   * If `since` is ahead of this member, the reader waits.
    */
   watch(options?: Wait & Options<{ since: number }>): Subscription<ListChange<V> | Reset>;
 }

@@ -72,7 +72,8 @@ export function requestOf<R>(access: Access, method: Method, options: WriteOptio
   checkOptions(access, method, options);
   const { operation, resultOf, otherwise, values, isTake } = build();
   const notes = notesOf(access, options, operation.collection, operation.key);
-  return { operations: [operation], notes, resultOf, otherwise, values, isTake };
+  const history = options.ifPosition ? access.history : undefined;
+  return { operations: [operation], notes, resultOf, otherwise, values, isTake, history };
 }
 
 /** Writes what `compute` derives from the state. `prepare` runs once, and the function that it returns runs for each attempt. */
@@ -97,7 +98,8 @@ export function computedRequestOf<R>(
       checkOptions(access, method, options);
       compute = prepare();
     }
-    return { ...compute(), isComputed: true };
+    const request = compute();
+    return { ...request, isComputed: true, history: request.notes?.length ? access.history : undefined };
   };
 }
 

@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { type CollectionGroup, defineList, defineLocks, defineMap } from "../../src/collections/index.ts";
 import { type Nodes, scenario } from "../groups/nodes.ts";
 import { three } from "./members.ts";
@@ -114,3 +114,71 @@ scenario(
     nodes.log.length = 0;
   },
 );
+
+/** An observer of an in-memory group with one voter. */
+async function observed(nodes: Nodes): Promise<[CollectionGroup, CollectionGroup]> {
+  const ada = (await nodes.start("ada")).collections.join("shop", { expect: 1 });
+  const dan = (await nodes.start("dan")).collections.join("shop", { leadership: "observer", timeoutMs: 120_000 });
+  await Promise.all([ada.when.online(), dan.when.online()]);
+  await nodes.sleep(1_000);
+  return [ada, dan];
+}
+
+/** Starts the voter again with nothing, and lets it write before the observer notices. */
+async function restart(nodes: Nodes, write: (ada: CollectionGroup) => Promise<unknown>): Promise<void> {
+  nodes.invariants.onExtinct();
+  nodes.cut(["ada"], ["dan"]);
+  const ada = (await nodes.start("ada", { bootstrap: [] })).collections.join("shop", { expect: 1 });
+  await ada.when.online();
+  await nodes.sleep(1_000);
+  await write(ada);
+  nodes.heal();
+}
+
+scenario(
+  "a reader that outlives an in-memory group gets a reset, and then every item of the new one",
+  async (nodes) => {
+    const [ada, dan] = await observed(nodes);
+    const Emptied = defineList<string>("emptied");
+    for (const text of ["same", "old"]) await ada.collection(Messages).push(text);
+    const { position } = await ada.collection(Emptied).push("old");
+    await dan.sync();
+    const emptied = dan.collection(Emptied).watch()[Symbol.asyncIterator]();
+    const reading = readUpToLast(dan, position);
+    nodes.kill("ada");
+    const waiting = readUpToLast(dan, position + 1);
+    await restart(nodes, async (next) => {
+      for (const text of ["same", "a", "b", "c", "last"]) await next.collection(Messages).push(text);
+    });
+    for (const reader of [reading, waiting])
+      deepEqual(await nodes.within(60_000, reader), ["reset", "same", "a", "b", "c", "last"]);
+    deepEqual((await emptied.next()).value, { type: "reset", position: 0 });
+    // Both nodes have logged that they met a different history.
+    nodes.log.length = 0;
+  },
+);
+
+scenario("a pending write does not match its positions against those of the next in-memory group", async (nodes) => {
+  const [ada, dan] = await observed(nodes);
+  const keys = ["set", "update", "conditional update", "transaction"];
+  const fill = (group: CollectionGroup, count: number) =>
+    group.collection(Stock).setMany(keys.map((key) => [key, count]));
+  const { position } = await fill(ada, 1);
+  await dan.sync();
+  nodes.kill("ada");
+  await nodes.sleep(10_000);
+  const stock = dan.collection(Stock);
+  const writes = Promise.all([
+    stock.set("set", 2, { ifPosition: position }).then(({ result }) => equal(result, false)),
+    stock.update("update", (count = 0) => count + 1, { signal: new AbortController().signal }),
+    rejects(
+      stock.update("conditional update", () => 2, { ifPosition: position }),
+      { code: "condition-failed" },
+    ),
+    dan.transaction((on) => on(stock).set("transaction", (stock.get("transaction") ?? 0) + 1)),
+  ]);
+  await restart(nodes, async (next) => equal((await fill(next, 100)).position, position));
+  await nodes.within(100_000, writes);
+  deepEqual([...stock.values()], [100, 101, 100, 101]);
+  nodes.log.length = 0;
+});

@@ -19,6 +19,8 @@ export interface Request<R> {
   readonly isComputed?: boolean;
   /** It depends on the version and on a predicted number, so it is built again for each attempt. Unlike a computed one, it queues like a plain write. */
   readonly isPredicted?: boolean;
+  /** Set if its notes hold positions: see `Access.history`. They then count as changed once it aborts. */
+  readonly history?: AbortSignal | undefined;
   /** Called when the call no longer needs this request. */
   readonly onEnd?: (() => void) | undefined;
   /** The call fails with this error. The replica may be stale, so the group first confirms the notes that led to it. */
@@ -54,6 +56,8 @@ export interface Access {
   /** See `CollectionsMember.version`. */
   readonly version: number;
   readonly sums: PendingSums;
+  /** Aborts when the state that reads see now belongs to a history that has ended, and the next one counts positions from 1 again. */
+  readonly history: AbortSignal;
   /** Finds out whether the collection is of another kind. @throws as `read` */
   checkKind(name: string, kind: Kind): void;
   /** Refuses a call that takes several commands, if it is made in a transaction. */

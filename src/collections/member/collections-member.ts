@@ -97,6 +97,8 @@ export class CollectionsMember {
   #incarnation: IncarnationId | undefined;
   /** The incarnation that this member followed at the last check. It changes before the state does. */
   #followed: IncarnationId | undefined;
+  /** See `Access.history`. */
+  #history = new AbortController();
   /** Set while the function of a transaction runs. */
   #draft: TransactionDraft | undefined;
   readonly #stopListening: () => void;
@@ -231,6 +233,9 @@ export class CollectionsMember {
       get version() {
         return member.version;
       },
+      get history() {
+        return member.#history.signal;
+      },
       sums: this.#sums,
       checkKind: (name, kind) => assertKind((this.#draft ?? this.applied).find(name), kind),
       assertAlone: (method) => this.assertAlone(method),
@@ -326,7 +331,11 @@ export class CollectionsMember {
     return new Sender({
       env,
       group,
-      state: () => this.applied,
+      state: () => {
+        const state = this.applied;
+        if (this.#history.signal.aborted) throw mosaikError("not-ready", "the group has started again");
+        return state;
+      },
       live: () => this.#live,
       until,
       wallMs: () => this.#wallMs,
@@ -364,6 +373,8 @@ export class CollectionsMember {
       const hasEnded = this.#followed !== undefined;
       this.#followed = incarnation;
       if (hasEnded) this.leases.onHistoryEnded();
+      const isNew = this.#state !== undefined && incarnation !== undefined && incarnation !== this.#incarnation;
+      if (isNew && startOf(incarnation).position === 0) this.#history.abort();
     }
     const live = this.#live;
     if (live !== undefined && live !== this.#state && this.#mayShow(live)) this.#replace(live);
@@ -394,10 +405,12 @@ export class CollectionsMember {
     const isSameHistory = this.#incarnation === this.#o.member.incarnation;
     this.#state = state;
     this.#incarnation = this.#o.member.incarnation;
+    if (this.#history.signal.aborted) this.#history = new AbortController();
     if (former !== undefined) former.changes = undefined;
     this.leases.replace(former, state, isSameHistory, this.#sender.leasedPuts);
     if (!this.#isWatched) return;
     state.changes = [];
+    if (!isSameHistory) this.#watches.onNewHistory(startOf(this.#incarnation).position);
     this.#watches.replace(former, state);
   }
 

@@ -26,6 +26,9 @@ export class DraftAccess implements Access {
   get sums(): Access["sums"] {
     return this.#access.sums;
   }
+  get history(): AbortSignal {
+    return this.#access.history;
+  }
   get owner(): object {
     return this.#access.owner;
   }

@@ -28,7 +28,7 @@ const WAIT_PART = 0.7;
 export interface SenderOptions {
   readonly env: Env;
   readonly group: Pick<Group<CollectionsMachine>, "state" | "position" | "execute" | "outcomeOf">;
-  /** The state that reads see. */
+  /** The state that reads see. @throws `not-ready` also while that is of a history which has ended */
   readonly state: () => CollectionsState;
   /** The state of the replica. Undefined while it is being replaced. */
   readonly live: () => CollectionsState | undefined;
@@ -51,7 +51,7 @@ interface RepeatedCall<R> {
 
 /** What one command is made of. `resultOf`: the program may ask for its result later. */
 type Attempt = Pick<Request<unknown>, "notes" | "operations"> &
-  Partial<Pick<Request<unknown>, "resultOf" | "values" | "failure" | "isTake">>;
+  Partial<Pick<Request<unknown>, "resultOf" | "values" | "failure" | "isTake" | "history">>;
 
 /** What became of one command. */
 type WriteOutcome = { readonly position: number } & ({ readonly answer: WriteAnswer } | Refused);
@@ -122,7 +122,7 @@ export class Sender {
         );
       const outcome: Promise<Positioned<R>> = isHeld
         ? goOn()
-        : this.#o.group.execute(this.#command(now, first, first, false, waitMs), { signal, timeoutMs: callMs }).then(
+        : this.#execute(now, this.#command(now, first, first, false, waitMs), { signal, timeoutMs: callMs }).then(
             ({ position, result }) => {
               this.#settle(first);
               now.onEnd?.();
@@ -244,7 +244,8 @@ export class Sender {
   ): Promise<WriteOutcome> {
     const call = ++this.#calls;
     try {
-      const { position, result } = await this.#o.group.execute(
+      const { position, result } = await this.#execute(
+        request,
         this.#command(request, call, first, isRepeated, waitMs),
         options,
       );
@@ -253,6 +254,15 @@ export class Sender {
     } catch (error) {
       return this.#outcomeAfter(error, request, call, options);
     }
+  }
+
+  /** The group keeps an unsent command for its next history, where the positions in its notes could match other writes. So that one is withdrawn. */
+  #execute({ history }: Attempt, command: Write, options: Deadline): Promise<Positioned<WriteAnswer>> {
+    const { group } = this.#o;
+    if (history === undefined) return group.execute(command, options);
+    const { signal: own, timeoutMs } = options;
+    if (own === undefined) return group.execute(command, { signal: history, timeoutMs });
+    return withAnySignal([own, history], (signal) => group.execute(command, { signal, timeoutMs }));
   }
 
   #command(
@@ -291,7 +301,7 @@ export class Sender {
   /** What became of a command whose call failed. If the error says all that is known, it is thrown again. */
   async #outcomeAfter(
     error: unknown,
-    { resultOf, values, isTake = false }: Attempt,
+    { resultOf, values, isTake = false, history }: Attempt,
     call: number,
     options: Deadline,
   ): Promise<WriteOutcome> {
@@ -300,6 +310,8 @@ export class Sender {
       throw error;
     }
     try {
+      if (history?.aborted === true && error === history.reason)
+        return { position: this.#o.group.position, reason: "conflict", data: undefined };
       // The group hands its command back, and the caller wants its own values.
       if (MosaikError.is(error, "not-allowed")) throw writeRefused(values ?? [], error.details.reason);
       return await this.#refusalOrKept(error, call, options);

@@ -17,6 +17,8 @@ export interface ChangeBuffer<T> extends EventBuffer<T> {
    * @param before - undefined: the collection was empty, as `after`
    */
   replace(before: Collection | undefined, after: Collection | undefined, position: number): void;
+  /** Called before `replace` if the next state is of a different history. @param start - the position at which that one started */
+  onNewHistory?(start: number): void;
 }
 
 // The buffer fits its subscription, whatever the type of their events.
@@ -48,6 +50,10 @@ export class Watches {
       }
     }
     for (const subscription of told) subscription.wake();
+  }
+
+  onNewHistory(start: number): void {
+    for (const watches of this.#watches.values()) for (const buffer of watches.values()) buffer.onNewHistory?.(start);
   }
 
   replace(before: CollectionsState | undefined, after: CollectionsState): void {
