@@ -2,7 +2,13 @@ import { ok } from "node:assert/strict";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { type CollectionsState, collectionsMachine, KIND, type Operation } from "../../src/collections/state/index.ts";
+import {
+  type CollectionsState,
+  collectionsMachine,
+  KIND,
+  type Operation,
+  OwnKeys,
+} from "../../src/collections/state/index.ts";
 import { runtimeOf } from "../../src/groups/index.ts";
 import { UniqueId } from "../../src/identity/index.ts";
 import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
@@ -13,6 +19,10 @@ setFlagsFromString("--no-flush-bytecode");
 const gc = runInNewContext("gc") as () => void;
 const ID = UniqueId.from("test");
 const COUNT = 6_000;
+const CLIENT = 2 ** 47;
+const TTL = { lifetime: { ttlMs: 9e4 } };
+const LEASE = { lifetime: { leaseMs: 9e4 } };
+const LONG = "k".repeat(800);
 
 const put = (collection: string, key: unknown, more: object = {}) =>
   ({ code: 1, kind: KIND.map, collection, key, value: "\x01", ...more }) as Operation;
@@ -33,7 +43,9 @@ const lock = (collection: string, key: string, number: number) =>
     mayWait: true,
   }) as Operation;
 
-const SHAPES: Record<string, (i: number) => Operation> = {
+type Shape = (i: number) => Operation | Operation[];
+
+const SHAPES: Record<string, Shape> = {
   "one map": (i) => put("map", `user-${i}`),
   "values of 100 bytes": (i) => put("map", `user-${i}`, { value: "v".repeat(100) }),
   "numbers as keys": (i) => put("map", 1e12 + i),
@@ -41,6 +53,14 @@ const SHAPES: Record<string, (i: number) => Operation> = {
   "long keys beyond Latin-1": (i) => put("map", `${"я".repeat(400)}${i}`),
   "long keys that start with a zero": (i) => put("map", `\0${"k".repeat(800)}${i}`),
   "entries with a lifetime": (i) => put("map", `user-${i}`, { lifetime: { ttlMs: 9e4 } }),
+  "one set": (i) => put("set", `user-${i}`, { kind: KIND.set, value: "" }),
+  "leased keys": (i) => put("map", `user-${i}`, LEASE),
+  "long keys that are overwritten": (i) => [put("map", LONG + i), put("map", LONG + i)],
+  "lifetimes that are refreshed": (i) => [i, i >> 1, i >> 2].map((key) => put("map", `user-${key}`, TTL)),
+  "entries after others with lifetimes": (i) =>
+    i <= COUNT / 2
+      ? [0, 1].map((at) => put("old", `${at}-${i}`, TTL))
+      : [put("old", 0, { code: 3 }), put("map", `user-${i}`)],
   "a map per user": (i) => put(`user-${i}`, "k"),
   "long names of maps": (i) => put(`${"n".repeat(200)}${i}`, "k"),
   "lifetimes in maps with long names": (i) => put(`${"n".repeat(200)}${i % 2}`, `k${i}`, { lifetime: { ttlMs: 9e4 } }),
@@ -62,14 +82,15 @@ function heapBytes(): number {
 }
 
 /** Applies the operations as a member does, from their bytes. */
-function filled(operationOf: (i: number) => Operation, count: number): CollectionsState {
+function filled(operationOf: Shape, count: number): CollectionsState {
   const runtime = runtimeOf(collectionsMachine());
   const machine = runtime.create();
   const context = { term: 1, timeMs: 1.7e12, version: 2, groupId: ID, networkId: ID, random: () => 0 };
+  (machine.query("state") as CollectionsState).ownKeys = new OwnKeys(CLIENT);
   const writer = new ByteWriter();
   for (let call = 1; call <= count; call++) {
-    const operations = [operationOf(call)];
-    const common = { client: 2 ** 47, call, settled: call - 1, first: call, isRepeated: false };
+    const operations = [operationOf(call)].flat();
+    const common = { client: CLIENT, call, settled: call - 1, first: call, isRepeated: false };
     runtime.writeCommand(writer, { ...common, doubtful: [], notes: [], operations });
     const bytes = writer.finish();
     const command = runtime.readCommand(new ByteReader(bytes), bytes.length);
@@ -80,8 +101,8 @@ function filled(operationOf: (i: number) => Operation, count: number): Collectio
 
 test("the memory that counts toward maxBytes is within a factor of 1.5 of the heap, for any shape of data", () => {
   // The first state warms up the code. A state stays reachable until its shape has been measured.
-  const states = [filled(SHAPES["one map"] as (i: number) => Operation, COUNT)];
-  const measure = (operationOf: (i: number) => Operation): number => {
+  const states = [filled(SHAPES["one map"] as Shape, COUNT)];
+  const measure = (operationOf: Shape): number => {
     const before = heapBytes();
     const state = filled(operationOf, COUNT);
     states.push(state);

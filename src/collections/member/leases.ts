@@ -173,7 +173,8 @@ export class Leases {
     this.#claims.clear();
     for (const claim of claims) claim.end(closed);
     this.#closed.abort(closed);
-    const operations = [...claims.map(({ release }) => release), ...(this.#o.state()?.ownKeys?.ends() ?? [])];
+    const state = this.#o.state();
+    const operations = [...claims.map(({ release }) => release), ...(state?.ownKeys?.ends(state) ?? [])];
     const pieces = piecesOf<Operation>(operations);
     const { clock } = this.#o.env;
     const endUs = clock.monotonicUs() + CLOSE_MS * 1_000;

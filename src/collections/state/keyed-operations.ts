@@ -67,7 +67,12 @@ const put = operationType<Put>({
     const before = collection.entries.get(key);
     // A key that is added to a set again stays as it is, but for its lifetime.
     if (kind === KIND.set && before !== undefined) return !changeLifetime(store, collection, before, lifetime);
-    const after = { key, value, position: store.position, lifetime: store.lifetimeOf(lifetime, before?.lifetime) };
+    const after = {
+      key: storedKey(key, before),
+      value,
+      position: store.position,
+      lifetime: store.lifetimeOf(lifetime, before?.lifetime),
+    };
     putEntry(store, collection, before, after);
     return true;
   },
@@ -134,7 +139,7 @@ const add = operationType<Add>({
     const before = collection.entries.get(key);
     const sum = (before === undefined ? 0 : (numberIn(before.value) ?? 0)) + by;
     putEntry(store, collection, before, {
-      key,
+      key: storedKey(key, before),
       value: encodeMessagePackText(sum, 2),
       position: store.position,
       lifetime: before === undefined ? store.lifetimeOf(lifetime, undefined) : before.lifetime,
@@ -232,13 +237,20 @@ function noteLifetime(
   const { key, lifetime } = after;
   if (lifetime === before?.lifetime) return;
   collection.noteDeadline(lifetime);
-  store.onTimed(collection.name, key, lifetime);
+  if (before?.lifetime !== undefined) store.onUntimed(collection.name, before.lifetime);
+  if (lifetime !== undefined) store.onTimed(collection.name, key, lifetime);
 }
 
 export function removeEntry(store: Store, collection: KeyedCollection, before: StoredEntry, isExpired: boolean): void {
   collection.entries.delete(before.key);
   store.bytes -= entryBytes(before, store.version);
+  if (before.lifetime !== undefined) store.onUntimed(collection.name, before.lifetime);
   store.onChange(collection, { before, isExpired });
+}
+
+/** The map keeps the string that first named a key, so an entry that kept the command's copy would double its memory. */
+function storedKey(key: Key, before: StoredEntry | undefined): Key {
+  return before !== undefined && typeof key === "string" ? before.key : key;
 }
 
 function keyedIn(store: Store, name: string): KeyedCollection | undefined {

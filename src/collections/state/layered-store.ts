@@ -45,6 +45,7 @@ export class LayeredStore extends Store {
 
   // Only the group's own housekeeping does these.
   onTimed(): void {}
+  onUntimed(): void {}
   removeDue(): void {}
   forget(): void {}
   bound(): void {}

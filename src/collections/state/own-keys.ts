@@ -28,18 +28,20 @@ interface OwnKey {
   readonly key: Key;
   readonly leaseMs: number;
   /** The entry as it was, if the group removed it since it did not hear this process. */
-  lapsed: StoredEntry | undefined;
+  readonly lapsed: StoredEntry | undefined;
 }
 
 /**
  * The keys that live as long as one client, for the process that is this client. It is an index of the state and no part of it.
  *
- * A key that lapsed stays here, so that the process writes it again. Any other write or delete of the key ends that.
+ * Keys that exist are only counted, because an index of them would take nearly as much memory as their entries. A key that lapsed is kept here, so that
+ * the process writes it again. Any other write or delete of the key ends that.
  */
 export class OwnKeys {
   readonly #client: number;
-  readonly #keys = new Map<string, OwnKey>();
-  readonly #lapsed = new Set<OwnKey>();
+  /** The number of keys that exist, by collection. */
+  readonly #counts = new Map<string, number>();
+  readonly #lapsed = new Map<string, OwnKey>();
   readonly #times = new ShortestTime();
 
   constructor(client: number) {
@@ -65,7 +67,7 @@ export class OwnKeys {
     if (isRemembered) found.#search(state);
     if (former?.ownKeys === undefined) return found;
     const areAllLost = !isSameHistory && !isRemembered;
-    for (const own of former.ownKeys.#keys.values()) {
+    for (const own of former.ownKeys.#all(former)) {
       const { collection, key } = own;
       if (entryIn(state, collection, key) !== undefined) continue;
       const lapsed = own.lapsed ?? entryIn(former, collection, key);
@@ -75,7 +77,7 @@ export class OwnKeys {
     }
     for (const [call, puts] of unanswered) {
       const position = state.clients.get(client)?.answers.get(call)?.position;
-      if (position !== undefined) for (const put of puts) found.#addIfLapsed(put, position, state, former.ownKeys);
+      if (position !== undefined) for (const put of puts) found.#addIfLapsed(put, position, state, former);
     }
     return found;
   }
@@ -90,7 +92,7 @@ export class OwnKeys {
 
   /** Operations that write again what has lapsed. */
   *again(state: Store): Generator<PutAgain> {
-    for (const { collection, kind, key, leaseMs, lapsed } of this.#lapsed) {
+    for (const { collection, kind, key, leaseMs, lapsed } of this.#lapsed.values()) {
       // The name may belong to a collection of another kind by now.
       const isFree = (state.find(collection)?.kind ?? kind) === kind;
       // Only version 2 has a record, so no older member gets code 34.
@@ -100,34 +102,39 @@ export class OwnKeys {
   }
 
   /** Operations that delete all keys. */
-  *ends(): Generator<EndKey> {
-    for (const { collection, kind, key } of this.#keys.values()) yield { code: 32, collection, kind, key };
+  *ends(state: Store): Generator<EndKey> {
+    for (const { collection, kind, key } of this.#all(state)) yield { code: 32, collection, kind, key };
   }
 
-  /** Called when a key got another lifetime. */
-  onLifetime(collection: KeyedCollection, key: Key, lifetime: Lifetime | undefined): void {
-    if (this.#keys.size > 0) this.#remove(collection.name, key);
-    if (lifetime === undefined || !("client" in lifetime) || lifetime.client !== this.#client) return;
-    const { name, kind } = collection;
-    this.#add({ collection: name, kind, key, leaseMs: lifetime.leaseMs, lapsed: undefined });
+  /** Called when an entry got this lifetime. */
+  onTimed(collection: string, key: Key, lifetime: Lifetime): void {
+    this.#remove(collection, key);
+    const leaseMs = this.#leaseMsOf(lifetime);
+    if (leaseMs === undefined) return;
+    this.#counts.set(collection, (this.#counts.get(collection) ?? 0) + 1);
+    this.#times.add(leaseMs);
   }
 
-  /** Called when a key is gone. */
-  onRemoved(collection: string, entry: StoredEntry, isExpired: boolean): void {
-    const own = this.#keys.size === 0 ? undefined : this.#keys.get(idOf(collection, entry.key));
-    if (own === undefined) return;
-    this.#remove(collection, entry.key);
-    if (isExpired) this.#add({ ...own, lapsed: entry });
+  /** Called when an entry no longer has this lifetime. */
+  onUntimed(collection: string, lifetime: Lifetime): void {
+    const leaseMs = this.#leaseMsOf(lifetime);
+    if (leaseMs === undefined) return;
+    const left = (this.#counts.get(collection) ?? 0) - 1;
+    if (left > 0) this.#counts.set(collection, left);
+    else this.#counts.delete(collection);
+    this.#times.remove(leaseMs);
+  }
+
+  onExpired({ name, kind }: KeyedCollection, entry: StoredEntry): void {
+    const leaseMs = this.#leaseMsOf(entry.lifetime);
+    if (leaseMs !== undefined) this.#add({ collection: name, kind, key: entry.key, leaseMs, lapsed: entry });
   }
 
   /** Called before an operation of any program takes effect. @param key - undefined: it may change all */
   onWrite({ collection, code }: Operation, key: Key | undefined): void {
     if (code === TOUCH) return;
-    if (key !== undefined) {
-      if (this.#keys.get(idOf(collection, key))?.lapsed !== undefined) this.#remove(collection, key);
-      return;
-    }
-    for (const own of this.#lapsed) if (own.collection === collection) this.#remove(collection, own.key);
+    if (key !== undefined) this.#remove(collection, key);
+    else for (const own of this.#lapsed.values()) if (own.collection === collection) this.#remove(collection, own.key);
   }
 
   /** Notes a put that was applied at `position`, if its value is the one that lapsed. */
@@ -135,12 +142,12 @@ export class OwnKeys {
     { collection, kind, key, value, lifetime }: Put,
     position: number,
     state: OwnedState,
-    former: OwnKeys,
+    former: OwnedState,
   ): void {
     const lapse = state.lapses.find(collection, key);
     if (lapse?.client !== this.#client || lapse.written !== position || entryIn(state, collection, key) !== undefined)
       return;
-    const lease = lifetime === "kept" ? former.#keys.get(idOf(collection, key)) : lifetime;
+    const lease = lifetime === "kept" ? (former.ownKeys as OwnKeys).#find(former, collection, key) : lifetime;
     if (lease === undefined || !("leaseMs" in lease)) return;
     this.#remove(collection, key);
     this.#add({ collection, kind, key, leaseMs: lease.leaseMs, lapsed: { key, value, position, lifetime: undefined } });
@@ -149,22 +156,45 @@ export class OwnKeys {
   #search(state: Store): void {
     for (const collection of state.all) {
       if (!(collection instanceof KeyedCollection)) continue;
-      for (const { key, subject } of collection.timed()) this.onLifetime(collection, key, subject as Lifetime);
+      for (const { key, subject } of collection.timed()) this.onTimed(collection.name, key, subject);
     }
   }
 
-  #add(own: OwnKey): void {
-    this.#keys.set(idOf(own.collection, own.key), own);
-    this.#times.add(own.leaseMs);
-    if (own.lapsed !== undefined) this.#lapsed.add(own);
+  /** The keys that exist, and then those that lapsed. */
+  *#all(state: Store): Generator<OwnKey> {
+    for (const collection of this.#counts.keys()) {
+      const found = state.find(collection) as KeyedCollection;
+      for (const { key, subject } of found.timed()) {
+        const leaseMs = this.#leaseMsOf(subject);
+        if (leaseMs !== undefined) yield { collection, kind: found.kind, key, leaseMs, lapsed: undefined };
+      }
+    }
+    yield* this.#lapsed.values();
   }
 
+  #find(state: Store, collection: string, key: Key): { readonly leaseMs: number } | undefined {
+    const leaseMs = this.#leaseMsOf(entryIn(state, collection, key)?.lifetime);
+    return leaseMs === undefined ? this.#lapsed.get(idOf(collection, key)) : { leaseMs };
+  }
+
+  /** Undefined unless it is a lease of this client. */
+  #leaseMsOf(lifetime: Lifetime | undefined): number | undefined {
+    return lifetime !== undefined && "client" in lifetime && lifetime.client === this.#client
+      ? lifetime.leaseMs
+      : undefined;
+  }
+
+  /** Adds a key that lapsed. */
+  #add(own: OwnKey): void {
+    this.#lapsed.set(idOf(own.collection, own.key), own);
+    this.#times.add(own.leaseMs);
+  }
+
+  /** Forgets a key if it lapsed. */
   #remove(collection: string, key: Key): void {
-    const id = idOf(collection, key);
-    const own = this.#keys.get(id);
+    const own = this.#lapsed.size === 0 ? undefined : this.#lapsed.get(idOf(collection, key));
     if (own === undefined) return;
-    this.#keys.delete(id);
-    this.#lapsed.delete(own);
+    this.#lapsed.delete(idOf(collection, key));
     this.#times.remove(own.leaseMs);
   }
 }

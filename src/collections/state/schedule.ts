@@ -1,17 +1,7 @@
-import { EventQueue, type TimedEvent } from "../../env/index.ts";
-import type { Key } from "../keys.ts";
+import { type Timed, TimedQueue } from "./timed-queue.ts";
 
-/** Something that ends at some time. */
-export interface Timed {
-  /** Empty for a client. */
-  readonly collection: string;
-  readonly key: Key;
-  /** The lifetime of an entry, the holder of a lock, or the client. It must be small, since it may stay here for long. */
-  readonly subject: object;
-}
-
-/** Items that have become useless are dropped once there are so many more of them than live ones. */
-const STALE_MIN = 1_024;
+/** Stale items do not count toward `maxBytes`, so they are dropped once there are this many and they make up this share of all. */
+const STALE = { count: 1_024, share: 0.2 } as const;
 
 /**
  * Knows what is due next, so that a leader can remove it. It is an index of the state and no part of it: what it says is checked against the state.
@@ -19,9 +9,8 @@ const STALE_MIN = 1_024;
  * An item stays here when its subject is replaced, or when a client is heard again. It is looked at again when its time comes.
  */
 export class Schedule {
-  #queue = new EventQueue<Timed & TimedEvent>();
-  #sequence = 0;
-  #sizeAfterSweep = 0;
+  readonly #queue = new TimedQueue();
+  #stale = 0;
   readonly #dueOf: (item: Timed) => number | undefined;
 
   /** @param dueOf - when the item's subject is due now, by the clock of this schedule. Undefined if it is gone */
@@ -31,19 +20,23 @@ export class Schedule {
 
   /** When to look next. Undefined if nothing has an end. */
   get nextMs(): number | undefined {
-    const { first } = this.#queue;
-    return first && first.timeUs / 1_000;
+    return this.#queue.firstMs;
   }
 
   add(item: Timed): void {
-    if (this.#queue.size > 2 * this.#sizeAfterSweep + STALE_MIN) this.#sweep();
     this.#addAt(item, this.#dueOf(item));
   }
 
-  /** Adds an item of a state that is being made. None is stale then, so there is nothing to drop. */
-  addFirst(item: Timed): void {
-    this.#addAt(item, this.#dueOf(item));
-    this.#sizeAfterSweep = this.#queue.size;
+  /** Called when the subject of an item is gone. */
+  noteStale(): void {
+    this.#stale++;
+  }
+
+  /** Called after each command. */
+  sweep(): void {
+    if (this.#stale < STALE.count || this.#stale < STALE.share * this.#queue.size) return;
+    this.#queue.retain((item) => this.#dueOf(item) !== undefined);
+    this.#stale = 0;
   }
 
   /**
@@ -54,24 +47,17 @@ export class Schedule {
   take(nowMs: number, againMs: number, max: number): readonly Timed[] {
     const due: Timed[] = [];
     while (due.length < max && (this.nextMs ?? Number.POSITIVE_INFINITY) <= nowMs) {
-      const item = this.#queue.pop() as Timed;
+      const item = this.#queue.pop();
       const dueMs = this.#dueOf(item);
-      if (dueMs !== undefined && dueMs <= nowMs) due.push(item);
+      if (dueMs === undefined) this.#stale--;
+      else if (dueMs <= nowMs) due.push(item);
       else this.#addAt(item, dueMs);
     }
     for (const item of due) this.#addAt(item, againMs);
     return due;
   }
 
-  #sweep(): void {
-    const before = this.#queue;
-    this.#queue = new EventQueue();
-    for (let item = before.pop(); item !== undefined; item = before.pop()) this.#addAt(item, this.#dueOf(item));
-    this.#sizeAfterSweep = this.#queue.size;
-  }
-
-  #addAt({ collection, key, subject }: Timed, dueMs: number | undefined): void {
-    if (dueMs === undefined) return;
-    this.#queue.push({ timeUs: dueMs * 1_000, sequence: this.#sequence++, collection, key, subject });
+  #addAt(item: Timed, dueMs: number | undefined): void {
+    if (dueMs !== undefined) this.#queue.push(item, dueMs);
   }
 }

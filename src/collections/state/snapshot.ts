@@ -148,7 +148,7 @@ function readItems(reader: ByteReader, state: CollectionsState): void {
   const collection = state.open(name, kind);
   collection.changedAt = reader.varint();
   const onTimed = (key: Key, subject: object): void =>
-    state.scheduleOf(subject).addFirst({ collection: name, key, subject });
+    state.scheduleOf(subject).add({ collection: name, key, subject });
   while (reader.remaining > 0) state.bytes += collection.bytesOf(collection.readItem(reader, onTimed), state.version);
 }
 

@@ -14,8 +14,9 @@ import { LockCollection } from "./locks.ts";
 import { collectionBytes } from "./memory.ts";
 import type { Operation } from "./operation.ts";
 import type { OwnKeys } from "./own-keys.ts";
-import { Schedule, type Timed } from "./schedule.ts";
+import { Schedule } from "./schedule.ts";
 import { type ItemChange, refuse, Store } from "./store.ts";
+import type { Timed } from "./timed-queue.ts";
 import type { Note, OperationTypes, Write, WriteAnswer } from "./write.ts";
 
 /**
@@ -67,6 +68,8 @@ export class CollectionsState extends Store {
       if (this.line.size > 0) this.line.leave(write.client, write.first);
       answers.add(write.call, keptOutcome(answer, position));
       this.clients.shed();
+      this.schedule.sweep();
+      this.deadlines.sweep();
       return answer;
     } catch (refusal) {
       if (!(refusal instanceof Rejection)) throw refusal;
@@ -130,6 +133,7 @@ export class CollectionsState extends Store {
     const dueMs = client && this.clients.dueOf(client);
     if (dueMs === undefined || dueMs > this.timeMs) return;
     this.clients.remove(id);
+    this.schedule.noteStale();
   }
 
   bound(peer: PeerId, bytesMax: number | undefined): void {
@@ -150,18 +154,22 @@ export class CollectionsState extends Store {
     const { name, kind } = collection;
     collection.changedAt = this.position;
     if (collection.size === 0) this.drop(name);
-    if (after === undefined && collection instanceof KeyedCollection) {
-      this.ownKeys?.onRemoved(name, before as StoredEntry, isExpired);
-      if (isExpired) this.lapses.onExpired(name, before as StoredEntry, this.position);
-    }
+    if (isExpired && collection instanceof KeyedCollection) {
+      this.ownKeys?.onExpired(collection, before as StoredEntry);
+      this.lapses.onExpired(name, before as StoredEntry, this.position);
+    } else if (before !== undefined && collection instanceof LockCollection) this.schedule.noteStale();
     this.changes?.push({ collection: name, kind, position: this.position, before, after, isExpired, index });
   }
 
-  onTimed(name: string, key: Key, subject: object | undefined): void {
-    if (subject !== undefined) this.scheduleOf(subject).add({ collection: name, key, subject });
-    const collection = this.ownKeys && this.find(name);
-    if (collection instanceof KeyedCollection)
-      this.ownKeys?.onLifetime(collection, key, subject as Lifetime | undefined);
+  onTimed(name: string, key: Key, subject: object): void {
+    this.scheduleOf(subject).add({ collection: name, key, subject });
+    if (this.ownKeys !== undefined && this.find(name) instanceof KeyedCollection)
+      this.ownKeys.onTimed(name, key, subject as Lifetime);
+  }
+
+  onUntimed(name: string, lifetime: Lifetime): void {
+    this.scheduleOf(lifetime).noteStale();
+    this.ownKeys?.onUntimed(name, lifetime);
   }
 
   scheduleOf(subject: object): Schedule {
@@ -170,7 +178,7 @@ export class CollectionsState extends Store {
 
   /** Called once all parts of a snapshot were read. */
   endRestore(): void {
-    for (const client of this.clients.all) this.schedule.addFirst({ collection: "", key: client.id, subject: client });
+    for (const client of this.clients.all) this.schedule.add({ collection: "", key: client.id, subject: client });
     this.lockWaiters = 0;
     for (const collection of this.all) {
       if (collection instanceof LockCollection) this.lockWaiters += collection.waiting;

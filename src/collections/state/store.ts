@@ -137,6 +137,8 @@ export abstract class Store {
     change: { before?: object | undefined; after?: object | undefined; isExpired?: boolean; index?: number },
   ): void;
 
-  /** Called when something got a lifetime, or another one. @param subject - what is due then; undefined: it never is. See `Schedule` */
-  abstract onTimed(collection: string, key: Key, subject: object | undefined): void;
+  /** Called when something got a lifetime. @param subject - what is due then. See `Schedule` */
+  abstract onTimed(collection: string, key: Key, subject: object): void;
+  /** Called when an entry no longer has this lifetime. */
+  abstract onUntimed(collection: string, lifetime: Lifetime): void;
 }

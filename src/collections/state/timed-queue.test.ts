@@ -1,0 +1,18 @@
+import { deepEqual } from "node:assert/strict";
+import { test } from "node:test";
+import { TimedQueue } from "./timed-queue.ts";
+
+test("items leave by time and then by arrival, even after others were dropped", () => {
+  const queue = new TimedQueue();
+  const items = Array.from({ length: 500 }, (_, key) => ({
+    collection: `${key}`,
+    key,
+    subject: { timeMs: (key * 37) % 50 },
+  }));
+  for (const item of items) queue.push(item, item.subject.timeMs);
+  queue.retain(({ key }) => Number(key) % 3 > 0);
+  deepEqual(
+    Array.from({ length: queue.size }, () => queue.pop()),
+    items.filter(({ key }) => key % 3 > 0).sort((a, b) => a.subject.timeMs - b.subject.timeMs),
+  );
+});
