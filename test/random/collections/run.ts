@@ -14,9 +14,8 @@ import { DRIFT_PPM_MAX } from "../../../src/sim/time-invariants.ts";
 import { GroupMembers } from "../nodes/cast.ts";
 import { DISK_EPISODES } from "../nodes/disk-episodes.ts";
 import { GROUP_EPISODES } from "../nodes/episodes.ts";
-import { OPERATOR_EPISODES } from "../nodes/operators.ts";
+import { comes, OPERATOR_EPISODES } from "../nodes/operators.ts";
 import type { GroupEpisodeContext } from "../nodes/scene.ts";
-import { PendingCalls } from "../nodes/waits.ts";
 import { WORKLOAD_GROUP } from "../nodes/workload.ts";
 import { AccountUsage, Transfers } from "./accounts.ts";
 import { Client, type CollectionsRunContext, type Home, isAlive, type Usage, untilClosed } from "./client.ts";
@@ -30,6 +29,7 @@ import { type CollectionsPlan, drawCollectionsPlan, USAGES } from "./plan.ts";
 import { Reader } from "./reader.ts";
 import { Registers, RegisterUsage } from "./registers.ts";
 import { Sessions, SessionUsage } from "./sessions.ts";
+import { closeAll, failIfEnded, newContext } from "./setup.ts";
 import { STOCKS, StockUsage } from "./stocks.ts";
 import { Terms } from "./terms.ts";
 
@@ -94,15 +94,7 @@ class CollectionsRun {
     this.#plan = drawCollectionsPlan(simulation.random.fork("collections-plan"));
     this.#cast = new GroupMembers(simulation, this.#plan.founders.length, new Set());
     this.#joiners = [...this.#plan.joiners];
-    this.context = {
-      simulation,
-      waits: new PendingCalls((ms) => simulation.sleep(ms)),
-      plan: this.#plan,
-      operations: { ok: 0, notApplied: 0, unknown: 0 },
-      isCalm: false,
-      isOver: false,
-      mayBeFull: false,
-    };
+    this.context = newContext(simulation, this.#plan);
     this.#terms = new Terms(this.context);
     simulation.onEvent = () => this.#locks.holders.check();
     this.registers = new RegisterUsage(simulation);
@@ -123,7 +115,7 @@ class CollectionsRun {
   }
 
   async play(): Promise<void> {
-    const { simulation, waits } = this.context;
+    const { simulation } = this.context;
     for (const name of this.#plan.founders) this.#join(await this.#addNode(name));
     await this.#expect("all are online after the start", FORM_MS, () => this.#cast.areAllOnline);
     const homes = [...this.#homes.values()];
@@ -136,9 +128,7 @@ class CollectionsRun {
     this.context.isOver = true;
     await this.#expect("all clients end", HEAL_MS, () => this.#clients.every(({ isDone }) => isDone));
     await this.#judge();
-    await Promise.all(simulation.nodes.map((node) => node.network.close()));
-    await simulation.sleep(100);
-    waits.check();
+    await closeAll(this.context);
   }
 
   async #addNode(name: string): Promise<SimulatedNode> {
@@ -171,11 +161,7 @@ class CollectionsRun {
     const group = node.network.collections.join(WORKLOAD_GROUP, { ...this.#options, maxBytes: this.#plan.maxBytes });
     const home = { node, life: node.machine.life, group };
     this.#homes.set(node, home);
-    const { waits, simulation } = this.context;
-    void waits.watch(node, "closed", group.closed).then((cause) => {
-      if (cause !== undefined)
-        simulation.world.fail(new RunViolation("no-bug", `the group of ${node.name} ended: ${cause}`, cause));
-    });
+    failIfEnded(this.context, home, this.context.waits.watch(node, "closed", group.closed));
     return home;
   }
 
@@ -382,14 +368,8 @@ class CollectionsRun {
     throw new RunViolation(invariant, `${text}, ${SETTLE_MS} ms after the last call`);
   }
 
-  async #comes(withinMs: number, condition: () => boolean): Promise<boolean> {
-    const { simulation } = this.context;
-    const untilUs = simulation.world.nowUs + withinMs * 1_000;
-    while (!condition()) {
-      if (simulation.world.nowUs >= untilUs) return false;
-      await simulation.sleep(20);
-    }
-    return true;
+  #comes(withinMs: number, condition: () => boolean): Promise<boolean> {
+    return comes(this.context, withinMs, condition, 20);
   }
 }
 

@@ -1,5 +1,4 @@
 import { type SeededRandom, SimulationError } from "../../../src/env/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import { type RunReport, verdictOf } from "../../../src/sim/report.ts";
 import { type SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
 import { Client, type CollectionsRunContext, type Home, isAlive, type Usage } from "../collections/client.ts";
@@ -7,9 +6,9 @@ import { isolate } from "../collections/episodes.ts";
 import { LedgerUsage } from "../collections/ledger.ts";
 import { LockUsage } from "../collections/locks.ts";
 import type { CollectionsRunOptions } from "../collections/run.ts";
+import { closeAll, failIfEnded, newContext } from "../collections/setup.ts";
 import { Terms } from "../collections/terms.ts";
 import { comes } from "../nodes/operators.ts";
-import { PendingCalls } from "../nodes/waits.ts";
 import { drawHistoryPlan, type HistoryPlan } from "./plan.ts";
 
 const GROUP = "shop";
@@ -46,15 +45,7 @@ class HistoryRun {
     this.#simulation = simulation;
     this.#random = simulation.random.fork("histories");
     this.#plan = drawHistoryPlan(simulation.random.fork("histories-plan"));
-    this.context = {
-      simulation,
-      waits: new PendingCalls((ms) => simulation.sleep(ms)),
-      plan: this.#plan,
-      operations: { ok: 0, notApplied: 0, unknown: 0 },
-      isCalm: false,
-      isOver: false,
-      mayBeFull: false,
-    };
+    this.context = newContext(simulation, this.#plan);
     this.#terms = new Terms(this.context);
     simulation.onEvent = () => this.#locks.holders.check();
     // Several incarnations take commands on purpose, so the ledger decides whether there was a split brain.
@@ -72,9 +63,7 @@ class HistoryRun {
       await this.#serve(`after ${disaster}`);
       simulation.faults.count(disaster);
     }
-    await Promise.all(simulation.nodes.map((node) => node.network.close()));
-    await simulation.sleep(100);
-    this.context.waits.check();
+    await closeAll(this.context);
   }
 
   /** The nodes discover each other first, so they must form one group whatever they expect. */
@@ -176,10 +165,7 @@ class HistoryRun {
     const group = node.network.collections.join(GROUP, { expect, tuning: TUNING });
     const home = { node, life: node.machine.life, group };
     this.#homes.set(node, home);
-    void group.closed.then((cause) => {
-      if (cause !== undefined)
-        world.fail(new RunViolation("no-bug", `the group of ${node.name} ended: ${cause}`, cause));
-    });
+    failIfEnded(this.context, home);
     this.#terms.watch(home);
     for (const usage of [this.#ledger, this.#briefLocks]) {
       const client = new Client(this.context, home, this.#clients.length + 1);
