@@ -45,7 +45,8 @@ export {
 } from "./groups.ts";
 export { KnownVoters } from "./known-voters.ts";
 export * from "./machine/index.ts";
-export { Replica } from "./replica/index.ts";
+export { FailedCommands, Replica } from "./replica/index.ts";
+export { recordedIn } from "./replica-runner/index.ts";
 export { type NoLeaderReason, noLeaderBeforeDeadline, writeRefused } from "./requests/index.ts";
 export type {
   Consistency,

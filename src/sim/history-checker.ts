@@ -1,6 +1,14 @@
 import { isDeepStrictEqual } from "node:util";
 import { MosaikError, type Wait } from "../env/index.ts";
-import { type AnyMachine, allowUnhandledIn, type Group, Replica, runtimeOf } from "../groups/index.ts";
+import {
+  type AnyMachine,
+  allowUnhandledIn,
+  FailedCommands,
+  type Group,
+  Replica,
+  recordedIn,
+  runtimeOf,
+} from "../groups/index.ts";
 import type { UniqueId } from "../identity/index.ts";
 import { RunViolation } from "./group-invariants.ts";
 import type { RunReport } from "./report.ts";
@@ -61,7 +69,10 @@ export class HistoryChecker {
   judge(): void {
     if (this.#witnessed.length === 0) return;
     this.#checkOrder();
-    this.#checkResults();
+    const failures = new FailedCommands();
+    const entries = this.#simulation.invariants.appliedIn(this.#groupId as UniqueId);
+    for (const place of recordedIn(entries)) failures.add(place, "recorded");
+    while (!this.#checkResults(failures));
   }
 
   #get(target: Group<AnyMachine>, property: string | symbol): unknown {
@@ -158,7 +169,8 @@ export class HistoryChecker {
     }
   }
 
-  #checkResults(): void {
+  /** @returns false if a command without a failure record damaged the state. It is in `failures` now, so the next replay gets further */
+  #checkResults(failures: FailedCommands): boolean {
     const expected = new Map<number, unknown>();
     const queries = this.#witnessed.filter(({ type }) => type === "query");
     const atPosition = new Map<number, Witnessed[]>();
@@ -167,6 +179,7 @@ export class HistoryChecker {
       runtime: runtimeOf(this.#machine),
       groupId: this.#groupId as UniqueId,
       networkId: this.#networkId as UniqueId,
+      failures,
       events: {
         onBatch: ({ position, outcomes }) => {
           outcomes.forEach((outcome, i) => {
@@ -190,6 +203,7 @@ export class HistoryChecker {
       const before = replica.position;
       if (atPosition.has(before) && replica.isOpen) answer();
       replica.apply(entry);
+      if (replica.damage !== undefined) return false;
       for (const { index, from, to } of recoveries) {
         if (index !== entry.index) continue;
         answer();
@@ -208,6 +222,7 @@ export class HistoryChecker {
         this.#compare(`the command at position ${at}`, result, expected.get(at));
       });
     }
+    return true;
   }
 
   #compare(what: string, result: unknown, expected: unknown): void {

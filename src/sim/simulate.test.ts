@@ -112,3 +112,23 @@ test("the witness catches a machine whose answers are not a function of its comm
   }, 1);
   deepEqual([report.verdict, report.invariant], ["violation", "linearizability"]);
 });
+
+test("a command that throws is no violation of linearizability", async () => {
+  const Picky = defineMachine("picky", {
+    state: () => ({ value: 0 }),
+    commands: {
+      add: (counter, by: number) => {
+        counter.value += by;
+        if (by === 7) throw new Error("unlucky");
+        return counter.value;
+      },
+    },
+  });
+  const scenario: Scenario = async (sim) => {
+    const { a } = await sim.group(Picky, ["a"]);
+    await a.group.execute({ add: 1 });
+    await rejects(a.group.execute({ add: 7 }));
+    equal((await a.group.execute({ add: 1 })).result, 2);
+  };
+  await simulate(scenario, { seeds: 1 });
+});
