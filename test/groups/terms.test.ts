@@ -35,3 +35,11 @@ scenario("a group that forms with a 0.2.0 member reports the same terms as that 
   await nodes.within(20_000, Promise.all(groups.map((group) => group.when.online())));
   for (const { term } of groups) ok(term < 10, String(term));
 });
+
+scenario("a 0.2.0 observer does not lower the terms of a group that forms next to it", async (nodes) => {
+  await nodes.join(["old"], { leadership: "observer" }, { code: { ...THIS_CODE, features: 15 } });
+  const [ada] = (await nodes.join(["ada"], { expect: 2 })) as [Counters];
+  const [bob] = (await nodes.join(["bob"], { expect: 2 })) as [Counters];
+  await nodes.within(20_000, Promise.all([ada.when.online(), bob.when.online()]));
+  ok(ada.term > 1e12, String(ada.term));
+});

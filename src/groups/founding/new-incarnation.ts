@@ -28,9 +28,9 @@ export function firstTerm(term: Term): Term {
   return term + TERMS_LEFT_OUT;
 }
 
-/** False if a connected member runs 0.1.0 or 0.2.0. It would report Raft's term as the leader, so the public term would go backwards. */
+/** False if a connected member that may vote runs 0.1.0 or 0.2.0. It would report Raft's term as the leader, so the public term would go backwards. */
 export function mayRaiseTerms({ bonds }: MemberContext): boolean {
-  return bonds.all.every(({ link }) => (link.features & GROUP_FEATURE.termBase) !== 0);
+  return bonds.all.every(({ link, status }) => !status.isEligible || (link.features & GROUP_FEATURE.termBase) !== 0);
 }
 
 /**
