@@ -33,7 +33,7 @@ export interface AgreedLog {
   /** The agreement in the leader's log, also before it is applied. Other members know the applied one. */
   readonly duties: { readonly agreed: Support | undefined };
   /** The agreement that this member applied. */
-  readonly replica: { readonly agreed: Support | undefined };
+  readonly replica: { readonly agreed: Support | undefined; readonly restoredVersion?: number | undefined };
 }
 
 const NONE: ReadonlySet<string> = new Set();
@@ -142,17 +142,24 @@ export class Compatibility {
 
   /** True if this peer can apply all that the group agreed on. Undefined until it has told its machine. */
   canApplyLog(bond: Bond | undefined): boolean | undefined {
-    const agreed = this.#o.raftNode()?.replica.agreed;
+    const agreed = this.#required;
     return agreed === undefined || (bond?.machine && canApply(bond.machine, agreed));
   }
 
   /** The reason to refuse this peer, if any. A voter with older code is not refused: its vote is needed, although its machine is halted. */
   refusalOf(peer: PeerId, version: number): string | undefined {
     const raftNode = this.#o.raftNode();
-    const agreed = raftNode?.replica.agreed;
+    const agreed = this.#required;
     if (agreed === undefined || version >= agreed.version) return undefined;
     if (raftNode?.voters.some((voter) => peerOf(voter) === peer) === true) return undefined;
     return `the group is at version ${agreed.version} of its machine; version ${version} is too old`;
+  }
+
+  /** What a member must support: the agreement, or until a restored group has one, the version of its state. */
+  get #required(): Support | undefined {
+    const replica = this.#o.raftNode()?.replica;
+    const version = replica?.restoredVersion;
+    return replica?.agreed ?? (version === undefined ? undefined : { format: RELEASED_FORMAT, version, commands: [] });
   }
 
   #look(): void {

@@ -1,7 +1,7 @@
 // A group begins with a backup that waits on the disk of one node, as `mosaik restore` leaves it.
 
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import type { WaitingBackup, WaitingBackups } from "../../src/groups/index.ts";
+import { defineMachine, type WaitingBackup, type WaitingBackups } from "../../src/groups/index.ts";
 import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../src/storage/index.ts";
 import { Counter, type Counters, expectErrors, type Nodes, scenario } from "./nodes.ts";
 import { over, told } from "./problem-kit.ts";
@@ -614,3 +614,30 @@ scenario(
   },
   SEEDS,
 );
+
+/** Restores a backup of version 1 on a node with version 3, and then starts two nodes with the given version. */
+async function restoreNextToOlder(nodes: Nodes, others: number) {
+  const machineOf = (version: number) =>
+    defineMachine("versions", { version, state: () => ({}), commands: { version: (_s, _: 0, c) => c.version } });
+  const former = await nodes.start("former", { network: "former", bootstrap: [] });
+  const source = former.groups.join("counter", { expect: 1, machine: machineOf(1) });
+  await source.execute({ version: 0 });
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of source.export()) chunks.push(chunk);
+  await former.close();
+  nodes.invariants.onExtinct();
+  const backups = new Folder();
+  backups.bytes = Buffer.concat(chunks);
+  const groups = [(await nodes.start("ada", { backups })).groups.join("counter", { expect: 3, machine: machineOf(3) })];
+  for (const name of ["bob", "cyd"])
+    groups.push((await nodes.start(name)).groups.join("counter", { expect: 3, machine: machineOf(others) }));
+  return groups;
+}
+
+scenario("a newer build that restores an older backup serves together with older members", async (nodes) => {
+  for (const group of await restoreNextToOlder(nodes, 1)) equal((await group.execute({ version: 0 })).result, 1);
+});
+
+scenario("a restored group starts at the version that all its voters have", async (nodes) => {
+  for (const group of await restoreNextToOlder(nodes, 3)) equal((await group.execute({ version: 0 })).result, 3);
+});

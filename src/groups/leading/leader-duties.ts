@@ -324,7 +324,8 @@ export class LeaderDuties {
   }
 
   #agree(appender: LeaderAppender): void {
-    if (this.#o.replica.isOutdated) return;
+    // The only voter of a restored group would agree on its own version, and lock out older members that the group waits for.
+    if (this.#o.replica.isOutdated || this.restoreGate.votersNeeded !== undefined) return;
     const next = this.#o.context.compatibility.next(appender.agreed);
     if (next === undefined) return;
     appender.agreeOn(next);

@@ -137,6 +137,7 @@ export class Replica {
   #agreed: Support | undefined;
   /** Set only on the copy that an export or an import encodes. */
   #exportVersion: number | undefined;
+  #restoredVersion: number | undefined;
   #isOutdated = false;
   #failure: MachineFailure | undefined;
   readonly #failures: FailedCommands;
@@ -255,6 +256,10 @@ export class Replica {
   get agreed(): Support | undefined {
     return this.#agreed;
   }
+  /** The state machine version of the last snapshot that was restored. A restored group needs at least this one, even before its first agreement. */
+  get restoredVersion(): number | undefined {
+    return this.#restoredVersion;
+  }
   /** The log holds, or may hold, entries that this member's code does not know. So this member cannot check the commands that it would append. */
   get isOutdated(): boolean {
     return this.#isOutdated;
@@ -329,6 +334,7 @@ export class Replica {
     this.#raisedTermBase = state.raisedTermBase;
     if (state.agreed !== undefined) this.#agree(state.agreed, "by");
     const { version } = state.machine;
+    this.#restoredVersion = version;
     if (version > this.#runtime.version) this.#outdate(`has a snapshot of ${this.#versionText(version)}`);
     if (this.#failure !== undefined) return;
     try {
@@ -354,8 +360,8 @@ export class Replica {
     this.#origins = origin === undefined ? [] : [...this.#origins, origin].slice(-ORIGINS_MAX);
     if (origin !== undefined) return;
     this.#sessions = new SessionTable();
+    this.#exportVersion = this.#machine.downgrade() ?? this.#snapshotVersion;
     this.#agreed = undefined;
-    this.#exportVersion = this.#machine.downgrade();
   }
 
   /**
@@ -432,7 +438,7 @@ export class Replica {
   get #snapshotVersion(): number {
     if (this.#exportVersion !== undefined) return this.#exportVersion;
     const { version } = this.#runtime;
-    return this.#machine.hasVersionedSnapshots ? (this.#agreed?.version ?? version) : version;
+    return this.#machine.hasVersionedSnapshots ? (this.#agreed?.version ?? this.#restoredVersion ?? version) : version;
   }
 
   /** @param when - "at" if the group has agreed on it just now, by its clock; "by" if it did at some earlier time */
