@@ -304,7 +304,16 @@ export class GroupMember {
     return this.#raftNode?.timeMs ?? 0;
   }
 
-  export(signal: AbortSignal | undefined): AsyncIterable<Uint8Array> {
+  /** This member has no leader, while another incarnation of the group has one. That one does not honor the locks of this one. */
+  get isSuperseded(): boolean {
+    const raftNode = this.#raftNode;
+    if (raftNode === undefined || raftNode.leader !== undefined) return false;
+    return this.bonds.all.some(
+      ({ status }) => status.isOpen && status.leader !== undefined && status.incarnation !== raftNode.incarnation,
+    );
+  }
+
+  export(signal: AbortSignal | undefined): ReturnType<typeof exportState> {
     return exportState(this.#context, this.#raftNode, signal);
   }
 

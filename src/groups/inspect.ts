@@ -18,7 +18,7 @@ export function inspectMember(member: GroupMember): object {
     following: raftNode?.following,
     snapshots: { ...raftNode?.snapshotCounts },
     differences: raftNode?.differences ?? [],
-    commandsInDoubt: raftNode?.commandsInDoubt ?? [],
+    commandsInDoubt: raftNode?.inDoubt.kept ?? [],
     commands: proposer.pending,
     reads: reads.pending,
     roles: Object.fromEntries(GROUP_ROLES.map((role) => [role, member.roles.ownStanding(role).type])),

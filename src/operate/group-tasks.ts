@@ -48,8 +48,6 @@ function findGroup({ groups }: OperatedNode, name: string): JoinedMember {
 }
 
 async function* backUp({ name, member }: JoinedMember, signal: AbortSignal): AsyncGenerator<Uint8Array, object, void> {
-  // The export begins in this turn, so it has the state of this position.
-  const { position } = member;
-  yield* member.export(signal);
-  return { group: name, position };
+  const { position, entriesLeftOut } = yield* member.export(signal);
+  return { group: name, position, ...(entriesLeftOut > 0 ? { entriesLeftOut } : {}) };
 }

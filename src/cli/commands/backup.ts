@@ -27,10 +27,15 @@ It works without a majority, too. Nothing is encrypted.`,
     const written = path === undefined ? await writeToPipe(call, pieces) : await writeWholeFile(path, pieces);
     if (written === undefined) return EXIT.no;
     const { bytes, result } = written;
-    const { position } = result as { readonly position?: unknown };
+    const { position, entriesLeftOut } = result as { readonly position?: unknown; readonly entriesLeftOut?: number };
     const text = `${group} at position ${position}, ${bytes} bytes`;
     if (path === undefined) output.note(text);
-    else output.print({ group, position, bytes, file: path }, text);
+    else output.print({ group, position, bytes, file: path, entriesLeftOut }, text);
+    if (entriesLeftOut !== undefined) {
+      const entries = entriesLeftOut === 1 ? "1 later log entry" : `${entriesLeftOut} later log entries`;
+      output.note(`mosaik: the backup leaves out ${entries}, which may hold acknowledged writes.`);
+      output.note("To include them, restore the quorum or run `mosaik recover`, then back up again.");
+    }
     return EXIT.done;
   },
 });

@@ -48,7 +48,7 @@ export interface MemberParts {
     JoinedMember["member"],
     "conditions" | "failure" | "incarnation" | "isOnline" | "peek" | "timeMs"
   > &
-    Partial<Pick<JoinedMember["member"], "raftNode" | "offline">>;
+    Partial<Pick<JoinedMember["member"], "raftNode" | "offline" | "isSuperseded">>;
   /** A handle of its own, which stays open as long as any handle of the program. */
   readonly group: Pick<
     Group<CollectionsMachine>,
@@ -376,6 +376,7 @@ export class CollectionsMember {
       const isNew = this.#state !== undefined && incarnation !== undefined && incarnation !== this.#incarnation;
       if (isNew && startOf(incarnation).position === 0) this.#history.abort();
     }
+    if (this.#o.member.isSuperseded === true) this.leases.onHistoryEnded();
     const live = this.#live;
     if (live !== undefined && live !== this.#state && this.#mayShow(live)) this.#replace(live);
     const changes = this.#state?.changes;

@@ -30,13 +30,24 @@ export class CommandsInDoubt {
   }
 
   onCommitted(entries: readonly Entry[]): void {
-    for (const entry of entries) for (const place of doubtsIn(entry)) this.#keep(place);
+    for (const entry of entries) {
+      const places = doubtsIn(entry);
+      if (places.length > 0) this.report(this.read(places));
+    }
   }
 
-  #keep(place: CommandPlace): void {
-    const isKept = this.kept.some(({ index, ordinal }) => index === place.index && ordinal === place.ordinal);
-    const command = isKept ? undefined : this.#read(place);
-    if (command === undefined) return;
+  /** Decodes the latest of these commands from the log. */
+  read(places: readonly CommandPlace[]): CommandInDoubt[] {
+    return places.slice(-KEPT_MAX).flatMap((place) => this.#read(place) ?? []);
+  }
+
+  /** @param commands - from this log, or from the one that a recovery replaced */
+  report(commands: readonly CommandInDoubt[]): void {
+    for (const command of commands) this.#keep(command);
+  }
+
+  #keep(command: CommandInDoubt): void {
+    if (this.kept.some(({ index, ordinal }) => index === command.index && ordinal === command.ordinal)) return;
     Object.defineProperty(command, "input", { enumerable: false });
     if (this.kept.push(command) > KEPT_MAX) this.kept.shift();
     const message =

@@ -3,7 +3,7 @@ import { assert, LIMITS, MosaikError, mosaikError, orAborted, type SnapshotRefus
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { MemberContext } from "../context.ts";
-import { memberId } from "../entries/index.ts";
+import { appliedIn, ENTRY_COMMANDS, memberId } from "../entries/index.ts";
 import type { ChunkCollector } from "../machine/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import {
@@ -62,8 +62,23 @@ const REASONS: Readonly<Record<SnapshotRefusal, string>> = {
   "newer-version": "the export is of newer code, or of a newer version of the machine",
 };
 
+export interface ExportSummary {
+  readonly position: number;
+  /** Later log entries with commands that may have been acknowledged. Counted only without a leader, because otherwise they are writes in flight. */
+  readonly entriesLeftOut: number;
+}
+
+/** The last entry known to be committed. A restarted member applies nothing until it has a leader, so its log may know more than its replica. */
+function exportRange({ driver: { raft }, replica, leader }: RaftNode): { upTo: number; entriesLeftOut: number } {
+  const applied = Math.max(replica.index, raft.base.index);
+  const tail = raft.entriesFrom(applied + 1, raft.last.index, Number.MAX_SAFE_INTEGER);
+  const upTo = Math.max(applied, raft.commit, appliedIn(tail));
+  const later = tail.filter(({ index, kind }) => index > upTo && kind === ENTRY_COMMANDS);
+  return { upTo, entriesLeftOut: leader === undefined ? later.length : 0 };
+}
+
 /**
- * Gives the state that this member has applied, as bytes. They come from a copy, so the group goes on however slowly they are read.
+ * Gives the state that this member knows to be committed, as bytes. They come from a copy, so the group goes on however slowly they are read.
  *
  * @throws `snapshot-refused`, `machine-failed`; the reason of `signal`, or of the member's end
  */
@@ -71,14 +86,17 @@ export async function* exportState(
   context: MemberContext,
   raftNode: RaftNode | undefined,
   signal: AbortSignal | undefined,
-): AsyncGenerator<Uint8Array, void, void> {
-  if (raftNode?.replica.isOpen !== true) throw snapshotRefused("no-state");
-  const upTo = raftNode.replica.index;
+): AsyncGenerator<Uint8Array, ExportSummary, void> {
+  if (raftNode === undefined) throw snapshotRefused("no-state");
+  const { upTo, entriesLeftOut } = exportRange(raftNode);
   const pause = new Pause(context, signal);
   await raftNode.driver.written();
   const replayed = await replayStore(context, raftNode.storage, pause, { from: upTo, upTo }, raftNode.failures);
   if (replayed === undefined) throw snapshotRefused("changed");
-  const { replica } = replayed;
+  const { replica, inDoubt } = replayed;
+  if (!replica.isOpen) throw snapshotRefused("no-state");
+  raftNode.inDoubt.report(raftNode.inDoubt.read(inDoubt));
+  const summary = { position: replica.position, entriesLeftOut };
   replica.beginAnew(raftNode.incarnation);
   for (const origin of nameAsOrigins(context.name)) replica.beginAnew(raftNode.incarnation, origin);
   const pieces = replica.encodeSnapshot();
@@ -90,7 +108,12 @@ export async function* exportState(
     yield chunk;
     if (pause.isDue) await pause.take();
   }
+  if (entriesLeftOut > 0) {
+    const message = "the backup leaves out later log entries, which may hold acknowledged writes; `recover` keeps them";
+    context.logger.warn({ group: context.name, ...summary }, message);
+  }
   yield Uint8Array.from(hash.digest());
+  return summary;
 }
 
 function* chunksOf(pieces: Iterable<Uint8Array>): Generator<Uint8Array, void, void> {

@@ -340,7 +340,8 @@ export class Founder {
     });
   }
 
-  async #succeed({ commit }: RaftNode, beginning: NewIncarnation): Promise<void> {
+  async #succeed({ commit, inDoubt }: RaftNode, beginning: NewIncarnation): Promise<void> {
+    const commandsInDoubt = inDoubt.read(beginning.inDoubt);
     const { successor, incarnation, origin } = beginning;
     const { diskSpace } = this.#o.context;
     await diskSpace.until(() => successor.replace(`the group was begun anew from it, as ${incarnation}`));
@@ -354,7 +355,9 @@ export class Founder {
     this.#o.end(storage, true);
     logRecovered(this.#o.context, beginning, commit);
     this.#beginRaftNode(incarnation, stored);
-    if (this.#raftNode !== undefined) this.#o.context.onRestored();
+    const successorNode = this.#raftNode as RaftNode | undefined;
+    successorNode?.inDoubt.report(commandsInDoubt);
+    if (successorNode !== undefined) this.#o.context.onRestored();
   }
 
   #decide(): FoundingStep {

@@ -94,6 +94,9 @@ class Bench {
     const bench = this;
     const raft = {
       term: 1,
+      base: { index: 0 },
+      commit: END,
+      entriesFrom: () => [],
       get last() {
         return bench.last;
       },
@@ -102,7 +105,8 @@ class Bench {
     const replica = { isOpen: true, index: END };
     const noteApplied = (): Promise<void> => Promise.resolve();
     const { storage } = this;
-    return { isOpen: true, incarnation: BOUND, storage, seesQuorum: false, driver, replica, noteApplied } as never;
+    const parts = { storage, driver, replica, noteApplied, inDoubt: { read: () => [], report: () => {} } };
+    return { isOpen: true, incarnation: BOUND, seesQuorum: false, ...parts } as never;
   }
 
   /** What it exports, and how much its commands came to. */

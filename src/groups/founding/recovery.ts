@@ -5,7 +5,7 @@ import type { Index, LogPosition } from "../../raft/index.ts";
 import type { IncarnationId, Successor } from "../../storage/index.ts";
 import { notAllowed } from "../access/index.ts";
 import type { MemberContext } from "../context.ts";
-import { memberId } from "../entries/index.ts";
+import { type CommandPlace, memberId } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import type { FormerIncarnation } from "../replica/index.ts";
 import { Pause, replayStore } from "../replica-runner/index.ts";
@@ -197,6 +197,8 @@ export interface NewIncarnation {
   readonly origin: FormerIncarnation;
   /** The log that the new store was made from. */
   readonly log: StoreContent;
+  /** Commands in that log that threw, and that a lost member may have acknowledged. */
+  readonly inDoubt: readonly CommandPlace[];
 }
 
 /**
@@ -215,7 +217,7 @@ async function prepareRecovery(
   await raftNode.driver.written();
   const replayed = await replayStore(context, raftNode.storage, pause, {}, raftNode.failures);
   if (replayed === undefined) throw refused("changed");
-  const { log, replica, last } = replayed;
+  const { log, replica, last, inDoubt } = replayed;
   assertWhole(raftNode, last);
   const { term } = raftNode.driver.raft;
   const origin = { incarnation: raftNode.incarnation, last, position: replica.position };
@@ -226,7 +228,7 @@ async function prepareRecovery(
   const successor = await raftNode.storage.createSuccessor();
   try {
     await writeNewIncarnation({ context, storage: successor.storage, incarnation, pieces, last, term, pause });
-    return { successor, incarnation, origin, log };
+    return { successor, incarnation, origin, log, inDoubt };
   } catch (cause) {
     await successor.discard().catch(() => undefined);
     throw cause;

@@ -164,8 +164,8 @@ export class RaftNode {
     return this.#runner.comparison.found;
   }
   /** Failed commands that an earlier build may have acknowledged. Shown by `inspect()`. */
-  get commandsInDoubt(): readonly object[] {
-    return this.#runner.inDoubt.kept;
+  get inDoubt(): ReplicaRunner["inDoubt"] {
+    return this.#runner.inDoubt;
   }
   /** Shown by `inspect()`. */
   get snapshotCounts(): object {

@@ -1,9 +1,16 @@
 import type { Entry, Index, LogPosition, Raft } from "../../raft/index.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { MemberContext } from "../context.ts";
-import { type CommandPlace, failuresIn } from "../entries/index.ts";
+import { appliedIn, type CommandPlace, doubtsIn, failuresIn } from "../entries/index.ts";
 import { whileCommandsRun } from "../machine/index.ts";
-import { FailedCommands, machineFailed, Replica, SLICE_US } from "../replica/index.ts";
+import {
+  type AppliedBatch,
+  type FailedCommand,
+  FailedCommands,
+  machineFailed,
+  Replica,
+  SLICE_US,
+} from "../replica/index.ts";
 import { loadSnapshot, loadStoreInUse, type StoreContent } from "../snapshots/index.ts";
 
 /** A store that changes while it is read is read at most this often. */
@@ -37,10 +44,13 @@ export class Pause {
 /** Makes a replica beside the one in use, which stays as it is. */
 export function emptyReplica(
   { runtime, groupId, networkId, compatibility }: ReplayContext,
-  options: { readonly failures?: FailedCommands; readonly former?: Replica } = {},
+  {
+    onBatch,
+    ...options
+  }: { failures?: FailedCommands; former?: Replica; onBatch?: (batch: AppliedBatch) => void } = {},
 ): Replica {
   const ignore = (): void => {};
-  const events = { onBatch: ignore, onSession: ignore, onSessionEnd: ignore, onFailure: ignore };
+  const events = { onBatch: onBatch ?? ignore, onSession: ignore, onSessionEnd: ignore, onFailure: ignore };
   return new Replica({ runtime, groupId, networkId, events, format: compatibility.own.format, ...options });
 }
 
@@ -50,6 +60,8 @@ interface Replayed {
   readonly replica: Replica;
   /** The position of the last applied entry. */
   readonly last: LogPosition;
+  /** Commands that have no effect in this state, although another build may have applied and acknowledged them. */
+  readonly inDoubt: readonly CommandPlace[];
 }
 
 /**
@@ -58,7 +70,7 @@ interface Replayed {
  * @param range - entries after `upTo` are left out; the result reaches `from` at least
  * @param known - commands that failed in this log
  * @returns undefined if the store changed each time
- * @throws `machine-failed`
+ * @throws `machine-failed`, also if this build throws for a command that the log marks as applied
  */
 export async function replayStore(
   context: MemberContext,
@@ -71,13 +83,29 @@ export async function replayStore(
   for (let load = 0; load < LOADS_MAX; load++) {
     const log = await loadStoreInUse(storage, context);
     for (const place of recordedIn(log?.entries ?? [])) failures.add(place, "recorded");
-    const replica = emptyReplica(context, { failures });
+    const unrecorded: FailedCommand[] = [];
+    const onBatch = ({ failed }: AppliedBatch): void => {
+      for (const command of failed ?? []) if (!failures.isRecorded(command)) unrecorded.push(command);
+    };
+    const replica = emptyReplica(context, { failures, onBatch });
     const last = log && (await replay(replica, log, pause, upTo));
     // A command damaged the state. It is known to fail now, so the next load comes further.
     if (replica.damage !== undefined) load = -1;
-    else if (log !== undefined && last !== undefined && last.index >= from) return { log, replica, last };
+    else if (log !== undefined && last !== undefined && last.index >= from) {
+      assertNoneLost(unrecorded[0], log);
+      const doubtful = unrecorded.filter((command) => failures.of(command)?.standing !== "certain");
+      return { log, replica, last, inDoubt: [...log.entries.flatMap(doubtsIn), ...doubtful] };
+    }
   }
   return undefined;
+}
+
+/** @param first - the first command that failed in a replay without a record in the log @throws `machine-failed` */
+function assertNoneLost(first: FailedCommand | undefined, { entries }: StoreContent): void {
+  if (first === undefined || first.index > appliedIn(entries)) return;
+  const { position, command, thrown } = first;
+  const neededBuild = `this build throws for \`${command}\` at position ${position}, which an earlier build had applied: start that build and try again`;
+  throw machineFailed({ position, command, cause: thrown?.cause, neededBuild }, "not-applied");
 }
 
 /**
