@@ -68,7 +68,7 @@ scenario("recovery reports a command that throws and may have been acknowledged"
   deepEqual((await group.query("all")).result, ["a", "b"]);
   const network = nodes.network(name);
   ok(network.status().problems.some(({ code }) => code === "command-in-doubt"));
-  const { groups } = network.inspect() as { groups: { commandsInDoubt: { input: unknown }[] }[] };
+  const groups = network.inspect().groups as { commandsInDoubt: { input: unknown }[] }[];
   const inputs = groups[0]?.commandsInDoubt.map(({ input }) => input);
   deepEqual(inputs, ["c"]);
 });
