@@ -1,5 +1,5 @@
 import { badOption } from "../env/index.ts";
-import type { Note } from "./state/index.ts";
+import type { LeaseNote } from "./state/index.ts";
 
 /** A lock that this process holds. It is renewed while the process lives. */
 export interface Lease extends AsyncDisposable {
@@ -15,14 +15,14 @@ export interface Lease extends AsyncDisposable {
 }
 
 /** What the group compares, if a write needs the lease. */
-const NOTES = new WeakMap<Lease, Note>();
+const NOTES = new WeakMap<Lease, LeaseNote>();
 
-export function registerLease(lease: Lease, note: Note): void {
+export function registerLease(lease: Lease, note: LeaseNote): void {
   NOTES.set(lease, note);
 }
 
 /** @throws `bad-option` for a value that no lock gave */
-export function noteOfLease(lease: Lease): Note {
+export function noteOfLease(lease: Lease): LeaseNote {
   const note = typeof lease === "object" && lease !== null ? NOTES.get(lease) : undefined;
   if (note === undefined) throw badOption("lease", "must be the lease of a lock: write `locks.run(key, (lease) => …)`");
   return note;

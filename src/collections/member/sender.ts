@@ -4,6 +4,7 @@ import {
   type CallOutcome,
   type CollectionsMachine,
   type CollectionsState,
+  type LeaseNote,
   mayBeLeased,
   type Note,
   type Operation,
@@ -58,7 +59,7 @@ type WriteOutcome = { readonly position: number } & ({ readonly answer: WriteAns
 
 const NO_NOTES: readonly Note[] = [];
 /** Never holds. The command of a call that fails ends with it, so the group confirms the other notes and still records the call as rejected. */
-const NEVER: Note & { readonly type: "lease" } = { type: "lease", collection: "", key: 0, position: 0, number: 0 };
+const NEVER: LeaseNote = { type: "lease", collection: "", key: 0, position: 0, number: 0 };
 
 /** Sends the commands of this process, and tries again where others came first. */
 export class Sender {

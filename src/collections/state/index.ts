@@ -29,4 +29,4 @@ export type { Schedule } from "./schedule.ts";
 export { captureState } from "./snapshot.ts";
 export { CollectionsState } from "./state.ts";
 export { type ItemChange, type Refusal, Store } from "./store.ts";
-export { type Note, OperationTypes, type Write, type WriteAnswer } from "./write.ts";
+export { type LeaseNote, type Note, OperationTypes, type Write, type WriteAnswer } from "./write.ts";

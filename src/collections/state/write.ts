@@ -25,6 +25,8 @@ export type Note =
       readonly number: number;
     };
 
+export type LeaseNote = Extract<Note, { readonly type: "lease" }>;
+
 /** The one command of collections: all its operations take effect, or none. */
 export interface Write {
   /** The process that sends it, by a random number. */
