@@ -25,6 +25,13 @@ interface StoreBase {
   createSession(request: unknown, stored: Session): Session;
 }
 
+/** A write that may be sent again with `ttlMs`. */
+interface Repeatable {
+  readonly id: string;
+  /** A later write that makes the retry obsolete. This write then shares its outcome. */
+  supersededBy?: Promise<unknown>;
+}
+
 const DAY_MS = 86_400_000;
 
 /**
@@ -95,8 +102,7 @@ class Sessions {
   readonly #group: CollectionGroup;
   readonly #options: SessionOptions;
   readonly #sessions: ReplicatedMap<string, Session>;
-  /** Writes that may be sent again with `ttlMs`. A later delete cancels that, because it would be overtaken. */
-  readonly #repeatable = new Set<{ readonly id: string }>();
+  readonly #repeatable = new Set<Repeatable>();
 
   constructor(group: CollectionGroup, options: SessionOptions) {
     this.#group = group;
@@ -117,13 +123,15 @@ class Sessions {
   async put(id: string, session: Session): Promise<void> {
     if (isOver(session)) return this.delete(id);
     const data = dataOf(session);
-    await this.#write(id, session, (lifetime) => this.#sessions.set(id, data, lifetime));
+    await this.#supersede(id, () => this.#write(id, session, (lifetime) => this.#sessions.set(id, data, lifetime)));
   }
 
   /** Does nothing if another request has destroyed the session meanwhile. */
   async replace(id: string, session: Session): Promise<void> {
     const data = isOver(session) ? undefined : dataOf(session);
-    await this.#write(id, session, (lifetime) => this.#sessions.update(id, (now) => now && data, lifetime));
+    await this.#supersede(id, () =>
+      this.#write(id, session, (lifetime) => this.#sessions.update(id, (now) => now && data, lifetime)),
+    );
   }
 
   async touch(id: string, session: Session): Promise<void> {
@@ -131,14 +139,21 @@ class Sessions {
   }
 
   async delete(id: string): Promise<void> {
-    for (const one of this.#repeatable) if (one.id === id) this.#repeatable.delete(one);
     const { timeoutMs } = this.#options;
-    await this.#sessions.delete(id, { timeoutMs });
+    await this.#supersede(id, () => this.#sessions.delete(id, { timeoutMs }));
   }
   async clear(): Promise<void> {
-    this.#repeatable.clear();
     const { timeoutMs } = this.#options;
-    await this.#sessions.clear({ timeoutMs });
+    await this.#supersede(undefined, () => this.#sessions.clear({ timeoutMs }));
+  }
+
+  /** Starts a write that the retry of an earlier one must not overtake. @param id - undefined for all sessions */
+  #supersede(id: string | undefined, write: () => Promise<unknown>): Promise<unknown> {
+    const earlier: Repeatable[] = [];
+    for (const one of this.#repeatable) if (id === undefined || one.id === id) earlier.push(one);
+    const written = write();
+    for (const one of earlier) one.supersededBy = written;
+    return written;
   }
 
   #read<T>(read: () => T): Promise<T> {
@@ -154,14 +169,14 @@ class Sessions {
     const { ttlMs = DAY_MS, timeoutMs } = this.#options;
     if (!expires) return write({ ttlMs, timeoutMs });
     const expiresAt = new Date(expires);
-    const call = { id };
+    const call: Repeatable = { id };
     this.#repeatable.add(call);
     try {
       return await write({ expiresAt, timeoutMs });
     } catch (error) {
       // The group is still being upgraded.
       if (!MosaikError.is(error, "command-unsupported")) throw error;
-      if (!this.#repeatable.has(call)) return undefined;
+      if (call.supersededBy !== undefined) return call.supersededBy;
       return write({ ttlMs: Math.max(1, expiresAt.getTime() - Date.now()), timeoutMs });
     } finally {
       this.#repeatable.delete(call);

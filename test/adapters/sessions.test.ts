@@ -129,6 +129,19 @@ describe("sessions", () => {
     deepEqual([...ids], ["kept"]);
   });
 
+  it("keep the later of two saves if the first has to be sent again during an upgrade", async () => {
+    const saved: unknown[] = [];
+    const set = async (_id: string, { step }: { step: number }, { expiresAt }: Lifetime): Promise<void> => {
+      if (expiresAt === undefined) return void saved.push(step);
+      throw mosaikError("command-unsupported", "version 1", { details: { members: [] }, hidden: { rejected: [] } });
+    };
+    const store = sessionStore(session.Store, { collection: () => ({ set }) } as never);
+    const save = (step: number, expires?: Date) =>
+      promisify(store.set.bind(store))("id", { step, cookie: { expires } } as never);
+    await Promise.all([save(1, new Date(Date.now() + 60_000)), save(2)]);
+    equal(saved.at(-1), 2);
+  });
+
   it("without a majority a request fails, and with `weak` reads go on", async () => {
     await using pair = await Pair.open();
     const [strong, weak] = [
