@@ -2,7 +2,7 @@ import { bindMethods, type MosaikError, mosaikError } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
 import { type Lease, registerLease } from "../lease.ts";
-import { type Acquire, KIND, type Release } from "../state/index.ts";
+import { type Acquire, KIND, type LeaseNote, type Release } from "../state/index.ts";
 
 /** Which lock a program wants. */
 export interface LockRequest {
@@ -67,6 +67,12 @@ export class Claim {
     return { ...request, code: 30, kind: KIND.locks, number, peer, mayWait };
   }
 
+  /** Makes a command count only while the claim holds the lock. */
+  get note(): LeaseNote {
+    const { collection, key } = this.request;
+    return { type: "lease", collection, key, position: this.fencingToken, number: this.number };
+  }
+
   get release(): Release {
     const { collection, key } = this.request;
     return { code: 31, kind: KIND.locks, collection, key, number: this.number };
@@ -94,8 +100,7 @@ export class HeldLease implements Lease {
     this.#leftMs = leftMs;
     this.#release = release;
     bindMethods(this);
-    const { collection, key } = claim.request;
-    registerLease(this, { type: "lease", collection, key, position: claim.fencingToken, number: claim.number });
+    registerLease(this, claim.note);
   }
 
   get token(): number {

@@ -121,7 +121,8 @@ export class CollectionsMember {
       env,
       client: this.#sender.client,
       peer: selfId,
-      send: (operations, options) => this.#sender.send(operations, options),
+      send: (operations, options, notes) => this.#sender.send(operations, options, notes),
+      pendingEnds: () => [...this.#sender.leasedKeyEnds.values()].flat(),
       state: () => this.#state,
       live: () => this.#live,
       tokenBase: () => this.tokenBase,
@@ -408,7 +409,7 @@ export class CollectionsMember {
     this.#incarnation = this.#o.member.incarnation;
     if (this.#history.signal.aborted) this.#history = new AbortController();
     if (former !== undefined) former.changes = undefined;
-    this.leases.replace(former, state, isSameHistory, this.#sender.leasedPuts);
+    this.leases.replace(former, state, isSameHistory);
     if (!this.#isWatched) return;
     state.changes = [];
     if (!isSameHistory) this.#watches.onNewHistory(startOf(this.#incarnation).position);

@@ -7,9 +7,9 @@ import {
   KIND,
   type LockClaim,
   LockCollection,
+  type Note,
   type Operation,
   OwnKeys,
-  type Unanswered,
   type WriteAnswer,
 } from "../state/index.ts";
 import { Claim, HeldLease, type LockRequest } from "./claim.ts";
@@ -21,7 +21,9 @@ export interface LeasesOptions {
   /** The number by which the group knows this process. */
   readonly client: number;
   readonly peer: PeerId;
-  readonly send: (operations: readonly Operation[], options: Deadline) => Promise<WriteAnswer>;
+  readonly send: (operations: readonly Operation[], options: Deadline, notes?: readonly Note[]) => Promise<WriteAnswer>;
+  /** Operations that delete the leased keys of writes in flight, which the state may not show yet. */
+  readonly pendingEnds?: () => readonly Operation[];
   /** The state that this member has applied. Undefined before it was online. */
   readonly state: () => CollectionsState | undefined;
   /** The state of the replica, which includes every command that was answered. Undefined while it is being replaced. */
@@ -142,13 +144,8 @@ export class Leases {
   }
 
   /** Learns from a state that replaced another one. @param isSameHistory - false if the group has started again since `former` */
-  replace(
-    former: CollectionsState | undefined,
-    state: CollectionsState,
-    isSameHistory: boolean,
-    unanswered: Unanswered = [],
-  ): void {
-    state.ownKeys = OwnKeys.of(state, this.#o.client, former, isSameHistory, unanswered);
+  replace(former: CollectionsState | undefined, state: CollectionsState, isSameHistory: boolean): void {
+    state.ownKeys = OwnKeys.of(state, this.#o.client, former, isSameHistory);
     for (const claim of [...this.#claims.values()]) {
       const found = this.#found(claim, state);
       if (found !== undefined || claim.isKnown) this.#update(claim, found);
@@ -174,7 +171,11 @@ export class Leases {
     for (const claim of claims) claim.end(closed);
     this.#closed.abort(closed);
     const state = this.#o.state();
-    const operations = [...claims.map(({ release }) => release), ...(state?.ownKeys?.ends(state) ?? [])];
+    const operations = [
+      ...claims.map(({ release }) => release),
+      ...(state?.ownKeys?.ends(state) ?? []),
+      ...(this.#o.pendingEnds?.() ?? []),
+    ];
     const pieces = piecesOf<Operation>(operations);
     const { clock } = this.#o.env;
     const endUs = clock.monotonicUs() + CLOSE_MS * 1_000;
@@ -215,9 +216,9 @@ export class Leases {
         // After its own command this member knows what others have done to the keys meanwhile.
         await this.#send([]);
         const piece = this.#lapsedPiece();
-        if (piece.length === 0) break;
+        if (piece === undefined) break;
         // A large value leaves no room for late releases in its command.
-        await this.#o.send(piece, {});
+        await this.#o.send(piece.operations, {}, piece.notes);
       }
     } catch {
       // The group may be full, for example.
@@ -228,10 +229,16 @@ export class Leases {
     }
   }
 
-  #lapsedPiece(): readonly Operation[] {
+  /** The next command that restores keys. A key that was written under a lock is restored under the same lock, or not at all. */
+  #lapsedPiece(): { readonly operations: readonly Operation[]; readonly notes: readonly Note[] } | undefined {
     const state = this.#o.state();
-    if (this.#closed.signal.aborted || state?.ownKeys === undefined) return [];
-    return piecesOf(state.ownKeys.again(state)).next().value ?? [];
+    if (this.#closed.signal.aborted || state?.ownKeys === undefined) return undefined;
+    for (const number of state.ownKeys.keepHeld((claim) => this.#claims.has(claim))) {
+      const operations = piecesOf(state.ownKeys.again(state, number)).next().value;
+      const notes = number === undefined ? [] : [(this.#claims.get(number) as Claim).note];
+      if (operations !== undefined) return { operations, notes };
+    }
+    return undefined;
   }
 
   #begin(request: LockRequest): Claim {

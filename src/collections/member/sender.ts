@@ -4,11 +4,11 @@ import {
   type CallOutcome,
   type CollectionsMachine,
   type CollectionsState,
+  type EndKey,
+  givesLease,
   type LeaseNote,
-  mayBeLeased,
   type Note,
   type Operation,
-  type Put,
   SILENT_MS,
   type Write,
   type WriteAnswer,
@@ -65,8 +65,8 @@ const NEVER: LeaseNote = { type: "lease", collection: "", key: 0, position: 0, n
 export class Sender {
   /** The number by which the group knows this process. */
   readonly client: number;
-  /** The puts with a lease of the calls that are not settled. */
-  readonly leasedPuts = new Map<number, readonly Put[]>();
+  /** By unsettled call, the operations that would delete the leased keys that it writes. */
+  readonly leasedKeyEnds = new Map<number, readonly EndKey[]>();
   readonly #o: SenderOptions;
   readonly #mayStayUnhandled: ReturnType<typeof mayStayUnhandledIn>;
   #calls = 0;
@@ -229,8 +229,8 @@ export class Sender {
   }
 
   /** Sends operations that depend on nothing that was read, or none, which shows that this process lives. @returns the answer of the last one */
-  async send(operations: readonly Operation[], options: Deadline): Promise<WriteAnswer> {
-    const outcome = await this.#send({ operations }, this.#calls + 1, false, options);
+  async send(operations: readonly Operation[], options: Deadline, notes = NO_NOTES): Promise<WriteAnswer> {
+    const outcome = await this.#send({ operations, notes }, this.#calls + 1, false, options);
     if ("answer" in outcome) return outcome.answer;
     throw refusalError(outcome, operations[0]?.collection ?? "");
   }
@@ -273,7 +273,12 @@ export class Sender {
     isRepeated: boolean,
     waitMs: number,
   ): Write {
-    if (operations.some(mayBeLeased)) this.leasedPuts.set(call, operations.filter(mayBeLeased));
+    if (operations.some(givesLease)) {
+      const ends = operations
+        .filter(givesLease)
+        .map(({ collection, kind, key }): EndKey => ({ code: 32, collection, kind, key }));
+      this.leasedKeyEnds.set(call, ends);
+    }
     return {
       client: this.client,
       call,
@@ -290,7 +295,7 @@ export class Sender {
 
   /** Calls end nearly in order. */
   #settle(call: number): void {
-    if (this.leasedPuts.size > 0) this.leasedPuts.delete(call);
+    if (this.leasedKeyEnds.size > 0) this.leasedKeyEnds.delete(call);
     if (call !== this.#settled + 1) {
       this.#settledEarly.add(call);
       return;

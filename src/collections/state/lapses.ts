@@ -1,23 +1,30 @@
 import { LIMITS } from "../../env/index.ts";
-import { type ByteReader, ByteWriter } from "../../wire/index.ts";
+import { type ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 import { type Key, keySize, readKey, writeKey } from "../keys.ts";
+import type { Kind } from "./collection.ts";
 import { KeyMap } from "./key-map.ts";
-import type { StoredEntry } from "./keyed.ts";
+import type { KeyedCollection, StoredEntry } from "./keyed.ts";
 import type { Touch } from "./keyed-operations.ts";
+import { type ClientLease, readLifetime, writeLifetime } from "./lifetimes.ts";
 import type { Operation } from "./operation.ts";
 
-/** A leased key that expired because the group did not hear from its owner. */
-interface Lapse {
+/** Everything that is needed to write a leased key again. */
+export interface LeasedKey {
   readonly collection: string;
+  readonly kind: Kind;
   readonly key: Key;
-  readonly client: number;
-  readonly position: number;
-  /** The position at which an application wrote the value that expired. */
-  readonly written: number;
+  readonly value: string;
+  readonly lease: ClientLease;
 }
 
-/** Beyond this memory the older half is forgotten. All members have to agree, so it never changes. */
+/** A leased key that expired at `position` because the group did not hear from its owner. */
+export interface Lapse extends LeasedKey {
+  readonly position: number;
+}
+
+/** Beyond either amount of memory the older half is forgotten. All members have to agree, so they never change. */
 const BYTES_MAX = 2 * 1_048_576;
+const VALUE_BYTES_MAX = 8 * 1_048_576;
 /** The approximate memory of a lapse, besides its key. */
 const LAPSE_BYTES = 160;
 
@@ -25,8 +32,8 @@ const LAPSE_BYTES = 160;
 export const TOUCH: Touch["code"] = 5;
 
 /**
- * The leased keys that expired and were not written or deleted since. From them an owner that catches up by a snapshot learns which of its missing keys
- * to write again. Only version 2 of the state machine records them.
+ * The leased keys that expired and were not restored, written or deleted since, so a key that exists has no record. An owner that catches up by a
+ * snapshot writes exactly these again, whichever commands it missed. Only version 2 of the state machine records them.
  */
 export class Lapses {
   /** Every lapse from this position on is recorded. Undefined before version 2. */
@@ -35,6 +42,7 @@ export class Lapses {
   readonly #all = new Set<Lapse>();
   readonly #byCollection = new Map<string, KeyMap<Lapse>>();
   #bytes = 0;
+  #valueBytes = 0;
 
   get size(): number {
     return this.#all.size;
@@ -47,24 +55,27 @@ export class Lapses {
     return this.#byCollection.get(collection)?.get(key);
   }
 
-  onExpired(collection: string, { key, lifetime, position: at }: StoredEntry, position: number): void {
+  onExpired({ name, kind }: KeyedCollection, { key, value, lifetime }: StoredEntry, position: number): void {
     if (this.completeFrom === undefined || lifetime === undefined || !("client" in lifetime)) return;
-    // If the last lapse is still recorded, the owner has only restored the same value since.
-    const written = this.find(collection, key)?.written ?? at;
-    this.add({ collection, key, client: lifetime.client, position, written });
+    this.add({ collection: name, kind, key, value, lease: lifetime, position });
+  }
+
+  forget(collection: string, key: Key): void {
+    this.#remove(this.find(collection, key));
   }
 
   add(lapse: Lapse): void {
     const { collection, key } = lapse;
-    this.#remove(this.find(collection, key));
+    this.forget(collection, key);
     const keys = this.#byCollection.get(collection) ?? new KeyMap<Lapse>();
     this.#byCollection.set(collection, keys);
     keys.set(key, lapse);
     this.#all.add(lapse);
     this.#bytes += LAPSE_BYTES + keySize(key);
-    if (this.#bytes <= BYTES_MAX) return;
+    this.#valueBytes += lapse.value.length;
+    if (this.#bytes <= BYTES_MAX && this.#valueBytes <= VALUE_BYTES_MAX) return;
     for (const oldest of this.#all) {
-      if (this.#bytes <= BYTES_MAX / 2) break;
+      if (this.#bytes <= BYTES_MAX / 2 && this.#valueBytes <= VALUE_BYTES_MAX / 2) break;
       this.#remove(oldest);
       this.completeFrom = oldest.position + 1;
     }
@@ -86,6 +97,7 @@ export class Lapses {
     if (keys.size === 0) this.#byCollection.delete(collection);
     this.#all.delete(lapse);
     this.#bytes -= LAPSE_BYTES + keySize(key);
+    this.#valueBytes -= lapse.value.length;
   }
 }
 
@@ -95,9 +107,10 @@ export function captureLapses({ completeFrom, all }: Lapses, type: number, partB
   const lapses = [...all];
   return (function* encode(): Generator<Uint8Array, void, void> {
     const writer = new ByteWriter().u8(type).varint(completeFrom);
-    for (const { collection, key, client, position, written } of lapses) {
-      writeKey(writer.text(collection), key);
-      writer.varint(client).varint(position).varint(written);
+    for (const { collection, kind, key, value, lease, position } of lapses) {
+      writeKey(writer.text(collection).u8(kind), key);
+      writeLifetime(writer, lease);
+      writer.varint(position).latin1(value);
       if (writer.length < partBytes) continue;
       yield writer.finish();
       writer.u8(type).varint(completeFrom);
@@ -110,7 +123,16 @@ export function captureLapses({ completeFrom, all }: Lapses, type: number, partB
 export function readLapses(reader: ByteReader, lapses: Lapses): void {
   lapses.completeFrom = reader.varint();
   while (reader.remaining > 0) {
-    const [collection, key] = [reader.text(LIMITS.nameBytesMax), readKey(reader)];
-    lapses.add({ collection, key, client: reader.varint(), position: reader.varint(), written: reader.varint() });
+    const [collection, kind, key] = [reader.text(LIMITS.nameBytesMax), reader.u8() as Kind, readKey(reader)];
+    const lease = readLifetime(reader);
+    if (lease === undefined || !("client" in lease)) throw new DecodeError("a lapsed key without a lease");
+    lapses.add({
+      collection,
+      kind,
+      key,
+      lease,
+      position: reader.varint(),
+      value: reader.latin1(LIMITS.commandBytesMax),
+    });
   }
 }

@@ -1,6 +1,7 @@
 import type { Key } from "../keys.ts";
 import { newClient } from "./clients.ts";
 import type { Collection } from "./collection.ts";
+import type { Lapse } from "./lapses.ts";
 import { Store } from "./store.ts";
 
 /** Changes on top of a state, which must stay as it is meanwhile. `bytes` is what they add. Locks cannot be changed here. */
@@ -34,8 +35,8 @@ export class LayeredStore extends Store {
     this.#dropped.add(name);
   }
 
-  ownerOfLapsed(collection: string, key: Key): number | undefined {
-    return this.#base.ownerOfLapsed(collection, key);
+  lapseOf(collection: string, key: Key): Lapse | undefined {
+    return this.#base.lapseOf(collection, key);
   }
 
   onChange(collection: Collection): void {

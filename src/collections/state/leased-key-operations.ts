@@ -2,7 +2,7 @@ import { LIMITS } from "../../env/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import { KIND } from "./collection.ts";
 import { KeyedCollection } from "./keyed.ts";
-import { putEntry, removeEntry } from "./keyed-operations.ts";
+import { type Put, putEntry, removeEntry } from "./keyed-operations.ts";
 import { LIFETIME_MS_MAX } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
 import { type Operation, operationType } from "./operation.ts";
@@ -23,6 +23,13 @@ export interface PutAgain extends Operation {
 }
 
 const KINDS = [KIND.map, KIND.set, KIND.cell];
+
+/** Whether the operation is a put, an increment or a touch that gives its key a lease. */
+export function givesLease(operation: Operation): operation is Operation & { readonly key: Key } {
+  const { code, kind, lifetime } = operation as Operation & Pick<Put, "lifetime">;
+  if (typeof lifetime !== "object" || !("leaseMs" in lifetime)) return false;
+  return (code === 1 || code === 4 || code === 5) && KINDS.some((one) => one === kind);
+}
 
 const end = operationType<EndKey>({
   code: 32,
@@ -71,13 +78,16 @@ const again = operationType<PutAgain>({
   },
 });
 
-/** A write or a delete clears the record, so this cannot bring back a key that was deleted while it was in flight. */
+/** A write or a delete clears the record, so this cannot bring back a key or a value that was replaced while it was in flight. */
 const againIfLapsed = operationType<PutAgain>({
   ...again,
   code: 34,
   read: (reader, common) => again.read(reader, common) as PutAgain,
-  apply: (store, operation) =>
-    store.ownerOfLapsed(operation.collection, operation.key) === store.client.id && again.apply(store, operation),
+  apply(store, operation) {
+    const lapse = store.lapseOf(operation.collection, operation.key);
+    const isRecorded = lapse?.lease.client === store.client.id && lapse.lease.claim === store.claim;
+    return isRecorded && lapse.value === operation.value && again.apply(store, operation);
+  },
 });
 
 export const LEASED_KEY_OPERATIONS = [end, again, againIfLapsed];

@@ -7,11 +7,15 @@ export interface WallDeadline {
 }
 
 /** How long an entry lives: until `dueMs` by the group's time, until a deadline, or as long as its client is heard. */
-export type Lifetime =
-  | { readonly dueMs: number }
-  | WallDeadline
-  /** Due once nothing was heard of the client for `leaseMs`. */
-  | { readonly client: number; readonly leaseMs: number };
+export type Lifetime = { readonly dueMs: number } | WallDeadline | ClientLease;
+
+/** Due once nothing was heard of the client for `leaseMs`. */
+export interface ClientLease {
+  readonly client: number;
+  readonly leaseMs: number;
+  /** The client's claim to the lock under which the entry got this lifetime. 0 for several locks, which matches no claim. Since version 2. */
+  readonly claim?: number;
+}
 
 /** What a write says of the lifetime. Undefined: for ever. `kept`: as before. */
 export type LifetimeChange =
@@ -23,7 +27,7 @@ export type LifetimeChange =
 
 /** Longer lifetimes are for ever. */
 export const LIFETIME_MS_MAX = 2 ** 43;
-const TAG = { ever: 0, kept: 1, ttl: 2, lease: 3, deadline: 4 } as const;
+const TAG = { ever: 0, kept: 1, ttl: 2, lease: 3, deadline: 4, fencedLease: 5 } as const;
 
 export function writeLifetimeChange(writer: ByteWriter, change: LifetimeChange): void {
   if (change === undefined) writer.u8(TAG.ever);
@@ -48,7 +52,8 @@ export function writeLifetime(writer: ByteWriter, lifetime: Lifetime | undefined
   if (lifetime === undefined) writer.u8(TAG.ever);
   else if ("dueMs" in lifetime) writer.u8(TAG.ttl).varint(lifetime.dueMs);
   else if ("expiresAt" in lifetime) writer.u8(TAG.deadline).varint(lifetime.expiresAt);
-  else writer.u8(TAG.lease).varint(lifetime.client).varint(lifetime.leaseMs);
+  else if (lifetime.claim === undefined) writer.u8(TAG.lease).varint(lifetime.client).varint(lifetime.leaseMs);
+  else writer.u8(TAG.fencedLease).varint(lifetime.client).varint(lifetime.leaseMs).varint(lifetime.claim);
 }
 
 /** @throws DecodeError */
@@ -56,6 +61,8 @@ export function readLifetime(reader: ByteReader): Lifetime | undefined {
   const tag = reader.u8();
   if (tag === TAG.ever) return undefined;
   if (tag === TAG.ttl) return { dueMs: reader.varint() };
+  if (tag === TAG.fencedLease)
+    return { client: reader.varint(), leaseMs: reader.varint(LIFETIME_MS_MAX), claim: reader.varint() };
   if (tag === TAG.lease) return { client: reader.varint(), leaseMs: reader.varint(LIFETIME_MS_MAX) };
   if (tag === TAG.deadline) return { expiresAt: reader.varint(LIFETIME_MS_MAX) };
   throw new DecodeError("an unknown lifetime");

@@ -13,7 +13,7 @@ import { LOCK_OPERATIONS } from "./lock-operations.ts";
 import type { OperationType } from "./operation.ts";
 import { RANKING_OPERATIONS } from "./ranking-operations.ts";
 import type { Room } from "./room.ts";
-import { captureState, hasDeadlines, restoreState, StateBuilder } from "./snapshot.ts";
+import { captureState, dropClaims, hasDeadlines, restoreState, StateBuilder } from "./snapshot.ts";
 import { CollectionsState } from "./state.ts";
 import { OperationTypes, type Write, type WriteAnswer, writeCodec } from "./write.ts";
 
@@ -86,10 +86,11 @@ class Machine implements StateMachine<Write, StateQuery, WriteAnswer, Collection
     return captureState(this.#state);
   }
 
-  /** See `TriableMachine`. A restored group does not need the record of lapses, which 0.2.0 cannot read. */
+  /** See `TriableMachine`. A restored group does not need the record of lapses or the locks of leased keys, which 0.2.0 cannot read. */
   downgrade(): number {
     if (hasDeadlines(this.#state)) return 2;
     this.#state.lapses.completeFrom = undefined;
+    dropClaims(this.#state);
     return 1;
   }
 

@@ -1,16 +1,25 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
 import { Replicas } from "../../../test/collections/replicas.ts";
+import { runtimeOf } from "../../groups/index.ts";
+import { PeerId } from "../../identity/index.ts";
 import { ByteReader } from "../../wire/index.ts";
 import { KIND } from "./collection.ts";
 import { expire } from "./duties.ts";
+import type { KeyedCollection } from "./keyed.ts";
 import type { Delete } from "./keyed-operations.ts";
 import { readLapses } from "./lapses.ts";
+import type { Acquire } from "./lock-operations.ts";
+import { collectionsMachine } from "./machine.ts";
 import { OwnKeys } from "./own-keys.ts";
+import { captureState } from "./snapshot.ts";
+import type { CollectionsState } from "./state.ts";
 
 const LEASE = { leaseMs: 5_000 };
+const PEER = PeerId.fromBytes(new Uint8Array(32));
 const OTHER = { client: 2 };
 const KEYS = ["deleted early", "deleted late", "expired"];
+const OTHER_LAPSE = { collection: "other", kind: KIND.map, value: "", lease: { client: 3, ...LEASE } };
 const remove = (key: string): Delete => ({ code: 2, kind: KIND.map, collection: "map", key });
 
 /** A group in which client 1 has leased keys. `steps`: how far the story goes. */
@@ -49,9 +58,16 @@ test("a key returns if later lapses have pushed out its record", () => {
   const later = groupAfter(3);
   const long = "x".repeat(1_000);
   for (let key = 0; key < 2_000; key++) {
-    later.state.lapses.add({ collection: "other", key: long + key, client: 3, position: later.position, written: 1 });
+    later.state.lapses.add({ ...OTHER_LAPSE, key: long + key, position: later.position });
   }
   deepEqual([later.state.lapses.find("map", "expired"), writtenAgain(groupAfter(0), later)], [undefined, KEYS]);
+});
+
+test("the record forgets its oldest keys when their values take too much memory", () => {
+  const { lapses } = groupAfter(0).state;
+  const value = "x".repeat(1_000_000);
+  for (let key = 1; key <= 9; key++) lapses.add({ ...OTHER_LAPSE, key, value, position: key });
+  deepEqual([Array.from(lapses.all, ({ key }) => key), lapses.completeFrom], [[6, 7, 8, 9], 6]);
 });
 
 test("all keys return to a group that has started again empty", () => {
@@ -60,11 +76,39 @@ test("all keys return to a group that has started again empty", () => {
   deepEqual(writtenAgain(groupAfter(0), empty, false), KEYS);
 });
 
+test("a backup for 0.2.0 has a plain lease where a key was written under a lock", () => {
+  const replicas = groupAfter(0);
+  const lock = { collection: "locks", key: "lock", number: 1 };
+  replicas.write([
+    { ...lock, code: 30, kind: KIND.locks, ...LEASE, permits: 1, peer: PEER, mayWait: false } as Acquire,
+  ]);
+  replicas.write([replicas.put("map", "fenced", 1, LEASE)], { notes: [{ ...lock, type: "lease", position: 0 }] });
+  replicas.check();
+  const copy = runtimeOf(collectionsMachine()).create();
+  copy.restore?.([...captureState(replicas.state)], 2);
+  const lifetime = () =>
+    ((copy.query("state") as CollectionsState).find("map") as KeyedCollection).entries.get("fenced")?.lifetime;
+  deepEqual(lifetime(), { client: 1, ...LEASE, claim: 1 });
+  deepEqual([copy.downgrade(), lifetime()], [1, { client: 1, ...LEASE }]);
+});
+
 test("lapses are read as 0.3.0 wrote them", () => {
   const { lapses } = new Replicas().state;
-  readLapses(new ByteReader(Buffer.from("01036d617000016b070904", "hex")), lapses);
+  readLapses(new ByteReader(Buffer.from(`01036d61700${KIND.map}00016b05070402090176`, "hex")), lapses);
   deepEqual(
     [lapses.completeFrom, [...lapses.all]],
-    [1, [{ collection: "map", key: "k", client: 7, position: 9, written: 4 }]],
+    [
+      1,
+      [
+        {
+          collection: "map",
+          kind: KIND.map,
+          key: "k",
+          lease: { client: 7, leaseMs: 4, claim: 2 },
+          position: 9,
+          value: "v",
+        },
+      ],
+    ],
   );
 });

@@ -1,35 +1,14 @@
 import type { Key } from "../keys.ts";
 import { ShortestTime } from "../shortest-time.ts";
-import type { Kind } from "./collection.ts";
 import { textOfKey } from "./key-map.ts";
 import { KeyedCollection, type StoredEntry } from "./keyed.ts";
-import type { Put } from "./keyed-operations.ts";
-import { type Lapses, TOUCH } from "./lapses.ts";
+import { type Lapses, type LeasedKey, TOUCH } from "./lapses.ts";
 import type { EndKey, PutAgain } from "./leased-key-operations.ts";
-import type { Lifetime } from "./lifetimes.ts";
+import type { ClientLease, Lifetime } from "./lifetimes.ts";
 import type { Operation } from "./operation.ts";
 import type { Store } from "./store.ts";
 
 type OwnedState = Store & { readonly ownKeys: OwnKeys | undefined; readonly lapses: Lapses };
-
-/** The puts of the calls that have no answer yet, by call. */
-export type Unanswered = Iterable<readonly [number, readonly Put[]]>;
-
-/** Whether the operation writes a value that may live as long as its client. */
-export function mayBeLeased(operation: Operation): operation is Put {
-  const { code, lifetime } = operation as Put;
-  return code === 1 && lifetime !== undefined && (lifetime === "kept" || "leaseMs" in lifetime);
-}
-
-/** A key that lives as long as this process. */
-interface OwnKey {
-  readonly collection: string;
-  readonly kind: Kind;
-  readonly key: Key;
-  readonly leaseMs: number;
-  /** The entry as it was, if the group removed it since it did not hear this process. */
-  readonly lapsed: StoredEntry | undefined;
-}
 
 /**
  * The keys that live as long as one client, for the process that is this client. It is an index of the state and no part of it.
@@ -41,7 +20,7 @@ export class OwnKeys {
   readonly #client: number;
   /** The number of keys that exist, by collection. */
   readonly #counts = new Map<string, number>();
-  readonly #lapsed = new Map<string, OwnKey>();
+  readonly #lapsed = new Map<string, LeasedKey>();
   readonly #times = new ShortestTime();
 
   constructor(client: number) {
@@ -52,32 +31,20 @@ export class OwnKeys {
    * Finds the keys in a state that replaced another one, and decides which of the missing ones to write again.
    *
    * @param isSameHistory - false if the group has started again since `former`
-   * @param unanswered - the client's puts by their calls. `state` may include some that `former` never showed
    */
-  static of(
-    state: OwnedState,
-    client: number,
-    former: OwnedState | undefined,
-    isSameHistory: boolean,
-    unanswered: Unanswered = [],
-  ): OwnKeys {
+  static of(state: OwnedState, client: number, former: OwnedState | undefined, isSameHistory: boolean): OwnKeys {
     const found = new OwnKeys(client);
     // A client that never had a lease needs no search.
     const isRemembered = (state.clients.get(client)?.leaseMsMax ?? 0) > 0;
     if (isRemembered) found.#search(state);
+    for (const lapse of state.lapses.all) if (lapse.lease.client === client) found.#add(lapse);
     if (former?.ownKeys === undefined) return found;
+    // Where the record cannot tell, the former state is all that is known.
     const areAllLost = !isSameHistory && !isRemembered;
     for (const own of former.ownKeys.#all(former)) {
       const { collection, key } = own;
-      if (entryIn(state, collection, key) !== undefined) continue;
-      const lapsed = own.lapsed ?? entryIn(former, collection, key);
-      // A value that was overwritten before the key lapsed must not return.
-      if (lapsed === undefined || (state.lapses.find(collection, key)?.written ?? 0) > lapsed.position) continue;
-      if (areAllLost || mayHaveLapsed(own, client, former, state)) found.#add({ ...own, lapsed });
-    }
-    for (const [call, puts] of unanswered) {
-      const position = state.clients.get(client)?.answers.get(call)?.position;
-      if (position !== undefined) for (const put of puts) found.#addIfLapsed(put, position, state, former);
+      if (entryIn(state, collection, key) !== undefined || state.lapses.find(collection, key) !== undefined) continue;
+      if (areAllLost || mayHaveLapsedUnrecorded(own, former, state)) found.#add(own);
     }
     return found;
   }
@@ -90,14 +57,24 @@ export class OwnKeys {
     return this.#lapsed.size > 0;
   }
 
-  /** Operations that write again what has lapsed. */
-  *again(state: Store): Generator<PutAgain> {
-    for (const { collection, kind, key, leaseMs, lapsed } of this.#lapsed.values()) {
+  /** Forgets the lapsed keys that were written under a lock which is no longer held. @returns the claims of the others, undefined for no lock */
+  keepHeld(isHeld: (claim: number) => boolean): ReadonlySet<number | undefined> {
+    const claims = new Set<number | undefined>();
+    for (const { collection, key, lease } of this.#lapsed.values()) {
+      if (lease.claim === undefined || isHeld(lease.claim)) claims.add(lease.claim);
+      else this.#remove(collection, key);
+    }
+    return claims;
+  }
+
+  /** Operations that write again what has lapsed. @param claim - selects the keys that were written under this lock, instead of under none */
+  *again(state: Store, claim?: number): Generator<PutAgain> {
+    for (const { collection, kind, key, value, lease } of this.#lapsed.values()) {
       // The name may belong to a collection of another kind by now.
-      const isFree = (state.find(collection)?.kind ?? kind) === kind;
+      if (lease.claim !== claim || (state.find(collection)?.kind ?? kind) !== kind) continue;
       // Only version 2 has a record, so no older member gets code 34.
-      const code = state.ownerOfLapsed(collection, key) === this.#client ? 34 : 33;
-      if (isFree && lapsed !== undefined) yield { code, collection, kind, key, leaseMs, value: lapsed.value };
+      const code = state.lapseOf(collection, key)?.lease.client === this.#client ? 34 : 33;
+      yield { code, collection, kind, key, leaseMs: lease.leaseMs, value };
     }
   }
 
@@ -109,25 +86,22 @@ export class OwnKeys {
   /** Called when an entry got this lifetime. */
   onTimed(collection: string, key: Key, lifetime: Lifetime): void {
     this.#remove(collection, key);
-    const leaseMs = this.#leaseMsOf(lifetime);
-    if (leaseMs === undefined) return;
+    if (!this.#isOwn(lifetime)) return;
     this.#counts.set(collection, (this.#counts.get(collection) ?? 0) + 1);
-    this.#times.add(leaseMs);
+    this.#times.add(lifetime.leaseMs);
   }
 
   /** Called when an entry no longer has this lifetime. */
   onUntimed(collection: string, lifetime: Lifetime): void {
-    const leaseMs = this.#leaseMsOf(lifetime);
-    if (leaseMs === undefined) return;
+    if (!this.#isOwn(lifetime)) return;
     const left = (this.#counts.get(collection) ?? 0) - 1;
     if (left > 0) this.#counts.set(collection, left);
     else this.#counts.delete(collection);
-    this.#times.remove(leaseMs);
+    this.#times.remove(lifetime.leaseMs);
   }
 
-  onExpired({ name, kind }: KeyedCollection, entry: StoredEntry): void {
-    const leaseMs = this.#leaseMsOf(entry.lifetime);
-    if (leaseMs !== undefined) this.#add({ collection: name, kind, key: entry.key, leaseMs, lapsed: entry });
+  onExpired({ name, kind }: KeyedCollection, { key, value, lifetime }: StoredEntry): void {
+    if (this.#isOwn(lifetime)) this.#add({ collection: name, kind, key, value, lease: lifetime });
   }
 
   /** Called before an operation of any program takes effect. @param key - undefined: it may change all */
@@ -135,22 +109,6 @@ export class OwnKeys {
     if (code === TOUCH) return;
     if (key !== undefined) this.#remove(collection, key);
     else for (const own of this.#lapsed.values()) if (own.collection === collection) this.#remove(collection, own.key);
-  }
-
-  /** Notes a put that was applied at `position`, if its value is the one that lapsed. */
-  #addIfLapsed(
-    { collection, kind, key, value, lifetime }: Put,
-    position: number,
-    state: OwnedState,
-    former: OwnedState,
-  ): void {
-    const lapse = state.lapses.find(collection, key);
-    if (lapse?.client !== this.#client || lapse.written !== position || entryIn(state, collection, key) !== undefined)
-      return;
-    const lease = lifetime === "kept" ? (former.ownKeys as OwnKeys).#find(former, collection, key) : lifetime;
-    if (lease === undefined || !("leaseMs" in lease)) return;
-    this.#remove(collection, key);
-    this.#add({ collection, kind, key, leaseMs: lease.leaseMs, lapsed: { key, value, position, lifetime: undefined } });
   }
 
   #search(state: Store): void {
@@ -161,33 +119,26 @@ export class OwnKeys {
   }
 
   /** The keys that exist, and then those that lapsed. */
-  *#all(state: Store): Generator<OwnKey> {
+  *#all(state: Store): Generator<LeasedKey> {
     for (const collection of this.#counts.keys()) {
       const found = state.find(collection) as KeyedCollection;
       for (const { key, subject } of found.timed()) {
-        const leaseMs = this.#leaseMsOf(subject);
-        if (leaseMs !== undefined) yield { collection, kind: found.kind, key, leaseMs, lapsed: undefined };
+        if (!this.#isOwn(subject)) continue;
+        const { value } = found.entries.get(key) as StoredEntry;
+        yield { collection, kind: found.kind, key, value, lease: subject };
       }
     }
     yield* this.#lapsed.values();
   }
 
-  #find(state: Store, collection: string, key: Key): { readonly leaseMs: number } | undefined {
-    const leaseMs = this.#leaseMsOf(entryIn(state, collection, key)?.lifetime);
-    return leaseMs === undefined ? this.#lapsed.get(idOf(collection, key)) : { leaseMs };
-  }
-
-  /** Undefined unless it is a lease of this client. */
-  #leaseMsOf(lifetime: Lifetime | undefined): number | undefined {
-    return lifetime !== undefined && "client" in lifetime && lifetime.client === this.#client
-      ? lifetime.leaseMs
-      : undefined;
+  #isOwn(lifetime: Lifetime | undefined): lifetime is ClientLease {
+    return lifetime !== undefined && "client" in lifetime && lifetime.client === this.#client;
   }
 
   /** Adds a key that lapsed. */
-  #add(own: OwnKey): void {
+  #add(own: LeasedKey): void {
     this.#lapsed.set(idOf(own.collection, own.key), own);
-    this.#times.add(own.leaseMs);
+    this.#times.add(own.lease.leaseMs);
   }
 
   /** Forgets a key if it lapsed. */
@@ -195,21 +146,20 @@ export class OwnKeys {
     const own = this.#lapsed.size === 0 ? undefined : this.#lapsed.get(idOf(collection, key));
     if (own === undefined) return;
     this.#lapsed.delete(idOf(collection, key));
-    this.#times.remove(own.leaseMs);
+    this.#times.remove(own.lease.leaseMs);
   }
 }
 
-/** False if a key that is missing from `state` was certainly deleted since `former`, before or after its lease ran out. */
-function mayHaveLapsed(
-  { collection, key, leaseMs, lapsed }: OwnKey,
-  client: number,
+/** False if a key that `state` neither has nor records as lapsed was certainly deleted since `former`, before or after its lease ran out. */
+function mayHaveLapsedUnrecorded(
+  { collection, key, lease }: LeasedKey,
   former: OwnedState,
   state: OwnedState,
 ): boolean {
-  if (lapsed === undefined && state.timeMs - former.clients.heardMs(client) < leaseMs) return false;
-  const earliest = lapsed === undefined ? former.position + 1 : (former.lapses.find(collection, key)?.position ?? 0);
-  const { completeFrom = Number.POSITIVE_INFINITY } = state.lapses;
-  return earliest < completeFrom || state.lapses.find(collection, key)?.client === client;
+  const existed = entryIn(former, collection, key) !== undefined;
+  if (existed && state.timeMs - former.clients.heardMs(lease.client) < lease.leaseMs) return false;
+  const earliest = existed ? former.position + 1 : (former.lapses.find(collection, key)?.position ?? 0);
+  return earliest < (state.lapses.completeFrom ?? Number.POSITIVE_INFINITY);
 }
 
 function entryIn(store: Store | undefined, collection: string, key: Key): StoredEntry | undefined {

@@ -56,6 +56,14 @@ export function hasDeadlines({ deadlines, all }: CollectionsState): boolean {
   return false;
 }
 
+/** Turns the keys that were leased under a lock into plain leased keys, as version 1 has them. */
+export function dropClaims({ all }: CollectionsState): void {
+  for (const collection of all) {
+    if (!(collection instanceof KeyedCollection)) continue;
+    for (const { subject } of collection.timed()) Reflect.deleteProperty(subject, "claim");
+  }
+}
+
 /** Makes a state of a snapshot. @throws DecodeError */
 export function restoreState(parts: Iterable<unknown>, types: OperationTypes, room?: Room): CollectionsState {
   if (parts instanceof StateBuilder) return parts.take();

@@ -7,7 +7,7 @@ import type { Collection, Kind } from "./collection.ts";
 import { fits } from "./growth.ts";
 import { KeyedCollection, type StoredEntry } from "./keyed.ts";
 import { checkSums, numberAt, removeIfDue } from "./keyed-operations.ts";
-import { Lapses } from "./lapses.ts";
+import { type Lapse, Lapses } from "./lapses.ts";
 import type { Lifetime } from "./lifetimes.ts";
 import { Line, type Needs } from "./line.ts";
 import { LockCollection } from "./locks.ts";
@@ -96,6 +96,7 @@ export class CollectionsState extends Store {
     if (!fits(this, this.#types, operations, this.#bytesMax - this.bytes)) refuse("full", this.#bytesMax);
     if (this.version >= 2 && operations.length > 1) checkSums(this, operations);
     else for (const operation of operations) this.#types.of(operation).check?.(this, operation);
+    this.claim = notes.length > 0 && this.version >= 2 ? claimIn(notes) : undefined;
     let answer: WriteAnswer = true;
     for (const operation of operations) {
       const type = this.#types.of(operation);
@@ -118,8 +119,8 @@ export class CollectionsState extends Store {
     if (lifetime !== undefined && !("client" in lifetime)) removeIfDue(this, collection, key);
   }
 
-  ownerOfLapsed(collection: string, key: Key): number | undefined {
-    return this.lapses.find(collection, key)?.client;
+  lapseOf(collection: string, key: Key): Lapse | undefined {
+    return this.lapses.find(collection, key);
   }
 
   removeDue(name: string, key: Key): void {
@@ -156,13 +157,14 @@ export class CollectionsState extends Store {
     if (collection.size === 0) this.drop(name);
     if (isExpired && collection instanceof KeyedCollection) {
       this.ownKeys?.onExpired(collection, before as StoredEntry);
-      this.lapses.onExpired(name, before as StoredEntry, this.position);
+      this.lapses.onExpired(collection, before as StoredEntry, this.position);
     } else if (before !== undefined && collection instanceof LockCollection) this.schedule.noteStale();
     this.changes?.push({ collection: name, kind, position: this.position, before, after, isExpired, index });
   }
 
   onTimed(name: string, key: Key, subject: object): void {
     this.scheduleOf(subject).add({ collection: name, key, subject });
+    if (this.lapses.size > 0) this.lapses.forget(name, key);
     if (this.ownKeys !== undefined && this.find(name) instanceof KeyedCollection)
       this.ownKeys.onTimed(name, key, subject as Lifetime);
   }
@@ -260,4 +262,11 @@ export class CollectionsState extends Store {
       for (const item of collection.items()) this.bytes += collection.bytesOf(item, version);
     }
   }
+}
+
+/** See `ClientLease.claim`. */
+function claimIn(notes: readonly Note[]): number | undefined {
+  let claim: number | undefined;
+  for (const note of notes) if (note.type === "lease") claim = (claim ?? note.number) === note.number ? note.number : 0;
+  return claim;
 }

@@ -4,6 +4,7 @@ import type { Key } from "../keys.ts";
 import { type Client, type Clients, newClient } from "./clients.ts";
 import type { Collection, Kind } from "./collection.ts";
 import { newCollection } from "./kinds.ts";
+import type { Lapse } from "./lapses.ts";
 import { dueMsOf, expiresAtOf, type Lifetime, type LifetimeChange } from "./lifetimes.ts";
 import { collectionBytes } from "./memory.ts";
 
@@ -65,6 +66,8 @@ export abstract class Store {
   wallMs = -1;
   /** Who sent the command that is being applied. */
   client: Client = NOBODY;
+  /** The lock that the command being applied requires. See `ClientLease.claim`. */
+  claim: number | undefined;
 
   /** The number of all collections. */
   get count(): number {
@@ -114,14 +117,14 @@ export abstract class Store {
     if (change === "kept") return former;
     if ("ttlMs" in change) return { dueMs: this.timeMs + change.ttlMs };
     if ("expiresAt" in change) return { expiresAt: change.expiresAt };
-    const { client } = this;
+    const { client, claim } = this;
     const { leaseMs } = change;
     client.leaseMsMax = Math.max(client.leaseMsMax, leaseMs);
-    return { client: client.id, leaseMs };
+    return claim === undefined ? { client: client.id, leaseMs } : { client: client.id, leaseMs, claim };
   }
 
-  /** The client whose leased key expired here and was not written or deleted since, if that is on record. */
-  abstract ownerOfLapsed(collection: string, key: Key): number | undefined;
+  /** The leased key that expired here and was not written or deleted since, if that is on record. */
+  abstract lapseOf(collection: string, key: Key): Lapse | undefined;
   /** Removes what is due at this key. */
   abstract removeDue(collection: string, key: Key): void;
   /** Forgets a client that was silent for long. */
