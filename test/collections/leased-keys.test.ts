@@ -1,14 +1,14 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { type CollectionGroup, defineLocks, defineMap } from "../../src/collections/index.ts";
-import { type Simulation, simulate } from "../../src/sim/index.ts";
+import { type Sim, simulate } from "../../src/sim/index.ts";
 
 const Load = defineMap<string, number>("load");
 const Locks = defineLocks("locks");
 const leaseMs = 5_000;
 
 interface Story {
-  readonly sim: Simulation;
+  readonly sim: Sim;
   readonly owner: CollectionGroup;
   readonly leader: CollectionGroup;
   /** The owner can still send, but hears nothing. */
@@ -18,7 +18,7 @@ interface Story {
 }
 
 function story(title: string, run: (story: Story) => Promise<void>): void {
-  const play = async (sim: Simulation): Promise<void> => {
+  const play = async (sim: Sim): Promise<void> => {
     const options = { expect: 3, timeoutMs: 60_000, tuning: { snapshotEveryEntries: 16 } };
     const join = async (name: string) => {
       const node = await sim.node(name);

@@ -1,8 +1,8 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
 import { Replicas } from "../../../test/collections/replicas.ts";
+import { peer } from "../../../test/groups/kit.ts";
 import { runtimeOf } from "../../groups/index.ts";
-import { PeerId } from "../../identity/index.ts";
 import { ByteReader } from "../../wire/index.ts";
 import { KIND } from "./collection.ts";
 import { expire } from "./duties.ts";
@@ -16,7 +16,6 @@ import { captureState } from "./snapshot.ts";
 import type { CollectionsState } from "./state.ts";
 
 const LEASE = { leaseMs: 5_000 };
-const PEER = PeerId.fromBytes(new Uint8Array(32));
 const OTHER = { client: 2 };
 const KEYS = ["deleted early", "deleted late", "expired"];
 const OTHER_LAPSE = { collection: "other", kind: KIND.map, value: "", lease: { client: 3, ...LEASE } };
@@ -80,7 +79,7 @@ test("a backup for 0.2.0 has a plain lease where a key was written under a lock"
   const replicas = groupAfter(0);
   const lock = { collection: "locks", key: "lock", number: 1 };
   replicas.write([
-    { ...lock, code: 30, kind: KIND.locks, ...LEASE, permits: 1, peer: PEER, mayWait: false } as Acquire,
+    { ...lock, code: 30, kind: KIND.locks, ...LEASE, permits: 1, peer: peer("ada"), mayWait: false } as Acquire,
   ]);
   replicas.write([replicas.put("map", "fenced", 1, LEASE)], { notes: [{ ...lock, type: "lease", position: 0 }] });
   replicas.check();
