@@ -1,4 +1,4 @@
-import { orAborted, type Timer } from "../env/index.ts";
+import { MosaikError, orAborted, type Timer } from "../env/index.ts";
 import { checkTimeout, type Positioned } from "../groups/index.ts";
 import type { Access } from "./member/access.ts";
 import type { LeaseOptions, Written } from "./options.ts";
@@ -29,11 +29,23 @@ export function sendMany<T, R>(
   const work = async (): Written<R> => {
     checkOptions(access, method, options);
     const batch = new Batch(access, options);
-    await drain(items, batch, prepare(), options.signal);
-    const { position, result } = await batch.finish();
-    return { position, result: resultOf(result) };
+    try {
+      const { position, result } = await drain(items, batch, prepare(), options.signal);
+      return { position, result: resultOf(result) };
+    } catch (error) {
+      const isOurs = MosaikError.is(error) && error !== options.signal?.reason;
+      throw isOurs && batch.applied > 0 ? partlyApplied(error, batch.applied) : error;
+    }
   };
   return access.allowUnhandled(work(), options ?? {});
+}
+
+/** Repeating the call would write its first items twice, so the error must not say `not-applied`. */
+function partlyApplied(cause: MosaikError, applied: number): MosaikError {
+  const message = `after the first ${applied} items were applied: ${cause.message}`;
+  const error = MosaikError.make(cause.code, message, { outcome: "unknown", cause });
+  Object.assign(Object.defineProperties(error.details, Object.getOwnPropertyDescriptors(cause.details)), { applied });
+  return error;
 }
 
 /** The signal also ends the wait for an item. After any failure the source is closed. */
@@ -42,7 +54,7 @@ async function drain<T>(
   batch: Batch,
   operationOf: (item: T) => Operation,
   signal: AbortSignal | undefined,
-): Promise<void> {
+): Written<WriteAnswer> {
   signal?.throwIfAborted();
   const isAsync = Symbol.asyncIterator in items;
   const source = isAsync ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
@@ -52,7 +64,7 @@ async function drain<T>(
       const { done, value } = isAsync
         ? await batch.flushWhile(orAborted(Promise.resolve(next), signal))
         : (next as IteratorResult<T>);
-      if (done === true) return;
+      if (done === true) break;
       const operation = operationOf(value);
       const bytes = encodedBytesMax(operation);
       if (!batch.hasRoomFor(bytes)) await batch.send();
@@ -65,10 +77,14 @@ async function drain<T>(
   } finally {
     batch.stopTimer();
   }
+  // Sent in the same step as the last item, so a later call cannot overtake a source that fits one batch.
+  return batch.finish();
 }
 
 /** The operations that have not been sent yet. */
 class Batch {
+  /** How many items earlier batches have written. */
+  applied = 0;
   readonly #access: Access;
   readonly #send: (operations: readonly Operation[], values: readonly unknown[]) => Written<WriteAnswer>;
   #operations: Operation[] = [];
@@ -110,12 +126,14 @@ class Batch {
   }
 
   async send(): Written<WriteAnswer> {
+    const { length } = this.#operations;
     const sending = this.#send(this.#operations, this.#values);
     this.stopTimer();
     this.#operations = [];
     this.#values = [];
     this.#bytes = 0;
     this.#written = await sending;
+    this.applied += length;
     return this.#written;
   }
 

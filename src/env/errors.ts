@@ -11,8 +11,11 @@ export type GroupState = "joining" | "online" | "offline" | "no-quorum" | "close
 /** Names a command that was sent, for `outcomeOf`. It is a string, so that it can be stored. */
 export type Receipt = string & { readonly "~receipt": true };
 
-/** The values that the caller passed, in order. Not enumerable, so that logging an error prints no payload. */
-export type Rejected<More = object> = Readonly<{ rejected: readonly unknown[] } & More>;
+/**
+ * The values that the caller passed, in order. Not enumerable, so that logging an error prints no payload. `applied` is
+ * the number of items that `setMany`, `addMany` or `pushMany` wrote before it failed.
+ */
+export type Rejected<More = object> = Readonly<{ rejected: readonly unknown[]; applied?: number } & More>;
 
 /**
  * Why `recover` did not begin the group anew.
