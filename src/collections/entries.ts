@@ -51,7 +51,7 @@ const KEYED = { takes: ALL_OPTIONS, spelling: KEYED_SPELLING };
 const METHOD = {
   set: { ...KEYED, name: "set" },
   add: { ...KEYED, name: "add" },
-  setOnce: { name: "set", takes: [...CONDITIONAL, "ttlMs", "expiresAt"] },
+  setOnce: { name: "set", takes: ALL_OPTIONS },
   delete: { ...KEYED, name: "delete", takes: CONDITIONAL, tolerates: LIFETIME },
   clear: { name: "clear", takes: LEASED, tolerates: LIFETIME },
   touch: { ...KEYED, name: "touch" },

@@ -45,6 +45,9 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
   #bytes = 0;
   /** Changes were lost, and no event is marked for it yet. */
   #hasGap = false;
+  /** The keys that `begin` skipped as expired. Such an entry can still be renewed, if this replica lags or its clock is ahead. */
+  readonly #skipped = new Set<Key>();
+  #isLive: (entry: StoredEntry) => boolean = () => true;
 
   constructor(where: (key: Key) => boolean, eventOf: (change: EntryChange, mark: GapMark | undefined) => T) {
     this.#where = where;
@@ -53,13 +56,17 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
 
   /** Starts with the entries that exist. They do not count toward the bound, because the map holds them anyway. */
   begin(collection: Collection | undefined, isLive: (entry: StoredEntry) => boolean = () => true): void {
+    this.#isLive = isLive;
     for (const change of this.#differences(undefined, collection, 0)) {
       if (isLive(change.after as StoredEntry)) this.push(change, 0);
+      else this.#skipped.add(change.key);
     }
   }
 
-  add({ before, after, position, isExpired }: ItemChange): void {
+  add({ before, after, position, isExpired, isRenewal }: ItemChange): void {
     const { key } = (after ?? before) as StoredEntry;
+    if (isRenewal === true) return this.#reveal(after as StoredEntry, position);
+    if (this.#skipped.size > 0) this.#skipped.delete(key);
     if (!this.#where(key)) return;
     this.push({
       key,
@@ -74,7 +81,19 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
   replace(before: Collection | undefined, after: Collection | undefined, position: number): void {
     const changes = this.#differences(before, after, position);
     if (changes.length > 0 || before === undefined || before.changedAt !== after?.changedAt) this.#hasGap = true;
-    for (const change of changes) this.push(change);
+    for (const change of changes) {
+      this.#skipped.delete(change.key);
+      this.push(change);
+    }
+    for (const key of this.#skipped) {
+      const entry = entriesOf(after)?.get(key);
+      if (entry !== undefined) this.#reveal(entry, position);
+    }
+  }
+
+  #reveal(after: StoredEntry, position: number): void {
+    if (this.#isLive(after) && this.#skipped.delete(after.key))
+      this.push({ key: after.key, position, before: undefined, after, isExpired: false });
   }
 
   take(): { readonly event: T } | undefined {

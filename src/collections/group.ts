@@ -135,7 +135,9 @@ class Handle implements CollectionGroup {
 
   sync(options: Deadline = {}): Promise<void> {
     logUnknownOptions(this.#access, { name: "sync", takes: [...DEADLINE, "atLeast"] }, options);
-    const read = this.#group.query("nothing", { ...options, consistency: "strong" }).then(() => undefined);
+    const read = this.#group
+      .query("nothing", { ...options, consistency: "strong" })
+      .then(() => this.#member.onSynced());
     return this.#access.allowUnhandled(read, options);
   }
 

@@ -3,7 +3,10 @@ import type { LeaseNote } from "./state/index.ts";
 
 /** A lock that this process holds. It is renewed while the process lives. */
 export interface Lease extends AsyncDisposable {
-  /** Grows with each lease of the group, even across a restore, so an external resource can reject lower ones. Needs a 64-bit column. */
+  /**
+   * Greater than the token of every earlier holder of an exclusive lock, even across a restore, so an external resource can reject lower ones. Leases
+   * that are granted together, as with `permits` above 1, share a token. Needs a 64-bit column.
+   */
   readonly token: number;
   /** Aborts when the lease is lost, but not while the event loop is blocked. */
   readonly signal: AbortSignal;

@@ -51,6 +51,8 @@ export function transact<R extends NotAsync>(
         }
       });
       latest = draft;
+      const expired = draft.expiredNotes(access.env.clock.wallMs());
+      if (expired.length > 0) return failing([...notesWithin(draft, expired), ...expired], undefined);
       const ending = draft.failure ?? outcome;
       if ("error" in ending) return failing(notesWithin(draft, []), ending.error);
       const { operations } = draft;
@@ -104,11 +106,11 @@ const ENVELOPE_BYTES = 128;
  * The draft's notes. Reads must not make a command too large, so where they would, one note for a whole collection replaces those for its keys. That
  * can only cause more retries.
  */
-function notesWithin(draft: TransactionDraft, operations: readonly Operation[]): readonly Note[] {
+function notesWithin(draft: TransactionDraft, others: readonly (Operation | Note)[]): readonly Note[] {
   const { notes } = draft;
   if (notes.length === 0) return notes;
   let bytes = ENVELOPE_BYTES;
-  for (const steps of [notes, operations]) for (const step of steps) bytes += encodedBytesMax(step);
+  for (const steps of [notes, others]) for (const step of steps) bytes += encodedBytesMax(step);
   if (bytes <= LIMITS.commandBytesMax) return notes;
   for (const { type, collection } of notes) if (type === "key" || type === "number") draft.note(collection, undefined);
   return draft.notes;

@@ -1,6 +1,13 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { test } from "node:test";
-import { type CollectionGroup, defineCell, defineList, defineMap, defineSet } from "../../src/collections/index.ts";
+import {
+  type CollectionGroup,
+  defineCell,
+  defineList,
+  defineMap,
+  defineOnce,
+  defineSet,
+} from "../../src/collections/index.ts";
 import { collectionsMachine, type Write } from "../../src/collections/state/index.ts";
 import type { MosaikError } from "../../src/env/index.ts";
 import { attachRuntime, runtimeOf } from "../../src/groups/index.ts";
@@ -182,4 +189,54 @@ test("a deadline and the sender's clock are read as 0.3.0 wrote them", () => {
     ["refused: conflict", "refused: conflict", true],
   );
   replicas.check();
+});
+
+scenario("a lagging node's transactions and watchers notice that an entry was renewed", async (nodes) => {
+  const ada = await alone(nodes, "ada");
+  const dan = (await nodes.start("dan")).collections.join("shop", { leadership: "observer" });
+  await dan.when.online();
+  const Seats = defineSet<string>("seats");
+  const [tokens, seats] = [dan.collection(Tokens), dan.collection(Seats)];
+  await dan.transaction((on) => {
+    on(tokens).set("a", 1, { expiresAt: wallMs(nodes) + 1_000 });
+    on(seats).add("a", { expiresAt: wallMs(nodes) + 1_000 });
+  });
+  await nodes.sleep(800);
+  nodes.deafen(["dan"], ["ada"]);
+  await ada.collection(Tokens).touch("a", {});
+  await ada.collection(Seats).add("a", { expiresAt: wallMs(nodes) + 600_000 });
+  await nodes.sleep(300);
+  deepEqual([tokens.size, seats.size], [0, 0]);
+  const watchers = [tokens, seats].map((one) => one.watch({ initial: true })[Symbol.asyncIterator]());
+  const reads = [() => tokens.has("a"), () => tokens.size > 0, () => seats.has("a")].map((run) => dan.transaction(run));
+  nodes.heal();
+  for (const read of reads) equal((await read).result, true);
+  for (const watcher of watchers)
+    equal((await nodes.within<IteratorResult<{ key: string }>>(1_000, watcher.next())).value.key, "a");
+});
+
+scenario("a write finds no expired entry that its replica has yet to see", async (nodes) => {
+  const tokens = (await alone(nodes, "ada")).collection(Tokens);
+  await tokens.set("first", 1);
+  const past = { expiresAt: wallMs(nodes) - 1 };
+  const writes = [tokens.set("a", 5, past), tokens.touch("a", {}), tokens.set("b", 5, past), tokens.increment("b")];
+  deepEqual(
+    (await Promise.all(writes)).map(({ result }) => result),
+    [true, false, true, 1],
+  );
+});
+
+scenario("a write-once value honours leaseMs, as in 0.2.0", async (nodes) => {
+  const ada = await alone(nodes, "ada");
+  const dan = (await nodes.start("dan")).collections.join("shop", { leadership: "observer" });
+  await dan.when.online();
+  const Owner = defineOnce("owner");
+  equal((await dan.collection(Owner).set("dan", { leaseMs: 9_000 } as never)).result, true);
+  await dan.collection(Tokens).set("a", 1, { leaseMs: 9_000 });
+  await nodes.sleep(12_000);
+  equal(ada.collection(Owner).get(), "dan");
+  await dan.close();
+  equal(ada.collection(Tokens).size, 0);
+  await nodes.sleep(12_000);
+  equal(ada.collection(Owner).get(), undefined);
 });

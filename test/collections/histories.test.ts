@@ -1,7 +1,8 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { type CollectionGroup, defineList, defineLocks, defineMap } from "../../src/collections/index.ts";
+import { SimDisk } from "../../src/storage/index.ts";
 import { type Nodes, scenario } from "../groups/nodes.ts";
-import { three } from "./members.ts";
+import { join, three } from "./members.ts";
 
 const Locks = defineLocks("locks");
 const Messages = defineList<string>("messages");
@@ -182,3 +183,42 @@ scenario("a pending write does not match its positions against those of the next
   deepEqual([...stock.values()], [100, 101, 100, 101]);
   nodes.log.length = 0;
 });
+
+scenario("an update that was sent just before an in-memory group died runs again in the next one", async (nodes) => {
+  const [ada, dan] = await observed(nodes);
+  const stock = dan.collection(Stock);
+  const { position } = await ada.collection(Stock).set("tea", 1);
+  await dan.sync();
+  nodes.kill("ada");
+  const update = stock.update("tea", (count = 0) => count + 1).catch(({ code }) => code);
+  await nodes.sleep(10_000);
+  await restart(nodes, async (next) => equal((await next.collection(Stock).set("tea", 100)).position, position));
+  const outcome = await nodes.within(130_000, update);
+  await dan.sync();
+  equal(stock.get("tea"), outcome === "outcome-unknown" ? 100 : 101);
+  nodes.log.length = 0;
+});
+
+scenario(
+  "reads work as soon as sync resolves after a restart",
+  async (nodes) => {
+    const names = ["ada", "bob", "cyd"];
+    const disks = new Map(names.map((name) => [name, new SimDisk(name, nodes.world.random.fork(name))]));
+    const start = async (name: string, count: number): Promise<CollectionGroup> => {
+      const group = await join(nodes, name, disks.get(name));
+      await group.sync({ timeoutMs: 60_000 });
+      equal(group.collection(Stock).get("tea") ?? 0, count);
+      return group;
+    };
+    for (let count = 0; count < 3; count++) {
+      const groups = await Promise.all(names.map((name) => start(name, count)));
+      const away = names[groups.findIndex((group) => !group.isLeader)] as string;
+      const stock = (groups.find((group) => group.isLeader) as CollectionGroup).collection(Stock);
+      nodes.kill(away);
+      await stock.increment("tea");
+      await start(away, count + 1);
+      for (const name of names) nodes.kill(name);
+    }
+  },
+  [9, 10],
+);

@@ -39,7 +39,7 @@ import { Leases } from "./leases.ts";
 import { type ReadReplica, resume } from "./resume.ts";
 import { Sender } from "./sender.ts";
 import { PendingSums } from "./sums.ts";
-import { VersionGate } from "./version-gate.ts";
+import { findsEntry, VersionGate } from "./version-gate.ts";
 import { type ChangeBuffer, Watches } from "./watches.ts";
 
 export interface MemberParts {
@@ -180,6 +180,13 @@ export class CollectionsMember {
         return locks instanceof LockCollection ? locks.waiting : state && 0;
       },
     }));
+  }
+
+  /** Called after a strong read, which can finish before this member is online. It proves that the replica is current, so reads may see it. */
+  onSynced(): void {
+    this.#look();
+    const live = this.#live;
+    if (!this.#isClosed && live !== undefined && live !== this.#state) this.#replace(live);
   }
 
   read(name: string, kind: Kind, key?: Key): Collection | undefined {
@@ -339,7 +346,7 @@ export class CollectionsMember {
       },
       live: () => this.#live,
       until,
-      wallMs: () => this.#wallMs,
+      wallMs: (attempt) => this.#wallMs(attempt),
     });
   }
 
@@ -354,11 +361,15 @@ export class CollectionsMember {
     return this.#isClosed || this.#o.member.failure !== undefined ? this.version : undefined;
   }
 
-  /** Commands carry the wall clock only while entries may have `expiresAt`. A member that has not caught up with its history cannot rule that out. */
-  get #wallMs(): number | undefined {
+  /**
+   * A command that depends on an entry always carries the wall clock, because this replica may not have seen that entry's `expiresAt` yet. Others
+   * carry it only while entries may have `expiresAt`, which a member that has not caught up with its history cannot rule out.
+   */
+  #wallMs(attempt: Pick<Request<unknown>, "operations" | "notes">): number | undefined {
     const state = this.#incarnation === this.#followed ? this.#state : undefined;
     const hasDeadlines = state === undefined || state.deadlines.nextMs !== undefined;
-    return hasDeadlines && this.version >= 2 ? Math.max(0, Math.floor(this.#o.env.clock.wallMs())) : undefined;
+    const isNeeded = hasDeadlines || findsEntry(attempt);
+    return isNeeded && this.version >= 2 ? Math.max(0, Math.floor(this.#o.env.clock.wallMs())) : undefined;
   }
 
   /** The state of the replica. Undefined while it is being replaced. */

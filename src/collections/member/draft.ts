@@ -2,6 +2,8 @@ import type { Key } from "../keys.ts";
 import {
   assertKind,
   type CollectionsState,
+  expiresAtOf,
+  KeyedCollection,
   LayeredStore,
   type Note,
   numberAt,
@@ -13,6 +15,8 @@ import { withRefusalErrors } from "./refusals.ts";
 
 /** Whoever looks at more keys of a collection has looked at the whole of it. */
 const NOTED_KEYS_MAX = 4_096;
+/** How many expired entries one attempt has the group check. */
+const EXPIRED_NOTES_MAX = 64;
 
 /**
  * What a transaction reads and writes, before the group knows of it. It lies on top of the applied state, which does not change meanwhile, since a
@@ -83,6 +87,25 @@ export class TransactionDraft extends LayeredStore {
           }
           notes.push({ type: "key", collection: name, key, position: collection?.positionOf(key) ?? 0 });
         }
+    }
+    return notes;
+  }
+
+  /**
+   * Notes for the entries that reads skipped because of `expiresAt`. A `touch` that this replica lacks may have renewed one without changing its
+   * position. The first two notes contradict each other, so the group removes what has really expired, and the transaction runs again.
+   */
+  expiredNotes(wallMs: number): readonly Note[] {
+    const notes: Note[] = [];
+    for (const [name, keys] of this.#read) {
+      const collection = this.#state.find(name);
+      if (!(collection instanceof KeyedCollection) || wallMs < collection.earliestExpiresAt) continue;
+      for (const key of keys === "all" ? collection.entries.keys() : keys) {
+        const entry = collection.entries.get(key);
+        if (entry === undefined || expiresAtOf(entry.lifetime) > wallMs) continue;
+        if (notes.length === 0) notes.push({ type: "key", collection: name, key, position: entry.position });
+        if (notes.push({ type: "key", collection: name, key, position: 0 }) > EXPIRED_NOTES_MAX) return notes;
+      }
     }
     return notes;
   }

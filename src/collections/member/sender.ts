@@ -34,7 +34,7 @@ export interface SenderOptions {
   /** The state of the replica. Undefined while it is being replaced. */
   readonly live: () => CollectionsState | undefined;
   /** The wall clock, if commands have to carry it. */
-  readonly wallMs?: () => number | undefined;
+  readonly wallMs?: (attempt: Attempt) => number | undefined;
   /** Waits until `probe` returns a value. It is called after each change. What it throws rejects the wait. */
   readonly until: <T>(probe: () => T | undefined, wait: Wait) => Promise<T>;
 }
@@ -266,13 +266,8 @@ export class Sender {
     return withAnySignal([own, history], (signal) => group.execute(command, { signal, timeoutMs }));
   }
 
-  #command(
-    { notes = NO_NOTES, operations, failure }: Attempt,
-    call: number,
-    first: number,
-    isRepeated: boolean,
-    waitMs: number,
-  ): Write {
+  #command(attempt: Attempt, call: number, first: number, isRepeated: boolean, waitMs: number): Write {
+    const { notes = NO_NOTES, operations, failure } = attempt;
     if (operations.some(givesLease)) {
       const ends = operations
         .filter(givesLease)
@@ -287,7 +282,7 @@ export class Sender {
       first,
       isRepeated,
       waitMs: shortWaitOf(waitMs),
-      wallMs: this.#o.wallMs?.(),
+      wallMs: this.#o.wallMs?.(attempt),
       notes: failure === undefined ? notes : [...notes, NEVER],
       operations,
     };

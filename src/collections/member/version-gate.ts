@@ -133,7 +133,7 @@ const NOT_AGREED: NoLeaderReason = { state: "online", reason: "the group has not
 const KEYED_KINDS: readonly number[] = [KIND.map, KIND.set, KIND.cell, KIND.once];
 
 /** Whether the effect or the result of a write depends on the entry at its key. That of a plain `set` does not. */
-function findsEntry({ operations, notes = [] }: Request<unknown>): boolean {
+export function findsEntry({ operations, notes = [] }: Pick<Request<unknown>, "operations" | "notes">): boolean {
   const isBlind = notes.every(({ type }) => type === "lease");
   return operations.some(
     (one) => KEYED_KINDS.includes(one.kind) && "key" in one && !(isBlind && "value" in one && one.kind !== KIND.set),

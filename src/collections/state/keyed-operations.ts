@@ -218,13 +218,14 @@ export function putEntry(
   noteLifetime(store, collection, before, after);
 }
 
-/** Nobody who watches is told of this. */
+/** Changes no position, and is no event for a watcher that knows the entry. */
 function changeLifetime(store: Store, collection: KeyedCollection, entry: StoredEntry, change: LifetimeChange): true {
   const { key, value, position } = entry;
   const after = { key, value, position, lifetime: store.lifetimeOf(change, entry.lifetime) };
   collection.entries.set(key, after);
   store.bytes += entryBytes(after, store.version) - entryBytes(entry, store.version);
   noteLifetime(store, collection, entry, after);
+  if (entry.lifetime !== undefined && "expiresAt" in entry.lifetime) store.onRenewed(collection, after);
   return true;
 }
 

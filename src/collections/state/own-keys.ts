@@ -1,5 +1,6 @@
 import type { Key } from "../keys.ts";
 import { ShortestTime } from "../shortest-time.ts";
+import { KIND } from "./collection.ts";
 import { textOfKey } from "./key-map.ts";
 import { KeyedCollection, type StoredEntry } from "./keyed.ts";
 import { type Lapses, type LeasedKey, TOUCH } from "./lapses.ts";
@@ -78,9 +79,10 @@ export class OwnKeys {
     }
   }
 
-  /** Operations that delete all keys. */
+  /** Operations that delete all keys. A write-once value has no such operation, so it stays until its lease expires. */
   *ends(state: Store): Generator<EndKey> {
-    for (const { collection, kind, key } of this.#all(state)) yield { code: 32, collection, kind, key };
+    for (const { collection, kind, key } of this.#all(state))
+      if (kind !== KIND.once) yield { code: 32, collection, kind, key };
   }
 
   /** Called when an entry got this lifetime. */
@@ -137,6 +139,8 @@ export class OwnKeys {
 
   /** Adds a key that lapsed. */
   #add(own: LeasedKey): void {
+    // No operation can write a write-once value again.
+    if (own.kind === KIND.once) return;
     this.#lapsed.set(idOf(own.collection, own.key), own);
     this.#times.add(own.lease.leaseMs);
   }

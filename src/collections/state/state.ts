@@ -162,6 +162,20 @@ export class CollectionsState extends Store {
     this.changes?.push({ collection: name, kind, position: this.position, before, after, isExpired, index });
   }
 
+  override onRenewed({ name, kind }: Collection, after: object): void {
+    const { position } = this;
+    this.changes?.push({
+      collection: name,
+      kind,
+      position,
+      before: undefined,
+      after,
+      isExpired: false,
+      index: 0,
+      isRenewal: true,
+    });
+  }
+
   onTimed(name: string, key: Key, subject: object): void {
     this.scheduleOf(subject).add({ collection: name, key, subject });
     if (this.lapses.size > 0) this.lapses.forget(name, key);

@@ -19,6 +19,8 @@ export interface ItemChange {
   readonly after: object | undefined;
   /** Its lifetime was over. */
   readonly isExpired: boolean;
+  /** Only the `expiresAt` of an entry was replaced. That matters just to watchers that skipped the entry as expired. */
+  readonly isRenewal?: true;
   /** Of a list: its place there. */
   readonly index: number;
 }
@@ -139,6 +141,9 @@ export abstract class Store {
     collection: Collection,
     change: { before?: object | undefined; after?: object | undefined; isExpired?: boolean; index?: number },
   ): void;
+
+  /** Called when an entry that had `expiresAt` got a new lifetime and kept its value. */
+  onRenewed(_collection: Collection, _entry: object): void {}
 
   /** Called when something got a lifetime. @param subject - what is due then. See `Schedule` */
   abstract onTimed(collection: string, key: Key, subject: object): void;
