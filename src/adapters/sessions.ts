@@ -30,6 +30,10 @@ interface Repeatable {
   readonly id: string;
   /** A later write that makes the retry obsolete. This write then shares its outcome. */
   supersededBy?: Promise<unknown>;
+  /** It creates the session, so a later write that only replaces one cannot supersede it. */
+  readonly isNew: boolean;
+  /** Stores the data of such a later write in place of the retry. */
+  retry?: () => Promise<unknown>;
 }
 
 const DAY_MS = 86_400_000;
@@ -123,14 +127,20 @@ class Sessions {
   async put(id: string, session: Session): Promise<void> {
     if (isOver(session)) return this.delete(id);
     const data = dataOf(session);
-    await this.#supersede(id, () => this.#write(id, session, (lifetime) => this.#sessions.set(id, data, lifetime)));
+    const set = (lifetime: Lifetime & LeaseOptions) => this.#sessions.set(id, data, lifetime);
+    await this.#supersede(this.#pending(id), () => this.#write(id, session, set, true));
   }
 
   /** Does nothing if another request has destroyed the session meanwhile. */
   async replace(id: string, session: Session): Promise<void> {
     const data = isOver(session) ? undefined : dataOf(session);
-    await this.#supersede(id, () =>
-      this.#write(id, session, (lifetime) => this.#sessions.update(id, (now) => now && data, lifetime)),
+    const pending = this.#pending(id);
+    for (const one of pending.filter(({ isNew }) => isNew)) {
+      one.retry = () => (data === undefined ? this.delete(id) : this.#sessions.set(id, data, this.#ttlOf(data)));
+    }
+    await this.#supersede(
+      pending.filter(({ isNew }) => !isNew),
+      () => this.#write(id, session, (lifetime) => this.#sessions.update(id, (now) => now && data, lifetime)),
     );
   }
 
@@ -140,17 +150,19 @@ class Sessions {
 
   async delete(id: string): Promise<void> {
     const { timeoutMs } = this.#options;
-    await this.#supersede(id, () => this.#sessions.delete(id, { timeoutMs }));
+    await this.#supersede(this.#pending(id), () => this.#sessions.delete(id, { timeoutMs }));
   }
   async clear(): Promise<void> {
     const { timeoutMs } = this.#options;
-    await this.#supersede(undefined, () => this.#sessions.clear({ timeoutMs }));
+    await this.#supersede([...this.#repeatable], () => this.#sessions.clear({ timeoutMs }));
   }
 
-  /** Starts a write that the retry of an earlier one must not overtake. @param id - undefined for all sessions */
-  #supersede(id: string | undefined, write: () => Promise<unknown>): Promise<unknown> {
-    const earlier: Repeatable[] = [];
-    for (const one of this.#repeatable) if (id === undefined || one.id === id) earlier.push(one);
+  #pending(id: string): Repeatable[] {
+    return [...this.#repeatable].filter((one) => one.id === id);
+  }
+
+  /** Starts a write that the retries of earlier ones must not overtake. */
+  #supersede(earlier: readonly Repeatable[], write: () => Promise<unknown>): Promise<unknown> {
     const written = write();
     for (const one of earlier) one.supersededBy = written;
     return written;
@@ -163,24 +175,30 @@ class Sessions {
   /** A session ends with its cookie by the wall clock, because express-session accepts any session that the store returns. */
   async #write(
     id: string,
-    { cookie: { expires } }: Session,
+    session: Session,
     write: (lifetime: Lifetime & LeaseOptions) => Promise<unknown>,
+    isNew = false,
   ): Promise<unknown> {
-    const { ttlMs = DAY_MS, timeoutMs } = this.#options;
-    if (!expires) return write({ ttlMs, timeoutMs });
+    const { timeoutMs } = this.#options;
+    const { expires } = session.cookie;
+    if (!expires) return write(this.#ttlOf(session));
     const expiresAt = new Date(expires);
-    const call: Repeatable = { id };
+    const call: Repeatable = { id, isNew };
     this.#repeatable.add(call);
     try {
       return await write({ expiresAt, timeoutMs });
     } catch (error) {
       // The group is still being upgraded.
       if (!MosaikError.is(error, "command-unsupported")) throw error;
-      if (call.supersededBy !== undefined) return call.supersededBy;
-      return write({ ttlMs: Math.max(1, expiresAt.getTime() - Date.now()), timeoutMs });
+      return call.supersededBy ?? call.retry?.() ?? write(this.#ttlOf({ cookie: { expires: expiresAt } }));
     } finally {
       this.#repeatable.delete(call);
     }
+  }
+
+  #ttlOf({ cookie: { expires } }: Session): Lifetime & LeaseOptions {
+    const { ttlMs = DAY_MS, timeoutMs } = this.#options;
+    return { ttlMs: expires ? Math.max(1, new Date(expires).getTime() - Date.now()) : ttlMs, timeoutMs };
   }
 }
 

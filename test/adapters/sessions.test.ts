@@ -142,6 +142,23 @@ describe("sessions", () => {
     equal(saved.at(-1), 2);
   });
 
+  it("store a new session that is saved again while its first save is pending during an upgrade", async () => {
+    for (const expires of [undefined, new Date(Date.now() + 60_000)]) {
+      let saved: { step: number } | undefined;
+      const update = async (_id: string, next: (now: typeof saved) => typeof saved, { expiresAt }: Lifetime) => {
+        if (expiresAt !== undefined)
+          throw mosaikError("command-unsupported", "version 1", { details: { members: [] }, hidden: { rejected: [] } });
+        saved = next(saved);
+      };
+      const set = (id: string, data: typeof saved, lifetime: Lifetime) => update(id, () => data, lifetime);
+      const store = sessionStore(session.Store, { collection: () => ({ set, update }) } as never);
+      const save = (data: object) => promisify(store.set.bind(store))("id", data as never);
+      const loaded = store.createSession({} as never, { step: 2, cookie: { expires } } as never);
+      await Promise.all([save({ step: 1, cookie: { expires: new Date(Date.now() + 60_000) } }), save(loaded)]);
+      equal(saved?.step, 2);
+    }
+  });
+
   it("without a majority a request fails, and with `weak` reads go on", async () => {
     await using pair = await Pair.open();
     const [strong, weak] = [
