@@ -4,7 +4,6 @@ import { type EntryChange, EntryChanges, type GapMark } from "./entry-changes.ts
 import { type Key, parseKey } from "./keys.ts";
 import type { Access, Request } from "./member/access.ts";
 import { conditionFailed } from "./member/refusals.ts";
-import type { Prediction } from "./member/sums.ts";
 import {
   type LeaseOptions,
   type Lifetime,
@@ -15,14 +14,12 @@ import {
 } from "./options.ts";
 import { sendMany } from "./send-many.ts";
 import {
-  type Add,
   expiresAtOf,
-  KeyedCollection,
+  type KeyedCollection,
   KIND,
   type Kind,
   type LifetimeChange,
   type Note,
-  numberAt,
   type Operation,
   type Put,
   type StoredEntry,
@@ -145,34 +142,29 @@ export class Entries<K extends Key, V, In> {
     });
     if (!this.#parts.values.hasSchema) return write(this.#access, METHOD.increment, options, build);
     let request: Request<number> | undefined;
-    let prediction: Prediction | undefined;
     return this.#access.write(() => {
       request ??= requestOf(this.#access, METHOD.increment, options, build);
-      // Members of version 1 cannot check a prediction.
-      if (this.#access.version < 2) return { ...request, isPredicted: true };
-      if (!this.#access.isDraft)
-        prediction ??= this.#access.sums.predict(this.#parts.name, (request.operations[0] as Add).key);
-      return this.#withValidatedSum(request, prediction);
+      return { ...(this.#refusedSum(request) ?? request), readsReplica: true };
     }, options ?? {});
   }
 
   /**
-   * Only this process has the schema, so it validates the sum for the number that it expects at the key. The group adds, or confirms the rejection,
-   * only if the key holds that number.
+   * The group adds, which keeps the order of calls, but only this process has the schema. So it validates the sum that its replica predicts.
+   *
+   * @returns a request that fails if the schema rejects that sum. The replica may be stale, so the group first confirms the entry
    */
-  #withValidatedSum(request: Request<number>, prediction: Prediction | undefined): Request<number> {
-    const { collection, key, by } = request.operations[0] as Add;
-    const value = prediction?.earlier() ?? this.#numberAt(key);
-    const failure = this.#parts.values.checkSum(value, by);
-    prediction?.leaves(failure === undefined ? value + by : value);
-    const notes: Note[] = [...(request.notes ?? []), { type: "number", collection, key, value }];
-    return { ...request, notes, failure, isPredicted: true, onEnd: prediction?.end };
-  }
-
-  #numberAt(key: Key): number {
-    const found = this.#access.peek(this.#parts.name);
-    const entry = found instanceof KeyedCollection ? found.entries.get(key) : undefined;
-    return entry !== undefined && this.#isLive(entry) ? numberAt(found, key) : 0;
+  #refusedSum({ operations, notes = [] }: Request<number>): Request<number> | undefined {
+    const { collection, key, by } = operations[0] as Operation & { readonly key: Key; readonly by: number };
+    const found = this.#access.peek(collection);
+    if (found !== undefined && found.kind !== this.#parts.kind) return undefined;
+    const entry = (found as KeyedCollection | undefined)?.entries.get(key);
+    const position = entry?.position ?? 0;
+    // The group decides on an `ifPosition` that this replica does not meet.
+    if (notes.some((note) => note.type === "key" && note.position !== position)) return undefined;
+    const failure = this.#parts.values.checkSum(entry && this.#isLive(entry) ? entry.value : undefined, by);
+    if (failure === undefined || this.#access.isWriting(collection, key)) return undefined;
+    const refused = failing([...notes, { type: "key", collection, key, position }], failure.error);
+    return { ...refused, isComputed: true, otherwise: OR_NAN, orderedAt: { collection, key } };
   }
 
   update<R extends In | undefined>(

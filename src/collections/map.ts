@@ -59,7 +59,8 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
    * Adds to a number, without starting over, however many do. Gives the sum. An absent key counts as 0, and a lifetime
    * counts from when the key came to be. If a condition does not hold, the result is `NaN`.
    *
-   * A `schema` validates the sum that is stored, and never transforms it. The call then waits for its turn if others write the key, as `update` does.
+   * A `schema` validates the sum that this node predicts from its replica, and never transforms it. Concurrent increments can pass a limit together:
+   * use `update` for a strict one.
    *
    * @throws `bad-option`: the value is not a number, or the sum is beyond the safe integers
    */

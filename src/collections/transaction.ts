@@ -112,7 +112,7 @@ function notesWithin(draft: TransactionDraft, others: readonly (Operation | Note
   let bytes = ENVELOPE_BYTES;
   for (const steps of [notes, others]) for (const step of steps) bytes += encodedBytesMax(step);
   if (bytes <= LIMITS.commandBytesMax) return notes;
-  for (const { type, collection } of notes) if (type === "key" || type === "number") draft.note(collection, undefined);
+  for (const { type, collection } of notes) if (type === "key") draft.note(collection, undefined);
   return draft.notes;
 }
 

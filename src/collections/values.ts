@@ -69,9 +69,12 @@ export class Values<V, In> {
   /**
    * Validates the sum of an increment. A sum is a stored value and a schema describes inputs, so the schema counts only if the two are the same: it
    * accepts the current number unchanged, and does not transform 1, which exposes a scale that 0 would hide.
+   *
+   * @param stored - undefined counts as 0
    */
-  checkSum(now: number, by: number): { readonly error: unknown } | undefined {
-    if (!(Math.abs(now + by) <= Number.MAX_SAFE_INTEGER)) return undefined;
+  checkSum(stored: string | undefined, by: number): { readonly error: unknown } | undefined {
+    const now = stored === undefined ? 0 : this.decode(stored);
+    if (typeof now !== "number" || !(Math.abs(now + by) <= Number.MAX_SAFE_INTEGER)) return undefined;
     const sum = this.#parse(now + by);
     if (!("error" in sum)) return undefined;
     const [current, one] = [this.#parse(now), this.#parse(1)];

@@ -1,10 +1,7 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { type CollectionGroup, defineMap, type ReplicatedMap } from "../../src/collections/index.ts";
-import { collectionsMachine, type Write } from "../../src/collections/state/index.ts";
-import { runtimeOf } from "../../src/groups/index.ts";
 import { localCollections } from "../../src/testing/index.ts";
-import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
 import { scenario } from "../groups/nodes.ts";
 import { three, withoutAnswers } from "./members.ts";
 
@@ -55,66 +52,8 @@ scenario("increments with a schema keep their order, and a stale replica rejects
   equal(stock.get("d"), undefined);
   equal((await stock.increment("d", -2)).result, 3);
   await leader.set("e", 5);
-  const [third] = await Promise.all([stock.increment("e", -2), stock.set("e", 100)]);
-  deepEqual([third.result, stock.get("e")], [3, 100]);
-});
-
-scenario("concurrent increments never store a sum that the schema rejects", async (nodes) => {
-  const groups = await three(nodes);
-  nodes.slownessUs = 1_000;
-  const [first] = groups;
-  await first.collection(Stock).set("tea", 50);
-  const takes = groups.flatMap((group) => {
-    const stock = group.collection(Stock);
-    const take = () => group.transaction((on) => on(stock).increment("tea", -1));
-    return Array.from({ length: 30 }, (_, at) => (at % 5 === 0 ? take() : stock.increment("tea", -1)));
-  });
-  const positionsOf = (calls: readonly Promise<{ position: number }>[]) =>
-    Promise.all(
-      calls.map((call) =>
-        call.then(
-          ({ position }) => position,
-          ({ code }) => code as string,
-        ),
-      ),
-    );
-  const outcomes = await positionsOf(takes);
-  await first.sync();
-  deepEqual([first.collection(Stock).get("tea"), outcomes.filter((one) => one === "schema-rejected").length], [0, 40]);
-
-  const writes = groups.map((group) => {
-    const stock = group.collection(Stock);
-    const inTransaction = () => group.transaction((on) => on(stock).increment("tea"));
-    return [
-      stock.increment("tea"),
-      inTransaction(),
-      stock.increment("tea"),
-      stock.set("tea", 7),
-      stock.increment("tea"),
-      stock.clear(),
-    ];
-  });
-  for (const calls of writes) {
-    const positions = (await positionsOf(calls)) as number[];
-    ok(
-      positions.every((position, at) => position > (positions[at - 1] ?? 0)),
-      `out of order: ${positions}`,
-    );
-  }
-});
-
-test("the note of a number is read as 0.3.0 wrote it", () => {
-  const writer = new ByteWriter();
-  const bytes = Buffer.concat([
-    Buffer.from("0101010000000103016d00016b", "hex"),
-    writer.float64(5).finish(),
-    Buffer.of(0),
-  ]);
-  const runtime = runtimeOf(collectionsMachine());
-  const write = runtime.readCommand(new ByteReader(bytes), bytes.length).value as Write;
-  deepEqual(write.notes, [{ type: "number", collection: "m", key: "k", value: 5 }]);
-  runtime.writeCommand(writer, write);
-  deepEqual(Buffer.from(writer.finish()), bytes);
+  await Promise.all([rejects(stock.increment("e", -2), { code: "schema-rejected" }), stock.set("e", 100)]);
+  equal(stock.get("e"), 100);
 });
 
 test("`increment` stores the plain sum if the schema transforms its input", async () => {

@@ -3,7 +3,6 @@ import type { Deadline, Positioned } from "../../groups/index.ts";
 import type { Key } from "../keys.ts";
 import type { Collection, Kind, Note, Operation, StoredEntry, WriteAnswer } from "../state/index.ts";
 import type { Leases } from "./leases.ts";
-import type { PendingSums } from "./sums.ts";
 import type { ChangeBuffer } from "./watches.ts";
 
 /** What a call asks of the group: operations that count only if the notes still hold. */
@@ -17,14 +16,14 @@ export interface Request<R> {
   readonly otherwise?: { readonly result: R } | undefined;
   /** It was computed from the state, so it is computed again after a conflict. */
   readonly isComputed?: boolean;
-  /** It depends on the version and on a predicted number, so it is built again for each attempt. Unlike a computed one, it queues like a plain write. */
-  readonly isPredicted?: boolean;
+  /** It was validated against the replica, so it is built again if it had to wait for this member to come online. */
+  readonly readsReplica?: boolean;
   /** Set if its notes hold positions: see `Access.history`. They then count as changed once it aborts. */
   readonly history?: AbortSignal | undefined;
-  /** Called when the call no longer needs this request. */
-  readonly onEnd?: (() => void) | undefined;
   /** The call fails with this error. The replica may be stale, so the group first confirms the notes that led to it. */
-  readonly failure?: { readonly error: unknown } | undefined;
+  readonly failure?: { readonly error: unknown };
+  /** The `failure` is final once this process writes this key again, because a retry would apply after that later write. */
+  readonly orderedAt?: { readonly collection: string; readonly key: Key };
   /** It removes items that only its answer holds afterwards. */
   readonly isTake?: boolean | undefined;
   /** The caller's values. An error gives them back if the group refuses them. Default: none. */
@@ -53,9 +52,8 @@ export interface Access {
   read(name: string, kind: Kind, key?: Key): Collection | undefined;
   /** The collection as it is now, without making a transaction depend on it. Undefined also before this member was online. */
   peek(name: string): Collection | undefined;
-  /** See `CollectionsMember.version`. */
-  readonly version: number;
-  readonly sums: PendingSums;
+  /** Whether a call of this process that writes this key has no result yet. Always false in a transaction. */
+  isWriting(name: string, key: Key): boolean;
   /** Aborts when the state that reads see now belongs to a history that has ended, and the next one counts positions from 1 again. */
   readonly history: AbortSignal;
   /** Finds out whether the collection is of another kind. @throws as `read` */
@@ -67,7 +65,7 @@ export interface Access {
   /** What is left of a lifetime, by the clock that ends it. Undefined: it has no end. */
   leftMs(lifetime: StoredEntry["lifetime"]): number | undefined;
   /**
-   * Sends a request. `request` is called again only if it `isComputed` or `isPredicted`.
+   * Sends a request. `request` is called again only if it `isComputed` or `readsReplica`.
    *
    * @throws what `request` throws; the errors of `Group.execute`; `group-full`, `definition-conflict`
    */

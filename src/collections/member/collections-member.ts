@@ -38,7 +38,6 @@ import { ignoredOptionLog } from "./ignored-options.ts";
 import { Leases } from "./leases.ts";
 import { type ReadReplica, resume } from "./resume.ts";
 import { Sender } from "./sender.ts";
-import { PendingSums } from "./sums.ts";
 import { findsEntry, VersionGate } from "./version-gate.ts";
 import { type ChangeBuffer, Watches } from "./watches.ts";
 
@@ -86,7 +85,6 @@ export class CollectionsMember {
   /** Sends the upkeep of a voter that may not write. */
   #upkeepSender: Sender | undefined;
   readonly #watches = new Watches();
-  readonly #sums = new PendingSums();
   readonly #logIgnored: Access["logIgnored"];
   /** One goes by the group's time, and one by the wall clock. */
   readonly #expiries: readonly Expiry[];
@@ -238,13 +236,10 @@ export class CollectionsMember {
         return member.isReady;
       },
       peek: (name) => (this.isReady ? this.applied.find(name) : undefined),
-      get version() {
-        return member.version;
-      },
+      isWriting: (name, key) => this.#sender.open.isWriting(name, key),
       get history() {
         return member.#history.signal;
       },
-      sums: this.#sums,
       checkKind: (name, kind) => assertKind((this.#draft ?? this.applied).find(name), kind),
       assertAlone: (method) => this.assertAlone(method),
       allowUnhandled: (call, wait) => allowUnhandledIn(this.#o.group, call, wait),

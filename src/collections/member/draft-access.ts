@@ -20,12 +20,6 @@ export class DraftAccess implements Access {
   get env(): Access["env"] {
     return this.#access.env;
   }
-  get version(): number {
-    return this.#access.version;
-  }
-  get sums(): Access["sums"] {
-    return this.#access.sums;
-  }
   get history(): AbortSignal {
     return this.#access.history;
   }
@@ -38,6 +32,7 @@ export class DraftAccess implements Access {
   logIgnored: Access["logIgnored"] = (method, option) => this.#access.logIgnored(method, option);
   read: Access["read"] = (name, kind, key) => this.#access.read(name, kind, key);
   peek: Access["peek"] = (name) => this.#draft.find(name);
+  isWriting: Access["isWriting"] = () => false;
   leftMs: Access["leftMs"] = (lifetime) => this.#access.leftMs(lifetime);
 
   write<R>(request: () => Request<R>, { signal, timeoutMs }: Deadline): Promise<Positioned<R>> {
@@ -82,10 +77,6 @@ export class DraftAccess implements Access {
   #holds(note: Note): boolean {
     if (note.type === "lease") {
       this.#draft.need(note);
-      return true;
-    }
-    if (note.type === "number") {
-      this.#draft.noteNumber(note.collection, note.key);
       return true;
     }
     this.#draft.note(note.collection, note.type === "key" ? note.key : undefined);

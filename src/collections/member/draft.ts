@@ -6,7 +6,6 @@ import {
   KeyedCollection,
   LayeredStore,
   type Note,
-  numberAt,
   type Operation,
   type OperationTypes,
   type Store,
@@ -35,8 +34,6 @@ export class TransactionDraft extends LayeredStore {
   readonly #types: OperationTypes;
   /** What was read of each collection: some keys, or `all`. */
   readonly #read = new Map<string, Set<Key> | "all">();
-  /** The keys among those that were only added to. */
-  readonly #added = new Map<string, Set<Key>>();
   readonly #leases = new Set<Note>();
   /** Collections in which a write may have removed keys, depending on all other keys. Any later read depends on all of them too. */
   readonly #entangled = new Set<string>();
@@ -51,21 +48,12 @@ export class TransactionDraft extends LayeredStore {
 
   /** Notes a read. @param key - undefined: several keys, the size or the order */
   note(collection: string, key: Key | undefined): void {
-    if (key !== undefined) this.#added.get(collection)?.delete(key);
     const known = this.#read.get(collection);
     if (known === "all") return;
     if (key === undefined || this.#entangled.has(collection)) this.#read.set(collection, "all");
     else if (known === undefined) this.#read.set(collection, new Set([key]));
     else if (known.size < NOTED_KEYS_MAX) known.add(key);
     else this.#read.set(collection, "all");
-  }
-
-  /** Notes that a sum was validated. If the key is not read otherwise, the transaction keeps its order among the writes to it, like an `increment`. */
-  noteNumber(collection: string, key: Key): void {
-    const known = this.#read.get(collection);
-    if (known === "all" || known?.has(key) === true) return;
-    this.note(collection, key);
-    this.#added.set(collection, (this.#added.get(collection) ?? new Set<Key>()).add(key));
   }
 
   /** Makes the transaction depend on a lease. */
@@ -80,13 +68,8 @@ export class TransactionDraft extends LayeredStore {
       const collection = this.#state.find(name);
       if (keys === "all") notes.push({ type: "whole", collection: name, position: collection?.changedAt ?? 0 });
       else
-        for (const key of keys) {
-          if (this.#added.get(name)?.has(key) === true) {
-            notes.push({ type: "number", collection: name, key, value: numberAt(collection, key) });
-            continue;
-          }
+        for (const key of keys)
           notes.push({ type: "key", collection: name, key, position: collection?.positionOf(key) ?? 0 });
-        }
     }
     return notes;
   }

@@ -15,6 +15,7 @@ import {
 } from "../state/index.ts";
 import type { Request } from "./access.ts";
 import { LateAnswers, type LateCall } from "./late-answers.ts";
+import { OpenWrites } from "./open-writes.ts";
 import { conditionFailed, type Refused, refusalError } from "./refusals.ts";
 import { Turns } from "./turns.ts";
 
@@ -65,6 +66,7 @@ const NEVER: LeaseNote = { type: "lease", collection: "", key: 0, position: 0, n
 export class Sender {
   /** The number by which the group knows this process. */
   readonly client: number;
+  readonly open = new OpenWrites();
   /** By unsettled call, the operations that would delete the leased keys that it writes. */
   readonly leasedKeyEnds = new Map<number, readonly EndKey[]>();
   readonly #o: SenderOptions;
@@ -108,14 +110,15 @@ export class Sender {
       const isHeld = this.#turns.admit(now, callMs > 0);
       // Numbered only now, because `request` and `admit` may have sent something, and calls must be sent in order.
       first = ++this.#calls;
+      this.open.add(now);
       const goOn = (failed?: { readonly error: unknown }): Promise<Positioned<R>> =>
         this.#goOn({ first, request, beganUs: nowUs, endUs, waitEndUs, signal }, now, failed).then(
           (written) => {
-            now.onEnd?.();
+            this.open.delete(now);
             return written;
           },
           (cause: unknown) => {
-            now.onEnd?.();
+            this.open.delete(now);
             // A program may not await the call. Node ends a process for a rejection that nobody handles.
             if (this.#mayStayUnhandled(cause, signal)) outcome.catch(ignore);
             throw cause;
@@ -126,7 +129,7 @@ export class Sender {
         : this.#execute(now, this.#command(now, first, first, false, waitMs), { signal, timeoutMs: callMs }).then(
             ({ position, result }) => {
               this.#settle(first);
-              now.onEnd?.();
+              this.open.delete(now);
               return { position, result: now.resultOf(result) };
             },
             (error: unknown) => goOn({ error }),
@@ -134,7 +137,7 @@ export class Sender {
       return outcome;
     } catch (error) {
       if (first > 0) this.#settle(first);
-      built?.onEnd?.();
+      if (built !== undefined) this.open.delete(built);
       const outcome = Promise.reject(error);
       if (this.#mayStayUnhandled(error, signal)) outcome.catch(ignore);
       return outcome;
@@ -207,7 +210,9 @@ export class Sender {
     );
     let conflicts = 0;
     const again = async (): Promise<WriteOutcome> => {
-      if (attempt.isComputed === true || attempt.isPredicted === true) attempt = request();
+      // Without its notes the failure is final. The command still frees the call's place in the line.
+      if (attempt.failure !== undefined && this.open.isOvertaken(now)) attempt = { ...now, notes: NO_NOTES };
+      else if (attempt.isComputed === true) attempt = request();
       beganUs = this.#nowUs;
       return this.#send(attempt, first, conflicts > 0, this.#left(endUs, signal), (waitEndUs - beganUs) / 1_000);
     };

@@ -266,7 +266,7 @@ function laneOf({
 }: Queued): Pick<Lane, "collection" | "key"> & { readonly id: string } {
   const note = notes?.find(({ type }) => type !== "lease");
   const collection = (operation ?? note)?.collection ?? "";
-  const noted = note?.type === "whole" ? undefined : note?.key;
+  const noted = note?.type === "key" ? note.key : undefined;
   const key = operation === undefined ? noted : OPERATION_TYPES.of(operation).keyOf(operation);
   return { id: idOf(collection, key), collection, key };
 }

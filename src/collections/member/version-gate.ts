@@ -34,6 +34,7 @@ export class VersionGate {
   readonly #o: VersionGateOptions;
   readonly #held = new Set<Held>();
   #heldBytes = 0;
+  #isReleasing = false;
 
   constructor(options: VersionGateOptions) {
     this.#o = options;
@@ -52,12 +53,9 @@ export class VersionGate {
       return this.#o.allowUnhandled(Promise.reject(error), options);
     }
     const built = first;
-    if (built.isPredicted === true) {
-      built.onEnd?.();
-      first = undefined;
-    }
-    const needsVersion = built.isPredicted === true || hasDeadline(built);
-    const mustWait = this.#held.size > 0 || needsVersion || (findsEntry(built) && offline() !== undefined);
+    const isEarly = (built.readsReplica === true || findsEntry(built)) && offline() !== undefined;
+    const mustWait = this.#held.size > 0 || hasDeadline(built) || isEarly;
+    if (mustWait && built.readsReplica === true) first = undefined;
     const replay = (): Request<R> => {
       const now = first ?? request();
       first = undefined;
@@ -70,7 +68,14 @@ export class VersionGate {
 
   /** Called after each change. */
   look(): void {
-    if (this.#held.size > 0 && this.#o.version() !== undefined) for (const { send } of this.#held) send();
+    if (this.#held.size === 0 || this.#isReleasing || this.#o.version() === undefined) return;
+    // Building a request can read the state, which calls this again. Later writes would then be sent first.
+    this.#isReleasing = true;
+    try {
+      for (const { send } of this.#held) send();
+    } finally {
+      this.#isReleasing = false;
+    }
   }
 
   close(): void {

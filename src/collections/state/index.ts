@@ -11,7 +11,7 @@ export { assertKind, type Collection, KIND, KIND_TEXT, type Kind } from "./colle
 export { EXPIRED_KEYS_MAX, expire, forgetClient, isUpkeep, isUrgent, setBound, stayInLine } from "./duties.ts";
 export { textOfKey } from "./key-map.ts";
 export { KeyedCollection, type StoredEntry } from "./keyed.ts";
-export { type Add, type Clear, type Delete, numberAt, type Put, type Touch } from "./keyed-operations.ts";
+export type { Add, Clear, Delete, Put, Touch } from "./keyed-operations.ts";
 export { LayeredStore } from "./layered-store.ts";
 export { type EndKey, givesLease } from "./leased-key-operations.ts";
 export { dueMsOf, expiresAtOf, LIFETIME_MS_MAX, type LifetimeChange } from "./lifetimes.ts";

@@ -2,8 +2,8 @@ import { LIMITS } from "../../env/index.ts";
 import { decodeMessagePack, encodeMessagePackText } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import { bytesOf } from "../values.ts";
-import { type Collection, KIND } from "./collection.ts";
-import { KeyedCollection, type StoredEntry } from "./keyed.ts";
+import { KIND } from "./collection.ts";
+import type { KeyedCollection, StoredEntry } from "./keyed.ts";
 import { type LifetimeChange, readLifetimeChange, writeLifetimeChange } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
 import { type Operation, operationType } from "./operation.ts";
@@ -265,12 +265,6 @@ function growth(store: Store, { collection, key }: Put | Add, value: string, cha
   return (
     entryBytes({ key, value, lifetime }, store.version) - (entry === undefined ? 0 : entryBytes(entry, store.version))
   );
-}
-
-/** What an increment would add to: 0 if the key is absent, and NaN if its value is not a number. */
-export function numberAt(collection: Collection | undefined, key: Key): number {
-  const entry = collection instanceof KeyedCollection ? collection.entries.get(key) : undefined;
-  return entry === undefined ? 0 : (numberIn(entry.value) ?? Number.NaN);
 }
 
 /** Undefined if the value is no number, or if the program encodes its values itself. */

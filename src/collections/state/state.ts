@@ -6,7 +6,7 @@ import { type Client, Clients } from "./clients.ts";
 import type { Collection, Kind } from "./collection.ts";
 import { fits } from "./growth.ts";
 import { KeyedCollection, type StoredEntry } from "./keyed.ts";
-import { checkSums, numberAt, removeIfDue } from "./keyed-operations.ts";
+import { checkSums, removeIfDue } from "./keyed-operations.ts";
 import { type Lapse, Lapses } from "./lapses.ts";
 import type { Lifetime } from "./lifetimes.ts";
 import { Line, type Needs } from "./line.ts";
@@ -84,8 +84,7 @@ export class CollectionsState extends Store {
 
   #run(write: Write): WriteAnswer {
     const { notes, operations } = write;
-    for (const note of notes)
-      if (note.type === "key" || note.type === "number") this.#removeExpired(note.collection, note.key);
+    for (const note of notes) if (note.type === "key") this.#removeExpired(note.collection, note.key);
     this.#checkKinds(operations);
     for (const operation of operations) {
       const key = this.#types.of(operation).keyOf(operation);
@@ -224,9 +223,8 @@ export class CollectionsState extends Store {
   }
 
   #holds(note: Note): boolean {
-    const collection = this.find(note.collection);
-    if (note.type === "number") return Object.is(numberAt(collection, note.key), note.value);
     const { position } = note;
+    const collection = this.find(note.collection);
     if (note.type === "whole") return (collection?.changedAt ?? 0) === position;
     if (note.type === "key") return collection === undefined ? position === 0 : collection.isAt(note.key, position);
     if (!(collection instanceof LockCollection)) return false;
@@ -234,10 +232,8 @@ export class CollectionsState extends Store {
   }
 
   /** Refuses a command whose caller had read something else. */
-  #onChanged(write: Write, note: Note): never {
-    if (note.type === "lease") refuse("lease-lost", note.position);
-    // The place keeps later writes to the key behind the retry.
-    if (note.type === "number") this.#sendToLine(write, this.#needsOf(write));
+  #onChanged(write: Write, { type, position }: Note): never {
+    if (type === "lease") refuse("lease-lost", position);
     if (write.isRepeated) this.line.join(write, this.#needsOf(write), this);
     refuse("conflict");
   }
@@ -246,10 +242,7 @@ export class CollectionsState extends Store {
   #waitForTurn(write: Write): void {
     if (write.operations.every((operation) => this.#types.of(operation).isDuty === true)) return;
     const needs = this.#needsOf(write);
-    if (this.line.isBehind(write.client, write.first, needs, this.timeMs)) this.#sendToLine(write, needs);
-  }
-
-  #sendToLine(write: Write, needs: Needs): never {
+    if (!this.line.isBehind(write.client, write.first, needs, this.timeMs)) return;
     refuse(this.line.join(write, needs, this) ? "in-line" : "overloaded");
   }
 
@@ -262,7 +255,7 @@ export class CollectionsState extends Store {
       else known.add(key);
     };
     for (const note of notes)
-      if (note.type !== "lease") add(note.collection, note.type === "whole" ? undefined : note.key);
+      if (note.type !== "lease") add(note.collection, note.type === "key" ? note.key : undefined);
     for (const operation of operations) add(operation.collection, this.#types.of(operation).keyOf(operation));
     return needs;
   }

@@ -14,8 +14,6 @@ export type Note =
   | { readonly type: "key"; readonly collection: string; readonly key: Key; readonly position: number }
   /** The collection was last changed at `position`; 0: it was empty. */
   | { readonly type: "whole"; readonly collection: string; readonly position: number }
-  /** The key holds this number, whoever wrote it: see `numberAt`. If not, the call takes a place in the line. Since version 2. */
-  | { readonly type: "number"; readonly collection: string; readonly key: Key; readonly value: number }
   /** The client's claim of this number holds the lock. `position` is its token, for the error. */
   | {
       readonly type: "lease";
@@ -54,7 +52,7 @@ const DOUBTFUL_MAX = 64;
 
 /** Bits of one byte. */
 const FLAG = { repeated: 1, waits: 2, clock: 4 } as const;
-const NOTE = { key: 0, whole: 1, lease: 2, number: 3 } as const;
+const NOTE = { key: 0, whole: 1, lease: 2 } as const;
 
 /** The types of operations that a build knows, by their codes. */
 export class OperationTypes {
@@ -188,8 +186,7 @@ function readName(reader: ByteReader): string {
 function writeNote(writer: ByteWriter, note: Note): void {
   writer.u8(NOTE[note.type]).text(note.collection);
   if (note.type !== "whole") writeKey(writer, note.key);
-  if (note.type === "number") writer.float64(note.value);
-  else writer.varint(note.position);
+  writer.varint(note.position);
   if (note.type === "lease") writer.varint(note.number);
 }
 
@@ -197,7 +194,6 @@ function readNote(reader: ByteReader): Note {
   const tag = reader.u8();
   const collection = reader.text(LIMITS.nameBytesMax);
   if (tag === NOTE.whole) return { type: "whole", collection, position: reader.varint() };
-  if (tag === NOTE.number) return { type: "number", collection, key: readKey(reader), value: reader.float64() };
   if (tag !== NOTE.key && tag !== NOTE.lease) throw new DecodeError("an unknown note");
   const place = { collection, key: readKey(reader), position: reader.varint() };
   return tag === NOTE.key ? { type: "key", ...place } : { type: "lease", ...place, number: reader.varint() };
