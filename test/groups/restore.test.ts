@@ -1,7 +1,8 @@
 // A group begins with a backup that waits on the disk of one node, as `mosaik restore` leaves it.
 
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { defineMachine, type WaitingBackup, type WaitingBackups } from "../../src/groups/index.ts";
+import { ENTRY_VERSION } from "../../src/groups/entries/index.ts";
+import { defineMachine, defineStateMachine, type WaitingBackup, type WaitingBackups } from "../../src/groups/index.ts";
 import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../src/storage/index.ts";
 import { Counter, type Counters, expectErrors, type Nodes, scenario } from "./nodes.ts";
 import { over, told } from "./problem-kit.ts";
@@ -641,3 +642,75 @@ scenario("a newer build that restores an older backup serves together with older
 scenario("a restored group starts at the version that all its voters have", async (nodes) => {
   for (const group of await restoreNextToOlder(nodes, 3)) equal((await group.execute({ version: 0 })).result, 3);
 });
+
+/** Storage that writes the entries before the first version agreement, and then hangs. */
+function stallingAtAgreement(factory: StorageFactory): StorageFactory {
+  const open: StorageFactory["open"] = async (group) => {
+    const storage = await factory.open(group);
+    const write = storage.write.bind(storage);
+    storage.write = async (change) => {
+      const at = change.entries?.findIndex(({ kind }) => kind === ENTRY_VERSION) ?? -1;
+      if (at < 0) return write(change);
+      if (at > 0) await write({ ...change, entries: change.entries?.slice(0, at) });
+      return new Promise(() => {});
+    };
+    return storage;
+  };
+  return { ...factory, open };
+}
+
+const Versions = defineStateMachine("versions", {
+  version: 2,
+  create: () => ({
+    apply: (_command: number, { version }) => version,
+    query: (_query: number) => 0,
+    snapshot: (_version) => [0],
+    restore: () => {},
+  }),
+});
+
+scenario(
+  "a restored group runs its first command at the version of its state, even if a voter stays away",
+  async (nodes) => {
+    const former = await nodes.start("former", { network: "former", bootstrap: [] });
+    const source = former.groups.join("counter", { expect: 1, machine: Versions });
+    await source.execute(0);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of source.export()) chunks.push(chunk);
+    await former.close();
+    nodes.invariants.onExtinct();
+    const backups = new Folder();
+    backups.bytes = Buffer.concat(chunks);
+    const disks = new Map(
+      ["ada", "bob", "cyd"].map((name) => [name, new SimDisk(name, nodes.world.random.fork(name))]),
+    );
+    const start = async (name: string, wrap = (storage: StorageFactory) => storage) => {
+      const disk = disks.get(name) as SimDisk;
+      // The invariants do not expect a write that stops halfway.
+      const storage = wrap(disk.storage(nodes.world.env(name)));
+      const network = await nodes.start(name, {
+        disk,
+        storage,
+        backups: name === "ada" ? backups : new Folder(),
+        hasUnseenHistory: true,
+      });
+      return network.groups.join("counter", { expect: 3, machine: Versions });
+    };
+    const first = await start("ada", stallingAtAgreement);
+    for (const name of ["bob", "cyd"]) await start(name, stallingAtAgreement);
+    // The power fails between the entry that adds the last voter and the first version agreement.
+    await nodes.within(
+      30_000,
+      nodes.until(() => first.voters === 3),
+    );
+    await nodes.sleep(100);
+    for (const [name, disk] of disks) {
+      nodes.kill(name);
+      disk.crash();
+    }
+    const ada = await start("ada");
+    await start("bob");
+    equal((await ada.execute(0, { timeoutMs: 40_000 })).result, 2);
+  },
+  SEEDS,
+);

@@ -71,6 +71,8 @@ export class LeaderDuties {
   /** True while this leader takes commands and strong reads. A member with an outdated machine may lead, but cannot check commands. */
   get isServing(): boolean {
     if (this.#o.context.timing.neverLeads === true || this.restoreGate.votersNeeded !== undefined) return false;
+    // Before its first agreement, a restored group would apply commands at version 1.
+    if (this.agreed === undefined && this.#o.replica.restoredVersion !== undefined) return false;
     return this.#appender?.isServing === true && !this.#o.replica.isOutdated && !this.#isPaused;
   }
 
