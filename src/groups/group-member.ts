@@ -304,10 +304,14 @@ export class GroupMember {
     return this.#raftNode?.timeMs ?? 0;
   }
 
-  /** This member has no leader, while another incarnation of the group has one. That one does not honor the locks of this one. */
+  /**
+   * This member has no leader and cannot expect one, while another incarnation of the group has one. That one does not honor the locks of this one. A member
+   * without a vote may be connected to only a few voters, so one of them is enough for it.
+   */
   get isSuperseded(): boolean {
     const raftNode = this.#raftNode;
-    if (raftNode === undefined || raftNode.leader !== undefined) return false;
+    if (raftNode === undefined || raftNode.leader !== undefined || raftNode.seesQuorum) return false;
+    if (raftNode.role === "reader" && raftNode.seesVoter) return false;
     return this.bonds.all.some(
       ({ status }) => status.isOpen && status.leader !== undefined && status.incarnation !== raftNode.incarnation,
     );

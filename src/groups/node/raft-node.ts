@@ -268,6 +268,13 @@ export class RaftNode {
     return seen.length * 2 > this.voters.length;
   }
 
+  /** A connected member reports that it votes in this incarnation, and has a log. */
+  get seesVoter(): boolean {
+    return this.#c.bonds.all.some(
+      ({ status }) => status.incarnation === this.incarnation && status.role === "voter" && status.last.index > 0,
+    );
+  }
+
   /** An election, a hand-over or a repair is under way, so time has to go on. */
   get isUnsettled(): boolean {
     return this.leader === undefined || this.driver.raft.isHandingOver || !this.isSound;
