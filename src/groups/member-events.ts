@@ -75,9 +75,11 @@ export class MemberEvents {
   get rivals(): readonly IncarnationId[] {
     const { raftNode, bonds, status: own, mayMerge } = this.#view();
     if (raftNode?.replica.isOpen !== true) return [];
+    if (isLeaderlessObserver(own) && !raftNode.seesVoter) return [];
     const isRival = (bond: Bond): boolean =>
       bond.status.isOpen && !isSucceeded(bond.status, own) && !isSucceeded(own, bond.status) && !mayMerge(bond);
-    const incarnations = bonds.filter(isRival).map(({ status }) => status.incarnation);
+    const witnesses = bonds.filter(({ status }) => !isLeaderlessObserver(status));
+    const incarnations = witnesses.filter(isRival).map(({ status }) => status.incarnation);
     const rivals = new Set(incarnations.filter((one) => one !== undefined && one !== raftNode.incarnation));
     return ([...rivals] as IncarnationId[]).sort().slice(0, RIVALS_MAX);
   }
@@ -118,4 +120,9 @@ export class MemberEvents {
   close(): void {
     for (const watcher of [...this.#watchers]) watcher.end();
   }
+}
+
+/** Such an observer does not prove that its group still serves. If the group is dead, the observer joins the new one by itself. */
+function isLeaderlessObserver({ role, isEligible, leader }: MemberStatus): boolean {
+  return role === "reader" && !isEligible && leader === undefined;
 }

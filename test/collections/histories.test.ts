@@ -154,8 +154,6 @@ scenario(
     for (const reader of [reading, waiting])
       deepEqual(await nodes.within(60_000, reader), ["reset", "same", "a", "b", "c", "last"]);
     deepEqual((await emptied.next()).value, { type: "reset", position: 0 });
-    // Both nodes have logged that they met a different history.
-    nodes.log.length = 0;
   },
 );
 
@@ -181,7 +179,6 @@ scenario("a pending write does not match its positions against those of the next
   await restart(nodes, async (next) => equal((await fill(next, 100)).position, position));
   await nodes.within(100_000, writes);
   deepEqual([...stock.values()], [100, 101, 100, 101]);
-  nodes.log.length = 0;
 });
 
 scenario("an update that was sent just before an in-memory group died runs again in the next one", async (nodes) => {
@@ -196,7 +193,6 @@ scenario("an update that was sent just before an in-memory group died runs again
   const outcome = await nodes.within(130_000, update);
   await dan.sync();
   equal(stock.get("tea"), outcome === "outcome-unknown" ? 100 : 101);
-  nodes.log.length = 0;
 });
 
 scenario(

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { LIMITS } from "../../src/env/index.ts";
 import { defineMachine, type RoleOptions } from "../../src/groups/index.ts";
 import { Crowd, type CrowdNode } from "./crowd.ts";
-import { Counter, type Counters, expectErrors, scenario } from "./nodes.ts";
+import { Counter, type Counters, scenario } from "./nodes.ts";
 
 /** The number of observers. `MOSAIK_OBSERVERS=1000 node scripts/test.mjs test/groups/observers.test.ts` takes a minute or two. */
 const MANY = Number(process.env["MOSAIK_OBSERVERS"] ?? 40);
@@ -214,8 +214,6 @@ play(
 
 scenario("an observer whose incarnation is gone starts over in another, and says so", async (nodes) => {
   const names = ["ada", "bob", "cyd"];
-  const rival = "rival-incarnation: this group exists twice, and both serve; set one aside with `discard`";
-  expectErrors(nodes, rival, rival, rival, rival);
   const groups = await nodes.online(names);
   await groups[0]?.execute({ add: 1 });
   const [dan] = (await nodes.join(["dan"], { leadership: "observer", tuning: { removeDeadAfterMs: 5_000 } })) as [

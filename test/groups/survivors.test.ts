@@ -1,8 +1,8 @@
-import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { defineLocks } from "../../src/collections/index.ts";
 import { defineMachine, type Group } from "../../src/groups/index.ts";
 import { SimDisk } from "../../src/storage/index.ts";
-import { expectErrors, type Nodes, scenario } from "./nodes.ts";
+import { type Nodes, scenario } from "./nodes.ts";
 
 const NAMES = ["ada", "bob", "cyd"];
 
@@ -86,15 +86,14 @@ scenario("an observer loses its lock as soon as it sees that the group has forme
   const lease = await observer.collection(Locks).acquire("job", { leaseMs: 60_000 });
   for (const name of NAMES) nodes.kill(name);
   nodes.invariants.onExtinct();
-  nodes.invariants.allowRivals();
   nodes.cut(["observer"], NAMES);
   const [voter] = await startVoters();
   await voter?.collection(Locks).acquire("job");
   nodes.heal();
-  await nodes.within(20_000, observer.when.rival());
-  equal(lease.isHeld, false);
-  await nodes.closeAll();
-  const errors = nodes.log.filter(({ level }) => level === "error").map(({ message }) => message);
-  for (const error of errors) match(error, /^rival-incarnation/);
-  expectErrors(nodes, ...errors);
+  await nodes.within(
+    20_000,
+    nodes.until(() => !lease.isHeld),
+  );
+  const hasJoined = nodes.log.some(({ node, message }) => node === "observer" && message === "a store was set aside");
+  equal(hasJoined, false, "the lock ends before the observer joins the new group");
 });
