@@ -146,7 +146,6 @@ export class GroupRegistry implements Groups {
       assertSame(name, known.options, memberOptions);
       if (options.require !== undefined) assertSameRule(name, known.member.roles.rule, memberOptions.rule);
       this.#compareCode(name, known.machine, options.machine);
-      known.member.shutdown.onJoined();
       return this.#handle(known, timeoutMs, options.machine);
     }
     if (known === undefined && this.#joined.size >= LIMITS.groupsPerNetworkMax) {
@@ -218,7 +217,9 @@ export class GroupRegistry implements Groups {
 
   #handle<M extends AnyMachine>(joined: Joined, timeoutMs: number, machine: AnyMachine = noMachine): Group<M> {
     joined.handles++;
+    const onClosed = joined.member.shutdown.onJoined();
     const release = async (): Promise<void> => {
+      onClosed();
       joined.handles--;
       if (joined.handles === 0) await this.#closeMember(joined);
     };

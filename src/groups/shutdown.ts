@@ -30,8 +30,8 @@ export class Shutdown {
   #closing: Promise<void> | undefined;
   /** The member is closed. Calls that end with it ask for this before `#closing` is set. */
   #isShutDown = false;
-  /** The group was joined again since the last call of `leave`. */
-  #isRejoined = false;
+  /** One token for each open handle that was joined since the last call of `leave`. */
+  readonly #rejoined = new Set<symbol>();
   #resolveClosed: (cause: MosaikError | undefined) => void = () => {};
   /** Resolves at the very end, with the failure if there was one. */
   readonly closed = new Promise<MosaikError | undefined>((resolve) => {
@@ -57,18 +57,22 @@ export class Shutdown {
   }
 
   /**
-   * Called for each `join` that shares this member. After a `leave` in flight, the member then continues as a new one would. The `join` cannot wait for a new
+   * Called for each `join` of this member. After a `leave` in flight, the member then continues as a new one would. The `join` cannot wait for a new
    * member instead, because the `leave` may fail, and this member may have the only copy of the state.
+   *
+   * @returns a function to call when the handle of that `join` closes
    */
-  onJoined(): void {
-    this.#isRejoined = true;
+  onJoined(): () => void {
+    const token = Symbol();
+    this.#rejoined.add(token);
+    return () => void this.#rejoined.delete(token);
   }
 
   /** Gives up membership and this node's copy, then closes. @throws `last-voter`, `group-offline`: the member stays */
   async leave(timeoutMs: number, signal?: AbortSignal): Promise<void> {
-    this.#isRejoined = false;
+    this.#rejoined.clear();
     await this.#o.leaveProtocol.leave(timeoutMs, signal);
-    if (this.#isRejoined && this.#closing === undefined) return this.#o.leaveProtocol.stay();
+    if (this.#rejoined.size > 0 && this.#closing === undefined) return this.#o.leaveProtocol.stay();
     this.#closing ??= this.#shutDown(undefined, async () => this.#o.storage()?.setAside("the member left"));
     await this.#closing;
   }

@@ -1,5 +1,6 @@
 import { deepEqual, equal, match, rejects } from "node:assert/strict";
 import { type CollectionGroup, defineLocks, defineMap } from "../../src/collections/index.ts";
+import { memoryStorageFactory, type StorageFactory } from "../../src/storage/index.ts";
 import { Counter, type Counters, counted, scenario } from "./nodes.ts";
 
 scenario("a group can be joined while it closes, even twice in a row", async (nodes) => {
@@ -82,4 +83,25 @@ scenario("collections that are joined right after `leave` was called work until 
   await again.close();
   await nodes.sleep(5_000);
   deepEqual(nodes.network("bob").status().groups, []);
+});
+
+scenario("`leave` quarantines the store if a handle that was joined meanwhile is closed again", async (nodes) => {
+  await nodes.join(["ada", "cyd"], { expect: 3 });
+  const factory = memoryStorageFactory(nodes.world.env("bob"));
+  const reasons: string[] = [];
+  const open: StorageFactory["open"] = async (group) => {
+    const store = await factory.open(group);
+    const setAside = store.setAside.bind(store);
+    store.setAside = (reason) => {
+      reasons.push(reason);
+      return setAside(reason);
+    };
+    return store;
+  };
+  const [bob] = (await nodes.join(["bob"], { expect: 3 }, { storage: { ...factory, open } })) as [Counters];
+  await bob.execute({ add: 1 });
+  const leaving = bob.leave();
+  await nodes.network("bob").groups.join("counter", { expect: 3, machine: Counter }).close();
+  await nodes.within(10_000, leaving);
+  deepEqual(reasons, ["the member left"]);
 });
