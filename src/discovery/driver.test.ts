@@ -1,10 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import {
+  Bench,
+  event,
+  found,
+  identityOf,
+  idsOf,
+  NETWORK,
+  range,
+  signedAt,
+  type TestNode,
+} from "../../test/discovery/fixtures.ts";
 import { underSeeds } from "../../test/discovery/under-seeds.ts";
 import { LIMITS } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { encodeNews, encodeSuspicion, encodeWant, FRAME } from "./gossip/messages.ts";
-import { Bench, event, found, identityOf, idsOf, NETWORK, range, signedAt, type TestNode } from "./testing.ts";
 
 const story = (name: string, body: (bench: Bench) => Promise<void>): void => void test(name, underSeeds(body));
 

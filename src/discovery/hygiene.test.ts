@@ -1,10 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import {
+  type Bench,
+  departureOf,
+  found,
+  identityOf,
+  idOf,
+  idsOf,
+  range,
+  signedAt,
+  type TestNode,
+} from "../../test/discovery/fixtures.ts";
 import { underSeeds } from "../../test/discovery/under-seeds.ts";
 import { LIMITS } from "../env/index.ts";
 import { encodeNews, FRAME } from "./gossip/messages.ts";
 import { DEFAULT_SETTINGS, makeSettings } from "./settings.ts";
-import { type Bench, departureOf, found, identityOf, idOf, idsOf, range, signedAt, type TestNode } from "./testing.ts";
 
 const story = (name: string, body: (bench: Bench) => Promise<void>): void => void test(name, underSeeds(body));
 

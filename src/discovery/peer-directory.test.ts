@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { type Bench, found, range, type TestNode } from "../../test/discovery/fixtures.ts";
 import { underSeeds } from "../../test/discovery/under-seeds.ts";
 import { LIMITS, MosaikError } from "../env/index.ts";
 import { UniqueId } from "../identity/index.ts";
-import { type Bench, found, range, type TestNode } from "./testing.ts";
 
 const story = (name: string, body: (bench: Bench) => Promise<void>): void => void test(name, underSeeds(body));
 

@@ -1,10 +1,10 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
+import { never, newIdentity } from "../../test/transport/conformance-kit.ts";
 import { type Env, LIMITS, type Logger, realEnv, silentLogger, VirtualWorld } from "../env/index.ts";
 import { type Identity, type PeerId, Secret, UniqueId } from "../identity/index.ts";
 import { CLOSE, DecodeError, encodeFrame, type Link, type LinkClose, KIND as WIRE_KIND } from "../wire/index.ts";
 import { FRAME as CARRIER_FRAME, CARRIER_PROTOCOL, encodeOpen } from "./carrier/frames.ts";
-import { never, newIdentity } from "./conformance-kit.ts";
 import { type CountingEndpoint, createEndpoint } from "./endpoint.ts";
 import { LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
 import { MemoryNetwork } from "./memory/network.ts";

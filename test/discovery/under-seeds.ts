@@ -1,5 +1,5 @@
-import { Bench } from "../../src/discovery/testing.ts";
 import { SEEDS } from "../seeds.ts";
+import { Bench } from "./fixtures.ts";
 
 /** Runs a test of discovery once for each seed. */
 export function underSeeds(body: (bench: Bench) => Promise<void>): () => Promise<void> {

@@ -27,11 +27,11 @@ import type { FormerIncarnation } from "../../src/groups/replica/index.ts";
 import { encodeSnapshot, SnapshotDecoder } from "../../src/groups/replica/snapshot-format.ts";
 import { decodeSessions, encodeSessions } from "../../src/groups/sessions/session-codec.ts";
 import { SessionTable } from "../../src/groups/sessions/session-table.ts";
-import { batchOf, decodeCommand, encodeCommand } from "../../src/groups/testing.ts";
 import type { PeerId } from "../../src/identity/index.ts";
 import type { Entry, LogPosition, MemberId, RaftMessage } from "../../src/raft/index.ts";
 import type { IncarnationId, StoreId } from "../../src/storage/index.ts";
 import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
+import { batchOf, decodeCommand, encodeCommand } from "../groups/fixtures.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";
 import { type FuzzTarget, id, text } from "./target.ts";
 

@@ -11,13 +11,13 @@ import {
 import type { MemberStatus } from "../../src/groups/bonds/status.ts";
 import { memberId } from "../../src/groups/entries/member-id.ts";
 import { defineStateMachine, GROUP_PROTOCOL } from "../../src/groups/index.ts";
-import { batchOf } from "../../src/groups/testing.ts";
 import { hashBytes, Identity, type PeerId, UniqueId } from "../../src/identity/index.ts";
 import type { RaftMessage } from "../../src/raft/index.ts";
 import type { StoreId } from "../../src/storage/index.ts";
 import { createEndpoint } from "../../src/transport/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../../src/wire/index.ts";
 import fc from "../property.ts";
+import { batchOf } from "./fixtures.ts";
 import { arbitraryMessage, store } from "./kit.ts";
 import { Counter, type Counters, type Nodes, scenario } from "./nodes.ts";
 

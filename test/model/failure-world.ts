@@ -18,11 +18,11 @@ import { defineMachine, runtimeOf } from "../../src/groups/machine/index.ts";
 import type { AppliedBatch } from "../../src/groups/replica/index.ts";
 import { ReplicaRunner } from "../../src/groups/replica-runner/replica-runner.ts";
 import { loadSnapshot } from "../../src/groups/snapshots/index.ts";
-import { batchOf, encodeCommand } from "../../src/groups/testing.ts";
 import { hash, type UniqueId } from "../../src/identity/index.ts";
 import { Durations } from "../../src/metrics/index.ts";
 import { ENTRY_NOOP, type Entry, type Index, type MemberId, type Term } from "../../src/raft/index.ts";
 import type { MemoryStorage } from "../../src/storage/index.ts";
+import { batchOf, encodeCommand } from "../groups/fixtures.ts";
 import { incarnation, memoryStore, peer, statusOf, store } from "../groups/kit.ts";
 
 export const NAMES = ["ada", "bob", "cyd"] as const;

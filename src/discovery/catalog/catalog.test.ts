@@ -1,9 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import {
+  departureOf,
+  entryOf,
+  identityOf,
+  idOf,
+  NETWORK,
+  signedAt,
+  signedOf,
+} from "../../../test/discovery/fixtures.ts";
 import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { departureOf, entryOf, identityOf, idOf, NETWORK, signedAt, signedOf } from "../testing.ts";
 import { Catalog, type MergeResult, type Now } from "./catalog.ts";
 import { signDeparture, signEntry } from "./entry.ts";
 import type { Departure, SignedEntry } from "./types.ts";

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { identityOf, NETWORK, signedAt, signedOf } from "../../../test/discovery/fixtures.ts";
 import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
@@ -16,7 +17,6 @@ import {
   encodeSuspicion,
   encodeWant,
 } from "../gossip/messages.ts";
-import { identityOf, NETWORK, signedAt, signedOf } from "../testing.ts";
 import { Catalog, type Now } from "./catalog.ts";
 import { answerDigest, type DigestRange, openDigest, splitRanges } from "./digest.ts";
 import { signDeparture } from "./entry.ts";

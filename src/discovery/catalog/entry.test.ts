@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { entryOf, identityOf, NETWORK, signedOf } from "../../../test/discovery/fixtures.ts";
 import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { hashBytes, UniqueId } from "../../identity/index.ts";
 import { ByteWriter, DecodeError } from "../../wire/index.ts";
-import { entryOf, identityOf, NETWORK, signedOf } from "../testing.ts";
 import {
   checkDeparture,
   decodeSignedEntry,

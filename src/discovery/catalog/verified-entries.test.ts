@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { departureOf, NETWORK, signedAt } from "../../../test/discovery/fixtures.ts";
 import { realEnv, VirtualWorld } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import { departureOf, NETWORK, signedAt } from "../testing.ts";
 import { VerifiedEntries, verifiedEntriesOf } from "./verified-entries.ts";
 
 test("nodes of a process keep one copy of a proven entry", () => {

@@ -1,10 +1,10 @@
 import { equal, ok } from "node:assert/strict";
 import { test } from "node:test";
+import { idOf } from "../../../test/discovery/fixtures.ts";
 import { Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";
 import { checkBootstrap } from "../options/options.ts";
-import { idOf } from "../testing.ts";
 import { BootstrapAddresses } from "./bootstrap-addresses.ts";
 
 const MINUTE_MS = 60_000;

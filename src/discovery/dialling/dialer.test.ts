@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { entryOf, idOf, range } from "../../../test/discovery/fixtures.ts";
 import { Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
-import { entryOf, idOf, range } from "../testing.ts";
 import { Dialer, type DialerInit } from "./dialer.ts";
 
 /** The dialler of peer 2,000 in a network with this many other peers. */

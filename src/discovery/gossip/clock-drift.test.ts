@@ -1,9 +1,9 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
+import { entryOf, idOf } from "../../../test/discovery/fixtures.ts";
 import { Problems, silentLogger, VirtualWorld } from "../../env/index.ts";
 import type { Link } from "../../wire/index.ts";
 import type { PeerEntry } from "../catalog/types.ts";
-import { entryOf, idOf } from "../testing.ts";
 import { ClockDrift } from "./clock-drift.ts";
 
 test("an entry that was refused for its clock does not end the problem; a new one signed at our time does", async () => {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { departureOf, identityOf, idOf, NETWORK, signedAt } from "../../../test/discovery/fixtures.ts";
 import { Catalog, type Now } from "../catalog/catalog.ts";
 import { LocalEntry } from "../catalog/local-entry.ts";
 import type { Departure, SignedEntry } from "../catalog/types.ts";
-import { departureOf, identityOf, idOf, NETWORK, signedAt } from "../testing.ts";
 import { newCounters } from "./counters.ts";
 import { Gossip } from "./gossip.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { departureOf, idOf } from "../../../test/discovery/fixtures.ts";
 import { LIMITS, Scope, VirtualWorld } from "../../env/index.ts";
 import { DecodeError, type Link } from "../../wire/index.ts";
-import { departureOf, idOf } from "../testing.ts";
 import type { NewsVerdict } from "./gossip.ts";
 import type { UnverifiedNews } from "./messages.ts";
 import { NewsQueue } from "./news-queue.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { entryOf, identityOf } from "../../../test/discovery/fixtures.ts";
 import { LIMITS, MosaikError } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
-import { entryOf, identityOf } from "../testing.ts";
 import { checkAdvertisement, checkAttributes, checkBootstrap, checkPeerRule, checkTags } from "./options.ts";
 import { fits, makePeer } from "./peer.ts";
 import { checkTicketSources, issueTickets } from "./tickets.ts";

@@ -1,11 +1,11 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
+import { idOf, range } from "../../../test/discovery/fixtures.ts";
 import { Problems, Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";
 import type { LinkTable, Neighbour } from "../gossip/link-table.ts";
 import { type DialBackResult, decodeDialBack, decodeDialBackResult, FEATURE, FRAME } from "../gossip/messages.ts";
-import { idOf, range } from "../testing.ts";
 import { DialBackServer } from "./dial-back-server.ts";
 import { Reachability } from "./reachability.ts";
 

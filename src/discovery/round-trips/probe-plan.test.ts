@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { idOf, range } from "../../../test/discovery/fixtures.ts";
 import { LIMITS, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { idOf, range } from "../testing.ts";
 import { isNewRoundTrip, ProbePlan } from "./probe-plan.ts";
 
 const newPlan = (seed = 1): ProbePlan => new ProbePlan(new VirtualWorld({ seed }).env("ada").random);

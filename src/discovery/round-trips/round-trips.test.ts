@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Bench, found, range, type TestNode } from "../../../test/discovery/fixtures.ts";
 import { underSeeds } from "../../../test/discovery/under-seeds.ts";
 import { LIMITS } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../../wire/index.ts";
-import { Bench, found, range, type TestNode } from "../testing.ts";
 import { encodePing, measureLink, PROBE_FRAME, PROBE_PROTOCOL } from "./probes.ts";
 import type { RoundTripReport } from "./round-trips.ts";
 

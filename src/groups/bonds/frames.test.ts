@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { batchOf, commandsOf } from "../../../test/groups/fixtures.ts";
 import {
   arbitraryCommands,
   arbitraryEntry,
@@ -23,7 +24,6 @@ import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { memberId } from "../entries/index.ts";
-import { batchOf, commandsOf } from "../testing.ts";
 import { type BondFrame, decodeFrame, decodeHello, encodeFrame, encodeHello, FRAME } from "./frames.ts";
 import { DISTANCE_MAX, LEFT_MAX, type MemberStatus } from "./status.ts";
 

@@ -1,9 +1,9 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { batchOf, commandsOf } from "../../../test/groups/fixtures.ts";
 import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
-import { batchOf, commandsOf } from "../testing.ts";
 import { encodeBatch, readBatch, writeBatch } from "./batches.ts";
 
 const arbitraryBatches = fc.array(fc.array(fc.uint8Array({ maxLength: 3_000, size: "max" }), { minLength: 1 }));

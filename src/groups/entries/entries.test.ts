@@ -1,5 +1,6 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { batchOf, commandsOf } from "../../../test/groups/fixtures.ts";
 import {
   arbitraryCommands,
   arbitraryIncarnation,
@@ -18,7 +19,6 @@ import {
 import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import { batchOf, commandsOf } from "../testing.ts";
 import {
   type CommandRun,
   decodeGenesis,

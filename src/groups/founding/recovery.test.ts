@@ -1,5 +1,6 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { batchOf, encodeCommand } from "../../../test/groups/fixtures.ts";
 import { incarnation, memoryStore, NO_ROLES, peer, statusOf, store } from "../../../test/groups/kit.ts";
 import type { PeerDirectory } from "../../discovery/index.ts";
 import { Scope, VirtualWorld } from "../../env/index.ts";
@@ -23,7 +24,6 @@ import {
 import { ChunkList, defineMachine, runtimeOf } from "../machine/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import { emptyReplica } from "../replica-runner/index.ts";
-import { batchOf, encodeCommand } from "../testing.ts";
 import { ExportReader, exportState, readImport } from "./export.ts";
 import type { Seen } from "./founding.ts";
 import { type NewIncarnation, type RecoverForce, Recovery } from "./recovery.ts";

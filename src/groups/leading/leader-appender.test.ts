@@ -1,5 +1,6 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { batchOf, encodeCommand } from "../../../test/groups/fixtures.ts";
 import { incarnation, peer, store } from "../../../test/groups/kit.ts";
 import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
@@ -21,7 +22,6 @@ import {
 import { memberId } from "../entries/member-id.ts";
 import { defineMachine, runtimeOf } from "../machine/index.ts";
 import { Replica } from "../replica/replica.ts";
-import { batchOf, encodeCommand } from "../testing.ts";
 import { GroupClock } from "./group-clock.ts";
 import { LeaderAppender } from "./leader-appender.ts";
 import { SessionExpiry } from "./session-expiry.ts";

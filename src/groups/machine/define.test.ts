@@ -1,10 +1,10 @@
 import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
 import { describe, test } from "node:test";
 import { z } from "zod";
+import { decodeCommand, encodeCommand } from "../../../test/groups/fixtures.ts";
 import { LIMITS, MosaikError } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import { DecodeError, messagePack } from "../../wire/index.ts";
-import { decodeCommand, encodeCommand } from "../testing.ts";
 import {
   type AnyMachine,
   type ApplyContext,

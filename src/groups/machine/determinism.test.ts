@@ -1,8 +1,8 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { describe, mock, test } from "node:test";
+import { decodeCommand, encodeCommand } from "../../../test/groups/fixtures.ts";
 import { UniqueId } from "../../identity/index.ts";
-import { decodeCommand, encodeCommand } from "../testing.ts";
 import { enterCommand, type GroupValues, leaveCommand, outsideCommand, whileCommandsRun } from "./determinism.ts";
 import { type ApplyContext, defineMachine, defineStateMachine, runtimeOf } from "./index.ts";
 

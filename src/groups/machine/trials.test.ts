@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, test } from "node:test";
+import { decodeCommand, encodeCommand } from "../../../test/groups/fixtures.ts";
 import { UniqueId } from "../../identity/index.ts";
-import { decodeCommand, encodeCommand } from "../testing.ts";
 import {
   type AnyMachine,
   type ApplyContext,

@@ -1,5 +1,6 @@
 import { deepEqual, equal, notDeepEqual, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { batchOf, encodeCommand } from "../../../test/groups/fixtures.ts";
 import { incarnation, peer, store } from "../../../test/groups/kit.ts";
 import fc from "../../../test/property.ts";
 import { hash, type UniqueId } from "../../identity/index.ts";
@@ -27,7 +28,6 @@ import {
   Rejection,
   runtimeOf,
 } from "../machine/index.ts";
-import { batchOf, encodeCommand } from "../testing.ts";
 import { FailedCommands } from "./failed-commands.ts";
 import { type AppliedBatch, type MachineFailure, Replica, type ReplicaEvents } from "./replica.ts";
 

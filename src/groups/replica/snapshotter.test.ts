@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { batchOf, encodeCommand } from "../../../test/groups/fixtures.ts";
 import { incarnation, memoryStore, peer, store } from "../../../test/groups/kit.ts";
 import { type Logger, mosaikError, Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import { Durations } from "../../metrics/index.ts";
@@ -17,7 +18,6 @@ import {
 } from "../entries/entries.ts";
 import { memberId } from "../entries/member-id.ts";
 import { defineMachine, defineStateMachine, type MachineRuntime, runtimeOf } from "../machine/index.ts";
-import { batchOf, encodeCommand } from "../testing.ts";
 import { Applier } from "./applier.ts";
 import { Replica } from "./replica.ts";
 import { SnapshotDecoder } from "./snapshot-format.ts";

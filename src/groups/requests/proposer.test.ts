@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { inspect } from "node:util";
+import { batchOf } from "../../../test/groups/fixtures.ts";
 import { peer } from "../../../test/groups/kit.ts";
 import fc from "../../../test/property.ts";
 import { LIMITS, type MosaikError, mosaikError } from "../../env/index.ts";
@@ -8,7 +9,6 @@ import type { NumberedBatch } from "../entries/batches.ts";
 import type { AppliedBatch } from "../replica/replica.ts";
 import { decodeReceipt } from "../sessions/receipts.ts";
 import { SessionTable } from "../sessions/session-table.ts";
-import { batchOf } from "../testing.ts";
 import { type LeaderConnection, Proposer } from "./proposer.ts";
 
 const KEY = "0a".repeat(16);

@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { batchOf } from "../../../test/groups/fixtures.ts";
 import { decodesOrRefuses, mutationsOf, peer } from "../../../test/groups/kit.ts";
 import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
@@ -16,7 +17,6 @@ import {
   encodeSessionEnd,
 } from "../entries/entries.ts";
 import { AppendedSessions } from "../leading/appended-sessions.ts";
-import { batchOf } from "../testing.ts";
 import { decodeSessions, encodeSessions } from "./session-codec.ts";
 import { SessionTable } from "./session-table.ts";
 

@@ -1,6 +1,15 @@
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
 import { SEEDS } from "../../../test/seeds.ts";
+import { connectionConformance } from "../../../test/transport/conformance.ts";
+import {
+  never,
+  newIdentity,
+  PROTOCOL,
+  Reader,
+  sequence,
+  type TransportBench,
+} from "../../../test/transport/conformance-kit.ts";
 import { type Env, LIMITS, type Random, VirtualWorld } from "../../env/index.ts";
 import { type Identity, UniqueId } from "../../identity/index.ts";
 import {
@@ -14,8 +23,6 @@ import {
   type LinkClose,
   type LinkOptions,
 } from "../../wire/index.ts";
-import { connectionConformance } from "../conformance.ts";
-import { never, newIdentity, PROTOCOL, Reader, sequence, type TransportBench } from "../conformance-kit.ts";
 import { MemoryNetwork } from "../memory/network.ts";
 import type { NetworkConditions } from "../memory/network-conditions.ts";
 import type { Address, Connection, PeerAddress, Protocol, Transport } from "../types.ts";

@@ -1,8 +1,7 @@
 import { strict as assert } from "node:assert";
 import { createHash } from "node:crypto";
 import { suite, test } from "node:test";
-import { type Env, type Random, realEnv, VirtualWorld } from "../../env/index.ts";
-import { transportConformance } from "../conformance.ts";
+import { transportConformance } from "../../../test/transport/conformance.ts";
 import {
   connect,
   never,
@@ -14,7 +13,8 @@ import {
   type TransportBench,
   TransportNode,
   Writer,
-} from "../conformance-kit.ts";
+} from "../../../test/transport/conformance-kit.ts";
+import { type Env, type Random, realEnv, VirtualWorld } from "../../env/index.ts";
 import { DialError, type DialFailure, type Transport } from "../types.ts";
 import { MemoryNetwork } from "./network.ts";
 import type { NetworkConditions } from "./network-conditions.ts";

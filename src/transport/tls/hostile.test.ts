@@ -9,10 +9,10 @@ import {
   createServer as createTlsServer,
   type TLSSocket,
 } from "node:tls";
+import { never, newIdentity, PROTOCOL } from "../../../test/transport/conformance-kit.ts";
 import { MosaikError, realEnv } from "../../env/index.ts";
 import type { Identity } from "../../identity/index.ts";
 import type { TransportLimits } from "../admission.ts";
-import { never, newIdentity, PROTOCOL } from "../conformance-kit.ts";
 import { type Address, type Connection, DialError, type DialFailure, type Transport } from "../types.ts";
 import { makeCredentials, peerIdOf, type TlsCredentials } from "./certificate.ts";
 import { tlsTransport } from "./transport.ts";

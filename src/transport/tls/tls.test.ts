@@ -1,7 +1,7 @@
 import { createServer, type Server } from "node:net";
+import { transportConformance } from "../../../test/transport/conformance.ts";
+import type { TransportBench } from "../../../test/transport/conformance-kit.ts";
 import { realEnv } from "../../env/index.ts";
-import { transportConformance } from "../conformance.ts";
-import type { TransportBench } from "../conformance-kit.ts";
 import type { Transport } from "../types.ts";
 import { tlsTransport } from "./transport.ts";
 

@@ -7,7 +7,7 @@ import * as entries from "../../../src/groups/entries/entries.ts";
 import { ChunkList } from "../../../src/groups/machine/plain/plain-chunks.ts";
 import * as format from "../../../src/groups/replica/snapshot-format.ts";
 import * as sessions from "../../../src/groups/sessions/index.ts";
-import { commandsOf } from "../../../src/groups/testing.ts";
+import { commandsOf } from "../../groups/fixtures.ts";
 import { ENTRIES, FRAMES, HELLO, SNAPSHOT, snapshotOf } from "./samples.ts";
 
 /** Hex digits, as 0.1.0 wrote them (`record.ts`). */

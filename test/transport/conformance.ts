@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import { suite, test } from "node:test";
-import { MosaikError } from "../env/index.ts";
+import { MosaikError } from "../../src/env/index.ts";
+import { DialError, type DialFailure } from "../../src/transport/types.ts";
 import {
   connect,
   never,
@@ -15,7 +16,6 @@ import {
   TransportNode,
   Writer,
 } from "./conformance-kit.ts";
-import { DialError, type DialFailure } from "./types.ts";
 
 const MiB = 1024 * 1024;
 const CONTEXT = Uint8Array.of(1, 2, 3);

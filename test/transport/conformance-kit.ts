@@ -1,8 +1,8 @@
 import { strict as assert } from "node:assert";
-import type { Env } from "../env/index.ts";
-import { Identity } from "../identity/index.ts";
-import type { ByteStreamHandlers } from "../wire/index.ts";
-import type { Address, Connection, Protocol, Transport } from "./types.ts";
+import type { Env } from "../../src/env/index.ts";
+import { Identity } from "../../src/identity/index.ts";
+import type { Address, Connection, Protocol, Transport } from "../../src/transport/types.ts";
+import type { ByteStreamHandlers } from "../../src/wire/index.ts";
 
 /** The world of one test. The test file of each transport provides it. */
 export interface TransportBench {

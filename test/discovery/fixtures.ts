@@ -1,12 +1,12 @@
-import { type Env, LIMITS, type Logger, silentLogger, VirtualWorld } from "../env/index.ts";
-import { Identity, type PeerId, UniqueId } from "../identity/index.ts";
-import { createEndpoint, type Endpoint, MemoryNetwork, type PeerAddress } from "../transport/index.ts";
-import { CLOSE, type Link } from "../wire/index.ts";
-import { signDeparture, signEntry } from "./catalog/entry.ts";
-import type { Departure, PeerEntry, SignedEntry } from "./catalog/types.ts";
-import { createDiscovery, type DiscoveryService } from "./create-discovery.ts";
-import { DISCOVERY_PROTOCOL, encodeDiscoveryHello, encodeNews, FRAME } from "./gossip/messages.ts";
-import type { DiscoverySettings } from "./settings.ts";
+import { signDeparture, signEntry } from "../../src/discovery/catalog/entry.ts";
+import type { Departure, PeerEntry, SignedEntry } from "../../src/discovery/catalog/types.ts";
+import { createDiscovery, type DiscoveryService } from "../../src/discovery/create-discovery.ts";
+import { DISCOVERY_PROTOCOL, encodeDiscoveryHello, encodeNews, FRAME } from "../../src/discovery/gossip/messages.ts";
+import type { DiscoverySettings } from "../../src/discovery/settings.ts";
+import { type Env, LIMITS, type Logger, silentLogger, VirtualWorld } from "../../src/env/index.ts";
+import { Identity, type PeerId, UniqueId } from "../../src/identity/index.ts";
+import { createEndpoint, type Endpoint, MemoryNetwork, type PeerAddress } from "../../src/transport/index.ts";
+import { CLOSE, type Link } from "../../src/wire/index.ts";
 
 /** The network of all tests of discovery. Their peers have numbers, from which their keys are made. */
 export const NETWORK = UniqueId.from("discovery tests");

@@ -1,7 +1,8 @@
 // What tests of this folder share. No part of the product.
-import { ByteReader, ByteWriter } from "../wire/index.ts";
-import { type CommandBatch, encodeBatch, readCommands } from "./entries/index.ts";
-import type { DecodedCommand, MachineRuntime } from "./machine/index.ts";
+
+import { type CommandBatch, encodeBatch, readCommands } from "../../src/groups/entries/index.ts";
+import type { DecodedCommand, MachineRuntime } from "../../src/groups/machine/index.ts";
+import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
 
 export function batchOf(commands: readonly Uint8Array[]): CommandBatch {
   return encodeBatch(commands, (writer, command) => writer.fixed(command)) as CommandBatch;
