@@ -62,7 +62,12 @@ function handWritten(path) {
 function readPublicTypes() {
   const { config } = ts.readConfigFile(join(ROOT, "tsconfig.json"), ts.sys.readFile);
   const { options } = ts.parseJsonConfigFileContent(config, ts.sys, ROOT);
-  const extra = ["src/env/errors.ts", "src/metrics/names.ts", "src/metrics/released-names.ts", "src/groups/types.ts"];
+  const extra = [
+    "src/env/errors.ts",
+    "src/metrics/names.ts",
+    "src/metrics/released-names.ts",
+    "src/groups/api/types.ts",
+  ];
   const program = ts.createProgram(
     [...Object.values(ENTRIES), ...extra].map((path) => join(ROOT, path)),
     options,
@@ -82,7 +87,7 @@ function readPublicTypes() {
 
 function optionsOf({ checker, exportsOf }) {
   const all = new Map(
-    [...Object.values(ENTRIES), "src/groups/types.ts"].flatMap(exportsOf).map((item) => [item.name, item.symbol]),
+    [...Object.values(ENTRIES), "src/groups/api/types.ts"].flatMap(exportsOf).map((item) => [item.name, item.symbol]),
   );
   return Object.entries(OPTIONS).flatMap(([heading, names]) => [
     `## ${heading}`,

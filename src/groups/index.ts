@@ -20,34 +20,6 @@
  * `failed-commands`, `comparison`; `leading`, `replica-runner`; `node`; `founding`. `docs/internals/groups.md` has states, frames and invariants.
  */
 export type { GroupRule } from "./access/index.ts";
-export { GROUP_PROTOCOL } from "./bonds/index.ts";
-export { checkTimeout } from "./client-calls.ts";
-export type { GroupMonitor, LeaderChoice, LogStart, MonitorSource } from "./driver/index.ts";
-export {
-  ENTRY_COMMANDS,
-  ENTRY_GENESIS,
-  ENTRY_OPEN,
-  ENTRY_SESSION,
-  encodeGenesis,
-  peerOf,
-  startOf,
-  timeOf,
-  votersOf,
-} from "./entries/index.ts";
-export { checkExport } from "./founding/index.ts";
-export { groupIdOf } from "./group-id.ts";
-export {
-  type GroupCode,
-  GroupRegistry,
-  type GroupsContext,
-  type JoinedMember,
-  THIS_CODE,
-} from "./groups.ts";
-export { KnownVoters } from "./known-voters.ts";
-export * from "./machine/index.ts";
-export { FailedCommands, Replica } from "./replica/index.ts";
-export { recordedIn } from "./replica-runner/index.ts";
-export { type NoLeaderReason, noLeaderBeforeDeadline, writeRefused } from "./requests/index.ts";
 export type {
   Consistency,
   Deadline,
@@ -64,6 +36,35 @@ export type {
   ReplicaWhen,
   Reset,
   RoleOptions,
-} from "./types.ts";
-export { allowUnhandledIn, mayStayUnhandledIn } from "./unhandled-errors.ts";
-export type { WaitingBackup, WaitingBackups } from "./waiting-backups.ts";
+} from "./api/index.ts";
+export {
+  allowUnhandledIn,
+  checkTimeout,
+  type GroupCode,
+  GroupRegistry,
+  type GroupsContext,
+  groupIdOf,
+  type JoinedMember,
+  mayStayUnhandledIn,
+  THIS_CODE,
+} from "./api/index.ts";
+export { GROUP_PROTOCOL } from "./bonds/index.ts";
+export type { WaitingBackup, WaitingBackups } from "./context/index.ts";
+export { KnownVoters } from "./context/index.ts";
+export type { GroupMonitor, LeaderChoice, LogStart, MonitorSource } from "./driver/index.ts";
+export {
+  ENTRY_COMMANDS,
+  ENTRY_GENESIS,
+  ENTRY_OPEN,
+  ENTRY_SESSION,
+  encodeGenesis,
+  peerOf,
+  startOf,
+  timeOf,
+  votersOf,
+} from "./entries/index.ts";
+export { checkExport } from "./founding/index.ts";
+export * from "./machine/index.ts";
+export { FailedCommands, Replica } from "./replica/index.ts";
+export { recordedIn } from "./replica-runner/index.ts";
+export { type NoLeaderReason, noLeaderBeforeDeadline, writeRefused } from "./requests/index.ts";

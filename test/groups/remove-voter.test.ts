@@ -1,5 +1,5 @@
 import { deepEqual, equal } from "node:assert/strict";
-import { THIS_CODE } from "../../src/groups/groups.ts";
+import { THIS_CODE } from "../../src/groups/api/groups.ts";
 import { MosaikError } from "../../src/index.ts";
 import { type Counters, scenario } from "./nodes.ts";
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { THIS_CODE } from "../../src/groups/api/groups.ts";
 import { LOG_FORMAT, RELEASED_FORMAT } from "../../src/groups/entries/index.ts";
-import { THIS_CODE } from "../../src/groups/groups.ts";
 import {
   type AnyMachine,
   defineMachine,

@@ -1,7 +1,7 @@
 import { type Env, Scope, silentLogger, type VirtualWorld } from "../../src/env/index.ts";
 import { decodeFrame, encodeFrame } from "../../src/groups/bonds/frames.ts";
 import type { Bond, BondFrame } from "../../src/groups/bonds/index.ts";
-import type { MemberContext } from "../../src/groups/context.ts";
+import type { MemberContext } from "../../src/groups/context/context.ts";
 import type { RaftDriver } from "../../src/groups/driver/raft-driver.ts";
 import {
   ENTRY_COMMANDS,

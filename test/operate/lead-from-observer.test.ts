@@ -5,7 +5,7 @@ import { ConditionWaits, Scope, VirtualWorld } from "../../src/env/index.ts";
 import type { Bond, Bonds } from "../../src/groups/bonds/index.ts";
 import { memberId } from "../../src/groups/entries/index.ts";
 import type { JoinedMember, KnownVoters } from "../../src/groups/index.ts";
-import { LeaveProtocol } from "../../src/groups/leave-protocol.ts";
+import { LeaveProtocol } from "../../src/groups/leaving/leave-protocol.ts";
 import type { RaftNode } from "../../src/groups/node/index.ts";
 import type { PeerId } from "../../src/identity/index.ts";
 import { lead } from "../../src/operate/lead.ts";

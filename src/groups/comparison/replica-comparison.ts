@@ -2,7 +2,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { ENTRY_NOOP, type Entry, type Index } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { type Bond, type ComparisonFrame, DIGESTS_MAX, MAJORITY_MAX } from "../bonds/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import type { Draft, RaftDriver } from "../driver/index.ts";
 import { isPeriodOver, TICK_MS } from "../driver/index.ts";
 import { COMPARISON, isComparison, peerOf } from "../entries/index.ts";

@@ -1,5 +1,5 @@
 import type { Entry, Raft } from "../../raft/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import { type CommandPlace, decodeRun, doubtsIn, ENTRY_COMMANDS, readCommands } from "../entries/index.ts";
 
 const KEPT_MAX = 256;

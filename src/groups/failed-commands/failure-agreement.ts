@@ -2,7 +2,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { ENTRY_NOOP, type Entry, type Index, type Term } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { type Bond, type OutcomeFrame, THROWN_MAX, type ThrownCommand } from "../bonds/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import type { Draft, RaftDriver } from "../driver/index.ts";
 import { TICK_MS } from "../driver/index.ts";
 import {

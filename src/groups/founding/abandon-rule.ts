@@ -1,7 +1,7 @@
 import type { PeerDirectory } from "../../discovery/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import { memberId, peerOf } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import {

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { assert, LIMITS, MosaikError, mosaikError, orAborted, type SnapshotRefusal } from "../../env/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import { appliedIn, ENTRY_COMMANDS, memberId } from "../entries/index.ts";
 import type { ChunkCollector } from "../machine/index.ts";
 import type { RaftNode } from "../node/index.ts";

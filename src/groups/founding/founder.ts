@@ -6,12 +6,11 @@ import type { IncarnationId, Storage, StorageWrite } from "../../storage/index.t
 import { DecodeError } from "../../wire/index.ts";
 import { notAllowed } from "../access/index.ts";
 import { type Bond, LEFT_MAX, type MemberStatus } from "../bonds/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext, WaitingBackups } from "../context/index.ts";
 import { decodeGenesis, ENTRY_GENESIS, encodeGenesis, memberId, peerOf } from "../entries/index.ts";
 import { RaftNode } from "../node/index.ts";
 import type { Replica } from "../replica/index.ts";
 import { loadStore, loadStoreOrClose, type StoreContent } from "../snapshots/index.ts";
-import type { WaitingBackups } from "../waiting-backups.ts";
 import { AbandonRule } from "./abandon-rule.ts";
 import { isImported, readImport, snapshotRefused, writeImport } from "./export.ts";
 import {

@@ -3,7 +3,7 @@ import type { Timer } from "../../env/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { Bond, BondFrame } from "../bonds/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import { RELEASED_FORMAT, startOf } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import { openOnes, type Seen } from "./founding.ts";

@@ -2,7 +2,7 @@ import { equal, rejects } from "node:assert/strict";
 import { it } from "node:test";
 import { incarnation, memoryStore, peer } from "../../../test/groups/kit.ts";
 import { Scope, VirtualWorld } from "../../env/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/context.ts";
 import { Pause } from "../replica-runner/index.ts";
 import { writeNewIncarnation } from "./new-incarnation.ts";
 

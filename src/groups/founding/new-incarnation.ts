@@ -2,7 +2,7 @@ import { hashBytes } from "../../identity/index.ts";
 import type { LogPosition, Term } from "../../raft/index.ts";
 import type { IncarnationId, Storage, StoreOwner } from "../../storage/index.ts";
 import { GROUP_FEATURE } from "../bonds/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import { encodeConfiguration, encodeIncarnation, memberId, START_MAX } from "../entries/index.ts";
 import { Chunker, type Replica, type ReplicaState } from "../replica/index.ts";
 import type { Pause } from "../replica-runner/index.ts";

@@ -7,7 +7,7 @@ import { Scope, VirtualWorld } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Entry, LogPosition } from "../../raft/index.ts";
 import type { MemoryStorage } from "../../storage/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/context.ts";
 import {
   ENTRY_COMMANDS,
   ENTRY_GENESIS,

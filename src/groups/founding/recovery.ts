@@ -4,7 +4,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Index, LogPosition } from "../../raft/index.ts";
 import type { IncarnationId, Successor } from "../../storage/index.ts";
 import { notAllowed } from "../access/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import { type CommandPlace, memberId } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import type { FormerIncarnation } from "../replica/index.ts";

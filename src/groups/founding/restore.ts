@@ -1,9 +1,8 @@
 import { isError, MosaikError } from "../../env/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext, WaitingBackup, WaitingBackups } from "../context/index.ts";
 import { startOf } from "../entries/index.ts";
 import type { Replica } from "../replica/index.ts";
-import type { WaitingBackup, WaitingBackups } from "../waiting-backups.ts";
 import { readFacts, readImport } from "./export.ts";
 import { isRestoredFrom } from "./new-incarnation.ts";
 

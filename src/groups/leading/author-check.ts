@@ -2,7 +2,7 @@ import type { Standing } from "../../discovery/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { BondFrame } from "../bonds/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import { type NumberedBatch, peerOf, readCommands } from "../entries/index.ts";
 import type { LeaderDuties } from "./leader-duties.ts";
 

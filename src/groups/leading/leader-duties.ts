@@ -4,7 +4,7 @@ import { UniqueId } from "../../identity/index.ts";
 import type { Index, MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { Bond } from "../bonds/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import type { Draft, RaftDriver } from "../driver/index.ts";
 import { ticks } from "../driver/index.ts";
 import { type NumberedBatch, peerOf, type Support } from "../entries/index.ts";

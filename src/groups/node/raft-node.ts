@@ -12,7 +12,7 @@ import {
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { Bond, BondFrame } from "../bonds/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import type { MonitorSource } from "../driver/index.ts";
 import { type Draft, RaftDriver, sendRaft, ticks } from "../driver/index.ts";
 import {

@@ -1,6 +1,6 @@
 import type { Entry, Index, LogPosition, Raft } from "../../raft/index.ts";
 import type { Storage } from "../../storage/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import { appliedIn, type CommandPlace, doubtsIn, failuresIn } from "../entries/index.ts";
 import { whileCommandsRun } from "../machine/index.ts";
 import {

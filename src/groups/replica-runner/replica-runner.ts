@@ -4,7 +4,7 @@ import type { Entry, Index, SnapshotMark } from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import type { Bond, BondFrame } from "../bonds/index.ts";
 import { ReplicaComparison } from "../comparison/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import type { Draft, RaftDriver } from "../driver/index.ts";
 import { appliedIn, type CommandPlace } from "../entries/index.ts";
 import { CommandsInDoubt, FailureAgreement, FailureLog, HeldResults } from "../failed-commands/index.ts";

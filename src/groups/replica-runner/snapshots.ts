@@ -2,7 +2,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import type { Bond, SnapshotFrame } from "../bonds/index.ts";
-import type { MemberContext } from "../context.ts";
+import type { MemberContext } from "../context/index.ts";
 import type { RaftDriver } from "../driver/index.ts";
 import { type Replica, Snapshotter } from "../replica/index.ts";
 import { SnapshotFetcher, SnapshotServer } from "../snapshots/index.ts";

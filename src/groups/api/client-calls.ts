@@ -1,0 +1,375 @@
+import {
+  allowUnhandled,
+  badOption,
+  type Env,
+  LIMITS,
+  MosaikError,
+  mosaikError,
+  type Options,
+  parseNumber,
+  type Receipt,
+  whenAborted,
+  withAnySignal,
+} from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import { type EncodedBatch, encodeBatch, valueFormOf } from "../entries/index.ts";
+import { copyOf, type MachineRuntime, type Positioned } from "../machine/index.ts";
+import type { GroupMember } from "../member/index.ts";
+import type { RaftNode } from "../node/index.ts";
+import type { AppliedBatch } from "../replica/index.ts";
+import {
+  type MayStayUnhandled,
+  outcomeForgotten,
+  outcomeUnknown,
+  overloaded,
+  PendingCall,
+  type ResultOf,
+  rejectedWithoutReason,
+  resultsOf,
+  StrongRead,
+  type Submission,
+  writeRefused,
+} from "../requests/index.ts";
+import { type BatchOutcome, decodeReceipt, type ReceiptParts } from "../sessions/index.ts";
+import type { Consistency, Deadline } from "./types.ts";
+
+/** Turns the calls of a program into commands and reads of the group, and their outcomes into results and errors. */
+export class ClientCalls {
+  readonly #env: Env;
+  readonly #member: GroupMember;
+  readonly #runtime: MachineRuntime;
+  readonly #timeoutMs: number;
+  readonly #selfId: PeerId;
+  readonly #assertOpen: () => void;
+  readonly #mayStayUnhandled: MayStayUnhandled;
+
+  /** @param options - `assertOpen` throws if the handle is closed. `mayStayUnhandled` is true for errors that a program may ignore */
+  constructor(options: {
+    env: Env;
+    member: GroupMember;
+    runtime: MachineRuntime;
+    timeoutMs: number;
+    selfId: PeerId;
+    assertOpen: () => void;
+    mayStayUnhandled: MayStayUnhandled;
+  }) {
+    this.#env = options.env;
+    this.#selfId = options.selfId;
+    this.#member = options.member;
+    this.#runtime = options.runtime;
+    this.#timeoutMs = options.timeoutMs;
+    this.#assertOpen = options.assertOpen;
+    this.#mayStayUnhandled = options.mayStayUnhandled;
+  }
+
+  /**
+   * Sends commands to the group as one batch. Resolves once this member has applied them. The whole path: see `index.ts`.
+   *
+   * @param toResult - makes the result from their outcomes
+   */
+  submit<R>(values: readonly unknown[], options: Deadline, toResult: ResultOf<R>): Promise<Positioned<R>> {
+    const { signal } = options;
+    try {
+      signal?.throwIfAborted();
+      this.#assertAlive();
+      const { proposer, position } = this.#member;
+      if (values.length === 0) return Promise.resolve({ position, result: toResult(NO_BATCH, values) });
+      // This comes before the encoding, so that refused calls cost little during an overload.
+      if (!proposer.hasRoomFor(values, 0)) throw overloaded(values);
+      const permission = this.#member.roles.bits === 0 ? undefined : this.#permissionOf(values);
+      const batch = this.#encode(values);
+      // Form 2 has values that older members cannot read. `support` tells whether all members can apply the commands.
+      const agreement = batch.form === 1 ? this.#supportOf(values) : this.#supportOfForm2(values);
+      const support = permission === undefined ? agreement : both(permission, agreement);
+      const beginUs = this.#env.clock.monotonicUs();
+      const deadlineUs = beginUs + this.#timeoutOf(options.timeoutMs) * 1_000;
+      const parts = { batch, values, beginUs, deadlineUs, support, figures: this.#member.figures };
+      const call = new PendingCall(parts, toResult, this.#mayStayUnhandled, signal);
+      const operation = proposer.enqueue(call);
+      if (signal !== undefined) call.listen((cause) => proposer.abandon(operation, cause));
+      this.#member.sendSoon();
+      return call.promise;
+    } catch (cause) {
+      this.#member.figures.onFailed(cause);
+      return allowUnhandled(Promise.reject(cause), signal, this.#mayStayUnhandled);
+    }
+  }
+
+  query(query: unknown, options: Deadline & Options<{ consistency: Consistency }>): Promise<Positioned<unknown>> {
+    const { consistency = "strong", signal } = options;
+    try {
+      signal?.throwIfAborted();
+      const endUs = this.#deadlineUs(options);
+      this.#assertAlive();
+      this.#runtime.checkQuery?.(query);
+      if (consistency === "strong") return this.#confirmed(query, endUs, signal);
+      const isThere = consistency === "weak" ? undefined : this.#reached(consistency.atLeast, options);
+      return allowUnhandled(
+        this.#answer(query, consistency === "weak", endUs, signal, isThere),
+        signal,
+        this.#mayStayUnhandled,
+      );
+    } catch (cause) {
+      return allowUnhandled(Promise.reject(cause), signal, this.#mayStayUnhandled);
+    }
+  }
+
+  /** Answers a query from the state. @param isThere - the answer waits for this first */
+  async #answer(
+    query: unknown,
+    isWeak: boolean,
+    endUs: number,
+    signal: AbortSignal | undefined,
+    isThere?: Promise<void>,
+  ): Promise<Positioned<unknown>> {
+    if (isThere !== undefined) await isThere;
+    for (;;) {
+      while (this.#member.raftNode?.isSound === false) await this.#sound(this.#left(endUs, signal));
+      const raftNode = this.#raftNodeToAsk();
+      const answer = answerOf(raftNode, query);
+      if (raftNode.isFinal(answer.position, isWeak)) return answer;
+      if (await this.#becameFinal(raftNode, isWeak, this.#left(endUs, signal))) return answer;
+    }
+  }
+
+  #raftNodeToAsk(): RaftNode {
+    this.#assertAlive();
+    const { raftNode } = this.#member;
+    if (raftNode === undefined) throw this.#offline(`this member has no state yet: ${this.#member.offline.reason}`);
+    return raftNode;
+  }
+
+  /** Waits for the final outcome of a command. Undefined means that it was not applied and never will be. */
+  async outcomeOf(receipt: Receipt, options: Deadline): Promise<Positioned<unknown> | undefined> {
+    const parts = decodeReceipt(receipt);
+    options.signal?.throwIfAborted();
+    this.#assertAlive();
+    const fate = await this.#until(
+      () => this.#fateOf(receipt, parts),
+      options,
+      () => outcomeUnknown(receipt, []),
+    );
+    if ("outcomes" in fate) {
+      // The program gets a copy, since it may ask again.
+      const results = copyOf(resultsOf(fate, []));
+      return { position: fate.position, result: parts.count === 1 ? results[0] : results };
+    }
+    if (fate.type === "never") return undefined;
+    if (fate.type === "forgotten") throw outcomeUnknown(receipt, []);
+    if (fate.position === undefined) throw outcomeForgotten(receipt, [], this.#member.position);
+    if (fate.isRejected) throw rejectedWithoutReason(fate.position, parts.count);
+    return { position: fate.position, result: undefined };
+  }
+
+  /** The outcome of a command. Undefined while it is not final. */
+  #fateOf(receipt: Receipt, { key, session, number }: ReceiptParts): AppliedBatch | Final | undefined {
+    const { proposer, raftNode } = this.#member;
+    const own = proposer.outcomeOf(receipt);
+    if (own !== undefined || raftNode === undefined || raftNode.replica.index < session) return own;
+    const fate = raftNode.replica.sessions.outcomeOf(session, key, number);
+    if (fate.type === "applied" && !(raftNode.isSound && raftNode.isFinal(fate.position ?? 0))) return undefined;
+    if (fate.type !== "pending") return fate;
+    // The session belongs to a former process of this node. It ends once this process opens one.
+    const isOurs = raftNode.replica.sessions.ownerOf(session) === this.#selfId;
+    if (isOurs && proposer.session !== session) proposer.wantSession();
+    return undefined;
+  }
+
+  /**
+   * Tells later whether this node may write, while its own rule has not decided. Undefined if it may.
+   *
+   * @throws `not-allowed`
+   */
+  #permissionOf(values: readonly unknown[]): Submission["support"] {
+    const { roles, raftNode } = this.#member;
+    const now = roles.standingOf("write", this.#selfId);
+    if (now.type === "admitted") return undefined;
+    if (raftNode?.role === "voter" && roles.isUpkeep !== undefined && values.every(roles.isUpkeep)) return undefined;
+    if (now.type === "refused") throw writeRefused(values, now.reason);
+    return (isLate) => {
+      const standing = roles.standingOf("write", this.#selfId);
+      if (standing.type === "admitted") return "agreed";
+      if (standing.type === "refused") return writeRefused(values, standing.reason);
+      const text = `\`require\` had not judged this node before the deadline, so the command was not sent: ${standing.reason}`;
+      return isLate ? this.#offline(text, values) : "waiting";
+    };
+  }
+
+  /** Tells later whether these commands may be sent. Undefined, as nearly always, if the group has agreed on all of them. */
+  #supportOf(values: readonly unknown[]): Submission["support"] {
+    const { compatibility } = this.#member;
+    if (compatibility.isComplete || compatibility.own.commands.length === 0) return undefined;
+    const { agreedNames } = compatibility;
+    if (values.every((value) => isNamedBy(agreedNames, value))) return undefined;
+    const names = [...new Set(values.map((value) => this.#runtime.commandName(value)))];
+    return (isLate) => compatibility.supportOf(names, isLate);
+  }
+
+  /** As `#supportOf`, for values that 0.1.0 members cannot read. They need a newer log format, on which the group has to agree. */
+  #supportOfForm2(values: readonly unknown[]): Submission["support"] {
+    const { compatibility } = this.#member;
+    const support = this.#supportOf(values);
+    return (isLate) => {
+      const form = compatibility.agreedForm;
+      if (form === undefined) return "waiting";
+      return form === 1 ? this.#refusalOf(values) : (support?.(isLate) ?? "agreed");
+    };
+  }
+
+  /** The error that names the value which needs form 2. */
+  #refusalOf(values: readonly unknown[]): MosaikError {
+    try {
+      encodeBatch(values, this.#runtime.writeCommand, 1);
+    } catch (cause) {
+      if (MosaikError.is(cause)) return cause;
+    }
+    // The program has changed the values since.
+    return mosaikError("not-encodable", "a command holds a value that not all members can read yet", {
+      outcome: "not-applied",
+      hidden: { rejected: values },
+    });
+  }
+
+  #encode(values: readonly unknown[]): EncodedBatch {
+    if (values.length > LIMITS.batchCommandsMax) {
+      throw tooLarge(`a batch has at most ${LIMITS.batchCommandsMax} commands`, values);
+    }
+    const { compatibility } = this.#member;
+    const formMax = compatibility.agreedForm ?? valueFormOf(compatibility.own);
+    const batch = encodeBatch(values, this.#runtime.writeCommand, formMax);
+    if (batch === undefined) throw tooLarge(`a batch has at most ${LIMITS.batchBytesMax} bytes`, values);
+    return batch;
+  }
+
+  #confirmed(query: unknown, endUs: number, signal: AbortSignal | undefined): Promise<Positioned<unknown>> {
+    const answer = (): Positioned<unknown> | Promise<Positioned<unknown>> => {
+      const raftNode = this.#raftNodeToAsk();
+      if (raftNode.isSound) {
+        const now = answerOf(raftNode, query);
+        if (raftNode.isFinal(now.position)) return now;
+      }
+      return this.#answer(query, false, endUs, signal);
+    };
+    const { reads } = this.#member;
+    const read = new StrongRead(answer, endUs, this.#mayStayUnhandled, signal);
+    reads.add(read);
+    if (signal !== undefined) {
+      read.endListening = whenAborted(signal, (reason) => {
+        if (reads.remove(read)) read.fail(reason);
+      });
+    }
+    this.#member.sendSoon();
+    return read.promise;
+  }
+
+  async #reached(position: number, options: Deadline): Promise<void> {
+    if (!Number.isSafeInteger(position) || position < 0) throw badOption("consistency", "needs a position from 0 on");
+    if (this.#member.position >= position) return;
+    const isThere = (): true | undefined => (this.#member.position >= position ? true : undefined);
+    await this.#until(isThere, options, () =>
+      this.#offline(`position ${position} was not reached before the deadline`),
+    );
+  }
+
+  /** Waits until the state can answer queries, as after a rebuild. */
+  #sound(options: Deadline): Promise<true> {
+    return this.#agreed(() => this.#member.raftNode?.isSound !== false, options);
+  }
+
+  /**
+   * Holds an answer back until all commands before it are final. A new answer would not help, since a client may repeat a failing command without end.
+   *
+   * @returns false if the state was replaced, so that the answer does not count
+   */
+  async #becameFinal(raftNode: RaftNode, isWeak: boolean, options: Deadline): Promise<boolean> {
+    const { replica } = raftNode;
+    const { position, restoredIndex } = replica;
+    const isSame = (): boolean => this.#member.raftNode === raftNode && replica.restoredIndex === restoredIndex;
+    await this.#agreed(() => !isSame() || raftNode.isFinal(position, isWeak), options);
+    return isSame();
+  }
+
+  #agreed(isAgreed: () => boolean, options: Deadline): Promise<true> {
+    return this.#until(
+      () => isAgreed() || undefined,
+      options,
+      () => this.#offline("this member was bringing its state in line with the others until the deadline"),
+    );
+  }
+
+  async #until<T>(probe: () => T | undefined, { signal, timeoutMs }: Deadline, late: () => MosaikError): Promise<T> {
+    const deadline = new AbortController();
+    const timer = this.#env.after(this.#timeoutOf(timeoutMs), () => deadline.abort(late()));
+    try {
+      return await withAnySignal([signal, deadline.signal], (either) => this.#member.conditions.until(probe, either));
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  #deadlineUs({ timeoutMs }: Deadline): number {
+    return this.#env.clock.monotonicUs() + this.#timeoutOf(timeoutMs) * 1_000;
+  }
+
+  #left(endUs: number, signal: AbortSignal | undefined): Deadline {
+    return { signal, timeoutMs: Math.max(1, endUs - this.#env.clock.monotonicUs()) / 1_000 };
+  }
+
+  #timeoutOf(timeoutMs: number | undefined): number {
+    return timeoutMs === undefined ? this.#timeoutMs : checkTimeout(timeoutMs);
+  }
+
+  #assertAlive(): void {
+    this.#assertOpen();
+    if (this.#member.failure !== undefined) throw this.#member.failure;
+    if (this.#member.isClosed) throw mosaikError("closed", "the group is closed", { outcome: "not-applied" });
+  }
+
+  #offline(message: string, rejected: readonly unknown[] = []): MosaikError {
+    return mosaikError("group-offline", message, {
+      outcome: "not-applied",
+      details: { state: this.#member.state },
+      hidden: { rejected },
+    });
+  }
+}
+
+/** Commands may be sent once both checks agree. */
+function both(first: NonNullable<Submission["support"]>, second: Submission["support"]): Submission["support"] {
+  return (isLate) => {
+    const answer = first(isLate);
+    return answer === "agreed" ? (second?.(isLate) ?? "agreed") : answer;
+  };
+}
+
+/** Stands for the outcomes of a call without commands. */
+const NO_BATCH: AppliedBatch = { session: 0, number: 0, position: 0, lastName: "", outcomes: [] };
+
+function answerOf({ replica }: RaftNode, query: unknown): Positioned<unknown> {
+  return { position: replica.position, result: copyOf(replica.query(query)) };
+}
+
+/** True if the command can only have one of these names. This avoids its schema, which would take longer than all other steps. */
+function isNamedBy(names: ReadonlySet<string>, value: unknown): boolean {
+  if (typeof value === "string") return names.has(value);
+  if (typeof value !== "object" || value === null) return false;
+  for (const name of Object.keys(value)) if (!names.has(name)) return false;
+  return true;
+}
+
+type Final = Exclude<BatchOutcome, { readonly type: "pending" }>;
+
+/** @throws `bad-option` */
+export function checkTimeout(given: unknown): number {
+  const timeoutMs = parseNumber(given);
+  if (typeof timeoutMs === "number" && timeoutMs > 0) return timeoutMs;
+  throw badOption("timeoutMs", "must be a number of milliseconds above 0; `Infinity` is no deadline");
+}
+
+function tooLarge(message: string, values: readonly unknown[]): MosaikError {
+  return mosaikError("too-large", message, {
+    outcome: "not-applied",
+    details: { bytesMax: LIMITS.batchBytesMax },
+    hidden: { rejected: values },
+  });
+}

@@ -1,0 +1,403 @@
+import type { Credentials, Standing } from "../../discovery/index.ts";
+import {
+  badOption,
+  kindOf,
+  LIMITS,
+  MosaikError,
+  mosaikError,
+  type Options,
+  type Problems,
+  SharedTimers,
+} from "../../env/index.ts";
+import { type PeerId, type Secret, secretsOf, type UniqueId } from "../../identity/index.ts";
+import { memoryStorageFactory, type StorageFactory } from "../../storage/index.ts";
+import type { ProtocolHandler } from "../../transport/index.ts";
+import { CLOSE, type Hello, type Link } from "../../wire/index.ts";
+import { assertSameRule, checkGroupRule } from "../access/index.ts";
+import { decodeHello, GROUP_FEATURE, GROUP_PROTOCOL, type LinkDecision, SharedLinks } from "../bonds/index.ts";
+import type { MemberOptions } from "../context/index.ts";
+import { KnownVoters } from "../context/index.ts";
+import { LOG_FORMAT } from "../entries/index.ts";
+import { type AnyMachine, type MachineRuntime, type NoMachine, noMachine, runtimeOf } from "../machine/index.ts";
+import { GroupMember, inspectMember, type JoinOptions } from "../member/index.ts";
+import { CheckedGroup } from "./checked-group.ts";
+import { checkTimeout } from "./client-calls.ts";
+import { groupIdOf } from "./group-id.ts";
+import {
+  checkJoinFields,
+  discardOf,
+  expectOf,
+  maxVotersOf,
+  snapshotEveryOf,
+  sourceOf,
+  timingOf,
+} from "./join-options.ts";
+import type { Group, GroupStatus, Groups, OpenOptions, RoleOptions } from "./types.ts";
+
+/** The protocol version and log format of this build. Tests of upgrades use others. */
+export interface GroupCode {
+  /** The version of the frames between members. */
+  readonly versionMin: number;
+  readonly versionMax: number;
+  readonly features: number;
+  readonly logFormat: number;
+  /** The group agrees on new features so long after all members have them. Default: ten minutes. */
+  readonly settleMs?: number;
+  /** The states of all members are compared this often. Default: every ten minutes. */
+  readonly compareEveryMs?: number;
+  /** The number of groups that get a connection of their own between two nodes. The others share one. Default: `LIMITS.ownConnectionsMax`. */
+  readonly ownConnectionsMax?: number;
+}
+/** The versions of this build. */
+export const THIS_CODE: GroupCode = {
+  versionMin: 1,
+  versionMax: 1,
+  features:
+    GROUP_FEATURE.sharedHeartbeats |
+    GROUP_FEATURE.carrier |
+    GROUP_FEATURE.removal |
+    GROUP_FEATURE.roles |
+    GROUP_FEATURE.termBase,
+  logFormat: LOG_FORMAT,
+};
+const DEFAULT_TIMEOUT_MS = 10_000;
+
+/** A member of this node, for the layers above. Its fields follow `update`. */
+export interface JoinedMember {
+  readonly name: string;
+  readonly id: UniqueId;
+  /** The group has a secret of its own. */
+  readonly hasSecret: boolean;
+  /** The secrets that it accepts, with its own first. Empty if it has none. */
+  readonly secrets: readonly Secret[];
+  /** The group has a secret of its own, or `require` says who may be in it. Then only members may see its name and its content. */
+  readonly isHidden: boolean;
+  /** What `require` says of a visitor, as of a peer that wants to be a member. Admits all if there is no such rule. Resolves within `LIMITS.judgeMsMax`. */
+  decide(shown: Credentials): Standing | Promise<Standing>;
+  readonly member: GroupMember;
+}
+
+/** The parts of a node that all its groups share. */
+export type GroupsContext = Pick<
+  MemberOptions,
+  "env" | "selfId" | "networkId" | "endpoint" | "directory" | "storage" | "logger" | "probe" | "events" | "backups"
+> & {
+  readonly problems: Problems;
+  /** The next run of this node is the same peer. Default: true if `storage` is durable. */
+  readonly hasLastingIdentity?: boolean | undefined;
+  /** Voters that are remembered from earlier runs. Default: none. */
+  readonly knownVoters?: KnownVoters;
+  /** Called with each new member. The returned function is called at its end. */
+  readonly onJoined?: (joined: JoinedMember) => () => void;
+  /** Makes this node behave as an older or newer build, for tests of upgrades. */
+  readonly code?: GroupCode | undefined;
+};
+
+interface Joined {
+  readonly member: GroupMember;
+  /** The machine of the first `join`. Its functions run for all handles. */
+  readonly machine: AnyMachine;
+  readonly options: JoinOptions;
+  handles: number;
+  closing: Promise<void> | undefined;
+  /** All handles are about to close, so a `join` starts a new member. */
+  isRetired: boolean;
+  /** The previous member of the group while it closes. It keeps the store and the connections until then. */
+  previous: Joined | undefined;
+  /** Removes its metrics. It may be called more than once. */
+  onGone: (() => void) | undefined;
+}
+
+/** Joins and finds the groups of this node. */
+export class GroupRegistry implements Groups {
+  readonly #context: GroupsContext;
+  readonly #joined = new Map<UniqueId, Joined>();
+  readonly #code: GroupCode;
+  readonly #knownVoters: KnownVoters;
+  readonly #timers: SharedTimers;
+  readonly #sharedLinks: SharedLinks;
+  /** For `memory` on a node whose groups are durable otherwise. */
+  readonly #memory: StorageFactory;
+  #isClosed = false;
+
+  /** Registers its protocol, so it has to be made before the endpoint listens. */
+  constructor(context: GroupsContext) {
+    this.#context = context;
+    this.#code = context.code ?? THIS_CODE;
+    this.#sharedLinks = new SharedLinks(this.#code.ownConnectionsMax);
+    this.#knownVoters = context.knownVoters ?? new KnownVoters();
+    this.#timers = new SharedTimers(context.env);
+    this.#memory = context.storage.isDurable ? memoryStorageFactory(context.env) : context.storage;
+    context.endpoint.handle(GROUP_PROTOCOL, this.#protocol());
+  }
+
+  join<M extends AnyMachine = NoMachine>(
+    name: string,
+    options: RoleOptions & OpenOptions & Options<{ machine: M }>,
+  ): Group<M> {
+    if (this.#isClosed) throw mosaikError("closed", "the network is closed");
+    checkJoinFields(options);
+    const memberOptions = this.#memberOptions(name, options);
+    const timeoutMs = checkTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
+    const known = this.#joined.get(memberOptions.groupId);
+    if (known !== undefined && !known.isRetired && !known.member.isClosed) {
+      if (options.from !== undefined) throw conflict(name, "its own state: an import makes a new group");
+      assertSame(name, known.options, memberOptions);
+      if (options.require !== undefined) assertSameRule(name, known.member.roles.rule, memberOptions.rule);
+      this.#compareCode(name, known.machine, options.machine);
+      return this.#handle(known, timeoutMs, options.machine);
+    }
+    if (known === undefined && this.#joined.size >= LIMITS.groupsPerNetworkMax) {
+      throw mosaikError("overloaded", `a network has at most ${LIMITS.groupsPerNetworkMax} groups`, {
+        hidden: { rejected: [name] },
+      });
+    }
+    checkState(memberOptions.runtime);
+    const joined: Joined = {
+      member: new GroupMember({ ...memberOptions, after: known?.member.shutdown.closed }),
+      machine: options.machine ?? noMachine,
+      options: memberOptions,
+      handles: 0,
+      closing: undefined,
+      isRetired: false,
+      previous: known,
+      onGone: undefined,
+    };
+    known?.onGone?.();
+    void known?.member.shutdown.closed.then(() => {
+      joined.previous = undefined;
+    });
+    this.#joined.set(memberOptions.groupId, joined);
+    joined.onGone = this.#context.onJoined?.(describe(joined));
+    void joined.member.shutdown.closed.then(() => {
+      this.#forget(joined);
+      joined.onGone?.();
+    });
+    return this.#handle(joined, timeoutMs, options.machine);
+  }
+
+  /** Announces that all handles of a group will close shortly, after some last commands. A `join` no longer shares their member. */
+  retire(group: UniqueId): void {
+    const joined = this.#joined.get(group);
+    if (joined !== undefined) joined.isRetired = true;
+  }
+
+  /** All members on this node, sorted by name. */
+  get members(): readonly JoinedMember[] {
+    return [...this.#joined.values()].map(describe).sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  /** The number of `members`. */
+  get size(): number {
+    return this.#joined.size;
+  }
+
+  /** The whole state of all groups as plain JSON, for `inspect()`. */
+  inspect(): readonly object[] {
+    return this.members.map(({ name, id, member }) => ({ name, id, ...inspectMember(member) }));
+  }
+
+  status(): readonly GroupStatus[] {
+    return this.members.map(({ name, member }) => ({
+      name,
+      state: member.state,
+      leader: member.leader,
+      position: member.position,
+      voters: member.health.voterCount,
+      votersConnected: member.health.votersConnected,
+    }));
+  }
+
+  /** Hands leadership over and closes all members. Further calls return the same promise. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([...this.#joined.values()].map((joined) => this.#closeMember(joined)));
+  }
+
+  #handle<M extends AnyMachine>(joined: Joined, timeoutMs: number, machine: AnyMachine = noMachine): Group<M> {
+    joined.handles++;
+    const onClosed = joined.member.shutdown.onJoined();
+    const release = async (): Promise<void> => {
+      onClosed();
+      joined.handles--;
+      if (joined.handles === 0) await this.#closeMember(joined);
+    };
+    return new CheckedGroup(joined.member, joined.options, timeoutMs, release, machine as M);
+  }
+
+  /** Warns if a module was changed while the program runs, since the first machine stays in use. */
+  #compareCode(name: string, known: AnyMachine, given: AnyMachine = noMachine): void {
+    if (known === given || codeOf(known) === codeOf(given)) return;
+    const text =
+      "the machine of a group has other code than at its first join, which goes on; close the group to change it";
+    this.#context.logger.warn({ group: name, machine: known.name }, text);
+  }
+
+  #closeMember(joined: Joined): Promise<void> {
+    joined.isRetired = true;
+    joined.closing ??= joined.member.shutdown.close().then(() => this.#forget(joined));
+    return joined.closing;
+  }
+
+  #forget(joined: Joined): void {
+    if (this.#joined.get(joined.options.groupId) === joined) this.#joined.delete(joined.options.groupId);
+  }
+
+  #memberOptions(name: string, options: RoleOptions & OpenOptions & Options<{ machine: AnyMachine }>): JoinOptions {
+    checkGroupName(name);
+    const isObserver = options.leadership === "observer";
+    const runtime = runtimeOf(options.machine ?? noMachine);
+    const secrets = secretsOf(options.secret);
+    const { version, commandNames } = runtime;
+    return {
+      ...this.#context,
+      problems: this.#context.problems.ofGroup(name),
+      hiddenProblems: this.#context.problems.ofGroup(name, true),
+      rule: checkGroupRule(options.require),
+      knownVoters: this.#knownVoters,
+      timers: this.#timers,
+      sharedLinks: this.#sharedLinks,
+      groupCount: () => this.#joined.size,
+      name,
+      groupId: groupIdOf(this.#context.networkId, name),
+      runtime,
+      support: { format: this.#code.logFormat, version, commands: commandNames },
+      settleMs: this.#code.settleMs,
+      compareEveryMs: this.#code.compareEveryMs,
+      secrets,
+      timing: timingOf(options),
+      snapshotEveryEntries: snapshotEveryOf(options),
+      isObserver,
+      expect: isObserver ? undefined : expectOf(options),
+      maxVoters: maxVotersOf(options.maxVoters),
+      storage: this.#storageOf(options.storage),
+      isCustomStorage: typeof options.storage === "object",
+      discard: discardOf(options.discard),
+      from: sourceOf(options),
+    };
+  }
+
+  #storageOf(storage: unknown): StorageFactory {
+    const { storage: usual, hasLastingIdentity = usual.isDurable } = this.#context;
+    if (storage === undefined || (storage === "file" && usual.isDurable)) return usual;
+    if (storage === "memory") return this.#memory;
+    if (storage === "file") throw badOption("storage", "`file` needs a `dataDir` in `Network.create`");
+    checkFactory(storage);
+    if (storage.isDurable && !hasLastingIdentity) {
+      const need = "is durable, and this node would be another peer after a restart, which the group does not know";
+      throw badOption("storage", `${need}: give \`Network.create\` an \`identity\`, or a \`dataDir\``);
+    }
+    return storage;
+  }
+
+  #protocol(): ProtocolHandler {
+    const memberFor = (payload: Uint8Array): GroupMember | undefined => {
+      let joined = this.#joined.get(decodeHello(payload).group);
+      while (joined?.previous !== undefined) joined = joined.previous;
+      return joined?.member;
+    };
+    return {
+      frameBytesMax: LIMITS.groupFrameBytesMax,
+      ...this.#code,
+      carriedFeature: this.#code.features & GROUP_FEATURE.carrier,
+      accept: (hello: Hello, stream: { readonly remoteId: PeerId; exportKey: Link["exportKey"] }): LinkDecision =>
+        memberFor(hello.payload)?.bonds.accept(hello, stream) ?? {
+          refuse: CLOSE.groupNotFound,
+          reason: "not in this group",
+        },
+      onLink: (link) => {
+        const member = memberFor(link.remotePayload);
+        if (member !== undefined) return member.bonds.onLink(link);
+        link.start({ onFrame: () => {}, onClose: () => {} });
+        void link.close(CLOSE.groupNotFound, "not in this group");
+      },
+    };
+  }
+}
+
+function describe({ member, options }: Joined): JoinedMember {
+  const { name, groupId: id } = options;
+  return {
+    name,
+    id,
+    member,
+    get hasSecret() {
+      return member.bonds.secrets.all.length > 0;
+    },
+    get secrets() {
+      return member.bonds.secrets.all;
+    },
+    get isHidden() {
+      return member.isHidden;
+    },
+    decide: (shown) => member.roles.decide(shown),
+  };
+}
+
+/** @throws `bad-option` */
+function checkFactory(storage: unknown): asserts storage is StorageFactory {
+  const isObject = typeof storage === "object" && storage !== null;
+  if (!isObject || typeof Reflect.get(storage, "open") !== "function") {
+    const allowed = "must be `memory`, or `file` on a network with a `dataDir`, or a `StorageFactory`";
+    const call = typeof storage === "function" ? ": call it, and give what it returns" : "";
+    throw badOption("storage", `${allowed}, and is ${kindOf(storage)}${isObject ? " without `open`" : ""}${call}`);
+  }
+  if (typeof Reflect.get(storage, "isDurable") === "boolean") return;
+  throw badOption("storage", "must say with `isDurable`, true or false, whether its stores outlive the process");
+}
+
+function checkGroupName(name: unknown): void {
+  if (typeof name !== "string") {
+    throw badOption(
+      "name",
+      `must be a string, and is ${kindOf(name)}: write \`network.groups.join("orders", options)\``,
+    );
+  }
+  const bytes = Buffer.byteLength(name);
+  if (bytes === 0 || bytes > LIMITS.nameBytesMax) {
+    throw badOption("name", `must have 1 to ${LIMITS.nameBytesMax} bytes, and has ${bytes}`);
+  }
+}
+
+/** Compares two definitions by name, version, codec and commands. A module that is loaded again makes the same machine from new functions. @throws `definition-conflict` */
+function assertSame(name: string, known: JoinOptions, other: JoinOptions): void {
+  const [a, b] = [known.runtime, other.runtime];
+  const machine = `machine \`${a.name}\``;
+  if (a.name !== b.name) throw conflict(name, `${machine}, and this is \`${b.name}\``);
+  if (a.version !== b.version) throw conflict(name, `version ${a.version} of ${machine}, and this is ${b.version}`);
+  if (a.codecName !== b.codecName) throw conflict(name, `codec \`${a.codecName}\`, and this is \`${b.codecName}\``);
+  const [only, added] = [without(a.commandNames, b.commandNames), without(b.commandNames, a.commandNames)];
+  if (only !== "") throw conflict(name, `a ${machine} that has ${only} as well`);
+  if (added !== "") throw conflict(name, `a ${machine} that has no ${added}`);
+  if (known.storage === other.storage) return;
+  const kind = known.storage.isDurable ? "file" : "memory";
+  throw conflict(name, known.isCustomStorage ? "a storage factory, and this is another one" : `storage \`${kind}\``);
+}
+
+/** The source text of a machine's functions, without the variables that they use. */
+function codeOf({ commands, queries }: AnyMachine): string {
+  return JSON.stringify([commands, queries], (_key, value) => (typeof value === "function" ? String(value) : value));
+}
+
+function without(names: readonly string[], others: readonly string[]): string {
+  return names
+    .filter((name) => !others.includes(name))
+    .map((name) => `\`${name}\``)
+    .join(", ");
+}
+
+/**
+ * Checks that the machine can make a state, since a member finds out only after it opened its store. An error of the `state` function itself may pass with time, so
+ * the member waits for that.
+ */
+function checkState(runtime: MachineRuntime): void {
+  try {
+    runtime.create();
+  } catch (cause) {
+    if (MosaikError.is(cause, "bad-option") && cause.cause === undefined) throw cause;
+  }
+}
+
+function conflict(name: string, open: string): MosaikError {
+  return mosaikError("definition-conflict", `group \`${name}\` is open here with ${open}`, { details: { name } });
+}

@@ -1,0 +1,22 @@
+/** The public side of groups: `groups.join`, the `Group` handle with its types and options, and the calls that it turns into commands and reads. */
+export { checkTimeout } from "./client-calls.ts";
+export { groupIdOf } from "./group-id.ts";
+export { type GroupCode, GroupRegistry, type GroupsContext, type JoinedMember, THIS_CODE } from "./groups.ts";
+export type {
+  Consistency,
+  Deadline,
+  Group,
+  GroupStatus,
+  Groups,
+  GroupTuning,
+  GroupUpdate,
+  GroupWhen,
+  LeadershipPreference,
+  Member,
+  OpenOptions,
+  RecoverOptions,
+  ReplicaWhen,
+  Reset,
+  RoleOptions,
+} from "./types.ts";
+export { allowUnhandledIn, mayStayUnhandledIn } from "./unhandled-errors.ts";

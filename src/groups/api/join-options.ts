@@ -1,0 +1,134 @@
+import { badOption, checkFields, checkSpelling, kindOf, LIMITS, nearestName, parseNumber } from "../../env/index.ts";
+import { type Secret, secretsOf, UniqueId } from "../../identity/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import { type CheckedRule, checkGroupRule } from "../access/index.ts";
+import type { Timing } from "../driver/index.ts";
+import type { GroupTuning, GroupUpdate, OpenOptions, RoleOptions } from "./types.ts";
+
+const JOIN_OPTIONS = "machine expect leadership timeoutMs secret require maxVoters storage discard from tuning".split(
+  " ",
+);
+const IN_CREATE = "`Network.create(name, options)` has it";
+const MACHINE = "a machine is given as `{ machine: Counter, expect: 3 }`";
+const EXPECT = "`expect` says how many members found the group";
+/** Options that users of other products look for here, with the right ones. */
+const ELSEWHERE: Readonly<Record<string, string>> = {
+  ...Object.fromEntries(
+    "listen bootstrap dataDir identity advertise tags attributes tickets logger"
+      .split(" ")
+      .map((name) => [name, IN_CREATE]),
+  ),
+  ...Object.fromEntries("name commands queries state".split(" ").map((name) => [name, MACHINE])),
+  ...Object.fromEntries("size members replicas nodes count quorum".split(" ").map((name) => [name, EXPECT])),
+  ...Object.fromEntries(["write", "vote"].map((name) => [name, `it goes into \`require: { ${name}: ... }\``])),
+  observer: '`leadership: "observer"` says it',
+};
+const TUNING =
+  "heartbeatIntervalMs electionTimeoutMs promoteAfterMs removeDeadAfterMs sessionTtlMs snapshotEveryEntries".split(" ");
+const RELUCTANT_FACTOR = 3;
+
+/** Finds misspelt options, and those of another call. @throws `bad-option` */
+export function checkJoinFields(options: unknown): void {
+  if (options === undefined)
+    throw badOption("expect", `is missing: write \`join(name, { expect: 3 })\` if 3 members found the group`);
+  checkFields(options, "options", JOIN_OPTIONS, ELSEWHERE);
+  const { tuning } = options as OpenOptions;
+  if (tuning !== undefined) checkSpelling(tuning, "tuning", TUNING);
+}
+
+/** Checks the whole change, so that a wrong one has no effect. @throws `bad-option` */
+export function checkGroupUpdate(change: GroupUpdate): {
+  readonly secrets: readonly Secret[] | undefined;
+  readonly rule: CheckedRule | undefined;
+} {
+  const fixed = Object.fromEntries(JOIN_OPTIONS.map((name) => [name, "it changes only with another `join`"]));
+  checkFields(change, "change", ["secret", "require"], { ...ELSEWHERE, ...fixed });
+  const secrets = change.secret === undefined ? undefined : secretsOf(change.secret);
+  return { secrets, rule: change.require === undefined ? undefined : checkGroupRule(change.require) };
+}
+
+/** Checks the option `from`. It needs `expect: 1`, since another founder might begin with another state. */
+export function sourceOf(options: RoleOptions & OpenOptions): OpenOptions["from"] {
+  const { from } = options;
+  if (from === undefined) return undefined;
+  if (typeof from === "string")
+    throw badOption("from", "must have the bytes of an export: write `createReadStream(path)`");
+  const isIterable =
+    typeof from === "object" && from !== null && (Symbol.asyncIterator in from || Symbol.iterator in from);
+  if (!isIterable) throw badOption("from", `must be an iterable of the bytes of an export, and is ${kindOf(from)}`);
+  // A `Uint8Array`, as from `readFile`, is an iterable of numbers.
+  if ("expect" in options && expectOf(options) === 1) return from instanceof Uint8Array ? [from] : from;
+  throw badOption("from", "needs `expect: 1`: others join what this member makes of it");
+}
+
+export function expectOf(options: RoleOptions): number {
+  const expect = parseNumber("expect" in options ? options.expect : undefined);
+  if (Number.isInteger(expect) && (expect as number) >= 1 && (expect as number) <= LIMITS.expectMax) {
+    return expect as number;
+  }
+  const rule = `a whole number from 1 to ${LIMITS.expectMax}: how many members found the group (more may join it later)`;
+  if (expect === undefined) throw badOption("expect", `is missing; it is ${rule}`);
+  const reason = Number.isNaN(expect) ? ", as `Number(...)` makes of a variable that is not set" : "";
+  throw badOption("expect", `must be ${rule}, and is ${kindOf(expect)}${reason}`);
+}
+
+export function timingOf({ tuning, ...options }: RoleOptions & OpenOptions): Timing {
+  /** Reads one option in milliseconds. @param least - explains the minimum in the message */
+  const ms = (name: keyof GroupTuning, otherwise: number, min: number, max: number, least = ""): number => {
+    const value = Number(tuning?.[name] ?? otherwise);
+    if (value >= min && value <= max) return value;
+    throw badOption(`tuning.${name}`, `must be from ${min}${least} to ${max}, and is ${kindOf(tuning?.[name])}`);
+  };
+  const heartbeatIntervalMs = ms("heartbeatIntervalMs", 150, 25, 60_000);
+  const electionTimeoutMs = ms(
+    "electionTimeoutMs",
+    1_000,
+    4 * heartbeatIntervalMs,
+    600_000,
+    " (4 heartbeat intervals)",
+  );
+  return {
+    heartbeatIntervalMs,
+    electionTimeoutMs,
+    electionFactor: factorOf(options),
+    neverLeads: "leadership" in options && options.leadership === "never",
+    promoteAfterMs: ms("promoteAfterMs", 1_000, 0, 3_600_000),
+    removeDeadAfterMs: ms("removeDeadAfterMs", 30_000, electionTimeoutMs, 86_400_000, " (the election timeout)"),
+    sessionTtlMs: ms("sessionTtlMs", 600_000, electionTimeoutMs, 604_800_000, " (the election timeout)"),
+  };
+}
+
+export function maxVotersOf(given: unknown): number {
+  if (given === undefined) return LIMITS.votersMax;
+  const maxVoters = parseNumber(given);
+  if (Number.isInteger(maxVoters) && (maxVoters as number) >= 1 && (maxVoters as number) <= LIMITS.votersMax)
+    return maxVoters as number;
+  throw badOption("maxVoters", `must be a whole number from 1 to ${LIMITS.votersMax}, and is ${kindOf(maxVoters)}`);
+}
+
+export function snapshotEveryOf({ tuning }: OpenOptions): number {
+  const every = parseNumber(tuning?.snapshotEveryEntries ?? 16_384);
+  if (Number.isInteger(every) && (every as number) >= 8 && (every as number) <= 100_000_000) return every as number;
+  throw badOption("tuning.snapshotEveryEntries", `must be a whole number from 8 to 100000000, and is ${kindOf(every)}`);
+}
+
+export function discardOf(discard: unknown): IncarnationId | undefined {
+  if (discard === undefined || UniqueId.is(discard)) return discard as IncarnationId | undefined;
+  const problem = "must be the id of an incarnation, 64 hex digits, as `group.when.rival()` and the log give it";
+  throw badOption("discard", `${problem}, and is ${kindOf(discard)}`);
+}
+
+function factorOf(options: object): number {
+  const leadership: unknown = Reflect.get(options, "leadership");
+  if (leadership === undefined || ["normal", "never", "observer"].includes(leadership as string)) return 1;
+  if (leadership === "reluctant") return RELUCTANT_FACTOR;
+  const factor: unknown = (leadership as { reluctant?: unknown } | null)?.reluctant;
+  if (typeof factor === "number" && factor >= 1 && factor <= 100) return factor;
+  const meant =
+    typeof leadership === "string" ? nearestName(leadership, ["normal", "reluctant", "never", "observer"]) : undefined;
+  const advice = meant === undefined ? "" : `; did you mean \`${meant}\`?`;
+  throw badOption(
+    "leadership",
+    `must be \`normal\`, \`reluctant\`, \`{ reluctant: 1 to 100 }\`, \`never\` or \`observer\`${advice}`,
+  );
+}

@@ -1,0 +1,104 @@
+import type { PeerDirectory } from "../../discovery/index.ts";
+import type { Env, EventLog, GroupProblems, Logger, Scope, SharedTimers } from "../../env/index.ts";
+import type { PeerId, UniqueId } from "../../identity/index.ts";
+import type { IncarnationId, StorageFactory } from "../../storage/index.ts";
+import type { CheckedRule, GroupRoles } from "../access/index.ts";
+import type { Bonds, BondsOptions, SharedLinks } from "../bonds/index.ts";
+import type { DiskSpace, GroupMonitor, Timing } from "../driver/index.ts";
+import type { Support } from "../entries/index.ts";
+import type { MachineRuntime } from "../machine/index.ts";
+import type { ReplicaEvents } from "../replica/index.ts";
+import type { Compatibility } from "./compatibility.ts";
+import type { KnownVoters } from "./known-voters.ts";
+import type { MemberFigures } from "./member-figures.ts";
+import type { WaitingBackups } from "./pending-restores.ts";
+
+/** What the parts of a member share: its options, its connections, and the calls by which they report changes. */
+export interface MemberContext {
+  readonly knownVoters: KnownVoters;
+  readonly env: Env;
+  readonly scope: Scope;
+  readonly selfId: PeerId;
+  readonly groupId: UniqueId;
+  readonly networkId: UniqueId;
+  readonly runtime: MachineRuntime;
+  readonly timing: Timing;
+  /** The name of the group. */
+  readonly name: string;
+  /** The largest number of voters. That of the leader is in force. */
+  readonly maxVoters: number;
+  /** The number of members that found the group. Undefined for a member that never votes. */
+  readonly expect?: number | undefined;
+  readonly snapshotEveryEntries: number;
+  /** Whole states are compared this often. Default: ten minutes. */
+  readonly compareEveryMs?: number | undefined;
+  readonly logger: Logger;
+  /** Reports problems of this group. */
+  readonly problems: GroupProblems;
+  readonly probe: GroupMonitor | undefined;
+  readonly bonds: Bonds;
+  readonly roles: GroupRoles;
+  readonly directory: Pick<PeerDirectory, "get">;
+  readonly sharedLinks: SharedLinks;
+  /** This member never votes, and is connected to a few others only. */
+  readonly isObserver: boolean;
+  /** This member is about to leave the group. */
+  isLeaving(): boolean;
+  readonly replicaEvents: ReplicaEvents;
+  readonly compatibility: Compatibility;
+  readonly figures: MemberFigures;
+  readonly diskSpace: DiskSpace;
+  /** The group has been idle for a second. */
+  isResting(): boolean;
+  /** The leader, the term, or this member's role or progress may have changed. */
+  onChange(): void;
+  /** The group is no longer idle. */
+  stir(): void;
+  onApplied(): void;
+  /** The replica got another state, without the commands that led to it. */
+  onRestored(): void;
+  onStorageFailure(cause: unknown): void;
+  /** Stops the member, after a broken invariant or an impossible option. */
+  onStop(cause: unknown): void;
+}
+
+/** The options of a member. */
+export type MemberOptions = Pick<
+  MemberContext,
+  | "env"
+  | "selfId"
+  | "groupId"
+  | "networkId"
+  | "runtime"
+  | "timing"
+  | "name"
+  | "maxVoters"
+  | "snapshotEveryEntries"
+  | "compareEveryMs"
+  | "isObserver"
+  | "logger"
+  | "problems"
+  | "probe"
+  | "knownVoters"
+> &
+  Pick<BondsOptions, "endpoint" | "directory" | "secrets" | "settleMs" | "sharedLinks"> & {
+    readonly storage: StorageFactory;
+    /** The option `require` of the first `join`. `GroupRoles` has the present one. */
+    readonly rule: CheckedRule;
+    /** The timers that all groups of this node share. */
+    readonly timers: SharedTimers;
+    /** The number of groups on this node. */
+    readonly groupCount: () => number;
+    /** Remembers new leaders. Default: they are only logged. */
+    readonly events?: EventLog | undefined;
+    /** The commands and formats that this build can apply. */
+    readonly support: Support;
+    /** The number of members that found the group. Undefined for a member that never votes. */
+    readonly expect: number | undefined;
+    /** If the store is of this incarnation, it is set aside at the start. */
+    readonly discard: IncarnationId | undefined;
+    /** An export from which the group is founded. */
+    readonly from: AsyncIterable<Uint8Array> | Iterable<Uint8Array> | undefined;
+    /** Backups that wait on this node. Default: there are none. */
+    readonly backups?: WaitingBackups | undefined;
+  };

@@ -1,0 +1,342 @@
+import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
+import {
+  type Clock,
+  type EventLog,
+  type GroupProblems,
+  type GroupState,
+  isError,
+  type Logger,
+} from "../../env/index.ts";
+import type { PeerId, UniqueId } from "../../identity/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import { CLOSE, type LinkClose } from "../../wire/index.ts";
+import type { GroupRoles } from "../access/index.ts";
+import { type Bonds, DISTANCE_MAX } from "../bonds/index.ts";
+import type { KnownVoters } from "../context/index.ts";
+import type { DiskRefusal, Timing } from "../driver/index.ts";
+import { peerOf } from "../entries/index.ts";
+import { restoresBefore, type Seen, type WaitingReason } from "../founding/index.ts";
+import { couldLead } from "../leading/index.ts";
+import type { RaftNode } from "../node/index.ts";
+import { heldByObserver, type MissingVoter, type OfflineReason, voterLost, whyOffline } from "./offline-reason.ts";
+import { RoleProblems } from "./role-problems.ts";
+import { SilentVoters } from "./silent-voters.ts";
+
+/** Starts and restarts take less than this. A member that waits for longer says so in the log. */
+const WAITING_QUIET_MS = 10_000;
+/** A voter that said goodbye is probably being restarted, and one that was not seen yet is about to start. */
+const RESTART_QUIET_MS = 5_000;
+/** A connection that broke is back by then. */
+const SILENT_QUIET_MS = 500;
+/** A dead voter is replaced within this time. */
+const VOTE_QUIET_MS = 60_000;
+
+export interface HealthView {
+  readonly group: string;
+  readonly groupId: UniqueId;
+  readonly selfId: PeerId;
+  readonly isObserver: boolean;
+  /** This member joined with `leadership: "never"`. */
+  readonly neverLeads: boolean;
+  readonly expect: number | undefined;
+  readonly timing: Timing;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly problems: GroupProblems;
+  /** Default: new leaders are only logged. */
+  readonly events?: EventLog | undefined;
+  readonly directory: PeerDirectory;
+  readonly voters: KnownVoters;
+  readonly roles: GroupRoles;
+  /** Why the disk refuses what this member writes. */
+  readonly diskRefusal: () => DiskRefusal | undefined;
+  /** The method that a custom store has not answered for long. */
+  readonly unansweredByStore: () => string | undefined;
+  /** Other incarnations of this group that serve too. */
+  readonly rivals: () => readonly IncarnationId[];
+  readonly bonds: () => Bonds;
+  readonly raftNode: () => RaftNode | undefined;
+  readonly self: () => Seen;
+  /** What the group waits for if a backup waits on this node. */
+  readonly restore: () => WaitingReason | undefined;
+}
+
+/** Reports what is wrong with a group, as one member sees it: missing voters, and what this member waits for. */
+export class Health {
+  readonly #o: HealthView;
+  readonly #lost = new Set<PeerId>();
+  readonly #rivals = new Set<IncarnationId>();
+  /** How the connections to missing voters ended. */
+  readonly #closed = new Map<PeerId, { readonly atUs: number; readonly isOrderly: boolean }>();
+  readonly #silentVoters: SilentVoters;
+  readonly #roleProblems: RoleProblems;
+  #leader: PeerId | undefined;
+
+  constructor(options: HealthView) {
+    this.#o = options;
+    this.#silentVoters = new SilentVoters(options.clock, options.timing);
+    this.#roleProblems = new RoleProblems({ ...options, describe: (peer) => this.#describe(peer) });
+    // A former member that failed may have left problems behind.
+    options.problems.forget();
+  }
+
+  get voterCount(): number {
+    return this.#o.raftNode()?.voters.length ?? 0;
+  }
+
+  /** Voters that this node can reach, itself included. */
+  get votersConnected(): number {
+    return this.voterCount - this.#silent.length;
+  }
+
+  /** Voters that this node cannot reach. */
+  get missingVoters(): readonly PeerId[] {
+    return this.#silent.map(peerOf);
+  }
+
+  /** The reason why this member is not online. */
+  get offline(): OfflineReason {
+    const { group, expect, groupId, directory, isObserver, roles } = this.#o;
+    const unanswered = this.#unansweredByStore;
+    if (unanswered !== undefined && this.#o.raftNode() === undefined) return { code: "waiting", text: unanswered };
+    const withoutCandidate = this.#withoutCandidate;
+    if (withoutCandidate !== undefined) return { code: "no-candidate", text: withoutCandidate };
+    const restoring = this.#o.raftNode() === undefined ? this.#restoring : this.#awaitingVoters;
+    if (restoring !== undefined) return restoring;
+    // A member that is kept out must not be told to recover the group.
+    const barrier = this.#hasMajority && !isObserver ? undefined : this.#roleProblems.barrier;
+    if (barrier !== undefined) return { code: "waiting", text: barrier };
+    if (this.#isHeldByObserver) return heldByObserver(group);
+    const eligible = this.#o.bonds().all.filter(({ status }) => status.isEligible);
+    const members = eligible.filter((bond) => roles.mayVote(bond)).length;
+    const known = directory.inGroup(groupId).length - (eligible.length - members);
+    const isCounted = this.#o.raftNode() !== undefined && !isObserver;
+    const voters = isCounted ? { count: this.voterCount, missing: this.#missing } : undefined;
+    return whyOffline({ group, expect, voters, members, known, isUnfit: this.#o.self().status.isUnfit });
+  }
+
+  /** The reason why an online member is not ready. */
+  get waitingForVote(): string {
+    const name = `\`${this.#o.group}\``;
+    return `group ${name} has a vacant vote, and this member waits for it: leave the other members running until it is ready`;
+  }
+
+  /**
+   * Updates the problems. Called once a second.
+   *
+   * @param state - undefined if the member ends or has failed, which is reported elsewhere
+   * @param isReady - as `Readiness` has it
+   */
+  look(state: GroupState | undefined, isReady: boolean): void {
+    const { problems } = this.#o;
+    this.#silentVoters.look(this.#o.raftNode(), this.#o.bonds().all);
+    this.#listen();
+    if (state !== "online" || isReady) problems.end("waiting", "vote");
+    else problems.begin("waiting", "vote", this.waitingForVote, { quietMs: VOTE_QUIET_MS });
+    // A leader without a majority steps down a moment later, and a lost leader is missed a moment later. The group takes no command until then, either.
+    const leader = this.#o.raftNode()?.leader;
+    const isLed = leader !== undefined && leader !== this.#o.selfId && !this.missingVoters.includes(leader);
+    const isCutOff = leader !== undefined && !isLed && !this.#o.isObserver && !this.#hasMajority;
+    const isOffline = state !== undefined && (state !== "online" || isCutOff);
+    const { code, text } = isOffline ? this.offline : { code: undefined, text: "" };
+    for (const one of ["waiting", "no-quorum", "no-candidate", "restore-failed"] as const)
+      if (one !== code) problems.end(one, "");
+    if (code === "waiting") problems.begin("waiting", "", text, { quietMs: WAITING_QUIET_MS });
+    if (code === "restore-failed") problems.begin("restore-failed", "", text);
+    if (code === "no-quorum") problems.begin("no-quorum", "", text, { quietMs: this.#quietMsOf(this.missingVoters) });
+    if (code === "no-candidate") problems.begin("no-candidate", "", text, { quietMs: RESTART_QUIET_MS });
+    if (state !== undefined) this.#roleProblems.look();
+    this.#tellRivals();
+    this.#tellDisk();
+    const unanswered = this.#unansweredByStore;
+    if (unanswered !== undefined && unanswered !== text) problems.begin("waiting", "store", unanswered);
+    else problems.end("waiting", "store");
+    // During an election, too: the lost voter may be the former leader. The text of `no-candidate` names them already.
+    const isJudge = state !== undefined && !this.#o.isObserver && this.#hasMajority && code !== "no-candidate";
+    this.#tellLost(isJudge ? this.missingVoters : []);
+  }
+
+  #tellDisk(): void {
+    const { problems, group, diskRefusal } = this.#o;
+    const refusal = diskRefusal();
+    if (refusal === undefined) return problems.end("storage-full", "");
+    const { isWantOfRoom, cause } = refusal;
+    const text = isWantOfRoom
+      ? `the disk of this node has no room for what group \`${group}\` writes: free some space`
+      : `the disk of this node refuses what group \`${group}\` writes: ${isError(cause.cause) ? cause.cause.message : cause.message}`;
+    problems.begin("storage-full", "", text, { fields: { cause } });
+  }
+
+  /** Notes how a connection to a member ended. */
+  noteClosed(peer: PeerId, { by, code }: LinkClose): void {
+    if (this.#o.raftNode()?.voters.some((voter) => peerOf(voter) === peer) !== true) return;
+    const isOrderly = by === "peer" && code === CLOSE.gracefulShutdown;
+    this.#closed.set(peer, { atUs: this.#o.clock.monotonicUs(), isOrderly });
+  }
+
+  /** Logs a new leader. */
+  noteLeader(leader: PeerId | undefined, term: number): void {
+    if (leader === undefined || leader === this.#leader) return;
+    this.#leader = leader;
+    this.#listen();
+    const { logger, group, selfId, events } = this.#o;
+    events?.add({ type: "leader", group, leader, term });
+    const who = leader === selfId ? "this node" : this.#describe(leader);
+    logger.info({ group, leader, term }, `${who} leads group \`${group}\``);
+  }
+
+  /** The reason to wait if a backup waits here, or at another member. */
+  get #restoring(): OfflineReason | undefined {
+    const here = this.#o.restore();
+    if (here?.isRefused === true) return { code: "restore-failed", text: here.text };
+    const self = this.#o.self();
+    const other = this.#o.bonds().all.find((bond) => restoresBefore(bond, self));
+    if (other === undefined) return here && { code: "waiting", text: here.text };
+    const who = this.#describe(other.peer);
+    return {
+      code: "waiting",
+      text: `group \`${this.#o.group}\` waits for ${who}, which has a backup to restore: if that takes long, that node's problems say why`,
+    };
+  }
+
+  /** The reason to wait if the group was restored, and still lacks some of its first voters. */
+  get #awaitingVoters(): OfflineReason | undefined {
+    const { group, bonds, roles } = this.#o;
+    const raftNode = this.#o.raftNode();
+    const needed = raftNode?.duties.restoreGate.votersNeeded;
+    if (raftNode === undefined || needed === undefined || !this.#hasMajority) return undefined;
+    const members = bonds().all.filter((bond) => roles.mayVote(bond) && bond.status.isEligible);
+    const awaited = members.filter(({ status }) => status.index === 0).map(({ peer }) => this.#describe(peer));
+    const absent = needed - 1 - members.length;
+    if (absent > 0) awaited.push(`${absent} more to start`);
+    const text = `group \`${group}\` was restored from a backup, and serves once ${needed} voters have the state (\`expect\`)`;
+    return { code: "waiting", text: awaited.length === 0 ? text : `${text}; it waits for ${awaited.join(", ")}` };
+  }
+
+  /** True if only observers have this group's state, and new in-memory members follow them instead of forming a group. */
+  get #isHeldByObserver(): boolean {
+    const raftNode = this.#o.raftNode();
+    if (raftNode === undefined || raftNode.leader !== undefined || this.votersConnected > 0) return false;
+    const statuses = [this.#o.self(), ...this.#o.bonds().all]
+      .map(({ status }) => status)
+      .filter(({ incarnation }) => incarnation === raftNode.incarnation);
+    const members = statuses.filter(({ isEligible }) => isEligible);
+    if (members.length === 0 || members.some(({ isVolatile, last }) => !isVolatile || last.index > 0)) return false;
+    return statuses.some(({ last, distance }) => last.index > 0 && distance >= DISTANCE_MAX);
+  }
+
+  /** This member can reach more than half of the voters. */
+  get #hasMajority(): boolean {
+    return this.votersConnected * 2 > this.voterCount;
+  }
+
+  get #unansweredByStore(): string | undefined {
+    const method = this.#o.unansweredByStore();
+    if (method === undefined) return undefined;
+    const text = `the store of group \`${this.#o.group}\` does not answer \`${method}\``;
+    return `${text}: see whether its database hangs, then restart the node`;
+  }
+
+  #tellLost(silent: readonly PeerId[]): void {
+    const { problems, group } = this.#o;
+    for (const peer of [...this.#lost]) {
+      if (silent.includes(peer)) continue;
+      this.#lost.delete(peer);
+      problems.end("voter-lost", peer);
+    }
+    if (silent.length === 0) return;
+    const missing = this.#missing;
+    for (const peer of silent) {
+      this.#lost.add(peer);
+      const text = voterLost(group, this.voterCount, missing, this.#missingVoter(peer));
+      problems.begin("voter-lost", peer, text, { quietMs: this.#quietMsOf([peer]) });
+    }
+  }
+
+  /** The time until the log tells that these voters are missing. */
+  #quietMsOf(missing: readonly PeerId[]): number {
+    const { clock, bonds } = this.#o;
+    const quietMs = missing.map((peer) => {
+      const bond = bonds().get(peer);
+      if (bond !== undefined && this.#silentVoters.has(bond.member)) return 0;
+      const end = this.#closed.get(peer);
+      // Without an end there was no connection yet, as at the start of all nodes.
+      if (end === undefined || end.isOrderly) return RESTART_QUIET_MS;
+      return Math.max(0, SILENT_QUIET_MS - (clock.monotonicUs() - end.atUs) / 1_000);
+    });
+    return Math.min(RESTART_QUIET_MS, ...quietMs);
+  }
+
+  #tellRivals(): void {
+    const { problems, group, bonds } = this.#o;
+    const rivals = this.#o.rivals();
+    for (const gone of [...this.#rivals].filter((one) => !rivals.includes(one))) {
+      this.#rivals.delete(gone);
+      problems.end("rival", gone);
+    }
+    for (const theirs of rivals) {
+      this.#rivals.add(theirs);
+      const there = bonds().all.find(({ status }) => status.incarnation === theirs);
+      const who = there === undefined ? "elsewhere" : `with ${this.#describe(there.peer)}`;
+      const both = `group \`${group}\` exists twice, and both serve: ${this.#o.raftNode()?.incarnation} here, ${theirs} ${who}`;
+      const mend = "choose one; members of the other `join` with the id of theirs as `discard`";
+      problems.begin("rival", theirs, `${both}; ${mend}`, { isLogged: true });
+    }
+  }
+
+  /** Remembers the voters that are connected now, and when. */
+  #listen(): void {
+    const { directory, voters, clock } = this.#o;
+    const all = this.#o.raftNode()?.voters ?? [];
+    for (const peer of this.#closed.keys()) if (!all.some((voter) => peerOf(voter) === peer)) this.#closed.delete(peer);
+    for (const voter of all) {
+      const peer = peerOf(voter);
+      if (this.#isSeen(voter)) this.#closed.delete(peer);
+      const entry = directory.get(peer);
+      if (entry === undefined || (!this.#isSeen(voter) && voters.get(peer) !== undefined)) continue;
+      voters.heard(peer, entry, clock.wallMs());
+    }
+  }
+
+  /** The advice if a majority is connected, but all of it joined with `leadership: "never"`. */
+  get #withoutCandidate(): string | undefined {
+    const { group, neverLeads, bonds } = this.#o;
+    const raftNode = this.#o.raftNode();
+    const here = (raftNode?.voters ?? []).filter((voter) => this.#isSeen(voter));
+    const mayLead = (voter: MemberId): boolean =>
+      voter === raftNode?.self ? !neverLeads : bonds().get(peerOf(voter))?.status.neverLeads !== true;
+    if (here.length * 2 <= this.voterCount || here.some(mayLead)) return undefined;
+    // This member gets a vote soon, and can lead then.
+    if (bonds().all.some(({ status }) => couldLead(status, raftNode?.incarnation))) return undefined;
+    const missing = this.#missing.map(({ who }) => who).sort();
+    const start = missing.length === 0 ? "" : `start ${missing.join(" or ")} again, or `;
+    const one = raftNode?.isOpen === true ? "start one more member" : "restart one of those here";
+    const mend = `${start}${one} with another \`leadership\``;
+    return `group \`${group}\` has nobody to lead it, since all voters here joined with \`leadership: "never"\`: ${mend}`;
+  }
+
+  get #silent(): readonly MemberId[] {
+    return (this.#o.raftNode()?.voters ?? []).filter((voter) => !this.#isSeen(voter));
+  }
+
+  get #missing(): readonly MissingVoter[] {
+    return this.#silent.map((voter) => this.#missingVoter(peerOf(voter)));
+  }
+
+  /** True if a voter is connected, and answers. An observer has few connections, so it asks discovery. */
+  #isSeen(voter: MemberId): boolean {
+    const { bonds, directory, isObserver } = this.#o;
+    if (voter === this.#o.raftNode()?.self) return true;
+    if (bonds().get(peerOf(voter))?.member === voter) return !this.#silentVoters.has(voter);
+    return isObserver && directory.get(peerOf(voter)) !== undefined;
+  }
+
+  #missingVoter(peer: PeerId): MissingVoter {
+    return { who: this.#describe(peer), heardMs: this.#o.voters.get(peer)?.heardMs };
+  }
+
+  #describe(peer: PeerId): string {
+    return describePeer(peer, this.#o.directory.get(peer) ?? this.#o.voters.get(peer));
+  }
+}

@@ -1,0 +1,86 @@
+import { type ProblemCode, utcText } from "../../env/index.ts";
+
+/** A voter that this member is not connected to, as messages name it. */
+export interface MissingVoter {
+  /** Name and address, as far as they are known. */
+  readonly who: string;
+  /** The wall clock at its last sign of life. Undefined if there was none. */
+  readonly heardMs: number | undefined;
+}
+
+export interface OfflineView {
+  readonly group: string;
+  /** The number of members that found the group. Undefined for an observer. */
+  readonly expect: number | undefined;
+  /** Undefined while there is no group yet, and for an observer, which does not know the voters. */
+  readonly voters: { readonly count: number; readonly missing: readonly MissingVoter[] } | undefined;
+  /** The number of connected members that can vote. */
+  readonly members: number;
+  /** This member may not vote, so it is no founder. Default: false. */
+  readonly isUnfit?: boolean;
+  /** The number of other members that can vote, as discovery knows them. */
+  readonly known: number;
+}
+
+export interface OfflineReason {
+  readonly code: ProblemCode;
+  /** The cause and the remedy. Errors and the log use the same words. */
+  readonly text: string;
+}
+
+/** Tells why the group has no leader, as far as this member knows. */
+export function whyOffline({ group, expect, voters, members, known, isUnfit }: OfflineView): OfflineReason {
+  const name = `\`${group}\``;
+  const refused = known > members ? `; ${known - members} more known, but not connected: the log says why` : "";
+  if (voters?.count === 0)
+    return { code: "waiting", text: `this member follows group ${name}, and nobody here has its first entry yet` };
+  if (voters !== undefined) {
+    const { count, missing } = voters;
+    const seen = count - missing.length;
+    const needed = majorityOf(count);
+    if (seen >= needed) return { code: "waiting", text: `group ${name} elects a leader` };
+    const lost = `group ${name} has ${seen} of its ${count} voters here, and needs ${needed}`;
+    const mend = "start them again, or call `recover` if they are lost for ever";
+    return { code: "no-quorum", text: `${lost}. Missing: ${missing.map(silence).sort().join(", ")}; ${mend}` };
+  }
+  if (expect === undefined)
+    return { code: "waiting", text: `no member of group ${name} that votes is connected${refused}` };
+  const founders = members + (isUnfit === true ? 0 : 1);
+  if (founders >= expect) return { code: "waiting", text: `group ${name} has its founders, and begins` };
+  const waits = `group ${name} waits for its founders, and ${founders} of ${expect} are here (\`expect\`)${refused}`;
+  if (isUnfit === true)
+    return {
+      code: "waiting",
+      text: `${waits}; \`require.vote\` has not admitted this node, so start members that it admits`,
+    };
+  return { code: "waiting", text: `${waits}; start the others, with the same \`bootstrap\` and \`secret\`` };
+}
+
+/** Unresponsive voters may only be partitioned away, so only an operator can decide that their group is gone. */
+export function heldByObserver(group: string): OfflineReason {
+  const cause = `no voter of group \`${group}\` is reachable, and its new members do not form a new group while an observer still follows the old one`;
+  const fix =
+    "if the old voters kept the group in memory and have exited, stop all observers until the new members are online; otherwise restore the connection to the voters";
+  return { code: "no-quorum", text: `${cause}: ${fix}` };
+}
+
+/** The message of a group that goes on without a voter. */
+export function voterLost(group: string, count: number, missing: readonly MissingVoter[], one: MissingVoter): string {
+  const seen = count - missing.length;
+  const left = seen - majorityOf(count);
+  const more = left === 0 ? "one more failure stops the group" : `${left + 1} more failures stop the group`;
+  // Of three voters with one lost both others are needed, also after its removal.
+  const isWorthRemoving = seen - majorityOf(seen) > left;
+  const remove = isWorthRemoving
+    ? ". If it is lost for good and there is no other, `mosaik remove` takes its vote"
+    : "";
+  return `voter ${silence(one)}; ${more} \`${group}\`. Start it again, or another member in its place${remove}`;
+}
+
+function silence({ who, heardMs }: MissingVoter): string {
+  return heardMs === undefined ? `${who} was not heard yet` : `${who} is silent since ${utcText(heardMs)}`;
+}
+
+function majorityOf(voters: number): number {
+  return Math.floor(voters / 2) + 1;
+}

@@ -1,0 +1,119 @@
+import type { GroupProblems } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import { type GroupRole, type GroupRoles, RULE_BIT } from "../access/index.ts";
+import { type Bond, type Bonds, GROUP_FEATURE, type KeptApart } from "../bonds/index.ts";
+import { peerOf } from "../entries/index.ts";
+import type { RaftNode } from "../node/index.ts";
+
+/** A ticket may come a moment after the start, and an unfit voter is replaced within this time. Neither is worth a warning. */
+const QUIET = { quietMs: 10_000 };
+const OPTIONS: readonly (readonly [GroupRole, string])[] = [
+  ["member", "`require`"],
+  ["write", "`require.write`"],
+  ["vote", "`require.vote`"],
+];
+
+export interface RoleProblemsOptions {
+  readonly group: string;
+  readonly selfId: PeerId;
+  readonly roles: GroupRoles;
+  readonly problems: GroupProblems;
+  readonly bonds: () => Bonds;
+  readonly raftNode: () => RaftNode | undefined;
+  readonly describe: (peer: PeerId) => string;
+}
+
+/** A problem with one member. */
+type Found = readonly [peer: PeerId, message: string];
+
+/** Reports where a group is not as its `require` says: this node is not admitted, a voter does not fit, or a voter does not enforce the rule. */
+export class RoleProblems {
+  readonly #o: RoleProblemsOptions;
+  /** The voters that open problems name. */
+  #named: readonly PeerId[] = [];
+  #hadRules = false;
+
+  constructor(options: RoleProblemsOptions) {
+    this.#o = options;
+  }
+
+  /** Why a rule keeps this member from the others. Undefined if none does. */
+  get barrier(): string | undefined {
+    const { roles, selfId, group, bonds, describe } = this.#o;
+    const own = roles.standingOf("member", selfId);
+    if (own.type === "refused") return this.#notAdmitted(own.reason);
+    const [first] = bonds().keptApart;
+    return first && whyApart(first, describe(first.peer), group);
+  }
+
+  /** Updates the problems. Called once a second. */
+  look(): void {
+    const { roles, problems, selfId } = this.#o;
+    if (roles.bits === 0 && !this.#hadRules) return;
+    this.#hadRules = roles.bits !== 0;
+    const own = roles.ownStanding("member");
+    if (own.type === "refused") problems.begin("refused", selfId, this.#notAdmitted(own.reason), QUIET);
+    else problems.end("refused", selfId);
+    const [unfit, lax] = [new Map(this.#ofUnfitVoters()), new Map(this.#ofLaxVoters())];
+    for (const peer of this.#named) {
+      if (!unfit.has(peer)) problems.end("unfit-voter", peer);
+      if (!lax.has(peer)) problems.end("not-enforced", peer);
+    }
+    for (const [peer, message] of unfit) problems.begin("unfit-voter", peer, message, QUIET);
+    for (const [peer, message] of lax) problems.begin("not-enforced", peer, message, QUIET);
+    this.#named = [...unfit.keys(), ...lax.keys()];
+  }
+
+  #notAdmitted(reason: string): string {
+    return `\`require\` of group \`${this.#o.group}\` does not admit this node (${reason}): give it the ticket or tags that the rule asks for`;
+  }
+
+  /** Voters that do not fit, while no member is there to take their votes. An observer knows too few members to tell. */
+  #ofUnfitVoters(): readonly Found[] {
+    const { roles, group, selfId, describe, bonds } = this.#o;
+    const raftNode = this.#o.raftNode();
+    if (raftNode === undefined || bonds().isObserver) return [];
+    const voters = raftNode.voters.map(peerOf);
+    const isSpare = (bond: Bond): boolean =>
+      !voters.includes(bond.peer) && bond.status.incarnation === raftNode.incarnation && roles.mayVote(bond);
+    if (bonds().all.some(isSpare) || (!voters.includes(selfId) && roles.admits("vote", selfId))) return [];
+    return voters.flatMap((peer): Found[] => {
+      const standing = roles.standingOf("vote", peer);
+      if (standing.type !== "refused") return [];
+      const who = peer === selfId ? "this node" : `voter ${describe(peer)}`;
+      const text = `${who} may not vote in group \`${group}\` (${standing.reason}), and keeps its vote until it is replaced`;
+      return [[peer, `${text}: start a member that fits \`require.vote\`, or mend the rule or the ticket`]];
+    });
+  }
+
+  /** Voters that would not enforce a rule of this node if they led. */
+  #ofLaxVoters(): readonly Found[] {
+    const { roles, group, describe, bonds } = this.#o;
+    return (this.#o.raftNode()?.voters ?? []).flatMap((voter): Found[] => {
+      const bond = bonds().get(peerOf(voter));
+      if (bond === undefined) return [];
+      const lacking = OPTIONS.filter(([role]) => roles.has(role) && (bond.status.rules & RULE_BIT[role]) === 0);
+      if (lacking.length === 0) return [];
+      const options = lacking.map(([, option]) => option).join(", ");
+      const mend =
+        (bond.link.features & GROUP_FEATURE.roles) === 0
+          ? "runs an earlier version: upgrade it"
+          : "has joined without the rule: give it the same `require`";
+      const text = `group \`${group}\` does not enforce ${options}, since voter ${describe(bond.peer)} ${mend}`;
+      return [[bond.peer, text]];
+    });
+  }
+}
+
+function whyApart({ why }: KeptApart, who: string, group: string): string {
+  switch (why) {
+    case "refusing":
+      return `${who} does not admit this node to group \`${group}\`: its problems say which ticket or tag this node lacks`;
+    case "serving":
+      return `${who} serves group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, or leave the rule out until all have it`;
+    case "unheard":
+      return `${who} may serve group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, or stop it if it is a stray node`;
+    case "undecided":
+      return `group \`${group}\` waits until ${who} and this node have judged each other: if that takes long, their problems say why`;
+  }
+}

@@ -1,0 +1,78 @@
+import type { Clock } from "../../env/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import type { Bond } from "../bonds/index.ts";
+import { TICK_MS, type Timing } from "../driver/index.ts";
+import type { RaftNode } from "../node/index.ts";
+
+/** A leader hears each voter at each heartbeat. One is silent after this time, and after so many heartbeats. */
+const HEARTBEATS_SILENT = { ms: 2_000, count: 4 };
+/** On a slow line heartbeats wait behind megabytes of entries. So a voter that was slow to answer gets more time, and less of it with each second. */
+const SLOW_LINE_FACTOR = 1.5;
+const LONGEST_MS_MAX = 5_000;
+const FORGETTING = 0.9;
+/** Without a leader, a member asks for votes again within two election timeouts. A voter is silent after two questions. */
+const ELECTION_TIMEOUTS_SILENT = 4;
+/** After a longer time between two looks this process was frozen itself. That says nothing about others. */
+const LOOKS_MAX_US = 2_000_000;
+
+interface Heard {
+  readonly atUs: number;
+  /** All bytes that had come over the connection by then. */
+  readonly bytes: number;
+  /** The longest time between two answers, of late. */
+  readonly longestMs: number;
+  /** The voter is silent after this time. */
+  readonly patienceMs: number;
+}
+
+/**
+ * Finds voters that are connected and do not answer. The connections of a frozen process stay for up to ten seconds.
+ *
+ * A leader judges by the answers to its heartbeats. While there is none, a member that may lead asks the others for their votes, so any byte is a sign of life.
+ * All others need not hear of each other, and do not judge.
+ */
+export class SilentVoters {
+  readonly #clock: Clock;
+  readonly #timing: Timing;
+  readonly #heard = new Map<MemberId, Heard>();
+  #lookedUs = 0;
+
+  constructor(clock: Clock, timing: Timing) {
+    this.#clock = clock;
+    this.#timing = timing;
+  }
+
+  has(voter: MemberId): boolean {
+    const heard = this.#heard.get(voter);
+    return heard !== undefined && this.#lookedUs - heard.atUs > heard.patienceMs * 1_000;
+  }
+
+  /** Called at least once a second. */
+  look(raftNode: RaftNode | undefined, bonds: readonly Bond[]): void {
+    const nowUs = this.#clock.monotonicUs();
+    const wasFrozen = nowUs - this.#lookedUs > LOOKS_MAX_US;
+    this.#lookedUs = nowUs;
+    const voters = bonds.filter(({ member }) => raftNode?.voters.includes(member) === true);
+    for (const voter of this.#heard.keys())
+      if (!voters.some(({ member }) => member === voter)) this.#heard.delete(voter);
+    const { heartbeatIntervalMs, electionTimeoutMs, electionFactor, neverLeads = false } = this.#timing;
+    const progress = raftNode?.isLeader === true ? raftNode.driver.raft.progress() : [];
+    const isAsking = raftNode?.role === "voter" && raftNode.leader === undefined && !neverLeads;
+    for (const { member, link } of voters) {
+      const before = this.#heard.get(member);
+      const bytes = link.receivedBytes;
+      const answer = progress.find((one) => one.member === member);
+      if (answer !== undefined) {
+        const atUs = nowUs - answer.silentTicks * TICK_MS * 1_000;
+        const gapMs = before === undefined ? 0 : (atUs - before.atUs) / 1_000;
+        const longestMs = Math.min(LONGEST_MS_MAX, Math.max(gapMs, (before?.longestMs ?? 0) * FORGETTING));
+        const heartbeatsMs = HEARTBEATS_SILENT.count * heartbeatIntervalMs;
+        const patienceMs = Math.max(HEARTBEATS_SILENT.ms, heartbeatsMs, longestMs * SLOW_LINE_FACTOR);
+        this.#heard.set(member, { atUs, bytes, longestMs, patienceMs });
+      } else if (wasFrozen || !isAsking || before?.bytes !== bytes) {
+        const patienceMs = ELECTION_TIMEOUTS_SILENT * electionTimeoutMs * electionFactor;
+        this.#heard.set(member, { atUs: nowUs, bytes, longestMs: 0, patienceMs });
+      }
+    }
+  }
+}

@@ -1,0 +1,235 @@
+import {
+  type ConditionWaits,
+  type GroupState,
+  type MosaikError,
+  mosaikError,
+  type Outcome,
+  type Scope,
+} from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import type { IncarnationId } from "../../storage/index.ts";
+import { type GroupRoles, notAllowed } from "../access/index.ts";
+import type { Bond, Bonds, MemberStatus } from "../bonds/index.ts";
+import { peerOf } from "../entries/index.ts";
+import type { RaftNode } from "../node/index.ts";
+import { waitWithin } from "./wait-within.ts";
+
+export interface LeaveProtocolOptions {
+  readonly scope: Scope;
+  readonly bonds: Bonds;
+  readonly roles: Pick<GroupRoles, "assertOwn" | "mayVote" | "standingOf">;
+  readonly conditions: ConditionWaits;
+  readonly selfId: PeerId;
+  /** This member may get a vote. */
+  readonly isEligible: boolean;
+  readonly raftNode: () => RaftNode | undefined;
+  /** The store is being replaced, so that nothing tells whether this member has a vote. */
+  readonly isSucceeding: () => boolean;
+  readonly state: () => GroupState;
+  /** The status of this member changed. */
+  readonly onChange: () => void;
+}
+
+/** Gives up leadership or membership, in order and within a time limit. */
+export class LeaveProtocol {
+  readonly #o: LeaveProtocolOptions;
+  #isLeaving = false;
+  /** The leader of this incarnation has released this member. */
+  #releasedFrom: IncarnationId | undefined;
+
+  constructor(options: LeaveProtocolOptions) {
+    this.#o = options;
+  }
+
+  get isLeaving(): boolean {
+    return this.#isLeaving;
+  }
+
+  /** Called each tick. A leader that leaves hands over as soon as it can. Until then it releases others. */
+  tick(): void {
+    const raftNode = this.#o.raftNode();
+    if (this.#isLeaving && raftNode?.isLeader === true && !raftNode.driver.raft.isHandingOver)
+      raftNode.duties.handOver();
+  }
+
+  /** The leader says that this member has no vote, and gets none. A deposed leader cannot know that. */
+  onReleased(by: Bond, incarnation: IncarnationId): void {
+    if (!this.#isLeaving || this.#o.raftNode()?.incarnation !== incarnation) return;
+    const isDeposed = this.#o.bonds.all.some(
+      ({ peer, status }) =>
+        status.incarnation === incarnation && status.leader === peer && status.term > by.status.term,
+    );
+    if (isDeposed) return;
+    this.#releasedFrom = incarnation;
+    this.#o.conditions.notify();
+  }
+
+  /** Hands leadership to the best other voter. Resolves once this member no longer leads, or after `timeoutMs`. */
+  async handOver(timeoutMs: number): Promise<void> {
+    const raftNode = this.#o.raftNode();
+    if (raftNode?.isLeader !== true) return;
+    let isNoted: true | undefined;
+    void raftNode.noteApplied().then(() => {
+      isNoted = true;
+      this.#o.conditions.notify();
+    });
+    // A blocked disk must not keep the others from getting a leader.
+    await waitWithin(this.#o, timeoutMs / 2, undefined, () => isNoted).catch(() => undefined);
+    if (!raftNode.duties.handOver()) return;
+    await waitWithin(this.#o, timeoutMs / 2, undefined, () => (raftNode.isLeader ? undefined : true)).catch(
+      () => undefined,
+    );
+  }
+
+  /**
+   * Has the leader hand over, also if it is another member.
+   *
+   * @throws `group-offline` leadership did not change in time. The outcome is `not-applied` if the leader was never asked
+   * @throws `not-allowed`
+   */
+  async transfer(to: PeerId | undefined, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    const raftNode = this.#o.raftNode();
+    if (raftNode?.role !== "voter") this.#o.roles.assertOwn("write", "move the leadership of this group");
+    const before = raftNode?.leader;
+    if (raftNode === undefined || before === undefined)
+      throw this.#offline("there is no leader that could hand over", "not-applied");
+    if (to === before) return;
+    const standing = to === undefined ? undefined : this.#o.roles.standingOf("vote", to);
+    if (standing?.type === "refused") throw notAllowed("hand over to a member that may not vote", standing.reason);
+    if (to !== undefined && this.#o.bonds.get(to)?.status.neverLeads === true)
+      throw this.#offline('this member joined with `leadership: "never"`', "not-applied");
+    if (raftNode.isLeader) raftNode.duties.handOver(to);
+    else await this.#askToHandOver(before, to, timeoutMs, signal);
+    const isDone = (): true | undefined => {
+      const now = this.#o.raftNode()?.leader;
+      return now !== undefined && (to === undefined ? now !== before : now === to) ? true : undefined;
+    };
+    if ((await waitWithin(this.#o, timeoutMs, signal, isDone)) === undefined)
+      throw this.#offline("leadership did not change in time");
+  }
+
+  async #askToHandOver(
+    leader: PeerId,
+    to: PeerId | undefined,
+    timeoutMs: number,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    this.#o.bonds.connectToLeader(leader);
+    const bond = await waitWithin(this.#o, timeoutMs, signal, () => this.#o.bonds.get(leader));
+    if (bond === undefined) throw this.#offline("this member could not connect to the leader", "not-applied");
+    bond.send({ type: "transfer", to });
+  }
+
+  /**
+   * Gives up this member's vote, if it has one or may just be getting one. Resolves once that is committed. A member that begins the group anew gives up its vote
+   * in the new incarnation. Otherwise the new store would be left behind, as the only voter.
+   *
+   * @throws `last-voter` no other member could take over; `group-offline` no leader released this member in time
+   */
+  async leave(timeoutMs: number, signal?: AbortSignal): Promise<void> {
+    this.#begin();
+    if (!this.#hasPart) return;
+    try {
+      if ((await waitWithin(this.#o, timeoutMs, signal, () => this.#hasLeft())) !== undefined) return;
+    } catch (error) {
+      this.stay();
+      throw error;
+    }
+    const isLast = this.#isLast();
+    this.stay();
+    throw isLast
+      ? mosaikError("last-voter", "there is no other member to take over the group")
+      : this.#offline("no leader released this member in time, or its new store was not open yet");
+  }
+
+  /**
+   * Leaves without errors, before a member without a disk closes. It does not wait for what cannot happen.
+   *
+   * @param neededMs - the further time, after `timeoutMs`, while the group would lose its majority without this member
+   */
+  async leaveQuietly(timeoutMs: number, neededMs: number): Promise<void> {
+    const raftNode = this.#o.raftNode();
+    if (!this.#hasPart || (raftNode?.role === "voter" && !raftNode.replica.isOpen)) return;
+    this.#begin();
+    // A member that disappeared without a word still counts, since only its link may be broken.
+    const seen = new Map<MemberId, MemberStatus>();
+    const isDone = (): true | undefined => {
+      for (const { member, status } of this.#o.bonds.all) seen.set(member, status);
+      return this.#isLast() ? true : this.#hasLeft();
+    };
+    const isOver = (): true | undefined => isDone() ?? (this.#isNeeded(seen) ? undefined : true);
+    await waitWithin(this.#o, timeoutMs, undefined, isDone)
+      .then((done) => done ?? waitWithin(this.#o, neededMs, undefined, isOver))
+      .catch(() => undefined);
+  }
+
+  /**
+   * True if the group has a majority now, would lose it without the members that leave, and could still give their votes to others. This member counts as a voter,
+   * since it may have become one a moment ago.
+   */
+  #isNeeded(seen: ReadonlyMap<MemberId, MemberStatus>): boolean {
+    const raftNode = this.#o.raftNode();
+    if (raftNode === undefined) return false;
+    const inSight = [...seen].filter(([, { incarnation }]) => incarnation === raftNode.incarnation);
+    const others = raftNode.voters.filter((voter) => peerOf(voter) !== this.#o.selfId);
+    const majority = Math.floor((others.length + 1) / 2) + 1;
+    const there = inSight.filter(([member]) => others.includes(member));
+    const staying = there.filter(([, { isLeaving }]) => !isLeaving);
+    if (there.length + 1 < majority || staying.length >= majority) return false;
+    return inSight.some(([member, status]) => this.#couldTakeOver(peerOf(member), status));
+  }
+
+  /** True if this member may have a vote. A reader may have become a voter without knowing it yet. */
+  get #hasPart(): boolean {
+    if (this.#o.isSucceeding()) return true;
+    const raftNode = this.#o.raftNode();
+    return raftNode?.role === "voter" || (this.#o.isEligible && raftNode?.leader !== undefined);
+  }
+
+  #hasLeft(): true | undefined {
+    if (this.#o.isSucceeding()) return undefined;
+    const raftNode = this.#o.raftNode();
+    if (raftNode === undefined || raftNode.incarnation === this.#releasedFrom) return true;
+    return raftNode.role === "voter" || this.#seesKeeper(raftNode) ? undefined : true;
+  }
+
+  /** True if a connected member leads or may lead soon. That one will release this member. */
+  #seesKeeper({ incarnation }: RaftNode): boolean {
+    return this.#o.bonds.all.some(
+      ({ peer, status }) =>
+        status.incarnation === incarnation &&
+        (status.leader === peer || (status.role === "voter" && !status.isLeaving)),
+    );
+  }
+
+  #begin(): void {
+    this.#releasedFrom = undefined;
+    this.#isLeaving = true;
+    this.#o.onChange();
+  }
+
+  /** Makes this member eligible for a vote again. */
+  stay(): void {
+    this.#isLeaving = false;
+    this.#o.onChange();
+  }
+
+  /** True for the only voter if no connected member could take over. */
+  #isLast(): boolean {
+    const raftNode = this.#o.isSucceeding() ? undefined : this.#o.raftNode();
+    if (raftNode === undefined || raftNode.voters.some((voter) => peerOf(voter) !== this.#o.selfId)) return false;
+    return !this.#o.bonds.all.some(
+      ({ peer, status }) => this.#couldTakeOver(peer, status) && status.incarnation === raftNode.incarnation,
+    );
+  }
+
+  #couldTakeOver(peer: PeerId, status: MemberStatus): boolean {
+    return this.#o.roles.mayVote({ peer, status }) && !status.isLeaving && !status.neverLeads;
+  }
+
+  #offline(message: string, outcome?: Outcome): MosaikError {
+    const details = { state: this.#o.state() };
+    return mosaikError("group-offline", message, { outcome, details, hidden: { rejected: [] } });
+  }
+}

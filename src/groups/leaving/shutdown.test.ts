@@ -1,0 +1,32 @@
+import { deepEqual } from "node:assert/strict";
+import { it } from "node:test";
+import { Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
+import { Shutdown, type ShutdownOptions } from "./shutdown.ts";
+
+it("who is told of the end finds the member closed, however it ends", async () => {
+  const seen: boolean[] = [];
+  const world = new VirtualWorld({ seed: 1 });
+  await world.run(async () => {
+    const env = world.env("a");
+    const newEnding = (): Shutdown => {
+      const shutdown: Shutdown = new Shutdown({
+        name: "orders",
+        logger: silentLogger,
+        isDurable: true,
+        scope: new Scope(env, () => {}),
+        bonds: { close: async () => {} } as unknown as ShutdownOptions["bonds"],
+        leaveProtocol: {
+          leave: async () => {},
+          handOver: async () => {},
+        } as unknown as ShutdownOptions["leaveProtocol"],
+        storage: () => undefined,
+        onEnd: () => seen.push(shutdown.isUnderWay),
+      });
+      return shutdown;
+    };
+    newEnding().stop(new Error("the disk is gone"));
+    await newEnding().leave(1_000);
+    await newEnding().close();
+  });
+  deepEqual(seen, [true, true, true]);
+});

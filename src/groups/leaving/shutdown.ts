@@ -1,0 +1,134 @@
+import { type Logger, MosaikError, mosaikError, type Scope } from "../../env/index.ts";
+import type { Storage } from "../../storage/index.ts";
+import type { Bonds } from "../bonds/index.ts";
+import type { LeaveProtocol } from "./leave-protocol.ts";
+
+const HANDOVER_TIMEOUT_MS = 1_000;
+/** A closing member without a disk waits so long for its release. */
+const CLOSE_LEAVE_TIMEOUT_MS = 1_500;
+/** It waits so much longer if the group would end with it. */
+const CLOSE_NEEDED_TIMEOUT_MS = 3_500;
+
+export interface ShutdownOptions {
+  /** The name of the group. */
+  readonly name: string;
+  readonly logger: Logger;
+  /** The store outlives the process. */
+  readonly isDurable: boolean;
+  readonly scope: Scope;
+  readonly bonds: Bonds;
+  readonly leaveProtocol: LeaveProtocol;
+  readonly storage: () => Storage | undefined;
+  /** Ends all calls that wait, and the work of the store. @param cause - undefined if the member was closed in order */
+  readonly onEnd: (cause: MosaikError | undefined) => void;
+}
+
+/** Ends a member, once: it is closed, leaves, or stops after a failure. Work that is under way ends first, then the connections, then the store. */
+export class Shutdown {
+  readonly #o: ShutdownOptions;
+  #failure: MosaikError | undefined;
+  #closing: Promise<void> | undefined;
+  /** The member is closed. Calls that end with it ask for this before `#closing` is set. */
+  #isShutDown = false;
+  /** One token for each open handle that was joined since the last call of `leave`. */
+  readonly #rejoined = new Set<symbol>();
+  #resolveClosed: (cause: MosaikError | undefined) => void = () => {};
+  /** Resolves at the very end, with the failure if there was one. */
+  readonly closed = new Promise<MosaikError | undefined>((resolve) => {
+    this.#resolveClosed = resolve;
+  });
+
+  constructor(options: ShutdownOptions) {
+    this.#o = options;
+  }
+
+  /** The end has begun. */
+  get isUnderWay(): boolean {
+    return this.#isShutDown || this.#closing !== undefined;
+  }
+
+  get failure(): MosaikError | undefined {
+    return this.#failure;
+  }
+
+  /** Hands leadership over. Resolves when this member no longer leads, at the latest after a second. */
+  handOver(): Promise<void> {
+    return this.#o.leaveProtocol.handOver(HANDOVER_TIMEOUT_MS);
+  }
+
+  /**
+   * Called for each `join` of this member. After a `leave` in flight, the member then continues as a new one would. The `join` cannot wait for a new
+   * member instead, because the `leave` may fail, and this member may have the only copy of the state.
+   *
+   * @returns a function to call when the handle of that `join` closes
+   */
+  onJoined(): () => void {
+    const token = Symbol();
+    this.#rejoined.add(token);
+    return () => void this.#rejoined.delete(token);
+  }
+
+  /** Gives up membership and this node's copy, then closes. @throws `last-voter`, `group-offline`: the member stays */
+  async leave(timeoutMs: number, signal?: AbortSignal): Promise<void> {
+    this.#rejoined.clear();
+    await this.#o.leaveProtocol.leave(timeoutMs, signal);
+    if (this.#rejoined.size > 0 && this.#closing === undefined) return this.#o.leaveProtocol.stay();
+    this.#closing ??= this.#shutDown(undefined, async () => this.#o.storage()?.setAside("the member left"));
+    await this.#closing;
+  }
+
+  /** Hands leadership over and closes. Further calls return the same promise. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  onStorageFailure(cause: unknown): void {
+    this.stop(storageFailed(this.#o.name, cause));
+  }
+
+  /** Ends at once, after a failure. All waiting calls get the cause. */
+  stop(cause: unknown): void {
+    if (this.#closing !== undefined) return;
+    const error = stopCause(cause);
+    this.#failure = error;
+    this.#o.logger.error({ group: this.#o.name, cause }, "the group's member stopped");
+    this.#closing = this.#shutDown(error);
+  }
+
+  async #close(): Promise<void> {
+    // The group expects a member with a disk back. One without a disk never votes again, so it leaves.
+    if (this.#o.isDurable) await this.handOver();
+    else await this.#o.leaveProtocol.leaveQuietly(CLOSE_LEAVE_TIMEOUT_MS, CLOSE_NEEDED_TIMEOUT_MS);
+    await this.#shutDown(undefined);
+  }
+
+  async #shutDown(cause: MosaikError | undefined, beforeClose?: () => Promise<void>): Promise<void> {
+    const { name, logger, scope, bonds, storage } = this.#o;
+    this.#isShutDown = true;
+    this.#o.onEnd(cause);
+    // Work that is under way ends first, so that it opens no store and no connection meanwhile.
+    await scope.close(cause ?? mosaikError("closed", "the group was closed"));
+    await bonds.close();
+    await beforeClose?.().catch((refusal) => logger.warn({ group: name, cause: refusal }, "its store stays here"));
+    await storage()
+      ?.close()
+      .catch(() => undefined);
+    this.#resolveClosed(cause);
+  }
+}
+
+function storageFailed(group: string, cause: unknown): MosaikError {
+  // A machine that cannot make its first state is no fault of the disk.
+  if (MosaikError.is(cause, "bad-option")) return cause;
+  // The message of the cause ends in its own code, which `mosaikError` adds again.
+  const reason = cause instanceof Error ? cause.message.replace(/ \([a-z-]+\)$/, "") : "the group's store failed";
+  const path = MosaikError.is(cause, "storage-failed") ? cause.details.path : group;
+  return mosaikError("storage-failed", `this member stopped: ${reason}`, { details: { path }, cause });
+}
+
+/** The error of a member that stopped. An unknown cause is a bug. */
+function stopCause(cause: unknown): MosaikError {
+  if (MosaikError.is(cause)) return cause;
+  return mosaikError("closed", "the group's member stopped, because of a bug", { cause });
+}

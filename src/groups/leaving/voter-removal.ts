@@ -1,0 +1,162 @@
+import {
+  type Clock,
+  type ConditionWaits,
+  type GroupState,
+  type MosaikError,
+  mosaikError,
+  type Outcome,
+  type RemoveRefusal,
+  type Scope,
+} from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import { type GroupRoles, notAllowed } from "../access/index.ts";
+import { type Bond, type Bonds, GROUP_FEATURE, type RemovalFrame } from "../bonds/index.ts";
+import { peerOf } from "../entries/index.ts";
+import type { RaftNode } from "../node/index.ts";
+import { waitWithin } from "./wait-within.ts";
+
+/** The leader forgets a request that is not repeated. */
+const ASK_EVERY_MS = 500;
+const REMOVE = "remove a voter of this group";
+
+interface VoterRemovalOptions {
+  readonly scope: Scope;
+  readonly clock: Clock;
+  readonly bonds: Bonds;
+  readonly roles: GroupRoles;
+  readonly conditions: ConditionWaits;
+  readonly selfId: PeerId;
+  readonly raftNode: () => RaftNode | undefined;
+  readonly state: () => GroupState;
+}
+
+type Answer = Pick<RemovalFrame & { readonly type: "remove-voter-reply" }, "answer" | "waitMs">;
+
+/** A call that waits, and the leader's last answer to it. */
+interface Request {
+  readonly voter: MemberId;
+  answer: Answer | undefined;
+  /** Requests without an answer, of each leader that was asked. Each of them may still remove the voter. */
+  readonly unanswered: Map<PeerId, number>;
+}
+
+/** Has the leader remove a voter that is lost for good, also if the leader is another member. */
+export class VoterRemoval {
+  readonly #o: VoterRemovalOptions;
+  readonly #requests = new Set<Request>();
+
+  constructor(options: VoterRemovalOptions) {
+    this.#o = options;
+  }
+
+  /**
+   * Resolves once this member knows that the removal is committed. A new leader is asked anew.
+   *
+   * @throws `remove-refused`, `not-allowed`; `group-offline` there is no leader, or it did not do it in time; the reason of `signal`
+   */
+  async run(peer: PeerId, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    if (this.#o.raftNode()?.role !== "voter") this.#o.roles.assertOwn("write", REMOVE);
+    const voters = this.#o.raftNode()?.voters ?? [];
+    const voter = voters.find((one) => peerOf(one) === peer);
+    if (voter === undefined) throw refused("no-voter");
+    if (voters.length === 1) throw refused("last-voter");
+    const request: Request = { voter, answer: undefined, unanswered: new Map() };
+    this.#requests.add(request);
+    try {
+      await this.#insist(request, timeoutMs, signal);
+    } finally {
+      this.#requests.delete(request);
+    }
+  }
+
+  /** A leader answered. */
+  onReply(bond: Bond, { voter, answer, waitMs }: RemovalFrame & { readonly type: "remove-voter-reply" }): void {
+    if (bond.peer !== this.#o.raftNode()?.leader) return;
+    for (const request of this.#requests) {
+      if (request.voter !== voter) continue;
+      request.answer = { answer, waitMs };
+      const left = (request.unanswered.get(bond.peer) ?? 0) - 1;
+      // In this leader's log the voter still votes. So what a former one may have begun can never be committed.
+      request.unanswered.clear();
+      if (left > 0) request.unanswered.set(bond.peer, left);
+    }
+    this.#o.conditions.notify();
+  }
+
+  async #insist(request: Request, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    const { clock } = this.#o;
+    const endUs = clock.monotonicUs() + timeoutMs * 1_000;
+    let wasAsked = false;
+    for (;;) {
+      const leftMs = Math.max(0, (endUs - clock.monotonicUs()) / 1_000);
+      // The answer to a last request would come too late, and nobody would know what became of it.
+      const isWorthwhile = !isFinal(request.answer) && (!wasAsked || leftMs >= ASK_EVERY_MS);
+      if (isWorthwhile) wasAsked = this.#ask(request) || wasAsked;
+      const isRefused = (): boolean => isFinal(request.answer) && request.unanswered.size === 0;
+      const isOver = (): true | undefined => this.#isRemoved(request.voter) || isRefused() || undefined;
+      await waitWithin(this.#o, Math.min(leftMs, ASK_EVERY_MS), signal, isOver);
+      if (this.#isRemoved(request.voter)) return;
+      if (isRefused() || leftMs <= ASK_EVERY_MS) throw this.#failure(request, wasAsked);
+    }
+  }
+
+  /** @returns false if there is no leader, or no connection with it @throws `remove-refused` */
+  #ask(request: Request): boolean {
+    const raftNode = this.#o.raftNode();
+    const leader = raftNode?.leader;
+    if (raftNode === undefined || leader === undefined) return false;
+    if (leader === this.#o.selfId) {
+      request.answer = raftNode.duties.writeOff(request.voter) ?? request.answer;
+      return true;
+    }
+    this.#o.bonds.connectToLeader(leader);
+    const bond = this.#o.bonds.get(leader);
+    if (bond === undefined) return false;
+    if ((bond.link.features & GROUP_FEATURE.removal) === 0) throw refused("earlier-version");
+    bond.send({ type: "remove-voter", voter: request.voter });
+    request.unanswered.set(leader, (request.unanswered.get(leader) ?? 0) + 1);
+    return true;
+  }
+
+  /** The removal is committed, as far as this member knows. */
+  #isRemoved(voter: MemberId): boolean {
+    const raft = this.#o.raftNode()?.driver.raft;
+    return raft !== undefined && !raft.voters.includes(voter) && raft.status().configurationIndex <= raft.commit;
+  }
+
+  #failure({ answer, unanswered }: Request, wasAsked: boolean): MosaikError {
+    if (answer !== undefined && answer.answer !== "due" && unanswered.size === 0)
+      return answer.answer === "not-allowed"
+        ? notAllowed(REMOVE, "it does not fit `require.write` of the leader")
+        : refused(answer.answer, answer.waitMs);
+    const text = wasAsked
+      ? "the leader did not remove the voter in time"
+      : "there is no leader that could remove a voter";
+    const outcome: Outcome = wasAsked ? "unknown" : "not-applied";
+    const details = { state: this.#o.state() };
+    return mosaikError("group-offline", text, { outcome, details, hidden: { rejected: [] } });
+  }
+}
+
+function isFinal(answer: Answer | undefined): boolean {
+  return answer?.answer === "answers" || answer?.answer === "needed" || answer?.answer === "not-allowed";
+}
+
+const REASONS: Readonly<Record<RemoveRefusal, string>> = {
+  answers: "the voter answers, so it is not lost; to take its vote, call `leave` there, or stop its node first",
+  "heard-lately": "the voter was heard a moment ago, and may come back",
+  needed: "the voter answers, and without it the others would be no majority; replace the lost voters first",
+  "no-voter": "this peer is no voter of the group",
+  "last-voter": "this is the last voter of the group, and holds its data",
+  "earlier-version":
+    "the leader runs an earlier version, which cannot remove a voter; hand leadership over to this node, then try again",
+};
+
+function refused(reason: RemoveRefusal, waitMs = 0): MosaikError<"remove-refused"> {
+  const wait = waitMs === 0 ? "" : `; if it stays silent, try again in ${Math.ceil(waitMs / 1_000)} s`;
+  return mosaikError("remove-refused", `${REASONS[reason]}${wait}`, {
+    outcome: "not-applied",
+    details: { reason, waitMs },
+  });
+}

@@ -1,0 +1,744 @@
+import {
+  ConditionWaits,
+  type GroupProblems,
+  type GroupState,
+  MosaikError,
+  mosaikError,
+  queueMicrotask,
+  Scope,
+} from "../../env/index.ts";
+import type { PeerId, Secret, UniqueId } from "../../identity/index.ts";
+import {
+  CustomCalls,
+  customStorageFactory,
+  type IncarnationId,
+  type Storage,
+  type StorageFactory,
+} from "../../storage/index.ts";
+import { type CheckedRule, GroupRoles } from "../access/index.ts";
+import {
+  type Bond,
+  type BondFrame,
+  Bonds,
+  DISTANCE_MAX,
+  type MemberStatus,
+  NO_STORE,
+  NO_STORE_HISTORY,
+  observersOf,
+  StatusSender,
+  storeHistoryOf,
+} from "../bonds/index.ts";
+import type { MemberContext, MemberOptions } from "../context/index.ts";
+import { Compatibility, MemberFigures } from "../context/index.ts";
+import { DiskSpace, TICK_MS } from "../driver/index.ts";
+import { peerOf } from "../entries/index.ts";
+import { exportState, Founder, LostMembers } from "../founding/index.ts";
+import { DeployReadiness, Health } from "../health/index.ts";
+import { LeaveProtocol, Shutdown, VoterRemoval } from "../leaving/index.ts";
+import type { RaftNode } from "../node/index.ts";
+import { type MachineFailure, machineFailed } from "../replica/index.ts";
+import { type NoLeaderReason, Proposer, ReadRequests } from "../requests/index.ts";
+import { LeaderRoute } from "./leader-route.ts";
+import { MemberEvents } from "./member-events.ts";
+import { Ticker } from "./ticker.ts";
+
+export type JoinOptions = MemberOptions & {
+  /** The problems of the group, for the case that visitors must not see its name. */
+  readonly hiddenProblems: GroupProblems;
+  /** The program brought the factory of the store. */
+  readonly isCustomStorage: boolean;
+  /** Resolves when this node's previous member of the group has closed. The store is opened only then. */
+  readonly after?: Promise<unknown> | undefined;
+};
+
+const TICKS_PER_SECOND = 1_000 / TICK_MS;
+/** An election ends within this many election timeouts, even after a split vote. */
+const ELECTION_TIMEOUTS_MAX = 4;
+
+/**
+ * This node as a member of one group. It owns the connections to other members, the store with all that runs on it, and the node's own commands and reads on their
+ * way to the leader.
+ */
+export class GroupMember {
+  readonly bonds: Bonds;
+  readonly roles: GroupRoles;
+  readonly proposer: Proposer;
+  readonly reads: ReadRequests;
+  readonly conditions = new ConditionWaits("the group");
+  readonly leaveProtocol: LeaveProtocol;
+  readonly voterRemoval: VoterRemoval;
+  readonly shutdown: Shutdown;
+  readonly events: MemberEvents;
+  readonly figures: MemberFigures;
+  readonly compatibility: Compatibility;
+  readonly founder: Founder;
+  readonly diskSpace: DiskSpace;
+  readonly readiness: DeployReadiness;
+  readonly health: Health;
+  readonly #o: MemberOptions;
+  /** What opens the stores of this member. */
+  readonly #stores: StorageFactory;
+  /** Undefined for the library's own stores. */
+  readonly #customCalls: CustomCalls | undefined;
+  /** The id under which other members find this one. */
+  readonly #advertisedId: UniqueId;
+  readonly #scope: Scope;
+  readonly #ticker: Ticker;
+  readonly #context: MemberContext;
+  readonly #leaderRoute: LeaderRoute;
+  readonly #statusSender = new StatusSender(() => this.bonds);
+  readonly #lost = new LostMembers((members) => {
+    for (const bond of this.bonds.all) bond.send({ type: "lost", members });
+  });
+  readonly #unsubscribe: () => void;
+  #storage: Storage | undefined;
+  #raftNode: RaftNode | undefined;
+  #wasOnline = false;
+  #machineFailure: MosaikError | undefined;
+  #isSendingSoon = false;
+  /** Ticks since the last look at slow matters, once a second. */
+  #ticks = 0;
+
+  constructor(given: JoinOptions) {
+    const options = { ...given, problems: this.#makeProblems(given) };
+    this.#o = options;
+    this.roles = new GroupRoles({ ...options, onChange: (peer) => this.#onStandingChange(peer) });
+    const { env, selfId, groupId, directory, logger, support } = options;
+    this.#advertisedId = options.isObserver ? observersOf(groupId) : groupId;
+    this.events = new MemberEvents(logger, options.name, () => ({
+      raftNode: this.#raftNode,
+      bonds: this.bonds.all,
+      status: this.status(),
+      mayMerge: (bond) => this.founder.merging.isDue(bond),
+    }));
+    this.#scope = new Scope(env, (cause) => this.shutdown.stop(cause));
+    this.#customCalls = options.isCustomStorage ? this.#makeCustomCalls(options) : undefined;
+    this.#stores =
+      this.#customCalls === undefined ? options.storage : customStorageFactory(options.storage, this.#customCalls);
+    this.#ticker = this.#makeTicker(options);
+    const onChange = (): void => this.#onChange();
+    this.diskSpace = new DiskSpace({ scope: this.#scope, onChange });
+    const nowUs = (): number => env.clock.monotonicUs();
+    this.figures = new MemberFigures(nowUs);
+    const drawKey = (): string => Buffer.from(env.random.bytes(16)).toString("hex");
+    this.proposer = new Proposer(drawKey, nowUs, () => this.offline);
+    this.reads = new ReadRequests(
+      nowUs,
+      () => this.#raftNode?.replica.index ?? 0,
+      () => this.offline,
+    );
+    this.readiness = this.#makeReadiness(options);
+    this.health = this.#makeHealth(options);
+    this.#leaderRoute = new LeaderRoute(selfId, this.proposer, this.reads);
+    this.compatibility = new Compatibility({
+      own: support,
+      selfId,
+      bonds: () => this.bonds,
+      raftNode: () => this.#raftNode,
+    });
+    this.bonds = this.#makeBonds(options);
+    this.leaveProtocol = this.#makeLeaveProtocol(options);
+    this.voterRemoval = this.#makeVoterRemoval(options);
+    this.shutdown = this.#makeShutdown(options);
+    this.#context = this.#makeContext(options);
+    this.founder = new Founder({
+      context: this.#context,
+      directory,
+      expect: options.expect,
+      discard: options.discard,
+      lost: this.#lost,
+      source: options.from,
+      backups: options.backups,
+      status: () => this.status(),
+      openStorage: () => this.#stores.open(groupId),
+      begin: (raftNode) => this.#begin(raftNode),
+      end: (storage, isCarriedOn) => this.#end(storage, isCarriedOn),
+      onFailure: (cause) => this.shutdown.onStorageFailure(cause),
+    });
+    this.#unsubscribe = directory.onChange(({ entry }) => {
+      this.bonds.refresh(entry.id);
+      this.founder.evaluate();
+    });
+    this.roles.prepare(selfId);
+    this.#scope.spawn(() => this.#open(given.after));
+  }
+
+  get raftNode(): RaftNode | undefined {
+    return this.#raftNode;
+  }
+  get position(): number {
+    return this.#raftNode?.replica.position ?? 0;
+  }
+  get leader(): PeerId | undefined {
+    return this.shutdown.isUnderWay ? undefined : this.#raftNode?.leader;
+  }
+  get isLeader(): boolean {
+    return !this.shutdown.isUnderWay && this.#raftNode?.leads === true;
+  }
+  get term(): number {
+    return this.#raftNode?.term ?? 0;
+  }
+  /** Undefined while this member has no data of any incarnation. */
+  get incarnation(): IncarnationId | undefined {
+    return this.#raftNode?.incarnation;
+  }
+  get isOnline(): boolean {
+    return this.state === "online";
+  }
+
+  /** A deploy may go on to the next member. See `Readiness`. */
+  get isReady(): boolean {
+    return this.isOnline && this.readiness.isReached;
+  }
+
+  /** Like `isReady`, but stays true through an election. All members go offline together then, and a load balancer would remove every node. */
+  get isInService(): boolean {
+    if (this.isOnline) return this.readiness.isReached;
+    // An observer is connected to few voters, so it reports `no-quorum` during any election.
+    const mayElect = this.state === "offline" || (this.#o.isObserver && this.state === "no-quorum");
+    const isBrief = this.readiness.offlineMs < ELECTION_TIMEOUTS_MAX * this.#o.timing.electionTimeoutMs;
+    return this.readiness.isReached && mayElect && isBrief && this.#raftNode?.isSound === true;
+  }
+
+  /** The error that ended this member or its machine. */
+  get failure(): MosaikError | undefined {
+    return this.shutdown.failure ?? this.#machineFailure;
+  }
+
+  /** The group has a secret of its own, or a rule for its members. Then only members may see its name and its content. */
+  get isHidden(): boolean {
+    return this.bonds.secrets.all.length > 0 || this.roles.has("member");
+  }
+
+  get isClosed(): boolean {
+    return this.shutdown.isUnderWay;
+  }
+
+  get state(): GroupState {
+    if (this.isClosed) return "closed";
+    if (this.#raftNode?.isOnline === true) return "online";
+    const hasWaited = this.#wasOnline || (this.#raftNode?.isOpen === true && this.founder.isLeaderlessForLong);
+    if (hasWaited && this.leader === undefined && this.#raftNode?.seesQuorum !== true) return "no-quorum";
+    return this.#wasOnline ? "offline" : "joining";
+  }
+
+  /** The reason why this member is not online. */
+  get offline(): NoLeaderReason {
+    return { state: this.state, reason: this.health.offline.text };
+  }
+
+  /** The cause for calls that waited in vain. Undefined once this member is ready. */
+  get offlineError(): MosaikError | undefined {
+    if (this.isReady) return undefined;
+    const { state, reason } = this.offline;
+    const text = state === "online" ? this.health.waitingForVote : reason;
+    return mosaikError("group-offline", text, { details: { state }, hidden: { rejected: [] } });
+  }
+
+  status(): MemberStatus {
+    const { electionFactor, neverLeads = false } = this.#o.timing;
+    const vote = this.roles.ownStanding("vote").type;
+    return {
+      storeId: this.#storage?.storeId ?? NO_STORE,
+      isEligible: !this.#o.isObserver,
+      isLeaving: this.leaveProtocol.isLeaving,
+      isReluctant: electionFactor > 1 || neverLeads || vote === "refused" || this.#raftNode?.isSound === false,
+      neverLeads,
+      isVolatile: !this.#o.storage.isDurable,
+      isFull: this.diskSpace.isFull || (this.#raftNode?.isLeader === true && !this.#raftNode.duties.hasRoom),
+      left: this.founder.left,
+      isRestoring: this.founder.isRestoring,
+      isUnfit: vote !== "admitted",
+      rules: this.roles.bits,
+      ...statusOfRaftNode(this.#raftNode),
+      ...(this.founder.isBindingRestored ? { isOpen: true } : {}),
+      ...(this.founder.isFormingAlone ? { leader: this.#o.selfId } : {}),
+    };
+  }
+
+  /** Takes other secrets or another rule, and judges all members again. Resolves when the rules have answered, within `LIMITS.judgeMsMax`. */
+  async update(secrets: readonly Secret[] | undefined, rule: CheckedRule = this.roles.rule): Promise<void> {
+    const { selfId } = this.#o;
+    if (secrets !== undefined) this.bonds.secrets.replace(secrets);
+    const members = [selfId, ...this.bonds.all.map(({ peer }) => peer)];
+    const voters = this.#raftNode?.voters.map(peerOf) ?? [];
+    await this.roles.update(rule, { member: members, write: members, vote: voters });
+    if (this.#scope.isClosed) return;
+    this.bonds.enforce();
+    this.bonds.retryAll();
+    this.#onStandingChange(selfId);
+  }
+
+  /** Brings the problems of this member up to date. Called once a second, and before others see them. */
+  updateProblems(): void {
+    this.health.look(this.failure === undefined && !this.shutdown.isUnderWay ? this.state : undefined, this.isReady);
+  }
+
+  /** Sends the commands and reads of this turn together. A lone founder opens its group for them. */
+  sendSoon(): void {
+    if (this.#isSendingSoon) return;
+    this.#isSendingSoon = true;
+    this.#ticker.stir();
+    queueMicrotask(() => {
+      this.#isSendingSoon = false;
+      this.#raftNode?.duties.wantOpen();
+      this.bonds.connectToLeader(this.leader);
+      this.proposer.pump();
+    });
+  }
+
+  /**
+   * Asks the machine, and returns its answer itself, not a copy. So the caller must not change it. Undefined while this member has no state that may be
+   * read.
+   */
+  peek(query: unknown): unknown {
+    return this.#raftNode?.isSound === true ? this.#raftNode.replica.query(query) : undefined;
+  }
+
+  /** The group's time, as far as this member knows it. */
+  get timeMs(): number {
+    return this.#raftNode?.timeMs ?? 0;
+  }
+
+  /**
+   * This member has no leader and cannot expect one, while another incarnation of the group has one. That one does not honor the locks of this one. A member
+   * without a vote may be connected to only a few voters, so one of them is enough for it.
+   */
+  get isSuperseded(): boolean {
+    const raftNode = this.#raftNode;
+    if (raftNode === undefined || raftNode.leader !== undefined || raftNode.seesQuorum) return false;
+    if (raftNode.role === "reader" && raftNode.seesVoter) return false;
+    return this.bonds.all.some(
+      ({ status }) => status.isOpen && status.leader !== undefined && status.incarnation !== raftNode.incarnation,
+    );
+  }
+
+  export(signal: AbortSignal | undefined): ReturnType<typeof exportState> {
+    return exportState(this.#context, this.#raftNode, signal);
+  }
+
+  #makeCustomCalls({ env, name }: MemberOptions): CustomCalls {
+    return new CustomCalls(env, name, this.#scope.signal, (cause) => this.shutdown.onStorageFailure(cause));
+  }
+
+  /** Whether the group is hidden may change with `update`, so it is asked for each problem. */
+  #makeProblems({ problems, hiddenProblems }: JoinOptions): GroupProblems {
+    return {
+      get all() {
+        return problems.all;
+      },
+      begin: (...problem) => (this.isHidden ? hiddenProblems : problems).begin(...problem),
+      end: (code, key) => problems.end(code, key),
+      forget: () => problems.forget(),
+    };
+  }
+
+  #makeShutdown({ name, logger, storage }: JoinOptions): Shutdown {
+    return new Shutdown({
+      name,
+      logger,
+      isDurable: storage.isDurable,
+      scope: this.#scope,
+      bonds: this.bonds,
+      leaveProtocol: this.leaveProtocol,
+      storage: () => this.#storage,
+      onEnd: (cause) => this.#onEnd(cause),
+    });
+  }
+
+  #makeLeaveProtocol(options: JoinOptions): LeaveProtocol {
+    return new LeaveProtocol({
+      roles: this.roles,
+      scope: this.#scope,
+      bonds: this.bonds,
+      conditions: this.conditions,
+      selfId: options.selfId,
+      isEligible: !options.isObserver,
+      raftNode: () => this.#raftNode,
+      isSucceeding: () => this.founder.isSucceeding,
+      state: () => this.state,
+      onChange: () => this.#onChange(),
+    });
+  }
+
+  #makeVoterRemoval({ env, selfId }: MemberOptions): VoterRemoval {
+    return new VoterRemoval({
+      roles: this.roles,
+      scope: this.#scope,
+      clock: env.clock,
+      bonds: this.bonds,
+      conditions: this.conditions,
+      selfId,
+      raftNode: () => this.#raftNode,
+      state: () => this.state,
+    });
+  }
+
+  #makeHealth(options: MemberOptions): Health {
+    return new Health({
+      ...options,
+      group: options.name,
+      clock: options.env.clock,
+      voters: options.knownVoters,
+      roles: this.roles,
+      neverLeads: options.timing.neverLeads === true,
+      diskRefusal: () => this.diskSpace.refusal,
+      unansweredByStore: () => this.#customCalls?.unanswered,
+      rivals: () => this.events.rivals,
+      bonds: () => this.bonds,
+      raftNode: () => this.#raftNode,
+      self: () => ({ peer: options.selfId, status: this.status() }),
+      restore: () => this.founder.restore.reason,
+    });
+  }
+
+  #makeTicker({ env, timers, groupCount, timing }: MemberOptions): Ticker {
+    return new Ticker({
+      scope: this.#scope,
+      clock: env.clock,
+      timers,
+      groupCount,
+      heartbeatIntervalMs: timing.heartbeatIntervalMs,
+      isBusy: () => this.#isBusy,
+      isWorking: () => this.#raftNode?.isLeader === true && this.conditions.isAwaited,
+      isWaiting: () => this.#raftNode === undefined,
+      onTicks: (count) => this.#onTicks(count),
+    });
+  }
+
+  #makeReadiness({ env, maxVoters, timing, isObserver }: MemberOptions): DeployReadiness {
+    return new DeployReadiness({
+      nowUs: () => env.clock.monotonicUs(),
+      maxVoters,
+      removeDeadAfterMs: timing.removeDeadAfterMs,
+      isEligible: !isObserver,
+      isRefusedVote: () => this.roles.ownStanding("vote").type === "refused",
+      bonds: () => this.bonds.all,
+    });
+  }
+
+  #makeBonds(options: MemberOptions): Bonds {
+    const { runtime } = options;
+    return new Bonds({
+      ...options,
+      scope: this.#scope,
+      group: options.groupId,
+      roles: this.roles,
+      machine: { name: runtime.name, version: runtime.version, codec: runtime.codecName },
+      isResting: () => this.#ticker.isResting,
+      mayHaveFormed: () => this.#storage === undefined || this.#storage.incarnation !== undefined,
+      status: () => this.status(),
+      openings: () => (this.#storage === undefined ? NO_STORE_HISTORY : storeHistoryOf(this.#storage)),
+      refusalOf: (peer, version) => this.compatibility.refusalOf(peer, version),
+      handlers: {
+        onOpen: (bond) => this.#onBondUp(bond),
+        onFrame: (bond, frame) => this.#onFrame(bond, frame),
+        onDrain: (bond) => {
+          this.#raftNode?.onDrain(bond);
+          this.proposer.pump();
+        },
+        onClose: (bond, close) => {
+          this.#lost.noteClosed(bond, close);
+          this.health.noteClosed(bond.peer, close);
+          this.#onBondDown(bond);
+        },
+        onAttempted: (peer, error) => {
+          this.#lost.noteAttempt(peer, error);
+          this.founder.evaluate();
+        },
+        onDoubted: (by) => this.founder.onDoubted(by),
+      },
+    });
+  }
+
+  #makeContext(options: MemberOptions): MemberContext {
+    return {
+      ...options,
+      scope: this.#scope,
+      bonds: this.bonds,
+      roles: this.roles,
+      compatibility: this.compatibility,
+      diskSpace: this.diskSpace,
+      figures: this.figures,
+      replicaEvents: {
+        onBatch: (batch) => this.proposer.onBatch(batch),
+        onSession: (key, session) => this.proposer.onSession(key, session),
+        onSessionEnd: (session, last) => this.proposer.onSessionEnd(session, last),
+        onAgreed: () => {
+          this.bonds.dropOutdated();
+          this.#resume();
+        },
+        onFailure: (failure) => this.#onMachineFailure(failure),
+        isAwaited: (session, number) => this.proposer.isAwaited(session, number),
+        isWatched: () => this.events.isWatched,
+        onCommand: (command) => this.events.tell(command),
+      },
+      onChange: () => this.#onChange(),
+      stir: () => this.#ticker.stir(),
+      isResting: () => this.#ticker.isResting,
+      onApplied: () => this.#onApplied(),
+      onRestored: () => this.#onRestored(),
+      onStorageFailure: (cause) => this.shutdown.onStorageFailure(cause),
+      onStop: (cause) => this.shutdown.stop(cause),
+      isLeaving: () => this.leaveProtocol.isLeaving,
+    };
+  }
+
+  async #open(after: JoinOptions["after"]): Promise<void> {
+    // Deadlines also pass while the store is opened.
+    this.#ticker.restart();
+    if (after !== undefined) {
+      await after;
+      if (this.#scope.isClosed) return;
+    }
+    try {
+      const { groupId, discard, backups } = this.#o;
+      if (backups !== undefined) await this.founder.restore.find();
+      this.#storage = await this.diskSpace.until(() => openStore(this.#stores, groupId, discard));
+    } catch (cause) {
+      return this.shutdown.onStorageFailure(cause);
+    }
+    this.events.noteStore(this.#storage);
+    if (this.#scope.isClosed) return this.#storage.close();
+    this.#o.directory.advertiseGroup(this.#advertisedId);
+    await this.founder.start(this.#storage);
+    this.bonds.refresh();
+  }
+
+  #begin(raftNode: RaftNode): void {
+    this.#raftNode = raftNode;
+    this.#ticker.restart();
+    // The status goes first, since others judge later questions by it.
+    this.#tellStatus();
+    for (const bond of this.bonds.all) raftNode.onBond(bond);
+    this.#onChange();
+  }
+
+  /** A new store replaced the old one. @param isCarriedOn - the new store goes on with the same state */
+  #end(storage: Storage, isCarriedOn: boolean): void {
+    this.#raftNode?.stop();
+    this.#raftNode = undefined;
+    this.#storage = storage;
+    this.reads.forget();
+    if (isCarriedOn) return;
+    this.proposer.onSessionLost();
+    this.readiness.forget();
+    this.events.tell({ type: "reset", position: 0 });
+    this.#onChange();
+  }
+
+  #onBondUp(bond: Bond): void {
+    this.#ticker.stir();
+    this.roles.prepare(bond.peer);
+    bond.send({ type: "machine", support: this.compatibility.own });
+    this.#lost.noteStatus(bond);
+    if (this.#lost.all.length > 0) bond.send({ type: "lost", members: this.#lost.all });
+    this.#raftNode?.onBond(bond);
+    this.#onChange();
+    // The status may have changed since the hello.
+    bond.send({ type: "status", status: this.status() });
+    this.founder.onBondChange(bond);
+  }
+
+  /** Called when a rule says something else of a peer, or of this node. */
+  #onStandingChange(peer: PeerId): void {
+    this.bonds.enforce(peer);
+    // A rule may answer while this member decides something else.
+    this.#scope.after(0, () => {
+      this.#ticker.stir();
+      this.bonds.refresh(peer);
+      this.founder.evaluate();
+      this.#onChange();
+      this.#resume();
+    });
+  }
+
+  #onBondDown(bond: Bond): void {
+    this.#ticker.stir();
+    this.#raftNode?.onBondDown(bond);
+    this.founder.evaluate();
+    this.#onChange();
+  }
+
+  #onFrame(bond: Bond, frame: BondFrame): void {
+    if (frame.type !== "raft") this.#ticker.stir();
+    switch (frame.type) {
+      case "status":
+        this.#lost.noteStatus(bond);
+        this.#raftNode?.onBond(bond);
+        this.events.reportRivals();
+        this.founder.onBondChange(bond);
+        return this.#onChange();
+      case "genesis":
+        return this.founder.onGenesis(frame.entry);
+      case "dissolve":
+        return this.founder.onDissolve(bond, frame.incarnation);
+      case "merge-ask":
+        return this.founder.merging.onAsk(bond, frame);
+      case "merge-reply":
+        return this.founder.merging.onReply(bond, frame);
+      case "released":
+        return this.leaveProtocol.onReleased(bond, frame.incarnation);
+      case "machine":
+        return this.#onChange();
+      case "lost":
+        return this.#lost.note(frame.members);
+      case "vacancy":
+        this.readiness.onVacancy(bond, frame);
+        return this.#onChange();
+      case "remove-voter-reply":
+        return this.voterRemoval.onReply(bond, frame);
+      case "commands-unsupported":
+      case "commands-refused":
+      case "write-refused":
+        return this.#leaderRoute.onFrame(bond, frame);
+      case "read-reply":
+        this.#raftNode?.onFrame(bond, frame);
+        return this.#leaderRoute.onFrame(bond, frame);
+      default:
+        this.#raftNode?.onFrame(bond, frame);
+    }
+  }
+
+  #onTicks(count: number): void {
+    this.#ticks += count;
+    this.#raftNode?.tick(count);
+    this.leaveProtocol.tick();
+    this.proposer.sweep();
+    this.reads.sweep();
+    this.#resume();
+    if (this.#ticks < TICKS_PER_SECOND) return;
+    const isStoreSilent = this.#customCalls?.unanswered !== undefined;
+    if (this.#storage === undefined && !isStoreSilent && !this.diskSpace.isFull) return;
+    this.#ticks = 0;
+    if (this.#storage === undefined) return this.health.look(this.state, false);
+    this.events.reportRivals();
+    if (!this.#scope.isClosed) this.#statusSender.sendProgress(this.status());
+    this.bonds.enforce();
+    this.updateProblems();
+    this.founder.evaluate();
+    this.bonds.refresh();
+    this.readiness.update(this.#raftNode, this.isOnline);
+    this.conditions.notify();
+  }
+
+  /** Something is under way that needs ticks. */
+  get #isBusy(): boolean {
+    if (this.proposer.isBusy || this.reads.pending > 0 || this.leaveProtocol.isLeaving) return true;
+    return this.#raftNode?.isUnsettled === true;
+  }
+
+  /** Sends waiting calls again. Without any, an observer would connect to the leader for nothing. */
+  #resume(): void {
+    if (this.proposer.isBusy || this.reads.pending > 0) this.sendSoon();
+  }
+
+  #onApplied(): void {
+    this.figures.endTurn();
+    this.reads.onApplied();
+    this.conditions.notify();
+  }
+
+  #onRestored(): void {
+    const { replica } = this.#raftNode as RaftNode;
+    this.events.tell({ type: "reset", position: replica.position });
+    this.proposer.onRestored(replica.sessions, replica.position);
+  }
+
+  #onChange(): void {
+    this.events.update(this.#raftNode);
+    this.health.noteLeader(this.leader, this.term);
+    this.#leaderRoute.update(this.#raftNode, (peer) => this.bonds.get(peer));
+    this.#tellStatus();
+    this.founder.onChange();
+    if (this.isOnline) this.#wasOnline = true;
+    this.readiness.update(this.#raftNode, this.isOnline);
+    this.conditions.notify();
+  }
+
+  #tellStatus(): void {
+    if (this.#storage !== undefined && !this.#scope.isClosed) this.#statusSender.sendChanges(this.status());
+  }
+
+  #onMachineFailure(failure: MachineFailure): void {
+    const { position, command, cause, neededBuild } = failure;
+    // This member may not hold the state. The replica tells so while it is being made, so the end comes a moment later.
+    if (MosaikError.is(cause, "group-full")) return void this.#scope.after(0, () => this.shutdown.stop(cause));
+    this.#machineFailure = machineFailed(failure, "not-applied");
+    const reason = neededBuild ?? "the state machine failed";
+    const text = `${reason}. This member stores and votes, and answers nothing`;
+    this.#o.logger.error({ group: this.#o.name, position, command, cause }, text);
+    this.#o.problems.begin("ended", "machine", `group \`${this.#o.name}\`: ${text}`, { isLogged: true });
+    this.proposer.fail(machineFailed(failure, "unknown"), this.#machineFailure);
+    this.reads.close(this.#machineFailure);
+    this.conditions.close(this.#machineFailure);
+    this.#raftNode?.duties.handOver();
+  }
+
+  #onEnd(cause: MosaikError | undefined): void {
+    this.roles.close();
+    this.#o.problems.forget();
+    if (cause !== undefined) {
+      const text = `this node's member of group \`${this.#o.name}\` ended: ${cause.message}`;
+      const mend = "once that is mended, restart the node, or `join` again";
+      this.#o.problems.begin("ended", "", `${text}; ${mend}`, { isLogged: true });
+    }
+    this.proposer.close(cause);
+    this.reads.close(cause ?? mosaikError("closed", "the group was closed"));
+    this.conditions.close(cause);
+    this.events.close();
+    this.#unsubscribe();
+    this.#o.directory.withdrawGroup(this.#advertisedId);
+    this.#raftNode?.stop();
+  }
+}
+
+/** The part of a status that depends on the store. @param raftNode - undefined while the store has no incarnation */
+function statusOfRaftNode(
+  raftNode: RaftNode | undefined,
+): Omit<
+  MemberStatus,
+  | "storeId"
+  | "isEligible"
+  | "isLeaving"
+  | "isReluctant"
+  | "isFull"
+  | "isVolatile"
+  | "neverLeads"
+  | "left"
+  | "isRestoring"
+  | "isUnfit"
+  | "rules"
+> {
+  return {
+    incarnation: raftNode?.incarnation,
+    role: raftNode?.role ?? "free",
+    isOpen: raftNode?.isOpen ?? false,
+    isServing: raftNode?.isServing ?? false,
+    term: raftNode?.term ?? 0,
+    leader: raftNode?.leader,
+    position: raftNode?.replica.position ?? 0,
+    index: raftNode?.commit ?? 0,
+    last: raftNode?.driver.raft.last ?? { index: 0, term: 0 },
+    origins: raftNode?.replica.origins ?? [],
+    distance: raftNode?.distance ?? DISTANCE_MAX,
+  };
+}
+
+/** Opens the store of a group. @param discard - a store of this incarnation is set aside, and a new one opened */
+async function openStore(
+  factory: StorageFactory,
+  group: UniqueId,
+  discard: IncarnationId | undefined,
+): Promise<Storage> {
+  const store = await factory.open(group);
+  if (discard === undefined || store.incarnation !== discard) return store;
+  try {
+    await store.setAside("discarded by the operator");
+  } catch (cause) {
+    // It may be tried again, with the store opened anew.
+    await store.close().catch(() => undefined);
+    throw cause;
+  }
+  return factory.open(group);
+}

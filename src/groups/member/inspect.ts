@@ -1,0 +1,37 @@
+import { GROUP_ROLES } from "../access/index.ts";
+import { peerOf } from "../entries/index.ts";
+import type { GroupMember } from "./group-member.ts";
+
+/** The whole state of a member as plain JSON, for `inspect()`. */
+export function inspectMember(member: GroupMember): object {
+  const { raftNode, bonds, proposer, reads, events } = member;
+  return {
+    state: member.state,
+    ...member.status(),
+    voters: raftNode?.voters.map(peerOf) ?? [],
+    commit: raftNode?.commit ?? 0,
+    applied: raftNode?.replica.index ?? 0,
+    sessions: raftNode?.replica.sessions.size ?? 0,
+    support: member.compatibility.own,
+    agreed: raftNode?.replica.agreed,
+    raft: raftNode?.driver.raft.status(),
+    following: raftNode?.following,
+    snapshots: { ...raftNode?.snapshotCounts },
+    differences: raftNode?.differences ?? [],
+    commandsInDoubt: raftNode?.inDoubt.kept ?? [],
+    commands: proposer.pending,
+    reads: reads.pending,
+    roles: Object.fromEntries(GROUP_ROLES.map((role) => [role, member.roles.ownStanding(role).type])),
+    secrets: { count: bonds.secrets.all.length, peersWithoutFirst: bonds.secrets.withoutFirst },
+    bonds: bonds.all.map(({ peer, status, machine, link, sinceUs }) => ({
+      peer,
+      status,
+      machine,
+      sinceUs,
+      queuedBytes: link.queuedBytes,
+    })),
+    predecessor: events.predecessor,
+    rivals: events.rivals,
+    counters: { ...events.counters },
+  };
+}

@@ -1,0 +1,106 @@
+import { MosaikError, queueMicrotask } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Term } from "../../raft/index.ts";
+import type { Bond, BondFrame } from "../bonds/index.ts";
+import type { NumberedBatch } from "../entries/index.ts";
+import type { RaftNode } from "../node/index.ts";
+import type { Proposer, ReadRequests } from "../requests/index.ts";
+
+/** Sends this node's commands and strong reads to the present leader: to this member itself, to another one, or nowhere while there is none. */
+export class LeaderRoute {
+  readonly #selfId: PeerId;
+  readonly #proposer: Proposer;
+  readonly #reads: ReadRequests;
+  /** The present route. A new term or a new connection makes a new route, since commands on the old one may be lost. */
+  #to: RaftNode | Bond | undefined;
+  #term: Term = 0;
+
+  constructor(selfId: PeerId, proposer: Proposer, reads: ReadRequests) {
+    this.#selfId = selfId;
+    this.#proposer = proposer;
+    this.#reads = reads;
+  }
+
+  /** Follows the leader. @param bondOf - the connection to a peer, if there is one */
+  update(raftNode: RaftNode | undefined, bondOf: (peer: PeerId) => Bond | undefined): void {
+    if (raftNode?.isServing === true) return this.#change(raftNode, raftNode.term, () => this.#here(raftNode));
+    const leader = raftNode?.leader;
+    const bond = leader === undefined || leader === this.#selfId ? undefined : bondOf(leader);
+    if (bond === undefined || !bond.status.isServing || bond.status.incarnation !== raftNode?.incarnation) {
+      return this.#change(undefined, 0, () => this.#nowhere());
+    }
+    this.#change(bond, bond.status.term, () => this.#there(bond));
+  }
+
+  /** Takes an answer, if it comes from the member that was asked. */
+  onFrame(bond: Bond, frame: BondFrame): void {
+    if (bond === this.#to) this.#onAnswer(frame);
+  }
+
+  #onAnswer(frame: BondFrame): void {
+    if (frame.type === "commands-refused") this.#proposer.onRefused(frame.session, frame.expected);
+    else if (frame.type === "commands-unsupported")
+      this.#proposer.onUnsupported(frame.session, frame.number, frame.members);
+    else if (frame.type === "write-refused") this.#proposer.onWriteRefused(frame.reason);
+    else if (frame.type === "read-reply") this.#reads.onReply(frame.request, frame.index);
+  }
+
+  #change(to: RaftNode | Bond | undefined, term: Term, follow: () => void): void {
+    if (to === this.#to && term === this.#term) return;
+    this.#to = to;
+    this.#term = term;
+    follow();
+  }
+
+  #here(raftNode: RaftNode): void {
+    this.#reads.setRoute((request) => raftNode.duties.read((index) => this.#reads.onReply(request, index)));
+    this.#proposer.setRoute({
+      isFull: false,
+      get noRoomAt() {
+        return raftNode.duties.hasRoom ? undefined : pathOf(raftNode.driver.refusal);
+      },
+      openSession: (key) => {
+        if (this.#mayWrite(raftNode)) raftNode.duties.openSession(key, this.#selfId);
+      },
+      closeSession: (key) => raftNode.duties.closeSession(key, this.#selfId),
+      send: (session, batches) => {
+        if (!this.#mayWrite(raftNode, batches)) return false;
+        const answer = raftNode.commands.fromSelf(session, batches);
+        // The proposer is still sending, so the answer comes a moment later.
+        if (answer !== undefined) queueMicrotask(() => this.#onAnswer(answer));
+        return answer === undefined;
+      },
+    });
+  }
+
+  /** Checks this node as its leader checks any author. The rule may have changed since a call began. */
+  #mayWrite(raftNode: RaftNode, batches?: readonly NumberedBatch[]): boolean {
+    const verdict = raftNode.authors.judge(this.#selfId, batches);
+    if (typeof verdict === "object") queueMicrotask(() => this.#onAnswer(verdict));
+    return verdict === "allowed";
+  }
+
+  #there(bond: Bond): void {
+    this.#reads.setRoute((request) => bond.send({ type: "read", request }));
+    this.#proposer.setRoute({
+      get isFull() {
+        return bond.isSlow;
+      },
+      get noRoomAt() {
+        return bond.status.isFull ? "" : undefined;
+      },
+      openSession: (key) => bond.send({ type: "open-session", key }),
+      closeSession: (key) => bond.send({ type: "close-session", key }),
+      send: (session, batches) => bond.send({ type: "commands", session, batches }),
+    });
+  }
+
+  #nowhere(): void {
+    this.#proposer.setRoute(undefined);
+    this.#reads.setRoute(undefined);
+  }
+}
+
+function pathOf(refusal: MosaikError | undefined): string {
+  return MosaikError.is(refusal, "storage-full") ? refusal.details.path : "";
+}

@@ -1,0 +1,128 @@
+import { LIMITS, type Logger, SubscriptionQueue } from "../../env/index.ts";
+import { type PeerId, UniqueId } from "../../identity/index.ts";
+import type { IncarnationId, SetAside, Storage } from "../../storage/index.ts";
+import type { Bond, MemberStatus } from "../bonds/index.ts";
+import { isSucceeded } from "../founding/index.ts";
+import type { RaftNode } from "../node/index.ts";
+import type { AppliedCommand } from "../replica/index.ts";
+
+/** Rivals that are reported. */
+const RIVALS_MAX = 16;
+
+/**
+ * `group.watch` left out commands, because the reader was slow or the state came as a snapshot. Query the state again.
+ */
+export type Reset = Readonly<{ type: "reset"; position: number }>;
+
+export type Watch = SubscriptionQueue<AppliedCommand | Reset>;
+
+interface ObservedView {
+  readonly status: MemberStatus;
+  readonly raftNode: RaftNode | undefined;
+  readonly bonds: readonly Bond[];
+  /** The two incarnations may merge in a moment. */
+  readonly mayMerge: (bond: Bond) => boolean;
+}
+
+/** Tells the program what a member saw: applied commands, rivals and counters. */
+export class MemberEvents {
+  readonly counters = { elections: 0, leaderChanges: 0 };
+  readonly #reported = new Set<IncarnationId>();
+  /** The damaged store that the present one replaced. */
+  predecessor: SetAside | undefined;
+  readonly #watchers = new Set<Watch>();
+  readonly #logger: Logger;
+  readonly #name: string;
+  readonly #view: () => ObservedView;
+  #role: string | undefined;
+  #leader: PeerId | undefined;
+
+  constructor(logger: Logger, name: string, view: () => ObservedView) {
+    this.#logger = logger;
+    this.#name = name;
+    this.#view = view;
+  }
+
+  get isWatched(): boolean {
+    return this.#watchers.size > 0;
+  }
+
+  /** Called at each change of this member's role, and once a second. */
+  update(raftNode: RaftNode | undefined): void {
+    const role = raftNode?.driver.raft.role;
+    if (role === "candidate" && this.#role !== "candidate") this.counters.elections++;
+    this.#role = role;
+    const leader = raftNode?.leader;
+    if (leader !== undefined && leader !== this.#leader) this.counters.leaderChanges++;
+    this.#leader = leader ?? this.#leader;
+  }
+
+  /** Warns if the opened store replaced a damaged one. */
+  noteStore({ predecessor }: Storage): void {
+    if (predecessor === undefined) return;
+    this.predecessor = predecessor;
+    const { path, reason } = predecessor;
+    this.#logger.warn(
+      { group: this.#name, path, reason },
+      "the group's store was damaged, and was set aside. This member begins with an empty store, and without a vote",
+    );
+  }
+
+  /**
+   * Other open incarnations of this group with a connected member. They cannot merge any more, so the operator has to decide. An incarnation that was begun from
+   * the log of another one is no rival of it.
+   */
+  get rivals(): readonly IncarnationId[] {
+    const { raftNode, bonds, status: own, mayMerge } = this.#view();
+    if (raftNode?.replica.isOpen !== true) return [];
+    if (isLeaderlessObserver(own) && !raftNode.seesVoter) return [];
+    const isRival = (bond: Bond): boolean =>
+      bond.status.isOpen && !isSucceeded(bond.status, own) && !isSucceeded(own, bond.status) && !mayMerge(bond);
+    const witnesses = bonds.filter(({ status }) => !isLeaderlessObserver(status));
+    const incarnations = witnesses.filter(isRival).map(({ status }) => status.incarnation);
+    const rivals = new Set(incarnations.filter((one) => one !== undefined && one !== raftNode.incarnation));
+    return ([...rivals] as IncarnationId[]).sort().slice(0, RIVALS_MAX);
+  }
+
+  /** Logs each rival once, however often it comes and goes. */
+  reportRivals(): void {
+    const rivals = this.rivals.filter((rival) => !this.#reported.has(rival));
+    for (const theirs of rivals.slice(0, RIVALS_MAX - this.#reported.size)) {
+      this.#reported.add(theirs);
+      const { raftNode, bonds } = this.#view();
+      const peers = bonds.filter(({ status }) => status.incarnation === theirs).map(({ peer }) => UniqueId.short(peer));
+      this.#logger.error(
+        { group: this.#name, ours: raftNode?.incarnation, theirs, peers: peers.slice(0, RIVALS_MAX) },
+        "rival-incarnation: this group exists twice, and both serve; set one aside with `discard`",
+      );
+    }
+  }
+
+  /** Opens a subscription. @param onEnd - called once when it ends, for any reason */
+  watch(signal: AbortSignal | undefined, onEnd: (watch: Watch) => void): Watch {
+    const queue: Watch = new SubscriptionQueue<AppliedCommand | Reset>({
+      itemsMax: LIMITS.subscriptionItemsMax,
+      reset: ({ position }) => ({ type: "reset", position }),
+      signal,
+      onEnd: (ended) => {
+        this.#watchers.delete(ended);
+        onEnd(ended);
+      },
+    });
+    if (!queue.isEnded) this.#watchers.add(queue);
+    return queue;
+  }
+
+  tell(item: AppliedCommand | Reset): void {
+    for (const watcher of [...this.#watchers]) watcher.push(item);
+  }
+
+  close(): void {
+    for (const watcher of [...this.#watchers]) watcher.end();
+  }
+}
+
+/** Such an observer does not prove that its group still serves. If the group is dead, the observer joins the new one by itself. */
+function isLeaderlessObserver({ role, isEligible, leader }: MemberStatus): boolean {
+  return role === "reader" && !isEligible && leader === undefined;
+}

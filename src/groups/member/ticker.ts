@@ -1,0 +1,102 @@
+import type { Clock, Scope, SharedTimers, Timer } from "../../env/index.ts";
+import { TICK_MS, ticks } from "../driver/index.ts";
+
+/** A group counts as idle after this time without an event. */
+const RESTLESS_TICKS = 1_000 / TICK_MS;
+/** A member that waits for others looks around this often, and more rarely on a node with many groups. */
+const LOOK_MS = 1_000;
+/** Groups of a node that have a turn in one tick. With more, a small machine would do nothing else. */
+const TURNS_A_TICK = 16;
+
+export interface TickerOptions {
+  readonly scope: Scope;
+  readonly clock: Clock;
+  /** The timers that all groups of this node share. */
+  readonly timers: SharedTimers;
+  /** The number of groups on this node. */
+  readonly groupCount: () => number;
+  readonly heartbeatIntervalMs: number;
+  /** A tick may end or advance something. */
+  readonly isBusy: () => boolean;
+  /** This member leads, and a program works as long as it does. That program has to know at once when it no longer leads. */
+  readonly isWorking: () => boolean;
+  /** This member has no heartbeats yet, since it waits for others or for its store. */
+  readonly isWaiting: () => boolean;
+  /** Receives the ticks that have passed. */
+  readonly onTicks: (count: number) => void;
+}
+
+/**
+ * Counts the time of a member in ticks. In a busy group each tick has a turn. In an idle group the ticks of a whole heartbeat interval come at once, and for all
+ * groups of a node together, so that hundreds of groups cost little.
+ */
+export class Ticker {
+  readonly #o: TickerOptions;
+  readonly #ticksMax: number;
+  #timer: Timer | undefined;
+  /** The number of ticks in the next turn, and its time. */
+  #next = { count: 0, atMs: 0 };
+  #restlessTicks = RESTLESS_TICKS;
+
+  constructor(options: TickerOptions) {
+    this.#o = options;
+    this.#ticksMax = ticks(options.heartbeatIntervalMs);
+  }
+
+  /** The group has been idle for a second. */
+  get isResting(): boolean {
+    return this.#restlessTicks === 0 && !this.#o.isBusy() && !this.#o.isWorking();
+  }
+
+  /** Begins to count anew. */
+  restart(): void {
+    this.#restlessTicks = RESTLESS_TICKS;
+    this.#begin(1, TICK_MS);
+  }
+
+  /** An event: the group is no longer idle. */
+  stir(): void {
+    this.#restlessTicks = RESTLESS_TICKS;
+    const { count, atMs } = this.#next;
+    // The next turn is one tick away already.
+    if (count === 1) return;
+    const left = Math.ceil((atMs - this.#nowMs) / TICK_MS);
+    const soon = this.#shortTurn;
+    if (this.#timer === undefined || left <= soon) return;
+    this.#begin(count - left + soon, soon * TICK_MS);
+  }
+
+  /** The length of a turn in a busy group, in ticks. */
+  get #shortTurn(): number {
+    if (this.#o.isWorking()) return 1;
+    return Math.max(1, Math.min(Math.ceil(this.#o.groupCount() / TURNS_A_TICK), this.#ticksMax));
+  }
+
+  get #nowMs(): number {
+    return this.#o.clock.monotonicUs() / 1_000;
+  }
+
+  #begin(count: number, delayMs: number): void {
+    const { scope, timers } = this.#o;
+    this.#timer?.cancel();
+    this.#next = { count, atMs: this.#nowMs + delayMs };
+    this.#timer = scope.after(delayMs, () => this.#turn(), timers);
+  }
+
+  #turn(): void {
+    const { count } = this.#next;
+    this.#restlessTicks = Math.max(0, this.#restlessTicks - count);
+    try {
+      this.#o.onTicks(count);
+    } finally {
+      if (this.isResting) this.#rest();
+      else this.#begin(this.#shortTurn, this.#shortTurn * TICK_MS);
+    }
+  }
+
+  #rest(): void {
+    const intervalMs = this.#o.isWaiting() ? LOOK_MS * Math.ceil(this.#shortTurn / 2) : this.#ticksMax * TICK_MS;
+    const delayMs = Math.ceil(intervalMs - (this.#nowMs % intervalMs));
+    this.#begin(Math.max(1, Math.round(delayMs / TICK_MS)), delayMs);
+  }
+}
