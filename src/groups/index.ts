@@ -63,8 +63,8 @@ export {
   timeOf,
   votersOf,
 } from "./entries/index.ts";
-export { checkExport } from "./founding/index.ts";
 export * from "./machine/index.ts";
 export { FailedCommands, Replica } from "./replica/index.ts";
 export { recordedIn } from "./replica-runner/index.ts";
 export { type NoLeaderReason, noLeaderBeforeDeadline, writeRefused } from "./requests/index.ts";
+export { checkExport } from "./restoring/index.ts";

@@ -5,7 +5,7 @@ import { OperatorError, type OperatorRequest } from "./messages.ts";
 import { planRecovery, recover } from "./recover.ts";
 import { planRemoval, remove } from "./remove.ts";
 import { findForRestore } from "./restore.ts";
-import type { Voters } from "./voters.ts";
+import type { Voters } from "./voter-lookup.ts";
 
 /** The parts of a node that operators change. */
 export interface OperatedNode extends Voters {

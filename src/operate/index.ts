@@ -12,4 +12,4 @@ export type { RecoveryPlan } from "./recover.ts";
 export type { RemovalPlan } from "./remove.ts";
 export { checkBackup, checkRoomFor, type FoundGroup } from "./restore.ts";
 export { RestoreFolder, readPieces } from "./restore-folder.ts";
-export type { VoterReport } from "./voters.ts";
+export type { VoterReport } from "./voter-lookup.ts";

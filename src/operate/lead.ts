@@ -1,7 +1,7 @@
 import { MosaikError } from "../env/index.ts";
 import type { JoinedMember } from "../groups/index.ts";
 import { OperatorError } from "./messages.ts";
-import { findVoter, nameOf, reportVoters, type VoterReport, type Voters } from "./voters.ts";
+import { findVoter, nameOf, reportVoters, type VoterReport, type Voters } from "./voter-lookup.ts";
 
 const TIMEOUT_MS = 10_000;
 

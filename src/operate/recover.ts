@@ -1,5 +1,5 @@
 import type { JoinedMember } from "../groups/index.ts";
-import { reportVoters, type VoterReport, type Voters } from "./voters.ts";
+import { reportVoters, type VoterReport, type Voters } from "./voter-lookup.ts";
 
 /** The time to read the store and to look for other members. */
 const TIMEOUT_MS = 10_000;

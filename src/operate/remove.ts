@@ -1,7 +1,7 @@
 import { MosaikError, type RemoveRefusal } from "../env/index.ts";
 import type { JoinedMember } from "../groups/index.ts";
 import { OperatorError } from "./messages.ts";
-import { findVoter, nameOf, reportVoters, type VoterReport, type Voters } from "./voters.ts";
+import { findVoter, nameOf, reportVoters, type VoterReport, type Voters } from "./voter-lookup.ts";
 
 /** A new leader and a process that was killed a moment ago take this long until the voter counts as lost. */
 const TIMEOUT_MS = 15_000;

@@ -1,5 +1,5 @@
 import { type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
-import { DialWindows } from "./dial-windows.ts";
+import { DialWindows } from "./adaptive-dial-limit.ts";
 import { FairQueue } from "./fair-queue.ts";
 
 /** A dial that no peer answers gives its turn back after this time. It costs no processor time while it waits. */

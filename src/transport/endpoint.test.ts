@@ -4,10 +4,10 @@ import { never, newIdentity } from "../../test/transport/conformance-kit.ts";
 import { type Env, LIMITS, type Logger, realEnv, silentLogger, VirtualWorld } from "../env/index.ts";
 import { type Identity, type PeerId, Secret, UniqueId } from "../identity/index.ts";
 import { CLOSE, DecodeError, encodeFrame, type Link, type LinkClose, KIND as WIRE_KIND } from "../wire/index.ts";
-import { FRAME as CARRIER_FRAME, CARRIER_PROTOCOL, encodeOpen } from "./carrier/frames.ts";
 import { type CountingEndpoint, createEndpoint } from "./endpoint.ts";
 import { LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
 import { MemoryNetwork } from "./memory/network.ts";
+import { FRAME as CARRIER_FRAME, CARRIER_PROTOCOL, encodeOpen } from "./multiplexer/frames.ts";
 import { tlsTransport } from "./tls/transport.ts";
 import { type Address, DialError, type Transport } from "./types.ts";
 

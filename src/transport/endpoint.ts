@@ -19,15 +19,15 @@ import {
   type LinkOptions,
 } from "../wire/index.ts";
 import { raceAddresses } from "./address-race.ts";
-import { CarriedStream } from "./carrier/carried-stream.ts";
-import type { Carrier } from "./carrier/carrier.ts";
-import { Carriers } from "./carrier/carriers.ts";
-import { CARRIER_PROTOCOL } from "./carrier/frames.ts";
 import { provesIdAt } from "./dial-back.ts";
 import { type DialRequest, DialTurns } from "./dial-turns.ts";
 import { withDeadline } from "./dialing.ts";
 import { type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
 import { LinkSecrets } from "./link-secrets.ts";
+import { CarriedStream } from "./multiplexer/carried-stream.ts";
+import type { Carrier } from "./multiplexer/carrier.ts";
+import { Carriers } from "./multiplexer/carriers.ts";
+import { CARRIER_PROTOCOL } from "./multiplexer/frames.ts";
 import { RefusedPeers } from "./refused-peers.ts";
 import { type Address, type Connection, DialError, type PeerAddress, type Protocol, type Transport } from "./types.ts";
 import { UnreachablePeers } from "./unreachable-peers.ts";

@@ -1,13 +1,13 @@
 import { deepEqual, ok } from "node:assert/strict";
 import { LIMITS } from "../../src/env/index.ts";
+import { formatAddress, parsePeerAddress } from "../../src/transport/index.ts";
 import {
   FRAME as CARRIER_FRAME,
   decodeCarrierFrame,
   encodeId,
   encodeOpen,
   encodeRoom,
-} from "../../src/transport/carrier/frames.ts";
-import { formatAddress, parsePeerAddress } from "../../src/transport/index.ts";
+} from "../../src/transport/multiplexer/frames.ts";
 import { decodeClose, decodeHello, encodeClose, encodeHello } from "../../src/wire/control-frames.ts";
 import {
   ByteReader,

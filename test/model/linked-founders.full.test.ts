@@ -6,7 +6,7 @@
  */
 import { equal, ok } from "node:assert/strict";
 import { it } from "node:test";
-import { decideFounding, type Seen } from "../../src/groups/founding/founding.ts";
+import { decideFounding, type Seen } from "../../src/groups/formation/formation-rules.ts";
 import { incarnation, peer, statusOf, store } from "../groups/kit.ts";
 import { explore, type ModelStep } from "./explore.ts";
 

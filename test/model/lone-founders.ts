@@ -4,7 +4,7 @@
  * The product's own function (`decideMerge`) decides which founder gives way. This file adds a world that is harsher than a real one. A request or an
  * answer may arrive at any time or never, also after its sender gave up waiting or restarted. Members restart at any time, with their disks.
  */
-import { decideMerge, type LeaderPromises } from "../../src/groups/founding/merge-rule.ts";
+import { decideMerge, type LeaderPromises } from "../../src/groups/formation/merge-rule.ts";
 import { incarnation } from "../groups/kit.ts";
 import type { ModelStep } from "./explore.ts";
 

@@ -6,11 +6,11 @@ import { CLOSE, DecodeError, type Hello, type Link, type LinkClose } from "../..
 import { RELEASED_FORMAT, type Support } from "../entries/index.ts";
 import { Bond, type BondHandlers } from "./bond.ts";
 import { BondSecrets, type BondSecretsOptions, type HelloSide, type ProvenLink } from "./bond-secrets.ts";
+import { type KeptApart, NO_GROUP_YET, Refusals } from "./formation-blockers.ts";
 import { type BondHello, decodeHello } from "./frames.ts";
 import { BondHandshake, type BondHandshakeOptions, type BondRefusal } from "./handshake.ts";
 import { MemberVersions } from "./member-versions.ts";
 import { ObserverPeers, observersOf } from "./observer-peers.ts";
-import { type KeptApart, NO_GROUP_YET, Refusals } from "./refusals.ts";
 import { GROUP_FEATURE, type SharedLinks } from "./shared-links.ts";
 import { isSameProgress, isSameStatus, type MemberStatus } from "./status.ts";
 import { KnownStores } from "./store-history.ts";

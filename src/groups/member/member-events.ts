@@ -2,7 +2,7 @@ import { LIMITS, type Logger, SubscriptionQueue } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { IncarnationId, SetAside, Storage } from "../../storage/index.ts";
 import type { Bond, MemberStatus } from "../bonds/index.ts";
-import { isSucceeded } from "../founding/index.ts";
+import { isSucceeded } from "../formation/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import type { AppliedCommand } from "../replica/index.ts";
 

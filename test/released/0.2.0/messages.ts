@@ -26,7 +26,7 @@ import { ENTRY_NOOP, type Entry } from "../../../src/raft/index.ts";
 import { decodeLeaderNote, encodeLeaderNote } from "../../../src/raft/lease.ts";
 import type { IncarnationId } from "../../../src/storage/index.ts";
 import * as stream from "../../../src/streams/messages.ts";
-import * as carrier from "../../../src/transport/carrier/frames.ts";
+import * as carrier from "../../../src/transport/multiplexer/frames.ts";
 import { decodeClose, encodeClose } from "../../../src/wire/control-frames.ts";
 import * as wire from "../../../src/wire/index.ts";
 import { HELLO, SNAPSHOT, snapshotOf, VOTERS } from "../0.1.0/samples.ts";

@@ -24,8 +24,8 @@ import {
 import { ChunkList, defineMachine, runtimeOf } from "../machine/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import { emptyReplica } from "../replica-runner/index.ts";
-import { ExportReader, exportState, readImport } from "./export.ts";
-import type { Seen } from "./founding.ts";
+import { ExportReader, exportState, readImport } from "../restoring/export.ts";
+import type { Seen } from "./formation-rules.ts";
 import { type NewIncarnation, type RecoverForce, Recovery } from "./recovery.ts";
 
 const BOUND = incarnation("ada");

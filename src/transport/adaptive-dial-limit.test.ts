@@ -1,7 +1,7 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { type Env, VirtualWorld } from "../env/index.ts";
-import { DialWindows } from "./dial-windows.ts";
+import { DialWindows } from "./adaptive-dial-limit.ts";
 
 /** Dials that take a given time. */
 class Bench {

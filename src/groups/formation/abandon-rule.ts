@@ -13,7 +13,7 @@ import {
   servingRival,
   shouldSetAside,
   startsWithState,
-} from "./founding.ts";
+} from "./formation-rules.ts";
 import type { LostMembers } from "./lost-members.ts";
 import type { Merging } from "./merging.ts";
 

@@ -10,9 +10,9 @@ import type { MemberContext, WaitingBackups } from "../context/index.ts";
 import { decodeGenesis, ENTRY_GENESIS, encodeGenesis, memberId, peerOf } from "../entries/index.ts";
 import { RaftNode } from "../node/index.ts";
 import type { Replica } from "../replica/index.ts";
+import { drawIncarnation, isImported, Restore, readImport, snapshotRefused, writeImport } from "../restoring/index.ts";
 import { loadStore, loadStoreOrClose, type StoreContent } from "../snapshots/index.ts";
 import { AbandonRule } from "./abandon-rule.ts";
-import { isImported, readImport, snapshotRefused, writeImport } from "./export.ts";
 import {
   decideFounding,
   type FoundingStep,
@@ -21,12 +21,10 @@ import {
   type Seen,
   seesCompany,
   startsWithState,
-} from "./founding.ts";
+} from "./formation-rules.ts";
 import type { LostMembers } from "./lost-members.ts";
 import { isReleased, Merging } from "./merging.ts";
-import { drawIncarnation } from "./new-incarnation.ts";
 import { logRecovered, type NewIncarnation, Recovery, tellProbe } from "./recovery.ts";
-import { Restore } from "./restore.ts";
 
 /** A founder waits this long for each member with a lower id. A lone one waits once. */
 const BOOTSTRAP_DELAY_MS = 1_000;

@@ -9,9 +9,9 @@ import { type CommandPlace, memberId } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import type { FormerIncarnation } from "../replica/index.ts";
 import { Pause, replayStore } from "../replica-runner/index.ts";
+import { drawIncarnation, writeNewIncarnation } from "../restoring/index.ts";
 import type { StoreContent } from "../snapshots/index.ts";
-import { isNewer, type Seen } from "./founding.ts";
-import { drawIncarnation, writeNewIncarnation } from "./new-incarnation.ts";
+import { isNewer, type Seen } from "./formation-rules.ts";
 
 /** A living member may need this long to be found and connected. Recovery waits so long after the last open question. */
 const LOOK_AROUND_MS = 1_000;

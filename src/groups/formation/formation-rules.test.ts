@@ -15,7 +15,7 @@ import {
   type ProvisionalView,
   type Seen,
   shouldSetAside,
-} from "./founding.ts";
+} from "./formation-rules.ts";
 
 /** Peers by id, so that a row can speak of the lowest, the second, … */
 const peers: readonly PeerId[] = ["ada", "bob", "cyd", "dan", "eve", "fay"].map(peer).sort();

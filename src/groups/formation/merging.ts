@@ -6,9 +6,9 @@ import type { Bond, BondFrame } from "../bonds/index.ts";
 import type { MemberContext } from "../context/index.ts";
 import { RELEASED_FORMAT, startOf } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
-import { openOnes, type Seen } from "./founding.ts";
+import { mayRaiseTerms } from "../restoring/index.ts";
+import { openOnes, type Seen } from "./formation-rules.ts";
 import { decideMerge, type LeaderPromises, staysBefore } from "./merge-rule.ts";
-import { mayRaiseTerms } from "./new-incarnation.ts";
 
 type Ask = Extract<BondFrame, { type: "merge-ask" }>;
 type Reply = Extract<BondFrame, { type: "merge-reply" }>;
