@@ -115,8 +115,8 @@ export {
   type StateMachineOptions,
 } from "./groups/index.ts";
 export { type PeerId, UniqueId } from "./identity/index.ts";
-export { Network } from "./network.ts";
-export type { NetworkOptions, NetworkUpdate } from "./network-options.ts";
+export type { NetworkOptions, NetworkUpdate } from "./network/index.ts";
+export { Network } from "./network/index.ts";
 export type { Entry, HardState, Index, LogPosition, MemberId, Term } from "./raft/index.ts";
 export type {
   IncarnationId,

@@ -1,6 +1,6 @@
 import { badOption, checkFields, MosaikError, type Options } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
-import type { Network } from "../network.ts";
+import type { Network } from "../network/index.ts";
 import { type Consumer, defineStream, type Message, type Producer } from "../streams/index.ts";
 
 /** Options of `socketAdapter`. */

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { wrongCall } from "../env/index.ts";
-import type { Network } from "../network.ts";
+import type { Network } from "../network/index.ts";
 import { NetworkHealth } from "./health.ts";
 import { mergedMetrics } from "./merged-metrics.ts";
 

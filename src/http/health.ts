@@ -1,5 +1,5 @@
 import type { GroupStatus } from "../groups/index.ts";
-import type { Network } from "../network.ts";
+import type { Network } from "../network/index.ts";
 
 const WORDS: Readonly<Record<GroupStatus["state"], string>> = {
   joining: "waits for other members",

@@ -1,6 +1,6 @@
 import { UniqueId } from "../identity/index.ts";
 import { METRICS } from "../metrics/index.ts";
-import type { Network } from "../network.ts";
+import type { Network } from "../network/index.ts";
 
 /** The two lines that begin a metric, its name, and its series. Labels hold any character but a line feed. */
 const METRIC = /(# HELP (\w+)[^\n]*\n# TYPE[^\n]*\n)((?:\w[^\n]*\n)*)/gy;

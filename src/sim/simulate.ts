@@ -1,7 +1,6 @@
 import { badOption, type OneOrMore, type Options, replaySeed } from "../env/index.ts";
 import type { AnyMachine, Group } from "../groups/index.ts";
-import type { Network } from "../network.ts";
-import type { NetworkOptions } from "../network-options.ts";
+import type { Network, NetworkOptions } from "../network/index.ts";
 import { beginFaults, checkFaults, type Faults } from "./background-faults.ts";
 import { RunViolation } from "./group-invariants.ts";
 import { HistoryChecker } from "./history-checker.ts";

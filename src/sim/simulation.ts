@@ -9,9 +9,8 @@ import {
   THIS_CODE,
 } from "../groups/index.ts";
 import { Identity, type PeerId, type UniqueId } from "../identity/index.ts";
-import { asNetwork, type Network } from "../network.ts";
-import type { NetworkOptions } from "../network-options.ts";
-import { createNode } from "../node.ts";
+import type { NetworkOptions } from "../network/index.ts";
+import { asNetwork, createNode, type Network } from "../network/index.ts";
 import { RestoreFolder } from "../operate/index.ts";
 import { FileDisk, memoryStorageFactory, type NodeDisk, SimDisk } from "../storage/index.ts";
 import { type Address, MemoryNetwork, type Transport } from "../transport/index.ts";

@@ -13,9 +13,9 @@ import {
   type WaitingBackups,
 } from "../../src/groups/index.ts";
 import { hashBytes, Identity } from "../../src/identity/index.ts";
-import { asNetwork, type Network } from "../../src/network.ts";
-import type { NetworkOptions } from "../../src/network-options.ts";
-import { createNode } from "../../src/node.ts";
+import { asNetwork, type Network } from "../../src/network/network.ts";
+import { createNode } from "../../src/network/node.ts";
+import type { NetworkOptions } from "../../src/network/options.ts";
 import { GroupInvariants } from "../../src/sim/group-invariants.ts";
 import { memoryStorageFactory, type NodeDisk, type StorageFactory } from "../../src/storage/index.ts";
 import { MemoryNetwork } from "../../src/transport/index.ts";

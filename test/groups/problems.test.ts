@@ -1,5 +1,5 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
-import type { Network } from "../../src/network.ts";
+import type { Network } from "../../src/network/network.ts";
 import { SimDisk } from "../../src/storage/index.ts";
 import { type Nodes, scenario } from "./nodes.ts";
 

@@ -2,7 +2,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
 import { MosaikError } from "../../src/env/index.ts";
-import type { Network } from "../../src/network.ts";
+import type { Network } from "../../src/network/network.ts";
 import { FileDisk, type StorageFactory } from "../../src/storage/index.ts";
 import { Counter, type Counters, Nodes, scenario } from "./nodes.ts";
 

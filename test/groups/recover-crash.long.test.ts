@@ -1,7 +1,7 @@
 // A member that dies while it recovers its group, at each call to its disk.
 import { equal, notEqual, ok } from "node:assert/strict";
 import { test } from "node:test";
-import type { Network } from "../../src/network.ts";
+import type { Network } from "../../src/network/network.ts";
 import { FileDisk } from "../../src/storage/index.ts";
 import { Counter, type Counters, Nodes } from "./nodes.ts";
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
 import { defineStateMachine, type Group, type NoMachine } from "../../src/groups/index.ts";
-import type { Network } from "../../src/network.ts";
+import type { Network } from "../../src/network/network.ts";
 import { SimDisk, simStorageFactory } from "../../src/storage/index.ts";
 import { Counter, type Counters, expectErrors, type Nodes, scenario } from "./nodes.ts";
 

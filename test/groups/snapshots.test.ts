@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { defineMachine, type Group, type OpenOptions, type RoleOptions } from "../../src/groups/index.ts";
-import type { Network } from "../../src/network.ts";
+import type { Network } from "../../src/network/network.ts";
 import { SimDisk } from "../../src/storage/index.ts";
 import { Counter, type Counters, counted, type Nodes, scenario } from "./nodes.ts";
 

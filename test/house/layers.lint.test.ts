@@ -15,9 +15,9 @@ const planted: readonly [path: string, text: string, finding: RegExp][] = [
   ["src/raft/a.ts", 'export * from "../storage/index.ts";', /may not import/],
   ["src/raft/a.ts", 'type X = import("../storage/index.ts").X;', /may not import/],
   ["src/groups/machine/a.ts", 'await import("../../streams/index.ts");', /may not import/],
-  ["src/groups/a.test.ts", 'import { x } from "../network.ts";', /may not import/],
+  ["src/groups/a.test.ts", 'import { x } from "../network/index.ts";', /may not import/],
   ["src/discovery/a.ts", 'import { x } from "../identity/ids.ts";', /through an index.ts only/],
-  ["src/network.ts", 'import { x } from "./index.ts";', /may not import/],
+  ["src/network/network.ts", 'import { x } from "../index.ts";', /may not import/],
   ["src/index.ts", 'import { x } from "./sim/index.ts";', /may not import `sim`/],
   ["src/groups/a.ts", 'import { x } from "../wire/index.js";', /must end in .ts/],
   ["src/groups/a.ts", 'import { x } from "../../test/x.ts";', /outside src/],
@@ -44,5 +44,5 @@ test("lets arrows down, and a folder's own files, be", () => {
     import { createHash } from "node:crypto";`;
   deepEqual(layerFindings(parse("src/groups/a.ts", text)), []);
   deepEqual(layerFindings(parse("test/random/a.ts", 'import { x } from "../../src/sim/simulation.ts";')), []);
-  deepEqual(layerFindings(parse("src/index.ts", 'export { Network } from "./network.ts";')), []);
+  deepEqual(layerFindings(parse("src/index.ts", 'export { Network } from "./network/index.ts";')), []);
 });

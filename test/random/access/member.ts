@@ -1,7 +1,7 @@
 import { type AdmissionRule, TicketObjection, type TicketValidator } from "../../../src/discovery/index.ts";
 import { type Env, MosaikError } from "../../../src/env/index.ts";
 import type { PeerId } from "../../../src/identity/index.ts";
-import type { NetworkOptions, NetworkUpdate } from "../../../src/network-options.ts";
+import type { NetworkOptions, NetworkUpdate } from "../../../src/network/index.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
 import type { Settings } from "./model.ts";
 import { GUEST } from "./plan.ts";

@@ -1,5 +1,5 @@
 import { Identity, type PeerId } from "../../../src/identity/index.ts";
-import type { NetworkOptions } from "../../../src/network-options.ts";
+import type { NetworkOptions } from "../../../src/network/index.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
 import { GROUP, Ledger, Ticks } from "./load.ts";
 import { type AccessPlan, type Forgery, NEW_SECRET, OLD_SECRET, STRANGER, VOTERS } from "./plan.ts";

@@ -1,5 +1,5 @@
 import type { SeededRandom } from "../../../src/env/index.ts";
-import type { NetworkOptions } from "../../../src/network-options.ts";
+import type { NetworkOptions } from "../../../src/network/index.ts";
 import type { FaultKind } from "../../../src/sim/fault-counter.ts";
 import type { SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
 import { type Address, parseAddress } from "../../../src/transport/index.ts";

@@ -1,14 +1,14 @@
-import { asList, type DiscoveryService, type Ticket, TicketRenewal } from "./discovery/index.ts";
-import { type Env, type Logger, mosaikError, type ProblemReporter } from "./env/index.ts";
-import type { PeerId } from "./identity/index.ts";
+import { asList, type DiscoveryService, type Ticket, TicketRenewal } from "../discovery/index.ts";
+import { type Env, type Logger, mosaikError, type ProblemReporter } from "../env/index.ts";
+import type { PeerId } from "../identity/index.ts";
+import type { CountingEndpoint } from "../transport/index.ts";
 import {
   type CheckedOptions,
   type CheckedUpdate,
   checkListen,
   checkNetworkUpdate,
   type NetworkUpdate,
-} from "./network-options.ts";
-import type { CountingEndpoint } from "./transport/index.ts";
+} from "./options.ts";
 
 export interface NetworkUpdatesInit {
   readonly env: Env;

@@ -2,10 +2,10 @@ import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict
 import { EventEmitter } from "node:events";
 import { describe, test } from "node:test";
 import { inspect } from "node:util";
-import { type Logger, MosaikError, silentLogger } from "./env/index.ts";
+import { type Logger, MosaikError, silentLogger } from "../env/index.ts";
+import { defineStream } from "../streams/index.ts";
 import { Network } from "./network.ts";
-import { checkNetworkOptions, type NetworkOptions, warnOfOptions } from "./network-options.ts";
-import { defineStream } from "./streams/index.ts";
+import { checkNetworkOptions, type NetworkOptions, warnOfOptions } from "./options.ts";
 
 const check = (options: unknown, name: unknown = "shop") =>
   checkNetworkOptions(name as string, options as NetworkOptions, silentLogger);

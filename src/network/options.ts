@@ -11,7 +11,7 @@ import {
   isNodeName,
   splitAddresses,
   type TicketSource,
-} from "./discovery/index.ts";
+} from "../discovery/index.ts";
 import {
   badOption,
   checkFields,
@@ -23,9 +23,9 @@ import {
   type OneOrMore,
   type Options,
   silentLogger,
-} from "./env/index.ts";
-import { ID_BYTES, type Secret, secretsOf } from "./identity/index.ts";
-import { parseAddress } from "./transport/index.ts";
+} from "../env/index.ts";
+import { ID_BYTES, type Secret, secretsOf } from "../identity/index.ts";
+import { parseAddress } from "../transport/index.ts";
 
 /** The options of `Network.create`. Each may be `undefined`, so `process.env.NAME` can be given as it is. */
 export type NetworkOptions = Options<{

@@ -1,7 +1,7 @@
 import { doesNotMatch, equal, match } from "node:assert/strict";
 import { test } from "node:test";
-import { UniqueId } from "./identity/index.ts";
-import { NetworkMetrics } from "./network-metrics.ts";
+import { UniqueId } from "../identity/index.ts";
+import { NetworkMetrics } from "./metrics.ts";
 
 const figures = { consumers: 1, itemsSent: 2, bytesSent: 3, itemsDropped: 4, itemsReceived: 5, itemsInvalid: 6 };
 

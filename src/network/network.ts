@@ -1,5 +1,5 @@
-import type { Collections } from "./collections/index.ts";
-import type { Discovery } from "./discovery/index.ts";
+import type { Collections } from "../collections/index.ts";
+import type { Discovery } from "../discovery/index.ts";
 import {
   type Conditions,
   type Handle,
@@ -8,12 +8,12 @@ import {
   stderrLogger,
   type Wait,
   wrongCall,
-} from "./env/index.ts";
-import type { GroupStatus, Groups } from "./groups/index.ts";
-import type { PeerId, UniqueId } from "./identity/index.ts";
-import { checkNetworkOptions, type NetworkOptions, type NetworkUpdate, warnOfOptions } from "./network-options.ts";
+} from "../env/index.ts";
+import type { GroupStatus, Groups } from "../groups/index.ts";
+import type { PeerId, UniqueId } from "../identity/index.ts";
+import type { Streams } from "../streams/index.ts";
 import type { Node } from "./node.ts";
-import type { Streams } from "./streams/index.ts";
+import { checkNetworkOptions, type NetworkOptions, type NetworkUpdate, warnOfOptions } from "./options.ts";
 
 /** This process as a peer of a network. `close` hands leadership over, tells the others, and ends within 10 seconds. */
 export interface Network extends Handle {

@@ -1,14 +1,14 @@
-import type { DiscoveryService } from "./discovery/index.ts";
-import { VERSION } from "./env/index.ts";
-import { type JoinedMember, startOf } from "./groups/index.ts";
-import { type PeerId, UniqueId } from "./identity/index.ts";
-import { INSPECTION_PROTOCOL } from "./inspection/index.ts";
-import { peersWithoutFirstSecret } from "./inspection/server/index.ts";
-import { type Labels, METRICS, type Metric, MetricsRegistry, RELEASED_METRICS, type Value } from "./metrics/index.ts";
-import type { DiskFigures } from "./storage/index.ts";
-import type { StreamRegistry } from "./streams/index.ts";
-import type { CountingEndpoint } from "./transport/index.ts";
-import { CLOSE, type Link } from "./wire/index.ts";
+import type { DiscoveryService } from "../discovery/index.ts";
+import { VERSION } from "../env/index.ts";
+import { type JoinedMember, startOf } from "../groups/index.ts";
+import { type PeerId, UniqueId } from "../identity/index.ts";
+import { INSPECTION_PROTOCOL } from "../inspection/index.ts";
+import { peersWithoutFirstSecret } from "../inspection/server/index.ts";
+import { type Labels, METRICS, type Metric, MetricsRegistry, RELEASED_METRICS, type Value } from "../metrics/index.ts";
+import type { DiskFigures } from "../storage/index.ts";
+import type { StreamRegistry } from "../streams/index.ts";
+import type { CountingEndpoint } from "../transport/index.ts";
+import { CLOSE, type Link } from "../wire/index.ts";
 
 /** The parts of a node that it has from its start to its end. */
 interface NodeParts {

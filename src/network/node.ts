@@ -1,4 +1,4 @@
-import { type Collections, CollectionsRegistry } from "./collections/index.ts";
+import { type Collections, CollectionsRegistry } from "../collections/index.ts";
 import {
   createDiscovery,
   type Discovery,
@@ -7,7 +7,7 @@ import {
   isNodeName,
   issueTickets,
   type Ticket,
-} from "./discovery/index.ts";
+} from "../discovery/index.ts";
 import {
   allowUnhandled,
   bindMethods,
@@ -30,7 +30,7 @@ import {
   stderrLogger,
   type Wait,
   waitForClose,
-} from "./env/index.ts";
+} from "../env/index.ts";
 import {
   type GroupCode,
   type GroupMonitor,
@@ -38,19 +38,10 @@ import {
   type GroupStatus,
   type Groups,
   type WaitingBackups,
-} from "./groups/index.ts";
-import { Identity, type PeerId, UniqueId } from "./identity/index.ts";
-import { offerInspection, peersWithoutFirstSecret } from "./inspection/server/index.ts";
-import { NetworkMetrics } from "./network-metrics.ts";
-import {
-  type CheckedOptions,
-  checkNetworkOptions,
-  type NetworkOptions,
-  type NetworkUpdate,
-} from "./network-options.ts";
-import { NetworkUpdates } from "./network-updates.ts";
-import { OperatorDesk, performTask, RestoreFolder } from "./operate/index.ts";
-import { RememberedVoters, type SmallFile } from "./remembered-voters.ts";
+} from "../groups/index.ts";
+import { Identity, type PeerId, UniqueId } from "../identity/index.ts";
+import { offerInspection, peersWithoutFirstSecret } from "../inspection/server/index.ts";
+import { OperatorDesk, performTask, RestoreFolder } from "../operate/index.ts";
 import {
   type DataDirectory,
   type DiskFigures,
@@ -58,9 +49,13 @@ import {
   openDataDirectory,
   realFileSystem,
   type StorageFactory,
-} from "./storage/index.ts";
-import { StreamRegistry, type Streams } from "./streams/index.ts";
-import { type CountingEndpoint, createEndpoint, type Transport, tlsTransport } from "./transport/index.ts";
+} from "../storage/index.ts";
+import { StreamRegistry, type Streams } from "../streams/index.ts";
+import { type CountingEndpoint, createEndpoint, type Transport, tlsTransport } from "../transport/index.ts";
+import { NetworkMetrics } from "./metrics.ts";
+import { type CheckedOptions, checkNetworkOptions, type NetworkOptions, type NetworkUpdate } from "./options.ts";
+import { RememberedVoters, type SmallFile } from "./remembered-voters.ts";
+import { NetworkUpdates } from "./updates.ts";
 
 /** The environment of a node: clock, network, storage and identity. The simulator provides its own. */
 export interface World {

@@ -1,7 +1,7 @@
-import type { Discovery } from "./discovery/index.ts";
-import type { Scope } from "./env/index.ts";
-import { KnownVoters } from "./groups/index.ts";
-import { DecodeError } from "./wire/index.ts";
+import type { Discovery } from "../discovery/index.ts";
+import type { Scope } from "../env/index.ts";
+import { KnownVoters } from "../groups/index.ts";
+import { DecodeError } from "../wire/index.ts";
 
 /** A small file that the node can do without. */
 export interface SmallFile {
