@@ -1,4 +1,13 @@
-import { type Env, LIMITS, type Logger, MosaikError, type ProblemReporter, Scope, whenAborted } from "../env/index.ts";
+import {
+  type Env,
+  jitterMs,
+  LIMITS,
+  type Logger,
+  MosaikError,
+  type ProblemReporter,
+  Scope,
+  whenAborted,
+} from "../env/index.ts";
 import type { Identity, PeerId, UniqueId } from "../identity/index.ts";
 import { DialError, type Endpoint, LinkRefused, type PeerAddress } from "../transport/index.ts";
 import { CLOSE, DecodeError, type Link, type LinkClose, type LinkHandlers } from "../wire/index.ts";
@@ -14,7 +23,7 @@ import {
   signDeparture,
   verifiedEntriesOf,
 } from "./catalog/index.ts";
-import { BootstrapAddresses, Dialer, type DialGate, dialGateOf, Introductions, jitterMs } from "./dialling/index.ts";
+import { BootstrapAddresses, Dialer, type DialGate, dialGateOf, Introductions } from "./dialling/index.ts";
 import {
   ClockDrift,
   DISCOVERY_PROTOCOL,

@@ -46,7 +46,6 @@ export {
   type Ticket,
 } from "./catalog/index.ts";
 export { createDiscovery, type DiscoveryOptions, type DiscoveryService } from "./create-discovery.ts";
-export { backoffMs } from "./dialling/index.ts";
 export type { Advertisement, Discovery, PeerCount, PeerEvent } from "./discovery.ts";
 export {
   DISCOVERY_PROTOCOL,

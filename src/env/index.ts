@@ -63,6 +63,7 @@ export { replaySeed, SeededRandom } from "./virtual/seeded-random.ts";
 export { SimulationError, VirtualWorld, type VirtualWorldOptions } from "./virtual/world.ts";
 export { orAborted, whenAborted, whenAnyAborted, withAnySignal } from "./waits/abort.ts";
 export { allowUnhandled, isClosedOrAborted } from "./waits/allow-unhandled.ts";
+export { type Backoff, backoffMs, jitterMs } from "./waits/backoff.ts";
 export { ConditionWaits } from "./waits/condition-waits.ts";
 export { explainTimeout } from "./waits/explain-timeout.ts";
 export { OpenWaits } from "./waits/open-waits.ts";

@@ -1,5 +1,5 @@
 import type { Discovery } from "../discovery/index.ts";
-import type { Scope } from "../env/index.ts";
+import { type Backoff, backoffMs, type Scope } from "../env/index.ts";
 import { KnownVoters } from "../groups/index.ts";
 import { DecodeError } from "../wire/index.ts";
 
@@ -13,8 +13,8 @@ export interface SmallFile {
 /** How often the latest contacts are written. */
 const WRITE_EVERY_MS = 60_000;
 /** How often a node with peers checks whether it is alone. Alone, it dials the known voters at once, and then with back-off. */
-const LOOK_EVERY_MS = 5_000;
-const DIAL_MS = { first: 500, max: 30_000 };
+const LOOK_MS = { firstMs: 5_000, maxMs: 30_000 };
+const DIAL_MS = { firstMs: 500, maxMs: 30_000 };
 /** The number of voters to dial, those with the latest contact first. One that answers is enough to find the others. */
 const DIALLED_MAX = 16;
 
@@ -48,7 +48,7 @@ export class RememberedVoters {
     if (this.#notes === undefined) return;
     this.voters.onNews = () => void this.write();
     scope.every(WRITE_EVERY_MS, () => void this.write());
-    if (this.voters.all.length > 0) this.#dialLater(scope, discovery, DIAL_MS.first);
+    if (this.voters.all.length > 0) this.#dialLater(scope, discovery, DIAL_MS, 1);
   }
 
   /** Writes the voters, and resolves when all that are known now are written. A refusal of the disk is ignored. */
@@ -67,11 +67,11 @@ export class RememberedVoters {
     }
   }
 
-  #dialLater(scope: Scope, discovery: Discovery, delayMs: number): void {
-    scope.after(delayMs, () => {
-      const isAlone = discovery.peers().length === 0;
-      if (isAlone) this.#dialAll(discovery);
-      this.#dialLater(scope, discovery, isAlone ? Math.min(DIAL_MS.max, delayMs * 2) : LOOK_EVERY_MS);
+  #dialLater(scope: Scope, discovery: Discovery, backoff: Backoff, round: number): void {
+    scope.after(backoffMs(round, backoff), () => {
+      if (discovery.peers().length > 0) return this.#dialLater(scope, discovery, LOOK_MS, 1);
+      this.#dialAll(discovery);
+      this.#dialLater(scope, discovery, backoff, round + 1);
     });
   }
 

@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
 import {
+  backoffMs,
   type Env,
   type Logger,
   MosaikError,
@@ -133,8 +134,7 @@ export class TicketRenewal {
   /** The waits double, and get short again when the end is near. After the end each second costs the node its place. */
   #retryMs({ ticket, failures }: Holding): number {
     const leftMs = endMsOf(ticket) - this.#init.env.clock.wallMs();
-    const doubledMs = RETRY_MS.firstMs * 2 ** Math.min(failures - 1, 10);
-    return Math.min(doubledMs, RETRY_MS.maxMs, Math.max(RETRY_MS.endedMaxMs, Math.floor(leftMs / 2)));
+    return Math.min(backoffMs(failures, RETRY_MS), Math.max(RETRY_MS.endedMaxMs, Math.floor(leftMs / 2)));
   }
 
   #report({ ticket, place }: Holding, what: string, mend: string): void {

@@ -1,10 +1,19 @@
-import { type Env, isError, type Logger, type ProblemReporter, type Scope, type Timer } from "../../env/index.ts";
+import {
+  backoffMs,
+  type Env,
+  isError,
+  jitterMs,
+  type Logger,
+  type ProblemReporter,
+  type Scope,
+  type Timer,
+} from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type Address, DialError, LinkRefused, type PeerAddress } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import type { BootstrapAddress, BootstrapFunction } from "../options/index.ts";
-import { backoffMs, isRefusedWith, jitterMs, UNDECIDED_RETRY_MS } from "./backoff.ts";
 import { type FoundAddress, findAddresses, type Resolve } from "./find-addresses.ts";
+import { isRefusedWith, UNDECIDED_RETRY_MS } from "./refusals.ts";
 
 const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 /** While this node has neighbours, a source that does not answer can wait longer. */
@@ -101,7 +110,8 @@ export interface BootstrapAddressesInit {
 export class BootstrapAddresses {
   readonly #init: BootstrapAddressesInit;
   #all: readonly BootstrapItem[];
-  #lookMs = LOOK_MS.firstMs;
+  /** Looks since the start, or since this node was last alone. */
+  #looks = 0;
   #looking: Timer | undefined;
 
   constructor(init: BootstrapAddressesInit) {
@@ -164,12 +174,12 @@ export class BootstrapAddresses {
     for (const source of this.#sources()) {
       if (source.peer !== id) continue;
       source.breaks = isSteady ? 0 : source.breaks + 1;
-      if (!isSteady) this.#wait(source, backoffMs(this.#init.env.random, source.breaks, BROKEN_RETRY_MS));
+      if (!isSteady) this.#wait(source, backoffMs(source.breaks, BROKEN_RETRY_MS, this.#init.env.random));
     }
     if (this.#init.hasNeighbours()) return;
     if (isMeant) this.#waitForAll();
     else if (isSteady) this.#hurry();
-    this.#lookMs = LOOK_MS.firstMs;
+    this.#looks = 0;
     this.dialDue();
   }
 
@@ -333,7 +343,7 @@ export class BootstrapAddresses {
       source.isSelf = true;
       source.selfDials += 1;
       if (isOurselves(bootstrap)) this.#right(bootstrap);
-      this.#wait(source, backoffMs(this.#init.env.random, source.selfDials, SELF_RETRY_MS));
+      this.#wait(source, backoffMs(source.selfDials, SELF_RETRY_MS, this.#init.env.random));
       return;
     }
     source.isSelf = false;
@@ -341,7 +351,7 @@ export class BootstrapAddresses {
     this.#report(bootstrap, source.failures, cause);
     source.isRefused = isRefusedWith(cause, CLOSE.notAdmitted, CLOSE.invalidProof);
     const undecidedMs =
-      isRefusedWith(cause, CLOSE.undecided) && backoffMs(this.#init.env.random, source.failures, UNDECIDED_RETRY_MS);
+      isRefusedWith(cause, CLOSE.undecided) && backoffMs(source.failures, UNDECIDED_RETRY_MS, this.#init.env.random);
     this.#wait(source, undecidedMs || this.#retryMs(source.failures));
   }
 
@@ -362,7 +372,7 @@ export class BootstrapAddresses {
 
   #retryMs(failures: number): number {
     const { env, hasNeighbours } = this.#init;
-    return backoffMs(env.random, failures, hasNeighbours() ? IDLE_RETRY_MS : RETRY_MS);
+    return backoffMs(failures, hasNeighbours() ? IDLE_RETRY_MS : RETRY_MS, env.random);
   }
 
   #wait(source: BootstrapSource, delayMs: number): void {
@@ -400,8 +410,9 @@ export class BootstrapAddresses {
   #lookLater(): void {
     const { env, scope, peerCount, nowMs } = this.#init;
     const beganMs = nowMs();
-    const waitMs = jitterMs(env.random, this.#lookMs);
-    const moreMs = 2 * waitMs - this.#lookMs;
+    const meanMs = backoffMs(this.#looks + 1, LOOK_MS);
+    const waitMs = jitterMs(env.random, meanMs);
+    const moreMs = 2 * waitMs - meanMs;
     const wait = (): void => {
       const scale = Math.min(LOOK_MS.peersMax, Math.max(LOOK_MS.peers, peerCount())) / LOOK_MS.peers;
       const leftMs = beganMs + waitMs + Math.ceil(moreMs * (scale - 1)) - nowMs();
@@ -409,7 +420,7 @@ export class BootstrapAddresses {
         this.#looking = scope.after(Math.min(leftMs, LOOK_STEP_MS), wait);
         return;
       }
-      this.#lookMs = Math.min(LOOK_MS.maxMs, this.#lookMs * 2);
+      this.#looks += 1;
       this.#lookLater();
       this.#look();
     };

@@ -1,10 +1,10 @@
-import type { Env, Logger, Scope, Timer } from "../../env/index.ts";
+import { backoffMs, type Env, type Logger, type Scope, type Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { LinkRefused, type PeerAddress } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import type { PeerEntry } from "../catalog/index.ts";
-import { backoffMs, isRefusedWith, UNDECIDED_RETRY_MS } from "./backoff.ts";
 import { describeFailure, STEADY_MS } from "./bootstrap-addresses.ts";
+import { isRefusedWith, UNDECIDED_RETRY_MS } from "./refusals.ts";
 
 const RETRY_MS = { firstMs: 250, maxMs: 30_000 };
 /** A lost neighbour is dialled more often, since the other layers need to know soon whether it is gone. */
@@ -125,7 +125,7 @@ export class Dialer {
     plan.unreachableAfterMs = this.#init.unreachableAfterMs;
     plan.failures = 0;
     const soonMs = env.random.below(50) + (selfId < id ? 0 : 50);
-    this.#schedule(id, plan, breaks === 0 ? soonMs : backoffMs(env.random, breaks, BROKEN_RETRY_MS));
+    this.#schedule(id, plan, breaks === 0 ? soonMs : backoffMs(breaks, BROKEN_RETRY_MS, env.random));
   }
 
   /** Looks for a peer that a neighbour cannot reach any more. The peer is removed only if our own dials fail too. */
@@ -299,6 +299,6 @@ export class Dialer {
     }
     const usual = plan.lostMs === undefined ? RETRY_MS : LOST_RETRY_MS;
     const bounds = isRefusedWith(cause, CLOSE.undecided) ? UNDECIDED_RETRY_MS : usual;
-    this.#schedule(id, plan, backoffMs(env.random, plan.failures, bounds));
+    this.#schedule(id, plan, backoffMs(plan.failures, bounds, env.random));
   }
 }

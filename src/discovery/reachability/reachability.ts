@@ -1,7 +1,6 @@
-import type { Env, ProblemReporter, Scope, Timer } from "../../env/index.ts";
+import { backoffMs, type Env, jitterMs, type ProblemReporter, type Scope, type Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";
-import { backoffMs, jitterMs } from "../dialling/index.ts";
 import { type DialBackResult, encodeDialBack, FEATURE, FRAME, type LinkTable } from "../gossip/index.ts";
 
 /** The number of neighbours that are asked at once. */
@@ -178,7 +177,7 @@ export class Reachability {
       this.#asked.add(chosen.link);
       chosen.link.send(FRAME.dialBack, payload);
     }
-    this.#askIn(backoffMs(env.random, Math.max(1, this.#rounds), AGAIN));
+    this.#askIn(backoffMs(Math.max(1, this.#rounds), AGAIN, env.random));
   }
 
   #report(): void {

@@ -1,6 +1,5 @@
-import { assert, LIMITS, type Random } from "../../env/index.ts";
+import { assert, backoffMs, jitterMs, LIMITS, type Random } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { backoffMs, jitterMs } from "../dialling/index.ts";
 
 const RETRY_MS = { firstMs: 1_000, maxMs: 30_000 };
 /** The time from a success to the next probe, give or take half. */
@@ -92,7 +91,7 @@ export class ProbePlan {
   failed(id: PeerId, nowMs: number): void {
     this.#ended(id, ({ failures }) => ({
       failures: failures + 1,
-      dueMs: nowMs + backoffMs(this.#random, failures + 1, RETRY_MS),
+      dueMs: nowMs + backoffMs(failures + 1, RETRY_MS, this.#random),
     }));
   }
 

@@ -1,5 +1,5 @@
-import { backoffMs, type PeerDirectory } from "../../discovery/index.ts";
-import { type Env, LIMITS, type Timer, withAnySignal } from "../../env/index.ts";
+import type { PeerDirectory } from "../../discovery/index.ts";
+import { backoffMs, type Env, LIMITS, type Timer, withAnySignal } from "../../env/index.ts";
 import type { PeerId, UniqueId } from "../../identity/index.ts";
 import { DialError, type Endpoint, LinkRefused } from "../../transport/index.ts";
 import { CLOSE, DecodeError, type Hello, type Link, type LinkClose } from "../../wire/index.ts";
@@ -455,7 +455,7 @@ export class Bonds {
   }
 
   #backOff(peer: PeerId, attempt: DialState, failures: number, bounds = RETRY_MS): void {
-    this.#arm(peer, attempt, backoffMs(this.#o.env.random, failures, bounds));
+    this.#arm(peer, attempt, backoffMs(failures, bounds, this.#o.env.random));
   }
 
   #onRefused(peer: PeerId, close: LinkClose): void {

@@ -1,5 +1,5 @@
 import type { PeerDirectory } from "../../discovery/index.ts";
-import type { Env } from "../../env/index.ts";
+import { backoffMs, type Env } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Bond } from "./bond.ts";
 import { DISTANCE_MAX, type MemberStatus } from "./status.ts";
@@ -11,9 +11,8 @@ const WANTED_MAX = 8;
 /** With this maximum reached, and still no way to a voter, it replaces one connection this often. */
 const EXCHANGE_US = 2_000_000;
 /** An observer waits this long before it dials a member again that had no room. */
-const CROWDED_US = 60_000_000;
-const RETRY_FIRST_US = 100_000;
-const RETRY_MAX_US = 5_000_000;
+const CROWDED_MS = { firstMs: 60_000, maxMs: 60_000 };
+const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 /** A connection with the leader is closed after it was not needed for this long. */
 const IDLE_US = 10_000_000;
 /** Failed peers that are remembered. */
@@ -76,8 +75,7 @@ export class ObserverPeers {
   onFailed(peer: PeerId, isCrowded: boolean): void {
     const failures = (this.#failedPeers.get(peer)?.failures ?? 0) + 1;
     const mayVisit = isCrowded && this.#visited !== peer;
-    const waitUs = mayVisit ? CROWDED_US : Math.min(RETRY_MAX_US, RETRY_FIRST_US * 2 ** Math.min(failures - 1, 10));
-    const untilUs = this.#nowUs() + waitUs / 2 + this.#o.env.random.below(waitUs / 2);
+    const untilUs = this.#nowUs() + 1_000 * backoffMs(failures, mayVisit ? CROWDED_MS : RETRY_MS, this.#o.env.random);
     if (this.#visited === peer) this.#visited = undefined;
     if (this.#failedPeers.size >= SHUNNED_MAX) this.#failedPeers.clear();
     this.#failedPeers.set(peer, { untilUs, failures, mayVisit });

@@ -1,3 +1,4 @@
+import { type Backoff, backoffMs } from "../../env/index.ts";
 import { CLOSE } from "../../wire/index.ts";
 
 /**
@@ -16,41 +17,31 @@ export type RetryReason = "outage" | "introduction" | "capacity" | "early-refusa
 /** What changed: the peer restarted, its entry changed, or our own entry changed. */
 export type Change = "life" | "entry" | "self";
 
-/**
- * The first wait is random, from `fromMs` to `toMs`. Both bounds double with each failure, until the upper one is
- * `maxMs`.
- */
-interface Range {
-  readonly fromMs: number;
-  readonly toMs: number;
-  readonly maxMs: number;
-}
-
-interface Pace extends Range {
+interface Pace extends Backoff {
   readonly cutShortBy: readonly Change[];
 }
 
 const PACES: Readonly<Record<RetryReason, Pace>> = {
-  outage: { fromMs: 100, toMs: 250, maxMs: 10_000, cutShortBy: ["life"] },
+  outage: { firstMinMs: 100, firstMs: 250, maxMs: 10_000, cutShortBy: ["life"] },
   // The producer does not have our entry yet, and is getting it now.
-  introduction: { fromMs: 50, toMs: 100, maxMs: 2_000, cutShortBy: ["life"] },
+  introduction: { firstMinMs: 50, firstMs: 100, maxMs: 2_000, cutShortBy: ["life"] },
   // A place can become free at any time and nothing announces it, so the waits stay short.
-  capacity: { fromMs: 250, toMs: 1_000, maxMs: 1_000, cutShortBy: ["life"] },
+  capacity: { firstMinMs: 250, firstMs: 1_000, maxMs: 1_000, cutShortBy: ["life"] },
   // The producer may have judged our previous entry, since the new one is still spreading.
-  "early-refusal": { fromMs: 100, toMs: 250, maxMs: 10_000, cutShortBy: ["life", "entry", "self"] },
+  "early-refusal": { firstMinMs: 100, firstMs: 250, maxMs: 10_000, cutShortBy: ["life", "entry", "self"] },
   // The refusal was about us. Usually only a change of the peer or of our own entry helps, so the waits are long.
-  refusal: { fromMs: 5_000, toMs: 7_500, maxMs: 60_000, cutShortBy: ["life", "entry", "self"] },
+  refusal: { firstMinMs: 5_000, firstMs: 7_500, maxMs: 60_000, cutShortBy: ["life", "entry", "self"] },
   // The peer's entry advertises a stream that the peer does not produce. A newer entry is probably on its way.
-  stale: { fromMs: 1_000, toMs: 2_000, maxMs: 2_000, cutShortBy: ["life", "entry"] },
+  stale: { firstMinMs: 1_000, firstMs: 2_000, maxMs: 2_000, cutShortBy: ["life", "entry"] },
   // The producer is closing, and usually comes back after a restart.
-  restart: { fromMs: 1_000, toMs: 1_500, maxMs: 1_500, cutShortBy: ["life", "entry"] },
+  restart: { firstMinMs: 1_000, firstMs: 1_500, maxMs: 1_500, cutShortBy: ["life", "entry"] },
 };
 
 /**
  * The wait after a change that may help. It is random, since all consumers hear of the change at the same time. It
  * doubles with each change of the peer that did not help.
  */
-const SOON: Range = { fromMs: 50, toMs: 250, maxMs: 10_000 };
+const SOON: Backoff = { firstMinMs: 50, firstMs: 250, maxMs: 10_000 };
 
 /** Maps the close code of a link or of a failed dial to the reason for the wait. Other codes count as an outage. */
 export function retryReasonOf(code: number): RetryReason {
@@ -157,18 +148,7 @@ export class DialBackoff {
   }
 
   /** @param row - how many failures with this reason there were, including this one */
-  #waitMs({ fromMs, toMs, maxMs }: Range, row: number): number {
-    let [earliestMs, latestMs] = [fromMs, toMs];
-    for (let doublings = row - 1; doublings > 0 && latestMs < maxMs; doublings -= 1) {
-      earliestMs *= 2;
-      latestMs *= 2;
-    }
-    // The range never becomes narrower than half of `maxMs`, so that consumers that failed together do not retry
-    // together.
-    return this.#between(Math.min(earliestMs, Math.max(fromMs, maxMs / 2)), Math.min(latestMs, maxMs));
-  }
-
-  #between(fromMs: number, toMs: number): number {
-    return fromMs + (toMs - fromMs) * this.#random();
+  #waitMs(backoff: Backoff, row: number): number {
+    return backoffMs(row, backoff, { below: (bound) => Math.round((bound - 1) * this.#random()) });
   }
 }
