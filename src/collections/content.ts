@@ -1,4 +1,4 @@
-import { type Env, withAnySignal } from "../env/index.ts";
+import { type Env, tryWithin } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import type { Key } from "./keys.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";
@@ -61,17 +61,8 @@ export async function readContent(
   signal: AbortSignal,
 ): Promise<Content> {
   if (known !== undefined) {
-    const ended = new AbortController();
-    const timer = env.after(WAIT_MS, () => ended.abort());
     const hasChanged = (): true | undefined => positionOf(member.applied, collection, key) !== known || undefined;
-    try {
-      await withAnySignal([signal, ended.signal], (either) => member.until(hasChanged, { signal: either }));
-    } catch (error) {
-      signal.throwIfAborted();
-      if (!ended.signal.aborted) throw error;
-    } finally {
-      timer.cancel();
-    }
+    await tryWithin(env, { timeoutMs: WAIT_MS, signal }, (either) => member.until(hasChanged, { signal: either }));
   }
   return { ...contentOf(member.applied, collection, key), history: member.history };
 }

@@ -4,8 +4,10 @@ import {
   LIMITS,
   type Logger,
   MosaikError,
+  orAborted,
   type ProblemReporter,
   Scope,
+  tryWithin,
   whenAborted,
 } from "../env/index.ts";
 import type { Identity, PeerId, UniqueId } from "../identity/index.ts";
@@ -539,16 +541,8 @@ export class DiscoveryDriver implements LinkTableOwner {
       this.links.close(CLOSE.gracefulShutdown, "this peer leaves the network"),
       this.#scope.close(),
     ]);
-    await new Promise<void>((resolve, reject) => {
-      const timer = env.after(CLOSE_WAIT_MS, () => {
-        this.links.destroy();
-        resolve();
-      });
-      ended.then(() => {
-        timer.cancel();
-        resolve();
-      }, reject);
-    });
+    const closed = await tryWithin(env, { timeoutMs: CLOSE_WAIT_MS }, (signal) => orAborted(ended, signal));
+    if (closed === undefined) this.links.destroy();
   }
 
   /** Reads the hello of a new link, and compares the clocks. Returns false if the hello cannot be decoded. */

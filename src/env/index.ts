@@ -76,4 +76,5 @@ export {
   type SubscriptionInit,
   SubscriptionQueue,
 } from "./waits/subscription.ts";
+export { tryWithin, withTimeout } from "./waits/timeout.ts";
 export { atEndOfTurn, queueMicrotask } from "./waits/turn.ts";

@@ -1,5 +1,5 @@
 import { asList, type Ticket, TicketObjection } from "../discovery/index.ts";
-import { badOption, checkFields, type Options, runningEnv } from "../env/index.ts";
+import { badOption, checkFields, type Options, runningEnv, withTimeout } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import type { JsonAnswer } from "./host/https.ts";
 import { type Pod, readPod } from "./host/pod.ts";
@@ -32,20 +32,16 @@ export function kubernetesTicket(
     const pod = readPod();
     const [, namespace, account] = ACCOUNT_SUBJECT.exec(`${pod.claims["sub"]}`) ?? [];
     if (namespace === undefined) throw new TicketObjection("the pod's token names no service account");
-    const limit = new AbortController();
-    const timer = runningEnv().after(REQUEST_MS_MAX, () => limit.abort());
-    try {
-      const answer = await pod.ask(`/api/v1/namespaces/${namespace}/serviceaccounts/${account}/token`, {
+    const answer = await withTimeout(runningEnv(), { timeoutMs: REQUEST_MS_MAX }, (signal) =>
+      pod.ask(`/api/v1/namespaces/${namespace}/serviceaccounts/${account}/token`, {
         body: tokenRequest(pod, self, expiresInMs),
-        signal: limit.signal,
+        signal,
         // A program that awaits its first ticket has nothing else open, and would end.
         holdsProcess: true,
-      });
-      checkStatus(answer, `${namespace}/${account}`);
-      return ticketOf(answer, self);
-    } finally {
-      timer.cancel();
-    }
+      }),
+    );
+    checkStatus(answer, `${namespace}/${account}`);
+    return ticketOf(answer, self);
   };
 }
 

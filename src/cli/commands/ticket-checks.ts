@@ -1,5 +1,7 @@
 // Reads tickets and asks validators about them, for `mosaik ticket` and `mosaik doctor`.
+
 import { randomBytes } from "node:crypto";
+import { orAborted, realEnv, withTimeout } from "../../env/index.ts";
 import type { Peer, PeerId, Ticket, TicketValidator } from "../../index.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
@@ -74,18 +76,13 @@ export async function verdictOn(
   validators: readonly TicketValidator[],
   timeoutMs: number,
 ): Promise<{ readonly by: readonly string[]; readonly untilMs: number | null }> {
-  let timer: NodeJS.Timeout | undefined;
+  const reason = (): Error => undecided("the issuer does not answer");
   // The timer also keeps the process alive, which the requests of a validator do not.
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(undecided("the issuer does not answer")), timeoutMs);
-  });
-  try {
-    const accepted = await Promise.race([late, Promise.all(validators.map((one) => acceptedBy(one, held)))]);
-    const untilMs = Math.min(...accepted.map(({ endMs }) => endMs));
-    return { by: accepted.map(({ by }) => by), untilMs: Number.isFinite(untilMs) ? untilMs : null };
-  } finally {
-    clearTimeout(timer);
-  }
+  const accepted = await withTimeout(realEnv(), { timeoutMs, reason }, (signal) =>
+    orAborted(Promise.all(validators.map((one) => acceptedBy(one, held))), signal),
+  );
+  const untilMs = Math.min(...accepted.map(({ endMs }) => endMs));
+  return { by: accepted.map(({ by }) => by), untilMs: Number.isFinite(untilMs) ? untilMs : null };
 }
 
 async function acceptedBy(validator: TicketValidator, held: HeldTickets): Promise<{ by: string; endMs: number }> {

@@ -1,4 +1,12 @@
-import { type Env, MosaikError, mosaikError, type Receipt, type Wait, withAnySignal } from "../../env/index.ts";
+import {
+  type Env,
+  MosaikError,
+  mosaikError,
+  type Receipt,
+  tryWithin,
+  type Wait,
+  withAnySignal,
+} from "../../env/index.ts";
 import { type Deadline, type Group, mayStayUnhandledIn, type Positioned, writeRefused } from "../../groups/index.ts";
 import {
   type CallOutcome,
@@ -359,25 +367,13 @@ export class Sender {
     position: number,
     { signal, timeoutMs = RESTORED_MS }: Deadline,
   ): Promise<CallOutcome | undefined> {
-    const state = await this.#within(timeoutMs, signal, () => {
+    const probe = () => {
       const live = this.#o.live();
       return live !== undefined && live.position >= position ? live : undefined;
-    });
+    };
+    const limit = { timeoutMs: Math.max(1, timeoutMs), signal };
+    const state = await tryWithin(this.#o.env, limit, (either) => this.#o.until(probe, { signal: either }));
     return state?.clients.get(this.client)?.answers.get(call);
-  }
-
-  /** Waits for a value, and returns undefined if there is none within this time. */
-  async #within<T>(ms: number, signal: AbortSignal | undefined, probe: () => T | undefined): Promise<T | undefined> {
-    const late = new AbortController();
-    const timer = this.#o.env.after(Math.max(1, ms), () => late.abort(late));
-    try {
-      return await withAnySignal([signal, late.signal], (either) => this.#o.until(probe, { signal: either }));
-    } catch (cause) {
-      if (cause !== late) throw cause;
-      return undefined;
-    } finally {
-      timer.cancel();
-    }
   }
 
   #left(endUs: number, signal: AbortSignal | undefined): Deadline {

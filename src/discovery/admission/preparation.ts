@@ -1,4 +1,4 @@
-import type { Logger, ProblemReporter, Scope, Timer } from "../../env/index.ts";
+import { type Logger, orAborted, type ProblemReporter, type Scope, type Timer, withTimeout } from "../../env/index.ts";
 import { TicketObjection, type TicketValidator } from "../options/index.ts";
 import { shortLine } from "./verdict.ts";
 
@@ -46,12 +46,10 @@ export class Preparation {
 
   async #prepare(validator: TicketValidator): Promise<void> {
     const { scope, problems, logger, subject } = this.#init;
-    const limit = new AbortController();
-    const late = scope.sleep(PREPARE_MS_MAX, limit.signal).then(() => {
-      throw new TicketObjection(`\`prepare\` has not ended within ${PREPARE_MS_MAX / 1_000} s`);
-    });
+    const late = (): Error => new TicketObjection(`\`prepare\` has not ended within ${PREPARE_MS_MAX / 1_000} s`);
+    const limit = { timeoutMs: PREPARE_MS_MAX, signal: scope.signal, reason: late };
     try {
-      await Promise.race([late, (async () => validator.prepare?.())()]);
+      await withTimeout(scope, limit, (signal) => orAborted((async () => validator.prepare?.())(), signal));
       this.#unready.delete(validator);
       if (this.isReady && !this.#isClosed) problems.end("ticket", this.#key);
     } catch (cause) {
@@ -63,8 +61,6 @@ export class Preparation {
         validator,
         scope.after(RETRY_MS, () => void this.#prepare(validator)),
       );
-    } finally {
-      limit.abort();
     }
   }
 }

@@ -5,9 +5,11 @@ import {
   type Logger,
   MosaikError,
   mosaikError,
+  orAborted,
   type ProblemReporter,
   Scope,
   utcText,
+  withTimeout,
 } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Ticket } from "../catalog/index.ts";
@@ -145,17 +147,11 @@ export class TicketRenewal {
   }
 
   /** @throws `bad-option`; `closed` */
-  async #issue(source: TicketSource): Promise<Ticket> {
-    const limit = new AbortController();
-    const late = this.#scope.sleep(ISSUE_MS_MAX, limit.signal).then(() => {
-      const message = `option \`tickets\` has a function that has not answered within ${ISSUE_MS_MAX / 1_000} s`;
-      throw mosaikError("bad-option", message, { details: { option: "tickets" } });
-    });
-    try {
-      return await Promise.race([late, issueTicket(source, this.#init.selfId)]);
-    } finally {
-      limit.abort();
-    }
+  #issue(source: TicketSource): Promise<Ticket> {
+    const message = `option \`tickets\` has a function that has not answered within ${ISSUE_MS_MAX / 1_000} s`;
+    const reason = (): Error => mosaikError("bad-option", message, { details: { option: "tickets" } });
+    const limit = { timeoutMs: ISSUE_MS_MAX, signal: this.#scope.signal, reason };
+    return withTimeout(this.#scope, limit, (signal) => orAborted(issueTicket(source, this.#init.selfId), signal));
   }
 }
 

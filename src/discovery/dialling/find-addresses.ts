@@ -1,4 +1,4 @@
-import { type Env, LIMITS, orAborted, withAnySignal } from "../../env/index.ts";
+import { type Env, LIMITS, orAborted, withTimeout } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Address, PeerAddress } from "../../transport/index.ts";
 import { type BootstrapAddress, type BootstrapFunction, parseAddresses } from "../options/index.ts";
@@ -47,15 +47,11 @@ async function answerOf(
   env: Env,
   { signal, timeoutMs }: Within,
 ): Promise<readonly BootstrapAddress[]> {
-  const late = new AbortController();
-  const timer = env.after(timeoutMs, () => late.abort(new Error(`it did not answer within ${timeoutMs / 1_000} s`)));
-  try {
-    const answer = (async () => ask())();
-    const told = await withAnySignal([signal, late.signal], (either) => orAborted(answer, either));
-    const addresses = parseAddresses(told, "bootstrap");
-    if (addresses.length <= LIMITS.bootstrapMax) return addresses;
-    throw new Error(`it returned ${addresses.length} addresses, and at most ${LIMITS.bootstrapMax} are allowed`);
-  } finally {
-    timer.cancel();
-  }
+  const reason = (): Error => new Error(`it did not answer within ${timeoutMs / 1_000} s`);
+  const told = await withTimeout(env, { timeoutMs, signal, reason }, (either) =>
+    orAborted((async () => ask())(), either),
+  );
+  const addresses = parseAddresses(told, "bootstrap");
+  if (addresses.length <= LIMITS.bootstrapMax) return addresses;
+  throw new Error(`it returned ${addresses.length} addresses, and at most ${LIMITS.bootstrapMax} are allowed`);
 }

@@ -1,4 +1,4 @@
-import { type Env, type Logger, Scope, type Timer, whenAborted } from "../../env/index.ts";
+import { type Env, type Logger, Scope, type Timer, withTimeout } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { DialError, type Endpoint, LinkRefused } from "../../transport/index.ts";
 import type { DirectoryChange, PeerEntry } from "../catalog/index.ts";
@@ -151,23 +151,18 @@ export class RoundTrips {
 
   async #roundTripMs(id: PeerId, closing: AbortSignal): Promise<number | undefined> {
     const { endpoint, entryOf, env, logger } = this.#init;
-    const deadline = new AbortController();
-    const end = (): void => deadline.abort(new ProbeEnded("no answer in time"));
-    const timer = this.#scope.after(PROBE_TIMEOUT_MS, end);
-    const endListening = whenAborted(closing, end);
+    const limit = { timeoutMs: PROBE_TIMEOUT_MS, signal: closing, reason: () => new ProbeEnded("no answer in time") };
     try {
-      const { signal } = deadline;
-      const target = { id, addresses: entryOf(id)?.addresses ?? [] };
-      const link = await endpoint.dial(target, PROBE_PROTOCOL, { signal });
-      return await measureLink(link, env.clock, signal);
+      return await withTimeout(this.#scope, limit, async (signal) => {
+        const target = { id, addresses: entryOf(id)?.addresses ?? [] };
+        const link = await endpoint.dial(target, PROBE_PROTOCOL, { signal });
+        return await measureLink(link, env.clock, signal);
+      });
     } catch (cause) {
-      if (!isExpected(cause)) throw cause;
+      if (!isExpected(cause) && !closing.aborted) throw cause;
       logger.debug({ peer: id, problem: describeFailure(cause) }, "a round trip could not be measured");
       this.#failures += 1;
       return undefined;
-    } finally {
-      timer.cancel();
-      endListening();
     }
   }
 

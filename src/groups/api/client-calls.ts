@@ -9,7 +9,7 @@ import {
   parseNumber,
   type Receipt,
   whenAborted,
-  withAnySignal,
+  withTimeout,
 } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type EncodedBatch, encodeBatch, valueFormOf } from "../entries/index.ts";
@@ -298,13 +298,8 @@ export class ClientCalls {
   }
 
   async #until<T>(probe: () => T | undefined, { signal, timeoutMs }: Deadline, late: () => MosaikError): Promise<T> {
-    const deadline = new AbortController();
-    const timer = this.#env.after(this.#timeoutOf(timeoutMs), () => deadline.abort(late()));
-    try {
-      return await withAnySignal([signal, deadline.signal], (either) => this.#member.conditions.until(probe, either));
-    } finally {
-      timer.cancel();
-    }
+    const limit = { timeoutMs: this.#timeoutOf(timeoutMs), signal, reason: late };
+    return await withTimeout(this.#env, limit, (either) => this.#member.conditions.until(probe, either));
   }
 
   #deadlineUs({ timeoutMs }: Deadline): number {

@@ -1,5 +1,5 @@
 import { TicketObjection } from "../../discovery/index.ts";
-import type { RunningEnv } from "../../env/index.ts";
+import { orAborted, type RunningEnv, tryWithin, withTimeout } from "../../env/index.ts";
 import { KEYS_SUPPORTED, type SignatureKey } from "./algorithms.ts";
 import { fetchKeys, findKeysUrl, type GetJson } from "./openid.ts";
 
@@ -51,15 +51,7 @@ export class IssuerKeys {
     this.#beginIfOld(env);
     const running = this.#running;
     if (running === undefined || this.#isAway || nowMs(env) - this.#fetchedMs < KEYS_AGE_MS_MAX) return undefined;
-    return new Promise((resolve) => {
-      const timer = env.after(REFRESH_WAIT_MS, resolve);
-      void running
-        .catch(() => {})
-        .then(() => {
-          timer.cancel();
-          resolve();
-        });
-    });
+    return tryWithin(env, { timeoutMs: REFRESH_WAIT_MS }, (signal) => orAborted(running, signal)).catch(() => {});
   }
 
   #beginIfOld(env: RunningEnv): void {
@@ -111,16 +103,12 @@ export class IssuerKeys {
   }
 
   async #replaceKeys(env: RunningEnv): Promise<void> {
-    const limit = new AbortController();
-    const late = new Promise<never>((_, reject) => {
-      limit.signal.addEventListener("abort", () =>
-        reject(new TicketObjection(`${this.#issuer} does not answer in time`)),
-      );
-    });
-    const timer = env.after(FETCH_MS_MAX, () => limit.abort());
+    const late = new TicketObjection(`${this.#issuer} does not answer in time`);
     try {
-      this.#keysUrl ??= await Promise.race([late, findKeysUrl(this.#issuer, this.#get, limit.signal)]);
-      this.#keys = await Promise.race([late, fetchKeys(this.#keysUrl, this.#get, limit.signal)]);
+      await withTimeout(env, { timeoutMs: FETCH_MS_MAX, reason: () => late }, async (signal) => {
+        this.#keysUrl ??= await orAborted(findKeysUrl(this.#issuer, this.#get, signal), signal);
+        this.#keys = await orAborted(fetchKeys(this.#keysUrl, this.#get, signal), signal);
+      });
       this.#fetchedMs = nowMs(env);
       this.#isAway = false;
       if (this.#keys.length === 0)
@@ -128,11 +116,9 @@ export class IssuerKeys {
     } catch (cause) {
       this.#isAway = true;
       // The keys may have moved. A server that is only slow keeps its URL, so the next fetch needs one request.
-      if (!limit.signal.aborted) this.#keysUrl = undefined;
+      if (cause !== late) this.#keysUrl = undefined;
       const reason = TicketObjection.is(cause) ? cause.message : `the keys of ${this.#issuer} cannot be fetched`;
       throw new TicketObjection(reason, { isUndecided: true, cause });
-    } finally {
-      timer.cancel();
     }
   }
 }
