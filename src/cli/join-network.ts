@@ -1,3 +1,4 @@
+import { realEnv, tryWithin } from "../env/index.ts";
 import type { Network, NetworkOptions } from "../index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure, wrongUsage } from "./failure.ts";
@@ -72,16 +73,14 @@ async function findPeer(
   asked: AbortSignal,
   hasTickets: boolean,
 ): Promise<void> {
-  const refused = new AbortController();
-  const signal = AbortSignal.any([asked, refused.signal, AbortSignal.timeout(timeoutMs)]);
   const isRefused = (): boolean => network.status().problems.some(({ code }) => code === "refused");
-  void Promise.allSettled(addresses.map((address) => network.discovery.dial(address, { signal }))).then((results) => {
-    if (isRefused() && results.every(({ status }) => status === "rejected")) refused.abort();
+  const isFound = await tryWithin(realEnv(), { timeoutMs, signal: asked }, (signal) => {
+    const dials = Promise.allSettled(addresses.map((address) => network.discovery.dial(address, { signal })));
+    const found = network.discovery.when.found({ signal }).then(() => true);
+    const allFailed = dials.then((results) => results.every(({ status }) => status === "rejected"));
+    return Promise.race([found, allFailed.then((hasFailed) => (hasFailed && isRefused() ? false : found))]);
   });
-  try {
-    await network.discovery.when.found({ signal });
-  } catch (error) {
-    if (asked.aborted || !signal.aborted) throw error;
+  if (!isFound) {
     const { problems } = network.status();
     const [problem] = [...problems.filter(({ code }) => code === "refused"), ...problems];
     const reason = problem?.message ?? `no node answered at ${addresses.join(", ")}`;

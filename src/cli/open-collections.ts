@@ -1,3 +1,4 @@
+import { realEnv, tryWithin } from "../env/index.ts";
 import type { CollectionGroup, Network } from "../index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure } from "./failure.ts";
@@ -21,11 +22,9 @@ export async function openCollections(
   const ticket = await ticketValidators(settings, "MOSAIK_GROUP_REQUIRE");
   const require = ticket.length === 0 ? undefined : { ticket };
   const group = network.collections.join(groupName, { leadership: "observer", timeoutMs, secret, require });
-  const signal = AbortSignal.any([signals.asked, AbortSignal.timeout(timeoutMs)]);
-  try {
-    await group.when.online({ signal });
-  } catch (error) {
-    if (signals.asked.aborted || !signal.aborted) throw error;
+  const limit = { timeoutMs, signal: signals.asked };
+  const isOnline = await tryWithin(realEnv(), limit, (signal) => group.when.online({ signal }).then(() => true));
+  if (!isOnline) {
     const problem = network.status().problems.find((one) => one.group === groupName);
     const reason = problem?.message ?? `group \`${groupName}\` does not answer`;
     throw new CliFailure(EXIT.unreachable, problem?.code ?? "group-offline", reason);

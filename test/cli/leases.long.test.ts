@@ -66,6 +66,14 @@ describe("mosaik lock", () => {
     equal((await waiting).stdout, "mine\n");
   });
 
+  it("gives up after `--wait` even if garbage is collected in the meantime", async () => {
+    const lease = await group.collection(defineLocks("orders")).acquire("o-2");
+    const NODE_OPTIONS = "--expose-gc --import=data:text/javascript,setInterval(gc,400).unref()";
+    const child = start(["lock", "shop/orders", "o-2", "--wait", "1s", "--", "echo"], { ...env, NODE_OPTIONS });
+    equal((await endOf(child)).exitCode, 75);
+    await lease.release();
+  });
+
   it("passes signals on to the command and its children", async () => {
     const child = start(["lock", "shop", "b", "--", ...PARENT], env);
     await once(child.stdout!, "data");

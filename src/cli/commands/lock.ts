@@ -1,3 +1,4 @@
+import { realEnv, tryWithin } from "../../env/index.ts";
 import type { Lease, Network } from "../../index.ts";
 import { type CliCall, defineCommand } from "../cli-command.ts";
 import { CliFailure } from "../failure.ts";
@@ -61,16 +62,11 @@ async function acquire(
   const { group, collection } = await openCollections(network, call);
   const locks = group.collection(defineLocks(collection ?? COLLECTION));
   const [, key = ""] = call.arguments;
-  const taken = new CliFailure(NOT_IN_TIME, "not-in-time", "others hold the lock");
-  if (waitMs === 0) {
-    const lease = await locks.tryAcquire(key, { signal: call.signals.asked, leaseMs });
-    if (lease === undefined) throw taken;
-    return lease;
-  }
-  const signal = AbortSignal.any([call.signals.asked, AbortSignal.timeout(waitMs)]);
-  try {
-    return await locks.acquire(key, { signal, leaseMs });
-  } catch (error) {
-    throw signal.aborted && !call.signals.asked.aborted ? taken : error;
-  }
+  const limit = { timeoutMs: waitMs, signal: call.signals.asked };
+  const lease =
+    waitMs === 0
+      ? await locks.tryAcquire(key, { signal: limit.signal, leaseMs })
+      : await tryWithin(realEnv(), limit, (signal) => locks.acquire(key, { signal, leaseMs }));
+  if (lease === undefined) throw new CliFailure(NOT_IN_TIME, "not-in-time", "others hold the lock");
+  return lease;
 }
