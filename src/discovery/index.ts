@@ -20,13 +20,19 @@
  */
 
 export {
+  ADMITTED,
+  areSameTickets,
   bareCredentials,
   type Credentials,
+  judgeTickets,
   type NetworkGate,
+  QUESTION_MS_MAX,
+  REFUSED_AGAIN_MS,
   type RuleWatch,
   type RuleWatchOptions,
   type Standing,
   TicketRenewal,
+  UNDECIDED_AGAIN_MS,
 } from "./admission/index.ts";
 export {
   Catalog,

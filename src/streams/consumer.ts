@@ -1,4 +1,4 @@
-import type { Peer } from "../discovery/index.ts";
+import { asList, type Peer } from "../discovery/index.ts";
 import { LIMITS, type MosaikError, mosaikError, Scope } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { LinkRefused } from "../transport/index.ts";
@@ -11,7 +11,6 @@ import { candidateOf, MatchingDriver, type OwnerEffect } from "./matching-driver
 import { decodeAbilities, encodeConsumerHello, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
 import { OnlineState } from "./online-state.ts";
 import type { CheckedConsumerOptions } from "./options.ts";
-import { TicketJudge } from "./ticket-judge.ts";
 import type { Channel } from "./types.ts";
 
 /** A producer that this consumer dials or is linked to. */
@@ -68,10 +67,10 @@ export class LocalConsumer {
     this.#o = options;
     this.#context = context;
     this.#scope = new Scope(env, context.onBug);
-    const judge = new TicketJudge(env, context.logger, require.ticket);
+    const validators = [...asList(require.ticket)];
     this.#selection = new ProducerSelection({
       rule: require,
-      needsTickets: judge.isNeeded,
+      needsTickets: validators.length > 0,
       maxProducers: checked.maxProducers,
       prefer: checked.prefer,
       random: () => env.random.uint32() / 2 ** 32,
@@ -80,7 +79,7 @@ export class LocalConsumer {
       context,
       scope: this.#scope,
       core: this.#selection,
-      judge,
+      validators,
       whose: { stream: runtime.name, end: "consumer" },
       perform: (effect) => this.#perform(effect),
     });

@@ -1,9 +1,14 @@
-import type { EntryVersion, PeerDirectory } from "../discovery/index.ts";
+import {
+  type EntryVersion,
+  judgeTickets,
+  type PeerDirectory,
+  type Standing,
+  type TicketValidator,
+} from "../discovery/index.ts";
 import type { Scope, Timer } from "../env/index.ts";
-import type { PeerId } from "../identity/index.ts";
+import { type PeerId, UniqueId } from "../identity/index.ts";
 import type { StreamContext } from "./context.ts";
 import type { Candidate, TicketVerdict } from "./matching/index.ts";
-import type { TicketJudge } from "./ticket-judge.ts";
 
 /** The effect that asks for a verdict on tickets. The driver answers it through `onVerdict`. */
 interface Validate {
@@ -30,7 +35,7 @@ export interface MatchingDriverOptions<Effect> {
   /** Ends the timers of the driver. */
   readonly scope: Scope;
   readonly core: MatchingCore<Effect>;
-  readonly judge: TicketJudge;
+  readonly validators: readonly TicketValidator[];
   /** Names the stream and the end in the log, if a rule throws. */
   readonly whose: { readonly stream: string; readonly end: "producer" | "consumer" };
   readonly perform: (effect: OwnerEffect<Effect>) => void;
@@ -90,16 +95,28 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
   }
 
   #validate({ id, candidate }: Validate): void {
-    const { context, core, judge } = this.#o;
+    const { context, core, validators } = this.#o;
+    const { env, logger } = context;
     // Not a task of the scope, since a scope waits for its tasks, and a user's validator may never answer.
-    judge
-      .judge(candidate)
-      .then((verdict) => {
+    judgeTickets(validators, candidate, { clock: env.clock, logger })
+      .then((standing) => {
         if (this.#isOver) return;
-        core.onVerdict(id, candidate.version, verdict, this.nowMs);
+        if (standing.type !== "admitted")
+          logger.debug(
+            { peer: UniqueId.short(id), reason: standing.reason },
+            "a stream did not accept a peer's tickets",
+          );
+        core.onVerdict(id, candidate.version, this.#verdictOf(standing), this.nowMs);
         this.settle();
       })
       .catch(context.onBug);
+  }
+
+  /** Tickets expire by the wall clock, but the core's timers use the monotonic clock. */
+  #verdictOf(standing: Standing): TicketVerdict {
+    if (standing.type !== "admitted") return standing.type;
+    const leftMs = standing.untilMs - this.#o.context.env.clock.wallMs();
+    return { validUntilMs: Number.isFinite(leftMs) ? this.nowMs + leftMs : undefined };
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Peer } from "../discovery/index.ts";
+import { asList, type Peer } from "../discovery/index.ts";
 import { atEndOfTurn, LIMITS, type MosaikError, mosaikError, Scope, whenAborted } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { type AcceptDecision, CLOSE, DecodeError, decodeMessagePack } from "../wire/index.ts";
@@ -19,7 +19,6 @@ import { OnlineState } from "./online-state.ts";
 import type { CheckedProducerOptions } from "./options.ts";
 import type { ProducerCallbacks, WaitingValue } from "./producer-callbacks.ts";
 import { SendQueue } from "./send-queue.ts";
-import { TicketJudge } from "./ticket-judge.ts";
 import type { Channel } from "./types.ts";
 
 type Where = NonNullable<CheckedProducerOptions["require"]["where"]>;
@@ -91,18 +90,18 @@ export class LocalProducer {
     this.#o = options;
     this.#context = context;
     this.#scope = new Scope(env, context.onBug);
-    const judge = new TicketJudge(env, context.logger, require.ticket);
+    const validators = [...asList(require.ticket)];
     const { where, ...rest } = require;
     if (where !== undefined) this.#wheres.push(where);
     // Compared with `true`, since an async `where` returns a promise, which must admit nobody.
     const fitsAll = (peer: Peer): boolean => this.#wheres.every((fits) => (fits(peer) as unknown) === true);
     const rule = where === undefined ? rest : { ...rest, where: fitsAll };
-    this.#admission = new ConsumerAdmission({ rule, needsTickets: judge.isNeeded, maxConsumers });
+    this.#admission = new ConsumerAdmission({ rule, needsTickets: validators.length > 0, maxConsumers });
     this.#driver = new MatchingDriver({
       context,
       scope: this.#scope,
       core: this.#admission,
-      judge,
+      validators,
       whose: { stream: runtime.name, end: "producer" },
       perform: (effect) => this.#perform(effect),
     });

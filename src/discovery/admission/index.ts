@@ -1,6 +1,7 @@
 /**
  * Admission: which peers fit a rule.
  *
+ * `verdict.ts` calls ticket validators and combines their answers, for networks, groups and streams alike.
  * `judge` asks a rule about a peer once. `Standings` keeps the answers of one rule up to date. `NetworkAdmission` applies the network's `require`: new
  * links wait at its `Entrance`, and the endpoint asks it for all other protocols. `RuleWatches` serves the rules of groups. `TicketRenewal` keeps
  * this node's own tickets valid. `docs/internals/admission.md` has the reasons.
@@ -8,4 +9,14 @@
 export { NetworkAdmission, type NetworkGate } from "./network-admission.ts";
 export { type RuleWatch, RuleWatches, type RuleWatchOptions } from "./rule-watches.ts";
 export { TicketRenewal } from "./ticket-renewal.ts";
-export { bareCredentials, type Credentials, type Standing } from "./verdict.ts";
+export {
+  ADMITTED,
+  areSameTickets,
+  bareCredentials,
+  type Credentials,
+  judgeTickets,
+  QUESTION_MS_MAX,
+  REFUSED_AGAIN_MS,
+  type Standing,
+  UNDECIDED_AGAIN_MS,
+} from "./verdict.ts";

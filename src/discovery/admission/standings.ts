@@ -2,13 +2,18 @@ import { type Env, LIMITS, type Logger, type ProblemReporter, type Scope } from 
 import type { PeerId } from "../../identity/index.ts";
 import { type AdmissionRule, asList, isRestrictive } from "../options/index.ts";
 import { cannotJudge, Preparation } from "./preparation.ts";
-import { ADMITTED, areSameCredentials, type Credentials, isThenable, judge, type Standing } from "./verdict.ts";
+import {
+  ADMITTED,
+  areSameCredentials,
+  type Credentials,
+  isThenable,
+  judge,
+  QUESTION_MS_MAX,
+  REFUSED_AGAIN_MS,
+  type Standing,
+  UNDECIDED_AGAIN_MS,
+} from "./verdict.ts";
 
-/** A validator that has not answered in this time counts as undecided, and is asked again. */
-const QUESTION_MS_MAX = 10_000;
-const UNDECIDED_AGAIN_MS = 1_000;
-/** A refused ticket may not have been valid yet, so it is judged again after this time. */
-const REFUSED_AGAIN_MS = 30_000;
 /** The verdict on a peer that nobody needs is kept for this time. A validator may answer after the peer was sent away, and the peer comes again. */
 const KEPT_MS = 60_000;
 /** So many such verdicts are kept, since strangers can make new ids for ever. */

@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer";
-import { isDeepStrictEqual, types } from "node:util";
+import { isDeepStrictEqual } from "node:util";
 import type { Clock, Logger } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { cutText } from "../../wire/index.ts";
@@ -37,6 +37,12 @@ export interface JudgeContext {
 
 /** The standing of a peer under a rule that asks for no ticket. */
 export const ADMITTED: Standing = Object.freeze({ type: "admitted", untilMs: Number.POSITIVE_INFINITY, by: [] });
+/** How long the validators may take. After that, a network or group treats the peer as undecided, and a stream rejects it. */
+export const QUESTION_MS_MAX = 10_000;
+/** A validator that cannot judge is asked again after this time. */
+export const UNDECIDED_AGAIN_MS = 1_000;
+/** A refused ticket may not have been valid yet, so it is judged again after this time. */
+export const REFUSED_AGAIN_MS = 30_000;
 const TEXT_BYTES_MAX = 240;
 
 /** The credentials of a peer that shows its tickets and nothing else. */
@@ -50,14 +56,28 @@ export function judge(rule: AdmissionRule, shown: Credentials, context: JudgeCon
   const misfit = misfitOf(rule, peer, context.logger);
   if (misfit !== undefined) return refused(misfit);
   const answers = asList(rule.ticket).map((validator) => {
-    const tickets = shown.tickets.filter((ticket) => ticket.class === validator.class);
-    return combine(
-      tickets.map((ticket) => ask(validator, ticket, peer, context)),
-      bestOf,
-      "admitted",
-    );
+    const ofOne = ticketsFor(validator, shown.tickets).map((ticket) => ask(validator, ticket, peer, context, describe));
+    return combine(ofOne, bestOf, "admitted");
   });
   return combine(answers, allOf, "refused");
+}
+
+/**
+ * Validates only the tickets, for callers that apply the rest of their rule themselves. Unlike `judge`, it waits for every answer, so the
+ * longest-lived ticket counts even if its answer comes last, and no call is still running afterwards. It leaves `by` empty. Never rejects.
+ */
+export async function judgeTickets(
+  validators: readonly TicketValidator[],
+  { peer, tickets }: { readonly peer: Peer; readonly tickets: readonly Ticket[] },
+  context: JudgeContext,
+): Promise<Standing> {
+  const answers = await Promise.all(
+    validators.map((validator) =>
+      Promise.all(ticketsFor(validator, tickets).map((ticket) => ask(validator, ticket, peer, context))),
+    ),
+  );
+  // A ticket may have expired while a slower answer was pending.
+  return allOf(answers.map((ofOne) => bestOf(ofOne.map((answer) => unlessExpired(answer, context.clock)))));
 }
 
 /** Why the tags or `where` of a rule keep a peer out. Undefined if they do not. */
@@ -74,12 +94,16 @@ function misfitOf({ tags, where }: AdmissionRule, peer: Peer, logger: Logger): s
 
 /** Whether a rule cannot tell the two apart. */
 export function areSameCredentials(a: Credentials, b: Credentials): boolean {
-  const isSameTicket = (ticket: Ticket, at: number): boolean =>
-    ticket.class === b.tickets[at]?.class && Buffer.compare(ticket.data, b.tickets[at].data) === 0;
   return (
-    a.tickets.length === b.tickets.length &&
-    a.tickets.every(isSameTicket) &&
+    areSameTickets(a.tickets, b.tickets) &&
     isDeepStrictEqual([a.addresses, a.tags, a.attributes], [b.addresses, b.tags, b.attributes])
+  );
+}
+
+export function areSameTickets(a: readonly Ticket[], b: readonly Ticket[]): boolean {
+  return (
+    a.length === b.length &&
+    a.every((ticket, i) => ticket.class === b[i]?.class && Buffer.compare(ticket.data, b[i].data) === 0)
   );
 }
 
@@ -88,11 +112,16 @@ export function shortLine(text: string): string {
   return cutText(text.slice(0, 2 * TEXT_BYTES_MAX).replace(/[\p{Cc}\p{Cs}]/gu, " "), TEXT_BYTES_MAX);
 }
 
+function ticketsFor(validator: TicketValidator, tickets: readonly Ticket[]): readonly Ticket[] {
+  return tickets.filter((ticket) => ticket.class === validator.class);
+}
+
 function ask(
   validator: TicketValidator,
   ticket: Ticket,
   peer: Peer,
   context: JudgeContext,
+  describeTicket?: typeof describe,
 ): Standing | Promise<Standing> {
   // A copy, since the catalog keeps the original.
   const shown = { class: ticket.class, data: ticket.data.slice() };
@@ -103,12 +132,11 @@ function ask(
     return refused("a validator refused its ticket");
   };
   const onEnd = (end: unknown): Standing => {
-    // A validator may be plain JavaScript, so all but a date and `undefined` is a refusal.
-    if (end !== undefined && !types.isDate(end)) return refused("a validator answered with no date");
-    const untilMs = end?.getTime() ?? Number.POSITIVE_INFINITY;
-    // Negated, so that an invalid date counts as ended.
-    if (!(untilMs > context.clock.wallMs())) return refused("its ticket has ended");
-    return { type: "admitted", untilMs, by: [describe(validator, shown)], tickets: [ticket] };
+    const untilMs = expiryOf(end);
+    if (untilMs === undefined) return refused("a validator answered with no date");
+    const answer = unlessExpired({ type: "admitted", untilMs, by: [], tickets: [ticket] }, context.clock);
+    if (answer.type !== "admitted" || describeTicket === undefined) return answer;
+    return { ...answer, by: [describeTicket(validator, shown)] };
   };
   try {
     const answer = validator.validate(shown, peer);
@@ -116,6 +144,19 @@ function ask(
   } catch (cause) {
     return onThrow(cause);
   }
+}
+
+/** A validator may be plain JavaScript. Any object whose `getTime` returns a number counts as a date. Undefined if the result is invalid. */
+function expiryOf(result: unknown): number | undefined {
+  if (result === undefined) return Number.POSITIVE_INFINITY;
+  const getTime = (result as Partial<Date> | null)?.getTime;
+  const untilMs: unknown = typeof getTime === "function" ? getTime.call(result) : undefined;
+  return typeof untilMs === "number" ? untilMs : undefined;
+}
+
+function unlessExpired(answer: Standing, clock: Clock): Standing {
+  // An invalid date gives NaN, which fails the comparison and so counts as expired.
+  return answer.type !== "admitted" || answer.untilMs > clock.wallMs() ? answer : refused("its ticket has ended");
 }
 
 function describe(validator: TicketValidator, ticket: Ticket): string {

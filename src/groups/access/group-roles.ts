@@ -1,4 +1,5 @@
 import {
+  ADMITTED,
   type Credentials,
   isRestrictive,
   type PeerDirectory,
@@ -9,7 +10,6 @@ import { type MosaikError, mosaikError, type ProblemReporter } from "../../env/i
 import type { PeerId } from "../../identity/index.ts";
 import { type CheckedRule, GROUP_ROLES, type GroupRole, RULE_BIT } from "./group-rule.ts";
 
-const ADMITTED: Standing = Object.freeze({ type: "admitted", untilMs: Number.POSITIVE_INFINITY, by: [] });
 const CLOSED: Standing = Object.freeze({ type: "undecided", reason: "this node has left the group" });
 const OPTIONS: Readonly<Record<GroupRole, string>> = {
   member: "`require`",

@@ -5,7 +5,7 @@ import { CLOSE } from "../../wire/index.ts";
 import { type Candidate, isOlder } from "./candidate.ts";
 import { ConsumerPeer } from "./consumer-peer.ts";
 import { RuleCheck } from "./rule.ts";
-import type { TicketVerdict } from "./tickets.ts";
+import type { TicketVerdict } from "./ticket-review.ts";
 
 /** `tick` is wanted at least this often, since a timer cannot run for as long as some tickets are valid. */
 const LOOK_AGAIN_MS = 3_600_000;

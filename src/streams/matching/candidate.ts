@@ -1,4 +1,11 @@
-import { type Attributes, compareVersions, type EntryVersion, type Peer, type Ticket } from "../../discovery/index.ts";
+import {
+  type Attributes,
+  areSameTickets,
+  compareVersions,
+  type EntryVersion,
+  type Peer,
+  type Ticket,
+} from "../../discovery/index.ts";
 
 /** The newest known state of a peer. */
 export interface Candidate {
@@ -12,7 +19,7 @@ export interface Candidate {
 /** Whether ticket validators see no difference. A renewed entry, or one with other addresses, needs no new verdict. */
 export function isSameToValidators(a: Candidate, b: Candidate): boolean {
   return (
-    hasSameTickets(a.tickets, b.tickets) &&
+    areSameTickets(a.tickets, b.tickets) &&
     hasSameTags(a.peer.tags, b.peer.tags) &&
     hasSameAttributes(a.peer.attributes, b.peer.attributes)
   );
@@ -25,13 +32,6 @@ export function hasRestarted(a: Candidate, b: Candidate): boolean {
 
 export function isOlder(a: Candidate, b: Candidate): boolean {
   return compareVersions(a.version, b.version) < 0;
-}
-
-function hasSameTickets(a: readonly Ticket[], b: readonly Ticket[]): boolean {
-  return (
-    a.length === b.length &&
-    a.every((ticket, i) => ticket.class === b[i]?.class && Buffer.compare(ticket.data, b[i].data) === 0)
-  );
 }
 
 function hasSameTags(a: ReadonlySet<string>, b: ReadonlySet<string>): boolean {

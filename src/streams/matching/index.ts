@@ -6,7 +6,7 @@
  * side judges a peer by its newest entry, its round trip and its tickets, and judges again when one of these changes.
  *
  * Everything here is pure: events go in, effects come out. The driver dials, disconnects, and asks the ticket
- * validators, which may take their time. `tickets.ts` combines their answers.
+ * validators, which may take their time.
  */
 export { type AdmissionDecision, type AdmissionEffect, type AdmissionOptions, ConsumerAdmission } from "./admission.ts";
 export type { Candidate } from "./candidate.ts";
@@ -16,4 +16,4 @@ export {
   type ProducerSelectionEffect,
   type ProducerSelectionOptions,
 } from "./producer-selection.ts";
-export { answerOf, type Moment, questionsOf, type TicketVerdict, verdictOf } from "./tickets.ts";
+export type { TicketVerdict } from "./ticket-review.ts";

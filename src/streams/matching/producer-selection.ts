@@ -5,7 +5,7 @@ import { type Candidate, isOlder } from "./candidate.ts";
 import { type RetryReason, retryReasonOf } from "./dial-backoff.ts";
 import { ProducerPeer, type ProducerPeerView } from "./producer-peer.ts";
 import { RuleCheck } from "./rule.ts";
-import type { TicketVerdict } from "./tickets.ts";
+import type { TicketVerdict } from "./ticket-review.ts";
 
 /**
  * Limit for a dial, its handshake, and the check of our tickets by the producer. After that the producer counts as

@@ -1,15 +1,14 @@
-import { compareVersions, type EntryVersion } from "../../discovery/index.ts";
-import type { TicketVerdict } from "./tickets.ts";
+import {
+  compareVersions,
+  type EntryVersion,
+  QUESTION_MS_MAX,
+  REFUSED_AGAIN_MS,
+  UNDECIDED_AGAIN_MS,
+} from "../../discovery/index.ts";
 
-/** A validator that takes longer refuses the tickets. Otherwise a peer could stay for as long as a validator hangs. */
-export const REVIEW_MS_MAX = 10_000;
-/**
- * Refused tickets are checked again after this time. They may not have been valid yet, or the validator may have
- * failed.
- */
-const REFUSED_AGAIN_MS = 30_000;
-/** A validator that cannot judge is asked again after this time. */
-const UNDECIDED_AGAIN_MS = 1_000;
+/** The result of `judgeTickets`, with the expiry on the monotonic clock. `validUntilMs` is undefined if the tickets never expire. */
+export type TicketVerdict = { readonly validUntilMs: number | undefined } | "refused" | "undecided";
+
 /**
  * Minimum time between two checks. Clocks differ a little, so a ticket that is about to expire would otherwise be
  * checked in a tight loop.
@@ -20,7 +19,7 @@ const BETWEEN_MS_MIN = 100;
  * The verdict on the tickets of one peer, while its entry changes and its tickets expire.
  *
  * At most one question is open. While valid tickets are checked again the old verdict stands, so renewing a ticket does
- * not cut a link. It stands for at most `REVIEW_MS_MAX`, even if the peer keeps changing its entry.
+ * not cut a link. It stands for at most `QUESTION_MS_MAX`, even if the peer keeps changing its entry.
  */
 export class TicketReview {
   /**
@@ -120,8 +119,9 @@ export class TicketReview {
     }
   }
 
+  /** A validator that takes too long refuses the tickets. Otherwise a peer could stay for as long as a validator hangs. */
   tick(nowMs: number): void {
-    if (this.#openSinceMs === undefined || nowMs < this.#openSinceMs + REVIEW_MS_MAX) return;
+    if (this.#openSinceMs === undefined || nowMs < this.#openSinceMs + QUESTION_MS_MAX) return;
     this.#asked = undefined;
     this.#refuse(nowMs);
   }
@@ -137,7 +137,7 @@ export class TicketReview {
   /** When to call `tick` or `ask`. Infinity: no need. */
   get nextAtMs(): number {
     if (this.#openSinceMs === undefined) return this.#askAtMs;
-    return this.#openSinceMs + REVIEW_MS_MAX;
+    return this.#openSinceMs + QUESTION_MS_MAX;
   }
 
   /** Valid tickets stay so until their end. Others count as refused, until the next question. */
