@@ -5,13 +5,13 @@ import type { AppendRequest, Entry, Index, LogPosition } from "./types.ts";
 /** Entries that follow `prev`, and the highest term that they may have. */
 type Slice = Pick<AppendRequest, "term" | "prev" | "entries">;
 
-/** The changes that give a follower's log the entries of an append. */
+/** The changes that a follower must make to its log to accept an append. */
 export type AppendPlan =
   /** No correct leader sends such an append. */
   | { readonly type: "malformed" }
   /** The logs differ at `prev`. They may agree at `hint`. */
   | { readonly type: "conflict"; readonly hint: LogPosition }
-  /** The logs are equal up to `matched` after the truncation and with the missing entries. */
+  /** The logs match up to `matched` once the log is truncated and the missing entries are appended. */
   | {
       readonly type: "fits";
       readonly matched: Index;
@@ -20,17 +20,17 @@ export type AppendPlan =
     };
 
 /**
- * Compares an append with a follower's log (Raft paper, figure 2, "AppendEntries", 2 to 4). Changes nothing.
+ * Compares an append with a follower's log, without changing it (Raft paper, figure 2, "AppendEntries", 2 to 4).
  *
- * Each entry is compared, and only the first that differs truncates the log. An old append that arrives late must not
- * remove entries that a newer one added.
+ * The log is truncated only at the first entry that differs, because a delayed append must not remove entries that a
+ * newer one added.
  *
  * @param commit - the commit index; a leader that contradicts committed entries breaks an invariant
  */
 export function planAppend(log: Log, commit: Index, request: Slice): AppendPlan {
   const { prev, entries } = request;
   if (!isWellFormed(request)) return { type: "malformed" };
-  // Entries before the log's base are committed, and so equal. Only the entries after it are compared.
+  // Entries before the log's base are committed, so they match. Only later entries are compared.
   const isCovered = prev.index < log.base.index;
   if (!isCovered && !log.has(prev)) return { type: "conflict", hint: log.lastNotAbove(prev) };
 
@@ -44,7 +44,7 @@ export function planAppend(log: Log, commit: Index, request: Slice): AppendPlan 
     }
     equal++;
   }
-  assert(truncateFrom === undefined || truncateFrom > commit, `committed entry ${truncateFrom} is never replaced`);
+  assert(truncateFrom === undefined || truncateFrom > commit, `committed entry ${truncateFrom} must not be replaced`);
   const missing = equal === 0 ? entries : entries.slice(equal);
   return { type: "fits", matched: prev.index + entries.length, truncateFrom, missing };
 }

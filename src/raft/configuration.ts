@@ -8,8 +8,8 @@ interface Established {
 }
 
 /**
- * The voters, as the latest configuration entry in the log names them, committed or not (Ongaro's thesis, section 4.1).
- * If a truncation removes that entry, the previous configuration is in force again.
+ * Tracks the voters, as defined by the latest configuration entry in the log, committed or not (Ongaro's thesis,
+ * section 4.1). If a truncation removes that entry, the previous configuration applies again.
  */
 export class Configuration {
   readonly #votersOf: RaftOptions["votersOf"];
@@ -23,7 +23,7 @@ export class Configuration {
     return this.#history[this.#history.length - 1]?.voters ?? NOBODY;
   }
 
-  /** The index of the entry with the present voters, or 0 if there is none. */
+  /** The index of the entry that defines the current voters, or 0 if there is none. */
   get index(): Index {
     return this.#history[this.#history.length - 1]?.index ?? 0;
   }
@@ -38,7 +38,7 @@ export class Configuration {
   onAppend(entry: Entry): boolean {
     const voters = this.read(entry);
     if (voters === undefined) return false;
-    assert(entry.index > this.index, "configurations follow each other");
+    assert(entry.index > this.index, "configurations must be appended in index order");
     this.#history.push({ index: entry.index, voters });
     return true;
   }
@@ -60,7 +60,7 @@ export class Configuration {
     if (inForce > 0) this.#history.splice(0, inForce);
   }
 
-  /** Takes over the voters of a snapshot that replaces all entries. */
+  /** Adopts the voters of a snapshot that replaces all entries. */
   restartAt({ index, voters }: SnapshotMark): void {
     this.#history.length = 0;
     if (voters.length > 0) this.#history.push({ index, voters: sorted(voters) });

@@ -20,8 +20,8 @@ import {
 } from "./types.ts";
 
 /**
- * The state that all roles of one member share, and the return to the role of follower. Internal to this folder: `Raft`
- * owns it, and election, follower and leadership change it.
+ * The state shared by all roles of one member, and the transition back to follower. Internal to this folder: `Raft`
+ * owns it, and the election, follower and leadership code modify it.
  */
 export class Core {
   readonly options: RaftOptions;
@@ -38,21 +38,21 @@ export class Core {
   /** Ticks since the last message from the leader. */
   leaderSilentTicks = 0;
   commit: Index;
-  /** The latest durable snapshot. The log begins at its index or before. */
+  /** The latest durable snapshot. The log starts at or before its index. */
   snapshot: SnapshotMark | undefined;
-  /** The votes of the present campaign or pre-vote. */
+  /** The votes of the current campaign or pre-vote. */
   ballot: Ballot | undefined;
   isTransferCampaign = false;
   /**
-   * For a member that never leads: a voter that asked for its vote since the last contact with a leader, and was
-   * refused since its log lacks entries.
+   * For a member that never leads: a voter that has requested its vote since the last contact with a leader, and was
+   * rejected because its log is behind.
    */
   successor: MemberId | undefined;
-  /** For a member that never leads: true while it may lead, since no other voter can. */
+  /** For a member that never leads: true while it may lead anyway, because no other voter can. */
   isLastResort = false;
   /** Set while this member leads. */
   leadership: Leadership | undefined;
-  /** Reads to refuse at the end of the step. */
+  /** Reads to reject at the end of the step. */
   readsRefused: number[] = [];
 
   constructor(options: RaftOptions) {
@@ -61,9 +61,9 @@ export class Core {
     this.snapshot = snapshot;
     this.commit = snapshot?.index ?? 0;
     this.log = new Log(options.base ?? { index: 0, term: 0 }, options.entries);
-    assert(this.log.base.index <= this.commit, "the log begins where the snapshot ends, or before");
-    assert(snapshot === undefined || this.log.has(snapshot), "the log goes on from the snapshot");
-    assert(this.log.lastTerm <= options.hardState.term, "the term on disk is not below the log's");
+    assert(this.log.base.index <= this.commit, "the log must start at or before the end of the snapshot");
+    assert(snapshot === undefined || this.log.has(snapshot), "the log must continue from the snapshot");
+    assert(this.log.lastTerm <= options.hardState.term, "the stored term must not be below the log's last term");
     this.configuration = new Configuration(options.votersOf);
     if (snapshot !== undefined) this.configuration.restartAt(snapshot);
     for (const entry of options.entries) if (entry.index > this.commit) this.configuration.onAppend(entry);
@@ -96,15 +96,15 @@ export class Core {
   }
 
   /**
-   * A leader that removes itself may be the only member with the entry that does so. It must be electable to commit
-   * that entry, since other voters refuse candidates whose log is behind (the thesis, section 4.2.2).
+   * A leader that removes itself may be the only member that has the removal entry. It must stay electable to commit
+   * that entry, because other voters reject candidates whose log is behind (the thesis, section 4.2.2).
    */
   get mayCampaign(): boolean {
     const isWilling = this.options.neverLeads !== true || this.isLastResort || this.successor !== undefined;
     return isWilling && this.configuration.isNeeded(this.self, this.commit);
   }
 
-  /** @param term - the present term or a later one */
+  /** @param term - the current term or a later one */
   becomeFollower(term: Term, leader: MemberId | undefined): void {
     if (this.role !== "follower") this.timer.restart();
     if (term > this.term) this.durability.hardState = { term, votedFor: undefined };
@@ -126,7 +126,7 @@ export class Core {
 
   /** Called when a snapshot of the applied state is durable. Removes entries that it covers. */
   compact(index: Index, upTo: Index): void {
-    assert(upTo <= index && index <= this.commit, `a snapshot at ${index} is of what is committed, and covers ${upTo}`);
+    assert(upTo <= index && index <= this.commit, `a snapshot at ${index} must be committed and must cover ${upTo}`);
     if (index > (this.snapshot?.index ?? 0)) {
       this.snapshot = { ...this.log.logPositionAt(index), voters: this.configuration.votersAt(index) };
       this.configuration.forgetBefore(index);
@@ -134,9 +134,9 @@ export class Core {
     if (upTo > this.log.base.index) this.log.dropUpTo(upTo);
   }
 
-  /** Replaces the log by a snapshot of another member. */
+  /** Replaces the log with another member's snapshot. */
   restartAt(snapshot: SnapshotMark): void {
-    assert(snapshot.index > this.commit, "a snapshot never takes back what is committed");
+    assert(snapshot.index > this.commit, "a snapshot must not roll back committed entries");
     this.durability.onSnapshot(snapshot, this.commit);
     if (snapshot.term > this.log.lastTerm) this.formerLeases.onUnknownTerms(snapshot.term, this.nowMs);
     this.log.restartAt(snapshot);
@@ -145,7 +145,7 @@ export class Core {
     this.commit = snapshot.index;
   }
 
-  /** A member that starts does not know when earlier leaders were last answered. It may have been a moment ago. */
+  /** After a restart, a member does not know when it last acknowledged a leader. It may have been a moment ago. */
   #readFormerLeases({ entries, hardState: { term, votedFor } }: RaftOptions): void {
     const { base, lastTerm } = this.log;
     // A single voter led the last term itself, and its lease ended with its process.
@@ -165,7 +165,7 @@ export class Core {
   }
 
   truncateFrom(index: Index): void {
-    assert(index > this.commit, `committed entry ${index} is never removed`);
+    assert(index > this.commit, `committed entry ${index} must not be removed`);
     this.log.truncateFrom(index);
     this.configuration.onTruncate(index);
     this.durability.onTruncate(index);

@@ -3,10 +3,10 @@ import type { Log } from "./log.ts";
 import type { HardState, Index, Persist, SnapshotMark } from "./types.ts";
 
 /**
- * Tracks which state was handed to the disk, and which is known to be durable.
+ * Tracks which state has been submitted to the disk, and which is known to be durable.
  *
- * A member promises nothing that a crash could take back. Its own entries count for the commit index, and its own vote
- * for an election, only once their write was reported as durable.
+ * A member promises nothing that a crash could undo. Its entries count toward the commit index, and its vote toward an
+ * election, only once their write is reported as durable.
  */
 export class Durability {
   #hard: HardState;
@@ -17,7 +17,7 @@ export class Durability {
   /** Entries up to here are part of some write. */
   #handed: Index;
   #truncateFrom: Index | undefined;
-  /** A snapshot that the next write puts in place of the log. */
+  /** A snapshot that replaces the log in the next write. */
   #snapshot: SnapshotMark | undefined;
   #durable: Index;
   #lastWriteId = 0;
@@ -34,22 +34,22 @@ export class Durability {
   }
 
   set hardState(next: HardState) {
-    assert(next.term >= this.#hard.term, "terms never go back");
+    assert(next.term >= this.#hard.term, "the term must not decrease");
     this.#hard = next;
     this.#isHardDirty = true;
   }
 
-  /** True if the present term and vote would survive a crash. */
+  /** True if the current term and vote would survive a crash. */
   get isHardStateDurable(): boolean {
     return !this.#isHardDirty && this.#hardDurableId >= this.#hardWriteId;
   }
 
-  /** Entries up to here are in the present log, and would survive a crash. */
+  /** Entries up to here are in the current log and would survive a crash. */
   get durableIndex(): Index {
     return this.#durable;
   }
 
-  /** True if no write is under way. */
+  /** True if no write is in flight. */
   get isIdle(): boolean {
     return this.#pending.length === 0;
   }
@@ -64,8 +64,8 @@ export class Durability {
   }
 
   /**
-   * Called when a snapshot replaced the log. Until that is on disk a crash brings the old log back, which is equal up
-   * to the former commit index.
+   * Called when a snapshot has replaced the log. Until that is on disk, a crash restores the old log, which is
+   * identical up to the previous commit index.
    *
    * @param commit - the commit index before the snapshot
    */
@@ -76,9 +76,9 @@ export class Durability {
     this.#handed = snapshot.index;
   }
 
-  /** The hard state of this write is durable. Its entries may still wait for room. */
+  /** The hard state of this write is durable. Its entries may still be waiting for disk space. */
   onHardStatePersisted(writeId: number): void {
-    assert(writeId <= this.#lastWriteId, `write ${writeId} was asked for`);
+    assert(writeId <= this.#lastWriteId, `write ${writeId} must have been requested`);
     this.#hardDurableId = Math.max(this.#hardDurableId, writeId);
   }
 
@@ -113,8 +113,8 @@ export class Durability {
   }
 
   /**
-   * Forgets the last write if it made no entry durable. Otherwise the list would grow with each new term while entries
-   * wait for room.
+   * Drops the previous write if it makes no entry durable. Otherwise the list would grow with each new term while
+   * entries wait for disk space.
    */
   #push(write: { readonly writeId: number; upTo: Index }): void {
     const pending = this.#pending;

@@ -1,6 +1,6 @@
 /**
- * Decides when to campaign. It counts ticks since the last contact with a leader or the last campaign. The driver draws
- * the length of each timeout.
+ * Decides when to campaign, by counting ticks since the last contact with a leader or the last campaign. The driver
+ * picks the random length of each timeout.
  */
 export class ElectionTimer {
   #elapsedTicks = 0;
@@ -15,7 +15,7 @@ export class ElectionTimer {
     return Math.max(0, this.#timeoutTicks - this.#elapsedTicks);
   }
 
-  /** Restarts the timer. The next tick brings the length of the timeout. */
+  /** Restarts the timer. The next tick supplies the length of the timeout. */
   restart(): void {
     this.#elapsedTicks = 0;
     this.#isNew = true;

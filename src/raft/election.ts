@@ -4,11 +4,11 @@ import { isBehind } from "./log.ts";
 import { Ballot } from "./quorum.ts";
 import type { MemberId, PreVoteReply, PreVoteRequest, TimeoutNow, VoteReply, VoteRequest } from "./types.ts";
 
-// Elections (Raft paper, sections 5.2 and 5.4.1), each preceded by a pre-vote (Ongaro's thesis, section 9.6). A member
-// votes by its log alone, also if it is no voter by its own configuration: it may not have the entry yet that makes it
-// one, and the majority may need it.
+// Leader election (Raft paper, sections 5.2 and 5.4.1), always preceded by a pre-vote (Ongaro's thesis, section 9.6). A
+// member votes based only on its log, even if its configuration does not list it as a voter: it may not have received
+// the entry that promotes it yet, and the quorum may need its vote.
 
-/** Asks whether a campaign could succeed, before it disturbs other members. */
+/** Checks whether a campaign could succeed before disrupting other members. */
 export function beginPreVote(core: Core): void {
   core.becomeFollower(core.term, undefined);
   if (!core.mayCampaign) return;
@@ -29,7 +29,7 @@ export function beginCampaign(core: Core, { isTransfer }: { isTransfer: boolean 
   for (const voter of core.voters) askForVote(core, voter);
 }
 
-/** The voter may have been unreachable when the campaign began. */
+/** The voter may have been unreachable when the campaign started. */
 export function onVoterReachable(core: Core, voter: MemberId): void {
   if (core.ballot?.hasAnswered(voter) === false && core.voters.includes(voter)) askForVote(core, voter);
 }
@@ -37,8 +37,7 @@ export function onVoterReachable(core: Core, voter: MemberId): void {
 export function onPreVoteRequest(core: Core, from: MemberId, request: PreVoteRequest): void {
   const isLacking = isBehind(request.last, core.last);
   const granted = request.term > core.term && !isLacking && !isLeaderHeard(core);
-  // Also remembers a candidate whose request was refused for its log, since other voters may lack those entries and
-  // elect it.
+  // Remember a candidate that is rejected for its log, because other voters may also lack those entries and elect it.
   if (core.options.neverLeads === true && isLacking && !isLeaderHeard(core)) core.successor = from;
   // A pre-vote promises nothing, so it needs no write.
   core.outbox.send(from, { type: "pre-vote-reply", term: granted ? request.term : core.term, granted });
@@ -46,19 +45,19 @@ export function onPreVoteRequest(core: Core, from: MemberId, request: PreVoteReq
 
 export function onPreVoteReply(core: Core, from: MemberId, reply: PreVoteReply): void {
   if (core.role !== "pre-candidate") return;
-  // Only a pre-candidate learns a newer term from a refusal. A late refusal must not depose a leader.
+  // Only a pre-candidate learns a newer term from a rejection. A late rejection must not depose a leader.
   if (!reply.granted && reply.term > core.term) core.becomeFollower(reply.term, undefined);
   else if (!reply.granted || reply.term === core.term + 1) countPreVote(core, from, reply.granted);
 }
 
-/** Called with a term that is not above the present one. */
+/** Called with a term that is not above the current one. */
 export function onVoteRequest(core: Core, from: MemberId, request: VoteRequest): void {
   const { term, votedFor } = core.durability.hardState;
   const isFree = votedFor === undefined || votedFor === from;
   const granted = request.term === term && isFree && !isBehind(request.last, core.last);
   if (granted && votedFor === undefined) core.durability.hardState = { term, votedFor: from };
   if (granted) core.timer.restart();
-  // A vote that a crash can forget elects two leaders, so the reply waits for the disk. It need not wait for the log: a
+  // A vote lost in a crash could elect two leaders, so the reply waits for the disk. It need not wait for the log: a
   // shorter log, which a crash may leave, would have granted the vote too.
   core.outbox.sendAfterHardState(from, { type: "vote-reply", term, granted });
 }
@@ -81,8 +80,8 @@ function askForVote(core: Core, voter: MemberId): void {
   if (voter === core.self) return;
   const { term, last, isTransferCampaign: isTransfer } = core;
   if (core.role === "pre-candidate") core.outbox.send(voter, { type: "pre-vote", term: term + 1, last });
-  // The request waits for the new term only. If this member crashes later, it campaigns in a higher term, so a late
-  // vote counts for nothing, even if its log is shorter then.
+  // The request waits only for the new term. If this member crashes later, it campaigns in a higher term, so a late
+  // vote is ignored even if its log is shorter by then.
   else core.outbox.sendAfterHardState(voter, { type: "vote", term, last, isTransfer });
 }
 

@@ -21,17 +21,17 @@ interface Answer {
 }
 
 /**
- * A follower's side of replication: makes its log equal to the leader's, and answers.
+ * The follower's side of replication: makes its log match the leader's, and replies.
  *
- * An append with entries is answered when they are on disk. One without entries (heartbeat, read, probe) is answered at
- * once with the durable index, and only if its round is new. All appends of one step get one answer of each kind.
+ * An append with entries is acknowledged once they are on disk. An empty one (heartbeat, read, probe) is acknowledged
+ * immediately with the durable index, but only if its round is new. Each step sends at most one reply of each kind.
  */
 export class Follower {
   readonly #core: Core;
   #promise: Answer | undefined;
   #question: Answer | undefined;
   #answered: Answer | undefined;
-  /** The latest answer that was sent at once, with index 0 after a refusal. */
+  /** The latest immediate reply, with index 0 after a rejection. */
   #lastAnswer: Answer | undefined;
   /** The answer to the leader's last snapshot notice, to be sent once the snapshot is installed. */
   #notice: Answer | undefined;
@@ -42,8 +42,8 @@ export class Follower {
   }
 
   /**
-   * Called while a long message from the leader arrives. The leader's next heartbeats wait behind it, and without
-   * answers the leader would step down. So the last answer is repeated, which promises nothing new.
+   * Called while a large message from the leader is arriving. The next heartbeats are queued behind it, and without
+   * replies the leader would step down, so the follower repeats its last reply, which promises nothing new.
    */
   onReceiving(from: MemberId): void {
     const core = this.#core;
@@ -64,8 +64,8 @@ export class Follower {
   }
 
   /**
-   * Answers with the commit index, since committed entries are in the leader's log. If the log has the snapshot's
-   * position, all entries before it are equal, and no snapshot is needed.
+   * Replies with the commit index, because committed entries are in the leader's log. If the log contains the
+   * snapshot's position, all earlier entries match and no snapshot is needed.
    */
   onSnapshotNotice(from: MemberId, { term, place, round }: SnapshotNotice): void {
     const core = this.#core;
@@ -99,7 +99,7 @@ export class Follower {
     this.#notice = undefined;
   }
 
-  /** Takes committed entries from another member. A majority has them on disk, so no answer is needed. */
+  /** Accepts committed entries from another member. A quorum has them on disk, so no reply is needed. */
   onLearnt({ prev, entries, commit }: Extract<Input, { type: "learn" }>): void {
     const core = this.#core;
     if (core.role === "leader") return;
@@ -134,8 +134,8 @@ export class Follower {
   }
 
   /**
-   * Ends a campaign when newer entries arrive. The ballot counts the voters of the log that the campaign began with,
-   * and votes for the newer log could elect a second leader in this term.
+   * Cancels a campaign when newer entries arrive. The ballot counts the voters of the log that the campaign started
+   * with, so votes for the newer log could elect a second leader in this term.
    */
   #onNewer(term: Term): void {
     const core = this.#core;
@@ -144,7 +144,7 @@ export class Follower {
 
   #onLeaderHeard(from: MemberId): void {
     const core = this.#core;
-    assert(core.role !== "leader", `one leader in term ${core.term}, not ${core.self} and ${from}`);
+    assert(core.role !== "leader", `term ${core.term} must have only one leader, got ${core.self} and ${from}`);
     if (core.role !== "follower" || core.leader !== from) core.becomeFollower(core.term, from);
     this.#restartTimer();
   }
@@ -178,11 +178,11 @@ export class Follower {
 
   #refuseOldTerm(from: MemberId, index: Index): void {
     const { term, last } = this.#core;
-    // Round 0 answers no question, so the reply counts for no leader of the present term.
+    // Round 0 matches no request, so no leader of the current term counts this reply.
     this.#reply(from, { type: "append-reply", term, round: 0, conflict: last, index });
   }
 
-  /** Sends a reply that promises only what is durable, except for the present term, which may still have to be written. */
+  /** Sends a reply that promises only durable state, except for the current term, which may still have to be written. */
   #reply(to: MemberId, reply: AppendReply): void {
     const { outbox, durability } = this.#core;
     if (durability.isHardStateDurable) outbox.send(to, reply);

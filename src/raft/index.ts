@@ -2,21 +2,21 @@
  * The pure Raft core.
  *
  * `Raft.step` takes everything that can happen to a member (ticks, messages, proposals, reads, completed writes), and
- * returns everything that follows (a write, messages, committed entries, confirmed reads). It never waits, and uses no
+ * returns the resulting work (a write, messages, committed entries, confirmed reads). It never waits, and uses no
  * clock, socket or file, so a step can be printed, replayed and simulated.
  *
- * The driver has to guarantee:
+ * The driver must guarantee:
  *
- * - Writes are done in order, and reported by `persisted`.
- * - `sendAfterPersist` is sent only after the write of its step and all before it.
+ * - Writes complete in order, and are reported with `persisted`.
+ * - `sendAfterPersist` is sent only after its step's write and all earlier writes.
  * - A member restarts with exactly the state that was durable.
- * - A store that lost data never uses its member id again.
+ * - A store that lost data never reuses its member id.
  *
  * Messages may be lost, duplicated and reordered.
  *
  * `raft.ts` dispatches inputs to the roles. `log.ts`, `append.ts` (how a follower compares its log), `progress.ts` and
  * `replication.ts` (a leader's followers), `election.ts`, `read-index.ts`, `configuration.ts`, `durability.ts` and
- * `quorum.ts` have one part each. `docs/internals/raft.md` explains the design.
+ * `quorum.ts` each implement one part. `docs/internals/raft.md` explains the design.
  */
 export { decodeLeaderNote, type LeaderLease, type LeaderNote, NOOP_LEADER } from "./lease.ts";
 export { bytesOf } from "./log.ts";

@@ -13,9 +13,9 @@ export class Leadership {
   readonly reads = new ReadIndex();
   readonly #core: Core;
   readonly #roundTimes: RoundTimes;
-  /** When the last round began that a majority answered. */
+  /** The start time of the last round that a quorum acknowledged. */
   #answeredMs = Number.NEGATIVE_INFINITY;
-  /** True once a follower was told to campaign. It may do so at any time in this term. */
+  /** True once a follower has been asked to campaign. It may do so at any time in this term. */
   #isReleased = false;
   /** The index of the last entry that announces this leader's lease. */
   #noteIndex: Index = 0;
@@ -42,7 +42,7 @@ export class Leadership {
     return { fromMs: this.#core.formerLeases.overMs, untilMs };
   }
 
-  /** A leader can commit entries of earlier terms only with an entry of its own term (Raft paper, section 8). */
+  /** A leader can commit entries of earlier terms only through an entry from the current term (Raft paper, section 8). */
   begin(): void {
     const { leaseMs, self: leader } = this.#core.options;
     this.#append({ kind: ENTRY_NOOP, data: leaseMs === undefined ? NO_DATA : encodeLeaderNote({ leader, leaseMs }) });
@@ -59,20 +59,20 @@ export class Leadership {
     if (isCovered && options.leaseMs !== undefined && this.#transfer === undefined) this.begin();
   }
 
-  /** Returns true if this member should begin a new term at once, or follow if it may not campaign. */
+  /** Returns true if this member should start a new term immediately, or step down if it may not campaign. */
   onTick(count: number): boolean {
     this.replication.onTick(count);
     const { options, term } = this.#core;
-    // CheckQuorum (the thesis, section 6.2): a leader without answers from a majority may already have a successor.
+    // CheckQuorum (the thesis, section 6.2): a leader without replies from a quorum may already have a successor.
     if (!this.replication.hasQuorumWithin(options.electionTicksMin)) this.#core.becomeFollower(term, undefined);
     else if (this.#isTransferLate(count)) {
       this.#transfer = undefined;
-      // The follower that was told to campaign may still do so, and regard this leader's lease as released. A later
-      // term makes that campaign fail.
+      // The transfer target may still campaign and treat this leader's lease as released. A later term makes that
+      // campaign fail.
       if (options.neverLeads === true) return true;
       return this.#isReleased && options.leaseMs !== undefined;
     }
-    // A member that never leads continues only while it hands over. Its target is no voter any more.
+    // A member that never leads stays leader only during a transfer, and its target is no longer a voter.
     return options.neverLeads === true && !this.#core.isLastResort && this.#transfer === undefined;
   }
 
@@ -106,8 +106,8 @@ export class Leadership {
   flush(confirmed: { readonly id: number; readonly index: Index }[]): void {
     const core = this.#core;
     const reached = this.replication.durableOnMajority(core.durability.durableIndex);
-    // An entry of an older term may be lost though a majority has it. It is safe once an entry of this term above it is
-    // committed (Raft paper, figure 8).
+    // An entry from an older term can be lost even if a majority has it. It is safe once a later entry from this term
+    // is committed (Raft paper, figure 8).
     if (reached > core.commit && core.log.termAt(reached) === core.term) core.commit = reached;
     if (this.reads.hasArrived && this.#hasCommittedInTerm) {
       this.reads.begin(this.replication.beginRound(), core.commit);

@@ -71,7 +71,7 @@ describe("learnt entries", () => {
     deepEqual(candidate.hardState, { term: 2, votedFor: ada });
   });
 
-  it("continue the log, are written, committed as far as both say, and acknowledged to nobody", () => {
+  it("continue the log, are written, committed as far as both say, and not acknowledged", () => {
     const reader = raft([voters(1, 1, bob)]);
     const ready = reader.step([learn([1, 1], [entry(2, 3), entry(3, 3)], 2)]);
     deepEqual(
@@ -125,7 +125,7 @@ describe("learnt entries", () => {
     equal(leader.last.index, last.index);
   });
 
-  it("make nobody a candidate who is no voter, and a voter of whom they name", () => {
+  it("never turn a non-voter into a candidate, but promote a member that they list as a voter", () => {
     const reader = raft([voters(1, 1, bob)]);
     for (let tick = 0; tick < 50; tick++)
       equal(messagesOf(reader.step([{ type: "tick", count: 1, electionTicks: 10 }])), 0);

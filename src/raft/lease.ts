@@ -2,16 +2,16 @@ import type { Entry, MemberId, Term } from "./types.ts";
 
 /**
  * A leader's lease (Ongaro's thesis, section 6.4.1): while it lasts, no other member has one. It protects work outside
- * of the log. Commands and reads depend neither on it nor on any clock.
+ * the log. Commands and reads depend neither on it nor on any clock.
  *
- * The lease lasts from the time at which the leader sent the last round that a majority answered, since a member that
- * answers may vote for another leader right after it. A new leader does not know that time. So it waits for the length
- * of the former lease, counted from its own election, unless the former leader asked for that election.
+ * The lease runs from the time at which the leader sent the last round that a quorum acknowledged, because a member may
+ * vote for a different leader right after replying. A new leader does not know that time, so it waits for the length of
+ * the previous lease, counted from its election, unless the previous leader requested that election.
  */
 export interface LeaderLease {
-  /** By the clock of `time` inputs. Before it an earlier leader may have a lease. */
+  /** On the clock of `time` inputs. Before this time, an earlier leader may still hold a lease. */
   readonly fromMs: number;
-  /** Extended with each round that a majority answers. */
+  /** Extended by each round that a quorum acknowledges. */
   readonly untilMs: number;
 }
 
@@ -23,9 +23,9 @@ export interface LeaderNote {
 
 /** The first byte of a no-op's data if the rest is a `LeaderNote`. Version 0.1.0 members write no data, and ignore all. */
 export const NOOP_LEADER = 1;
-/** The longest lease. A longer announced one counts as this. */
+/** The longest lease. Longer announced leases are capped at this. */
 const LEASE_MS_MAX = 3_600_000;
-/** The largest difference between the clocks of two members, as a part of the elapsed time. */
+/** The maximum clock drift between two members, as a fraction of the elapsed time. */
 const CLOCK_MARGIN = 1 / 10;
 
 export function encodeLeaderNote({ leader, leaseMs }: LeaderNote): Uint8Array {
@@ -48,18 +48,18 @@ export function decodeLeaderNote(data: Uint8Array): LeaderNote | undefined {
 interface LastLeader {
   readonly term: Term;
   readonly leaseMs: number;
-  /** True if it is this member, whose work ends with its leadership or its process. */
+  /** True if it is this member, whose work stops with its leadership or its process. */
   readonly isSelf: boolean;
-  /** True if it announced its lease. Such a leader gives the lease up when it hands over. */
+  /** True if it announced its lease. Such a leader releases the lease when it transfers leadership. */
   readonly hasNote: boolean;
 }
 
 /**
- * Knows when the leases of all earlier leaders have ended, as far as one member can tell.
+ * Tracks when the leases of all earlier leaders expire, as far as one member knows.
  *
- * A leader has no lease before the first entry of its term is committed. So that entry is in the log of each later
- * leader, and it has the length of the lease. Once a snapshot covers it, the leader announces the lease again. The
- * first entry of the next leader shows that the lease is not extended any more.
+ * A leader has no lease until the first entry of its term is committed, so every later leader has that entry, which
+ * contains the lease's length. Once a snapshot covers it, the leader announces the lease again. The next leader's first
+ * entry shows that the lease is no longer being extended.
  */
 export class FormerLeases {
   readonly #self: MemberId;
@@ -84,7 +84,7 @@ export class FormerLeases {
     this.#follow({ term, leaseMs, isSelf: leader === this.#self, hasNote: note !== undefined }, nowMs);
   }
 
-  /** Called for later no-ops of a term, since the log may begin after the first one. */
+  /** Called for later no-ops of a term, because the log may start after the first one. */
   onNoop({ term, data }: Pick<Entry, "term" | "data">): void {
     const note = decodeLeaderNote(data);
     if (note === undefined || this.#last?.term !== term) return;
@@ -109,10 +109,10 @@ export class FormerLeases {
   }
 }
 
-/** Remembers when rounds began, to date the answers to them. */
+/** Records when each round started, so that replies can be dated. */
 export class RoundTimes {
   readonly #resolutionMs: number;
-  /** Each item: this round and all later ones began at this time or later. */
+  /** Each item means that this round and all later ones started at or after this time. */
   readonly #begun: { readonly round: number; readonly ms: number }[] = [];
   #last = 0;
 
@@ -120,10 +120,10 @@ export class RoundTimes {
     this.#resolutionMs = resolutionMs;
   }
 
-  /** Notes that all rounds up to `round` have begun. Those that are new here began now. */
+  /** Records that all rounds up to `round` have started. Rounds not seen before started now. */
   note(round: number, nowMs: number): void {
     const latest = this.#begun[this.#begun.length - 1];
-    // Reads begin a round in each step, so not each one is stored. An older time makes the lease only a little shorter.
+    // Reads start a round in every step, so only some are stored. An older time only shortens the lease slightly.
     if (round > this.#last && (latest === undefined || nowMs - latest.ms >= this.#resolutionMs)) {
       this.#begun.push({ round: this.#last + 1, ms: nowMs });
     }
@@ -131,8 +131,8 @@ export class RoundTimes {
   }
 
   /**
-   * Returns when the round began, or a slightly earlier time. Rounds must be asked for in ascending order,
-   * since earlier ones are forgotten.
+   * Returns when the round started, or a slightly earlier time. Rounds must be queried in ascending order, because
+   * earlier ones are discarded.
    */
   begunAt(round: number): number | undefined {
     const at = this.#begun.findLastIndex((entry) => entry.round <= round);

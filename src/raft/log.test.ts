@@ -79,7 +79,7 @@ test("a log that begins after a snapshot knows the place before it, and nothing 
   deepEqual(log.lastNotAbove({ index: 9, term: 1 }), { index: 5, term: 2 });
   deepEqual(log.last, { index: 7, term: 3 });
   throws(() => log.truncateFrom(5), /snapshot/);
-  throws(() => log.append({ index: 9, term: 3, kind: 1, data: new Uint8Array(0) }), /follows/);
+  throws(() => log.append({ index: 9, term: 3, kind: 1, data: new Uint8Array(0) }), /must follow/);
   throws(() => log.append({ index: 8, term: 2, kind: 1, data: new Uint8Array(0) }), /predecessor/);
 });
 

@@ -14,10 +14,10 @@ export function isBehind(a: LogPosition, b: LogPosition): boolean {
 }
 
 /**
- * The log in memory: entries without gaps after `base`, which is 0/0 or the position of a pruned entry.
+ * The in-memory log: contiguous entries after `base`, which is 0/0 or the position of a compacted entry.
  *
- * Terms never fall along the log, so positions are found by binary search. Ranges are immutable arrays. The same range
- * requested twice in a row (for the disk, then for each follower) is the same array.
+ * Terms never decrease along the log, so positions are found by binary search. Ranges are immutable arrays. Requesting
+ * the same range twice in a row (for the disk, then for each follower) returns the same array.
  */
 export class Log {
   #base: LogPosition;
@@ -62,7 +62,7 @@ export class Log {
 
   logPositionAt(index: Index): LogPosition {
     const term = this.termAt(index);
-    assert(term !== undefined, `index ${index} is in the log`);
+    assert(term !== undefined, `index ${index} must be in the log`);
     return { index, term };
   }
 
@@ -80,14 +80,14 @@ export class Log {
   }
 
   append(entry: Entry): void {
-    assert(entry.index === this.lastIndex + 1, `entry ${entry.index} follows entry ${this.lastIndex}`);
-    assert(entry.term >= this.lastTerm, `term ${entry.term} of entry ${entry.index} is not below its predecessor's`);
+    assert(entry.index === this.lastIndex + 1, `entry ${entry.index} must follow entry ${this.lastIndex}`);
+    assert(entry.term >= this.lastTerm, `entry ${entry.index} has term ${entry.term}, below its predecessor's`);
     this.#entries.push(entry);
   }
 
   /** Removes the entries from `index` on. */
   truncateFrom(index: Index): void {
-    assert(index > this.#base.index, `truncation at ${index} keeps what the snapshot covers`);
+    assert(index > this.#base.index, `truncation at ${index} must not reach into the snapshot`);
     if (index > this.lastIndex) return;
     this.#entries.length = index - this.#base.index - 1;
     this.#recent = undefined;
@@ -111,7 +111,7 @@ export class Log {
   /** Returns entries from `from` to `to`, both included. Both must be in the log. */
   range(from: Index, to: Index): readonly Entry[] {
     if (from > to) return NO_ENTRIES;
-    assert(from > this.#base.index && to <= this.lastIndex, `range ${from}..${to} is in the log`);
+    assert(from > this.#base.index && to <= this.lastIndex, `range ${from}..${to} must be in the log`);
     if (this.#recent === undefined || this.#recent.from !== from || this.#recent.to !== to) {
       const start = from - this.#base.index - 1;
       this.#recent = { from, to, entries: this.#entries.slice(start, start + to - from + 1) };
@@ -120,7 +120,7 @@ export class Log {
   }
 
   /**
-   * As `range`, but stops at `entriesMax`, or after the entry that reaches `bytesMax`. Returns at least one entry if
+   * Like `range`, but stops at `entriesMax`, or after the entry that reaches `bytesMax`. Returns at least one entry if
    * there is one.
    */
   batch(from: Index, to: Index, limits: { entriesMax: number; bytesMax: number }): readonly Entry[] {
@@ -129,7 +129,7 @@ export class Log {
     let index = from;
     while (index <= end && bytes < limits.bytesMax) {
       const entry = this.at(index);
-      assert(entry !== undefined, `entry ${index} is in the log`);
+      assert(entry !== undefined, `entry ${index} must be in the log`);
       bytes += bytesOf(entry);
       index++;
     }

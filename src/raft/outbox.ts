@@ -1,6 +1,6 @@
 import type { Envelope, MemberId, RaftMessage, Ready } from "./types.ts";
 
-/** The messages of one step, by what they have to wait for. */
+/** The outgoing messages of one step, grouped by what they must wait for. */
 export class Outbox {
   readonly #self: MemberId;
   #now: Envelope[] = [];
@@ -15,7 +15,7 @@ export class Outbox {
     this.#now.push({ from: this.#self, to, message });
   }
 
-  /** For a message that promises only the present term or vote, and no entries. */
+  /** For a message that promises only the current term or vote, and no entries. */
   sendAfterHardState(to: MemberId, message: RaftMessage): void {
     this.#afterHardState.push({ from: this.#self, to, message });
   }
@@ -25,7 +25,7 @@ export class Outbox {
     this.#afterPersist.push({ from: this.#self, to, message });
   }
 
-  /** Returns the messages, once the write of the step is known. Those that need no pending write can leave at once. */
+  /** Returns the messages once the step's write is known. Those that need no pending write can be sent immediately. */
   take({ isHardStateDurable, isIdle }: { readonly isHardStateDurable: boolean; readonly isIdle: boolean }): Sendings {
     const afterHardState = this.#afterHardState;
     const afterPersist = this.#afterPersist;

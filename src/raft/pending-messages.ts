@@ -1,9 +1,8 @@
 import type { AppendReply, Envelope, RaftMessage } from "./types.ts";
 
 /**
- * Merges messages that wait for the same write. Only the newest message of each kind to each member is kept, since it
- * replaces the earlier ones, and Raft tolerates lost messages. So their number is bounded, however long the write
- * takes.
+ * Merges messages that wait for the same write. Only the newest message of each kind to each member is kept, because it
+ * supersedes the earlier ones and Raft tolerates lost messages. This bounds their number, however long the write takes.
  */
 export function mergePendingMessages(waiting: readonly Envelope[], later: readonly Envelope[]): Envelope[] {
   const kept = [...waiting];
@@ -15,12 +14,12 @@ export function mergePendingMessages(waiting: readonly Envelope[], later: readon
   return kept;
 }
 
-/** A refusal asks for entries, and an acceptance confirms some, so neither replaces the other. */
+/** A rejection requests entries and an acceptance confirms them, so neither replaces the other. */
 function kindOf(message: RaftMessage): string {
   return isAccepted(message) ? "accepted" : message.type;
 }
 
-/** An acceptance holds for the whole term, so the later one takes over the higher index and round. */
+/** An acceptance holds for the whole term, so the later one inherits the higher index and round. */
 function cover(earlier: RaftMessage, later: RaftMessage): RaftMessage {
   if (!isAccepted(earlier) || !isAccepted(later) || earlier.term !== later.term) return later;
   return { ...later, index: Math.max(earlier.index, later.index), round: Math.max(earlier.round, later.round) };

@@ -40,16 +40,15 @@ export class Window {
 }
 
 /**
- * A leader's knowledge of one follower. `match` < `next` always holds.
+ * The leader's view of one follower. `match` < `next` always holds.
  *
- * - `probe`: the leader does not know where the logs agree. It sends one append at a time, and only answers move
+ * - `probe`: the leader does not know where the logs match. It sends one append at a time, and only replies move
  *   `next`.
- * - `replicate`: the logs agree. Appends follow each other without waiting for answers, and `next` runs ahead of them
- *   within a window of bytes.
- * - `snapshot`: the leader's log has no longer the entries that the follower needs. The follower is told so with each
- *   heartbeat, and gets no entries until it has a snapshot.
+ * - `replicate`: the logs match. Appends are pipelined, and `next` runs ahead of the replies within a window of bytes.
+ * - `snapshot`: the entries that the follower needs have been compacted. Each heartbeat reports this to the follower,
+ *   which gets no entries until it has a snapshot.
  *
- * A refusal or a new link leads back to `probe`. The round at that time separates answers to new questions from late
+ * A rejection or a new link resets the state to `probe`. The round at that time separates fresh replies from stale
  * ones.
  */
 export class Progress {
@@ -83,7 +82,7 @@ export class Progress {
   }
 
   /**
-   * Begins to search again for the last common entry, from `match` on.
+   * Restarts the search for the last common entry, from `match`.
    *
    * @param sinceRound - a round that no message has yet
    */
@@ -118,7 +117,7 @@ export class Progress {
   }
 
   /**
-   * The follower refused an append.
+   * The follower rejected an append.
    *
    * @param index - the `prev.index` that did not match
    * @param meetingPoint - the leader's last entry that the follower may have too

@@ -6,8 +6,8 @@ export function majority(count: number): number {
 }
 
 /**
- * Returns the highest value that a majority has reached. Of match indexes it is the index to commit, of rounds the
- * confirmed one.
+ * Returns the highest value that a majority has reached: the index to commit for match indexes, or the confirmed round
+ * for rounds.
  */
 export function reachedByMajority(values: readonly number[]): number {
   const needed = majority(values.length);
@@ -23,7 +23,7 @@ export function reachedByMajority(values: readonly number[]): number {
 
 export type BallotResult = "won" | "lost" | "open";
 
-/** @param votes - one for each voter, undefined without an answer; without voters nobody is elected */
+/** @param votes - one per voter, undefined if it has not replied. With no voters, the ballot is lost */
 export function ballotResult(votes: readonly (boolean | undefined)[]): BallotResult {
   let granted = 0;
   let refused = 0;
@@ -37,8 +37,8 @@ export function ballotResult(votes: readonly (boolean | undefined)[]): BallotRes
 }
 
 /**
- * The votes of one campaign. Only those of voters count. A refusal after a granted vote changes nothing, since the vote
- * is on the voter's disk.
+ * The votes of one campaign. Only voters count. A rejection after a granted vote is ignored, because the vote is on the
+ * voter's disk.
  */
 export class Ballot {
   readonly #voters: readonly MemberId[];
@@ -59,8 +59,8 @@ export class Ballot {
 }
 
 /**
- * True if each majority of one configuration shares a voter with each majority of the other, since they differ by at
- * most one voter (Ongaro's thesis, section 4.1). The first configuration has no predecessor to overlap with.
+ * True if two configurations differ by at most one voter, so that their majorities always overlap (Ongaro's thesis,
+ * section 4.1). The first configuration has no predecessor to overlap with.
  */
 export function isSingleChange<T>(before: readonly T[], after: readonly T[]): boolean {
   if (before.length === 0) return true;

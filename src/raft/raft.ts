@@ -82,12 +82,12 @@ export class Raft {
     return this.#core.voters;
   }
 
-  /** True while this leader transfers its leadership, and so refuses proposals. */
+  /** True while this leader is transferring leadership, and therefore rejects proposals. */
   get isHandingOver(): boolean {
     return this.#core.leadership?.handingOverTo !== undefined;
   }
 
-  /** The lease that protects this leader's work outside of the log. Undefined if it does not lead, or hands over. */
+  /** The lease that protects this leader's work outside the log. Undefined if it is not the leader, or has released the lease in a transfer. */
   get lease(): LeaderLease | undefined {
     return this.#core.leadership?.lease;
   }
@@ -116,7 +116,7 @@ export class Raft {
     return log.batch(from, upTo, { entriesMax: Number.MAX_SAFE_INTEGER, bytesMax });
   }
 
-  /** Plain data for people. */
+  /** A plain-data summary for diagnostics. */
   status(): RaftStatus {
     const { self, role, leader, commit, last, voters, configuration, durability, timer, leadership } = this.#core;
     const { term, votedFor } = durability.hardState;
@@ -186,7 +186,7 @@ export class Raft {
         this.#follower.onLearnt(input);
         break;
       case "compact":
-        assert(input.snapshot <= this.#delivered, "a snapshot is of what was given out as committed");
+        assert(input.snapshot <= this.#delivered, "a snapshot must cover only delivered entries");
         this.#core.compact(input.snapshot, input.upTo);
         break;
       case "installed":
@@ -271,7 +271,7 @@ export class Raft {
     core.leadership?.flush(this.#confirmed);
     this.#follower.flush();
     const persist = core.durability.take(core.log);
-    // Entries that a snapshot covers are left out, since the driver restores its state.
+    // Omit entries that a snapshot covers, because the driver restores the snapshot's state.
     const committed = core.log.range(Math.max(this.#delivered, persist?.snapshot?.index ?? 0) + 1, core.commit);
     this.#delivered = core.commit;
     const ready: Ready = {
@@ -290,7 +290,7 @@ export class Raft {
   }
 }
 
-/** The term of a pre-vote may never begin, and its reply concerns only the member that asked. */
+/** A pre-vote's term may never start, and its reply concerns only the requester. */
 function raisesTerm(message: RaftMessage): boolean {
   return message.type !== "pre-vote" && message.type !== "pre-vote-reply";
 }

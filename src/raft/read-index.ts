@@ -3,14 +3,14 @@ import type { Index } from "./types.ts";
 /**
  * Linearizable reads without log entries (ReadIndex; Ongaro's thesis, section 6.4).
  *
- * A read waits until the leader knows that it still led when the read arrived: a majority must answer a heartbeat round
- * that began after it. Reads that arrive together share a round.
+ * A read waits until the leader knows that it was still the leader when the read arrived: a quorum must acknowledge a
+ * heartbeat round that started afterwards. Reads that arrive together share a round.
  */
 export class ReadIndex {
   #arrived: number[] = [];
   readonly #batches: { readonly round: number; readonly index: Index; readonly ids: readonly number[] }[] = [];
 
-  /** True if reads have arrived since the last round began. */
+  /** True if reads have arrived since the last round started. */
   get hasArrived(): boolean {
     return this.#arrived.length > 0;
   }
@@ -23,7 +23,7 @@ export class ReadIndex {
     this.#arrived.push(id);
   }
 
-  /** Begins a round for all reads that have arrived. `round` must not have been sent yet, and `index` is the commit index now. */
+  /** Starts a round for all reads that have arrived. `round` must not have been sent yet, and `index` is the current commit index. */
   begin(round: number, index: Index): void {
     this.#batches.push({ round, index, ids: this.#arrived });
     this.#arrived = [];
@@ -38,7 +38,7 @@ export class ReadIndex {
     }
   }
 
-  /** Refuses all waiting reads, since this member no longer leads and cannot confirm them. */
+  /** Rejects all waiting reads, because this member is no longer the leader and cannot confirm them. */
   refuseAll(refused: number[]): void {
     for (const batch of this.#batches) refused.push(...batch.ids);
     refused.push(...this.#arrived);

@@ -6,14 +6,14 @@ import { majority, reachedByMajority } from "./quorum.ts";
 import type { AppendReply, Entry, Index, LogPosition, MemberId, RaftOptions, Term } from "./types.ts";
 
 /**
- * A leader's replication to its followers, in one term.
+ * A leader's replication to its followers during one term.
  *
- * Inputs only change `Progress`. `flush` decides at the end of a step which messages are sent, so a thousand proposals
+ * Inputs only update `Progress`. At the end of a step, `flush` decides which messages to send, so a thousand proposals
  * in one step become a few appends, each with the latest commit index.
  *
- * Rounds number the leader's questions. A follower answers an append without entries only if its round is new, so
- * telling it the commit index costs no answer. Heartbeats and reads begin a round with an append without entries. Its
- * answer promises nothing new, and does not wait for the follower's disk.
+ * Rounds number the leader's requests. A follower replies to an empty append only if its round is new, so sending it
+ * the commit index costs no reply. Heartbeats and reads start a round with an empty append, whose reply promises
+ * nothing new and does not wait for the follower's disk.
  */
 export class Replication {
   readonly #options: RaftOptions;
@@ -61,12 +61,12 @@ export class Replication {
     if (this.#heartbeatElapsedTicks >= this.#options.heartbeatTicks) this.beginRound();
   }
 
-  /** Called when the link to this member opened or closed, since messages in flight may be lost. */
+  /** Called when the link to this member opens or closes, because messages in flight may have been lost. */
   probe(member: MemberId): void {
     this.find(member)?.probe(this.#round + 1);
   }
 
-  /** Begins a round with the next messages, and returns its number. */
+  /** Starts a round with the next messages, and returns its number. */
   beginRound(): number {
     if (!this.#isRoundDue) this.#round++;
     this.#isRoundDue = true;
@@ -75,7 +75,7 @@ export class Replication {
 
   onReply(from: MemberId, reply: AppendReply): void {
     const follower = this.find(from);
-    // Round 0 is a refusal from an older term. An answer to a round or an entry that was never sent is invalid.
+    // Round 0 is a rejection from an older term. A reply to a round or an entry that was never sent is invalid.
     if (follower === undefined || reply.round < 1 || reply.round > this.#round) return;
     if (reply.index > this.#log.lastIndex) return;
     follower.silentTicks = 0;
@@ -105,7 +105,7 @@ export class Replication {
     return active >= majority(this.#followers.length + (this.#isVoter ? 1 : 0));
   }
 
-  /** Returns the best target of a leadership transfer: of the followers that answer, the one with most of the log. */
+  /** Returns the best target for a leadership transfer: the responsive follower with the longest matching log. */
   bestFollower(): Progress | undefined {
     let best: Progress | undefined;
     for (const follower of this.#followers) {
@@ -115,7 +115,7 @@ export class Replication {
   }
 
   /**
-   * Sends each follower the entries that it lacks and has room for.
+   * Sends each follower the entries that it lacks, as far as its window allows.
    *
    * @param snapshot - the leader's snapshot, for followers that need entries before the log's base
    */
@@ -133,9 +133,9 @@ export class Replication {
     this.#isRoundDue = false;
   }
 
-  /** Tells a follower once, and then with each round, that it needs a snapshot. */
+  /** Notifies a follower that it needs a snapshot: once immediately, then in every round. */
   #flushSnapshot(follower: Progress, snapshot: LogPosition | undefined): void {
-    assert(snapshot !== undefined, "a snapshot covers what is no longer in the log");
+    assert(snapshot !== undefined, "a snapshot must cover the compacted entries");
     if (follower.state === "snapshot" && !this.#isRoundDue) return;
     if (!this.#isRoundDue) this.#round++;
     if (follower.state !== "snapshot") follower.awaitSnapshot(this.#round);

@@ -1,10 +1,11 @@
-/** The name of a voter, which Raft does not interpret. It is never reused. Groups build it from a peer and its store. */
+// The types of the Raft core: log entries, messages, inputs, outputs and options.
+/** An opaque voter id, which is never reused. Groups derive it from a peer and its store. */
 export type MemberId = string & { readonly "~member": true };
 /** The index of an entry, from 1. 0 is the position before the log. */
 export type Index = number;
 /** From 1. 0 means no term yet. */
 export type Term = number;
-/** The index and term of an entry. The `position` of a group is another thing: it counts commands. */
+/** The index and term of an entry. Not to be confused with a group's `position`, which counts commands. */
 export interface LogPosition {
   readonly index: Index;
   readonly term: Term;
@@ -49,13 +50,13 @@ export type RaftMessage =
 
 export interface PreVoteRequest {
   readonly type: "pre-vote";
-  /** The term that the candidate would begin: its own plus one. */
+  /** The term that the candidate would start: its current term plus one. */
   readonly term: Term;
   readonly last: LogPosition;
 }
 export interface PreVoteReply {
   readonly type: "pre-vote-reply";
-  /** The term of the request if granted, that of the voter if refused. */
+  /** The request's term if granted, or the voter's term if rejected. */
   readonly term: Term;
   readonly granted: boolean;
 }
@@ -63,7 +64,7 @@ export interface VoteRequest {
   readonly type: "vote";
   readonly term: Term;
   readonly last: LogPosition;
-  /** True if the leader asked for this election (`TimeoutNow`). Recent contact with the leader is then no reason to refuse. */
+  /** True if the leader requested this election (`TimeoutNow`), in which case recent contact with it is no reason to reject. */
   readonly isTransfer: boolean;
 }
 export interface VoteReply {
@@ -78,8 +79,8 @@ export interface AppendRequest {
   readonly entries: readonly Entry[];
   readonly commit: Index;
   /**
-   * The leader's round when this was sent. The reply repeats it. It confirms reads and the quorum, and never falls
-   * within a term.
+   * The leader's round when this was sent, which the reply echoes. It confirms reads and the quorum, and never
+   * decreases within a term.
    */
   readonly round: number;
 }
@@ -92,7 +93,7 @@ export interface AppendReply {
    * paper, section 5.3).
    */
   readonly conflict: LogPosition | undefined;
-  /** If accepted, the log equals the leader's up to this index. If refused, the `prev.index` that did not match. */
+  /** If accepted, the log matches the leader's up to this index. If rejected, the `prev.index` that did not match. */
   readonly index: Index;
 }
 /**
@@ -107,7 +108,7 @@ export interface SnapshotNotice {
   readonly place: LogPosition;
   readonly round: number;
 }
-/** Asks the receiver to campaign at once (Ongaro's thesis, section 3.10). */
+/** Asks the receiver to campaign immediately (Ongaro's thesis, section 3.10). */
 export interface TimeoutNow {
   readonly type: "timeout-now";
   readonly term: Term;
@@ -122,8 +123,8 @@ export interface Envelope<M extends RaftMessage = RaftMessage> {
 /** Everything that can happen to a member. Nothing else changes its state. */
 export type Input =
   /**
-   * The driver's monotonic clock, read after all other inputs of this step arrived. Comes first in each step, since
-   * leases are measured by it. Never goes back, and its rate is right within a tenth.
+   * The driver's monotonic clock, read after all other inputs of this step have arrived. It comes first in each step,
+   * because leases are measured with it. Its rate must be accurate to within 10%.
    */
   | { readonly type: "time"; readonly nowMs: number }
   /**
@@ -142,22 +143,22 @@ export type Input =
   /** The write with this `Ready.persist.writeId` is durable. Writes complete in order. */
   | { readonly type: "persisted"; readonly writeId: number }
   /**
-   * The hard state of this write, and of all before it, is durable. May come before `persisted`, since entries may have
-   * to wait for room on the disk.
+   * The hard state of this write and all earlier ones is durable. May arrive before `persisted`, because entries may
+   * have to wait for disk space.
    */
   | { readonly type: "hard-state-persisted"; readonly writeId: number }
-  /** A part of a message from this member has arrived. On a slow line a long message takes more than an election timeout. */
+  /** Part of a message from this member has arrived. On a slow connection, a large message can outlast an election timeout. */
   | { readonly type: "receiving"; readonly from: MemberId }
   /**
-   * The link to this member closed. If it led, this member campaigns (with pre-vote) in `campaignTicks`, and grants
-   * pre-votes to others at once.
+   * The link to this member closed. If it was the leader, this member campaigns (with pre-vote) in `campaignTicks`, and
+   * grants pre-votes to others immediately.
    */
   | { readonly type: "link-closed"; readonly peer: MemberId; readonly campaignTicks: number }
-  /** A link to this member opened. A leader begins to probe the member's log again. */
+  /** A link to this member opened. A leader starts probing the member's log again. */
   | { readonly type: "link-opened"; readonly peer: MemberId }
   /**
-   * Committed entries from another member, beginning after `prev`. They replace entries that contradict them, and are
-   * not acknowledged. Ignored by a leader, and if the log lacks `prev`.
+   * Committed entries from another member, starting after `prev`. They replace conflicting entries, and are not
+   * acknowledged. Ignored by a leader, or if the log lacks `prev`.
    */
   | { readonly type: "learn"; readonly prev: LogPosition; readonly entries: readonly Entry[]; readonly commit: Index }
   /**
@@ -172,13 +173,13 @@ export type Input =
    */
   | { readonly type: "installed"; readonly snapshot: SnapshotMark }
   /**
-   * Campaign in this step (with pre-vote), if this member is a voter. `isLastResort` lets a member campaign that never
-   * leads otherwise, since no other voter can. That ends when there is a leader, or when it is told to hand over.
+   * Campaigns in this step (with pre-vote) if this member is a voter. `isLastResort` lets a member that otherwise never leads
+   * campaign because no other voter can. That lasts until there is a leader, or until it is asked to transfer leadership.
    */
   | { readonly type: "campaign"; readonly electionTicks: number; readonly isLastResort?: boolean }
   /**
-   * Transfers leadership: takes no more proposals, brings `to` up to date (default: the best follower), and tells it to
-   * campaign. Gives up after one election timeout.
+   * Transfers leadership: stops accepting proposals, brings `to` up to date (default: the best follower), and asks it
+   * to campaign. Gives up after one election timeout.
    */
   | { readonly type: "transfer"; readonly to?: MemberId };
 
@@ -201,12 +202,12 @@ export type Role = "follower" | "pre-candidate" | "candidate" | "leader";
 /**
  * The driver's work, in this order: persist (asynchronously), send, apply, answer reads.
  *
- * A leader applies before it sends. Its messages tell followers what is committed, and before that they have to hear
- * which of these commands failed: see `FailureAgreement` in `src/groups`.
+ * A leader applies before it sends, because followers must learn which commands failed before they learn that those
+ * commands are committed: see `FailureAgreement` in `src/groups`.
  */
 export interface Ready {
   readonly persist: Persist | undefined;
-  /** Can be sent at once. */
+  /** Can be sent immediately. */
   readonly send: readonly Envelope[];
   /** Must wait until the hard state of this `persist`, and of all before it, is durable. */
   readonly sendAfterHardState: readonly Envelope[];
@@ -224,13 +225,13 @@ export interface Ready {
   readonly snapshotWanted: LogPosition | undefined;
   /** Confirmed reads. The driver may answer them once the entries up to `index` are applied. */
   readonly reads: readonly { readonly id: number; readonly index: Index }[];
-  /** Reads that this member cannot confirm, since it does not lead. */
+  /** Reads that this member cannot confirm because it is not the leader. */
   readonly readsRefused: readonly number[];
-  /** Proposals that were not appended, since this member does not lead or transfers its leadership. */
+  /** Proposals that were not appended because this member is not the leader or is transferring leadership. */
   readonly dropped: readonly { readonly kind: number; readonly data: Uint8Array }[];
 }
 
-/** A leader's knowledge of one follower. */
+/** The leader's view of one follower. */
 export interface ProgressStatus {
   readonly member: MemberId;
   readonly state: "probe" | "replicate" | "snapshot";
@@ -252,21 +253,21 @@ export interface RaftOptions {
   /** The durable log after `base`, without gaps, up to the snapshot's position at least. Raft keeps it in memory. */
   readonly entries: readonly Entry[];
   /**
-   * Returns the voters if the entry is a configuration. They are in force as soon as it is appended, committed or not.
+   * Returns the voters if the entry is a configuration. They take effect as soon as it is appended, committed or not.
    * Must be pure.
    */
   readonly votersOf: (entry: Entry) => readonly MemberId[] | undefined;
   /** The first election timeout, in ticks. */
   readonly electionTicks: number;
   /**
-   * The shortest election timeout. Voters refuse pre-votes for this time after contact with a leader, and a leader
-   * without a quorum steps down after it (CheckQuorum).
+   * The shortest election timeout. Voters reject pre-votes for this long after contact with a leader, and a leader
+   * without a quorum steps down after this long (CheckQuorum).
    */
   readonly electionTicksMin: number;
   readonly heartbeatTicks: number;
   /**
-   * Makes this member a voter that does not lead. It is elected only if a voter that may lead lacks entries and so
-   * cannot be. Then it transfers its leadership to that voter at once, or steps down.
+   * Makes this member a voter that does not lead. It is elected only if an eligible voter cannot win because its log is
+   * behind. It then immediately transfers leadership to that voter, or steps down.
    */
   readonly neverLeads?: boolean | undefined;
   /** The duration of a leader's lease after the last answered round, by the clock of `time` inputs. Default: no leases. */
