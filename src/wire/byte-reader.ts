@@ -5,14 +5,14 @@ import { CLOSE } from "./types.ts";
 import type { ValueForm } from "./value-forms.ts";
 
 /**
- * Received or stored bytes that cannot be decoded. This is an expected failure and never a bug of this node. The link
- * that the bytes came by closes with `closeCode`.
+ * Received or stored bytes cannot be decoded. This is an expected failure, never a bug in this node. The link that
+ * delivered the bytes closes with `closeCode`.
  */
 export class DecodeError extends Error {
   override readonly name = "DecodeError";
   /** One of `CLOSE`. */
   readonly closeCode: number;
-  /** @param message - for people. It must not contain bytes of the input */
+  /** @param message - human-readable. It must not contain bytes of the input */
   constructor(message: string, options: { readonly closeCode?: number; readonly cause?: unknown } = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.closeCode = options.closeCode ?? CLOSE.protocolViolation;
@@ -21,14 +21,14 @@ export class DecodeError extends Error {
 
 /** Longest text that `ascii` builds character by character. */
 const CHARACTERS_MAX = 8;
-/** Shorter byte strings are always copied, since copying them costs little. */
+/** Shorter byte strings are always copied, because that is cheap. */
 const OWN_BYTES_MIN = 4 * 1024;
 
 /**
- * Reads the fields of a message. It never reads beyond the end, and compares each length with the bytes that are left.
+ * Reads the fields of a message. It never reads past the end, and checks each length against the remaining bytes.
  *
- * `bytes`, `fixed` and `rest` return views, which keep the whole message and the chunk around it in memory. Use
- * `bytesCopy` or `own` for bytes that are kept for long.
+ * `bytes`, `fixed` and `rest` return views, which keep the whole message and its surrounding chunk in memory. Use
+ * `bytesCopy` or `ownedBytes` for long-lived bytes.
  *
  * @throws DecodeError from every method
  */
@@ -41,15 +41,15 @@ export class ByteReader {
    */
   valueFormSeen: ValueForm = 1;
   /**
-   * Allows `own` to return a view of the buffer instead of a copy. Set it only if nobody else uses the buffer, and if
-   * the program gets the part after the last byte was read. The program may transfer the part to a worker, which
-   * empties the whole buffer.
+   * Allows `ownedBytes` to return a view instead of a copy. Set it only if nothing else uses the buffer, and the
+   * application gets the view after the last byte is read: it may transfer the view to a worker, which detaches the
+   * whole buffer.
    */
   mayGiveBuffer = false;
   readonly #bytes: Uint8Array;
   /**
-   * The same bytes as a `Buffer`, made when the first text or id is read. Most messages have neither, and making a
-   * `Buffer` costs more than reading them.
+   * The same bytes as a `Buffer`, created when the first string or id is read. Most messages have neither, and creating
+   * a `Buffer` costs more than reading them.
    */
   #buffer: Buffer | undefined;
   #position = 0;
@@ -105,7 +105,7 @@ export class ByteReader {
     return value === 1;
   }
 
-  /** @param max - larger values are refused */
+  /** @param max - larger values are rejected */
   varint(max: number = Number.MAX_SAFE_INTEGER): number {
     const first = this.u8();
     const value = first < 0x80 ? first : this.#longVarint(first & 0x7f);
@@ -131,12 +131,12 @@ export class ByteReader {
     return this.bytes(bytesMax).slice();
   }
 
-  /** @param bytesMax - longest length in UTF-8 bytes. Invalid UTF-8 is refused */
+  /** @param bytesMax - maximum length in UTF-8 bytes. Invalid UTF-8 is rejected */
   text(bytesMax: number): string {
     return this.utf8(this.varint(bytesMax));
   }
 
-  /** Reads a text of `length` bytes. Invalid UTF-8 is refused. */
+  /** Reads a string of `length` bytes. Invalid UTF-8 is rejected. */
   utf8(length: number): string {
     const start = this.#take(length);
     const buffer = this.#asBuffer();
@@ -195,8 +195,8 @@ export class ByteReader {
   }
 
   /**
-   * Reads bytes for a program, which may keep them, change them or transfer their buffer without harm to other values
-   * (see `copyOf`). They are a copy, unless `isBufferFree` is set and the bytes are most of the buffer.
+   * Reads bytes for the application, which may keep, modify or transfer them without affecting other values (see
+   * `copyOf`). They are a copy, unless `mayGiveBuffer` is set and they make up most of the buffer.
    */
   ownedBytes(length: number): Uint8Array {
     const start = this.#take(length);
@@ -216,12 +216,12 @@ export class ByteReader {
     return this.fixed(this.remaining);
   }
 
-  /** Refuses a message with bytes after its last field. */
+  /** Rejects a message that has bytes after its last field. */
   end(): void {
     if (this.remaining > 0) throw new DecodeError("bytes after the end of the message");
   }
 
-  /** Refuses a part of the message that ends at another position than its length said. */
+  /** Rejects a part of the message that does not end where its declared length ends. */
   endAt(position: number): void {
     if (this.#position !== position) throw new DecodeError("a part of another length than was said");
   }

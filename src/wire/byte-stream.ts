@@ -1,34 +1,34 @@
 import type { PeerId } from "../identity/index.ts";
 
 /**
- * Ordered bytes in both directions between two peers that proved their ids. A link needs no more than this of a
+ * An ordered, bidirectional byte stream between two authenticated peers. This is all that a link needs from a
  * connection. `transport/` provides it.
  */
 export interface ByteStream {
   /** The id that the peer has proved to the transport. */
   readonly remoteId: PeerId;
-  /** The peer's address as `host:port`, for people. */
+  /** The peer's address as `host:port`, for display. */
   readonly remoteAddress: string;
   /**
-   * Derives key material that only the two ends of this connection know (RFC 5705). The same arguments give the same
+   * Derives key material that only the two ends of this connection know (RFC 5705). The same arguments yield the same
    * bytes on both ends.
    */
   exportKey(label: string, context: Uint8Array, length: number): Uint8Array;
-  /** Begins delivery. Must be called exactly once. Nothing is read before. No handler is called from within `start`. */
+  /** Starts reading and delivering data. Must be called exactly once. No handler is called from within `start`. */
   start(handlers: ByteStreamHandlers): void;
   /**
-   * Writes bytes. The caller must not change them until they have left (`bufferedBytes`). Returns false if too much is
+   * Writes bytes. The caller must not modify them until they are sent (`bufferedBytes`). Returns false if too much is
    * buffered: wait for `onDrain` before the next write. Has no effect after an end or a close.
    */
   write(bytes: Uint8Array): boolean;
-  /** Written bytes that have not left yet. */
+  /** Written bytes that have not been sent yet. */
   readonly bufferedBytes: number;
   /**
    * True if the stream itself detects a peer that died silently, so that its link needs no keep-alive. Default: false.
    */
   readonly hasKeepAlive?: boolean;
   /**
-   * True if the bytes given to `onData` are valid only until it returns. If false, they belong to the receiver. Never
+   * True if the bytes passed to `onData` are valid only until it returns. If false, the receiver owns them. Never
    * changes.
    */
   readonly areBytesLent: boolean;
@@ -37,7 +37,7 @@ export interface ByteStream {
   resume(): void;
   /** Closes our half. The peer receives everything that was written, then `onEnd`. Reading continues. */
   end(): void;
-  /** Closes both halves at once. Bytes that have not left are lost. Idempotent. */
+  /** Closes both halves immediately. Unsent bytes are lost. Idempotent. */
   destroy(): void;
 }
 
@@ -48,6 +48,6 @@ export interface ByteStreamHandlers {
   /** The peer will write no more. */
   onEnd(): void;
   onDrain(): void;
-  /** Called exactly once. `cause` is undefined if both sides ended in order, or if we destroyed the stream. */
+  /** Called exactly once. `cause` is undefined if both sides closed gracefully, or if we destroyed the stream. */
   onClose(cause: Error | undefined): void;
 }

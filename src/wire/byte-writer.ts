@@ -14,7 +14,7 @@ export function varintBytes(value: number): number {
   return length;
 }
 
-/** Returns a buffer of at least `bytesMin` bytes that nobody else uses. Its content does not matter. */
+/** Returns an unshared buffer of at least `bytesMin` bytes, with arbitrary content. */
 export type Allocate = (bytesMin: number) => Buffer;
 
 const allocateAnew: Allocate = (bytes) => Buffer.allocUnsafeSlow(bytes);
@@ -28,7 +28,7 @@ const allocateAnew: Allocate = (bytes) => Buffer.allocUnsafeSlow(bytes);
  */
 export class ByteWriter {
   /**
-   * The highest form that the default codec writes here. In form 1, a value that needs form 2 is refused
+   * The highest form that the default codec writes here. In form 1, a value that needs form 2 is rejected
    * (`not-encodable`).
    */
   valueForm: ValueForm = 1;
@@ -53,7 +53,7 @@ export class ByteWriter {
   }
 
   u8(value: number): this {
-    assert(value >= 0 && value <= 0xff && Number.isInteger(value), "a byte is an integer from 0 to 255");
+    assert(value >= 0 && value <= 0xff && Number.isInteger(value), "a byte must be an integer from 0 to 255");
     this.#reserve(1);
     this.#buffer[this.#length++] = value;
     return this;
@@ -77,7 +77,7 @@ export class ByteWriter {
    * @param at - offset of the first of the four bytes
    */
   patchU32(at: number, value: number): this {
-    assert(at >= 0 && at + 4 <= this.#length, "only written bytes are patched");
+    assert(at >= 0 && at + 4 <= this.#length, "only written bytes can be patched");
     this.#buffer.writeUInt32BE(value, at);
     return this;
   }
@@ -100,7 +100,7 @@ export class ByteWriter {
 
   /** @param value - an integer in [0, 2^53) */
   varint(value: number): this {
-    assert(Number.isSafeInteger(value) && value >= 0, "a varint is an unsigned safe integer");
+    assert(Number.isSafeInteger(value) && value >= 0, "a varint must be an unsigned safe integer");
     this.#reserve(8);
     const buffer = this.#buffer;
     let position = this.#length;
@@ -201,7 +201,7 @@ export class ByteWriter {
   id(value: UniqueId): this {
     this.#reserve(ID_BYTES);
     const written = this.#buffer.write(value, this.#length, "hex");
-    assert(written === ID_BYTES && value.length === 2 * ID_BYTES, "an id has 32 bytes in hex digits");
+    assert(written === ID_BYTES && value.length === 2 * ID_BYTES, "an id must be 64 hex digits");
     this.#length += ID_BYTES;
     return this;
   }
@@ -242,8 +242,8 @@ export class ByteWriter {
     const written = this.view();
     this.#length = 0;
     this.valueFormSeen = 1;
-    // A buffer that is at least half full is handed over. Otherwise the bytes are copied, so that the unused part does
-    // not stay in memory.
+    // Return the buffer itself if it is at least half full. Otherwise copy the bytes, so that the unused part can be
+    // freed.
     if (written.length * 2 < this.#buffer.length) return written.slice();
     // The next message is probably as long as this one, so the next buffer gets an eighth more. Allocating the old size
     // each time would leave gigabytes of garbage when long messages are written.

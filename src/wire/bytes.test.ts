@@ -66,7 +66,7 @@ describe("ByteWriter and ByteReader", () => {
     );
   });
 
-  it("give a program bytes in a buffer of their own, and most of a free buffer without a copy", () => {
+  it("return bytes in a dedicated buffer, and most of a free buffer without a copy", () => {
     const message = new Uint8Array(10_000).fill(7);
     const own = (bytes: Uint8Array, length: number, isBufferFree: boolean) => {
       const reader = new ByteReader(bytes);

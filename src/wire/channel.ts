@@ -10,13 +10,13 @@ import { CLOSE, type LinkClose } from "./types.ts";
 const EMPTY = new Uint8Array(0);
 
 /**
- * Receives the frames and the end of a channel. The handshake is the first receiver, and the link takes over from it.
+ * Receives a channel's frames and its close event. The handshake is the first sink, and the link takes over from it.
  */
 export interface ChannelSink {
   /** Called for hellos, proofs and for frames of the protocol. May throw `DecodeError`. Any other error is a bug. */
   onFrame(kind: number, payload: Uint8Array): void;
   onDrain(): void;
-  /** Called exactly once, after all other calls, in a microtask of its own. */
+  /** Called exactly once, after all other calls, in a separate microtask. */
   onClose(close: LinkClose): void;
 }
 
@@ -25,20 +25,19 @@ export interface ChannelOptions {
   readonly stream: ByteStream;
   readonly payloadBytesMax: number;
   readonly sink: ChannelSink;
-  /** Called when a handler threw something else than `DecodeError`. The channel is destroyed already. */
+  /** Called when a handler throws anything other than `DecodeError`. The channel is already destroyed. */
   readonly onBug: (cause: unknown) => void;
 }
 
 /**
  * Sends and receives frames over one stream. It batches frames, applies backpressure, keeps the connection alive and
- * ends it. It does not know the content of hellos.
+ * closes it. It does not interpret hellos.
  *
- * 1. `#end` is set once. After that the channel sends nothing, and delivers nothing but `onClose`.
- * 2. The peer's close frame takes effect after the frames before it. While the channel is paused, they all wait.
- * 3. After `LIMITS.framesBeforeRestMax` frames the channel rests for one turn of the event loop, so that one peer
- *    cannot block the others.
- * 4. Once `#end` is set, the stream closes, at the latest after the timeout of `close`. Then `closed` resolves, and no
- *    timer is left.
+ * 1. `#end` is set once. After that, the channel sends nothing and delivers only `onClose`.
+ * 2. The peer's close frame takes effect after the preceding frames. While the channel is paused, they all wait.
+ * 3. After `LIMITS.framesBeforeRestMax` frames, the channel yields for one event-loop tick, so one peer cannot block
+ * others.
+ * 4. Once `#end` is set, the stream closes within the timeout of `close`. Then `closed` resolves, and no timer remains.
  */
 export class FrameChannel {
   readonly stream: ByteStream;
@@ -60,9 +59,9 @@ export class FrameChannel {
   #isPaused = false;
   #isDelivering = false;
   #owesPong = false;
-  /** Frames delivered since the last rest. */
+  /** Frames delivered since the channel last yielded. */
   #handled = 0;
-  /** Set while the channel rests (`#takeRest`). */
+  /** Set while the channel yields (`#takeRest`). */
   #rest: Timer | undefined;
 
   constructor(options: ChannelOptions) {
@@ -79,7 +78,7 @@ export class FrameChannel {
       hasBacklog: () => this.stream.bufferedBytes > 0,
       sendPing: () => void this.send(KIND.ping, EMPTY),
       sendPong: () => void this.send(KIND.pong, EMPTY),
-      onTimeout: () => this.close(CLOSE.keepAliveTimeout, `silent for ${LIMITS.keepAliveTimeoutMs} ms`),
+      onTimeout: () => this.close(CLOSE.keepAliveTimeout, `nothing received for ${LIMITS.keepAliveTimeoutMs} ms`),
     });
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
@@ -116,9 +115,7 @@ export class FrameChannel {
     return this.#decoder.hasBytes;
   }
 
-  /**
-   * Called when the handshake is done. Frames go to `sink` from now on, the agreed limits apply, and keep-alive begins.
-   */
+  /** Called after the handshake: routes frames to `sink`, applies the agreed limits and starts the keep-alive. */
   beginLink(
     sink: ChannelSink,
     agreement: { readonly frameBytesMax: number; readonly highWaterBytes: number; readonly isInitiator: boolean },
@@ -139,7 +136,7 @@ export class FrameChannel {
   }
 
   /**
-   * Sends a frame that is encoded already. Returns as `send` does.
+   * Sends an already encoded frame. Returns the same as `send`.
    *
    * @param frame - the frame, without `tail` if there is one
    */
@@ -149,11 +146,11 @@ export class FrameChannel {
 
   #taken(hasRoom: boolean): boolean {
     if (hasRoom) return true;
-    if (this.queuedBytes > LIMITS.linkQueuedBytesMax) this.close(CLOSE.tooSlow, "the peer reads too slowly");
+    if (this.queuedBytes > LIMITS.linkQueuedBytesMax) this.close(CLOSE.tooSlow, "the peer is reading too slowly");
     return false;
   }
 
-  /** Writes waiting frames to the stream now, not at the end of the turn. */
+  /** Writes queued frames to the stream now, instead of at the end of the tick. */
   flush(): void {
     this.#outbox.flush();
   }
@@ -190,7 +187,7 @@ export class FrameChannel {
     this.#endOrderly({ code, reason, by: "us" }, timeoutMs);
   }
 
-  /** Ends the channel at once, without a close frame. */
+  /** Closes the channel immediately, without a close frame. */
   destroy(end: LinkClose): void {
     this.#decide(end);
     this.#onStreamGone();
@@ -213,7 +210,7 @@ export class FrameChannel {
   }
 
   #onStreamClose(cause: Error | undefined): void {
-    this.#isStreamGone = true; // set first, since the delivery below would otherwise try to end the stream
+    this.#isStreamGone = true; // set first, or the delivery below would try to end the stream
     this.#onBroken(cause?.message ?? "the connection closed");
     this.#onStreamGone();
   }
@@ -252,7 +249,7 @@ export class FrameChannel {
     if (kind === KIND.close) {
       this.#endOrderly({ ...decodeClose(payload), by: "peer" });
     } else if (payload.length > 0 || (kind !== KIND.ping && kind !== KIND.pong)) {
-      throw new DecodeError(`a frame of kind ${kind}`);
+      throw new DecodeError(`unexpected frame of kind ${kind}`);
     } else if (kind === KIND.ping) {
       this.#owesPong = true;
     }
@@ -263,8 +260,8 @@ export class FrameChannel {
   }
 
   /**
-   * Pauses the stream for one turn of the event loop. Node reads megabytes from one socket before it looks at the next
-   * one, so a peer that sends without end would hold up all others.
+   * Pauses the stream for one event-loop tick. Node reads megabytes from one socket before moving on to the next, so a
+   * peer that sends continuously would hold up all others.
    */
   #takeRest(): void {
     this.#handled = 0;
@@ -282,7 +279,7 @@ export class FrameChannel {
     if (this.queuedBytes < this.#outbox.highWaterBytes) this.send(KIND.pong, EMPTY);
   }
 
-  // ── The end ──
+  // ── Closing ──
 
   #decide(end: LinkClose): void {
     if (this.#end !== undefined) return;

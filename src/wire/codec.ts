@@ -5,9 +5,9 @@ import type { ValueForm } from "./value-forms.ts";
 import { readValue } from "./value-reader.ts";
 import { writeValue } from "./value-writer.ts";
 
-/** Encodes values to bytes and back. Equal values that were built in the same way give equal bytes. */
+/** Encodes values to bytes and back. Equal values that were built in the same way encode to the same bytes. */
 export interface Codec<T> {
-  /** Peers compare the names of their codecs. Two codecs of one name must write and read the same bytes. */
+  /** Peers compare codec names, so two codecs with the same name must use the same format. */
   readonly name: string;
   /** @throws any error for a value that it cannot encode. The user's call fails with this error */
   encode(value: T): Uint8Array;
@@ -18,7 +18,7 @@ export interface Codec<T> {
   decode(bytes: Uint8Array): T;
 }
 
-/** A codec that writes values into a larger message, so that a value needs no buffer of its own. */
+/** A codec that writes values into a larger message, so that a value needs no separate buffer. */
 export interface InlineCodec<T> {
   readonly name: string;
   /** Appends the value. @throws as `Codec.encode`. The writer is then unchanged */
@@ -28,24 +28,24 @@ export interface InlineCodec<T> {
 }
 
 /**
- * The default codec: MessagePack for plain data. A decoded value equals the encoded one and is a copy:
+ * The default codec: MessagePack for plain data. A decoded value is an equal copy of the encoded one. It supports:
  *
- * - null, `undefined` (in fields, items and alone), booleans, texts, numbers and bigints of any size;
- * - arrays, plain objects, `Map`, `Set`, `Date`, `Uint8Array` and the other typed arrays, `ArrayBuffer`, `DataView`,
- *   also those of another realm;
- * - nested at most `LIMITS.valueDepthMax` (512) levels. A value of many items takes at most
+ * - null, `undefined` (in fields, in items and at the top level), booleans, strings, numbers and bigints of any size;
+ * - arrays, plain objects, `Map`, `Set`, `Date`, `Uint8Array` and the other typed arrays, `ArrayBuffer` and `DataView`,
+ *   including those from another realm;
+ * - nesting up to `LIMITS.valueDepthMax` (512) levels. A value with many items may use at most
  *   `LIMITS.valueMemoryBytesMax` (64 MiB) of memory.
  *
- * Everything else is refused: functions, symbols, class instances, cycles and the key `__proto__`. There are two
- * exceptions. A `Buffer` is decoded as a `Uint8Array`, and an object without a prototype as a plain object. Only own,
- * enumerable fields with text keys are data.
+ * Everything else is rejected: functions, symbols, class instances, cycles and the key `__proto__`. There are two
+ * exceptions: a `Buffer` is decoded as a `Uint8Array`, and an object without a prototype as a plain object. Only own,
+ * enumerable, string-keyed properties are encoded.
  *
- * 0.1.0 peers reject some of these values. So `encode` and `decode` take form 1 only, which is exactly what those
- * peers take. `encodeMessagePack`, `decodeMessagePack` and `ByteWriter.valueForm` take form 2 as well (see
+ * 0.1.0 peers reject some of these values, so `encode` and `decode` accept only form 1, which is exactly what those
+ * peers accept. `encodeMessagePack`, `decodeMessagePack` and `ByteWriter.valueForm` also accept form 2 (see
  * `ValueForm`).
  *
- * The encoding is deterministic, except for the order of keys. Keys keep the order of insertion, with integer-like keys
- * first, as everywhere in JavaScript.
+ * The encoding is deterministic, except for key order. Keys keep their insertion order, with integer-like keys first,
+ * as everywhere in JavaScript.
  *
  * @throws encode: `not-encodable`, with the value in `details.rejected`; decode: `DecodeError`
  */
@@ -65,7 +65,7 @@ let idle: ByteWriter | undefined;
 /**
  * Encodes a value as `messagePack.encode` does, in the lowest form that the value has.
  *
- * @param formMax - the highest form that all readers take
+ * @param formMax - the highest form that all readers accept
  * @param name - the name of the value in error messages, such as `state.orders[3].buyer is an instance of Buyer`
  * @throws `not-encodable`, also for a value that needs a higher form than `formMax`
  */
@@ -80,14 +80,14 @@ export function encodeMessagePack(
   });
 }
 
-/** As `encodeMessagePack`, as a text with one character for each byte. Small texts cost much less than small arrays of bytes. */
+/** Like `encodeMessagePack`, but returns a string with one character per byte. Small strings are much cheaper than small byte arrays. */
 export function encodeMessagePackText(value: unknown, formMax: ValueForm, name?: string): string {
   return written(value, formMax, name, (writer) => writer.finishLatin1());
 }
 
 /** @param take - takes the bytes out of the writer */
 function written<T>(value: unknown, formMax: ValueForm, name: string | undefined, take: (writer: ByteWriter) => T): T {
-  // A getter of the value may call this function again, so the shared writer is taken away meanwhile.
+  // A getter in the value may call this function again, so the shared writer is checked out meanwhile.
   const writer = idle ?? new ByteWriter(WRITER_BYTES);
   idle = undefined;
   writer.valueForm = formMax;
@@ -119,7 +119,7 @@ export function inlineCodec<T>(codec: Codec<T>): InlineCodec<T> {
   return {
     name: codec.name,
     write: (writer, value) => void writer.fixed(codec.encode(value)),
-    // The user's codec may return a view of these bytes, so they must belong to this value alone.
+    // The user's codec may return a view of these bytes, so they must not be shared with other values.
     read: (reader, bytes) => codec.decode(reader.ownedBytes(bytes)),
   };
 }
@@ -138,7 +138,8 @@ export const inlineMessagePack: InlineCodec<unknown> = {
 
 /** Checks the type of a codec that a user passed as an option. @throws `bad-option` */
 export function checkCodec(option: string, codec: Codec<unknown> | Codec<never>): void {
-  if (typeof codec !== "object" || codec === null) throw badOption(option, "must be a codec");
+  if (typeof codec !== "object" || codec === null)
+    throw badOption(option, "must be a codec: an object with `name`, `encode` and `decode`");
   checkName(`${option}.name`, codec.name);
   if (typeof codec.encode !== "function") throw badOption(`${option}.encode`, "must be a function");
   if (typeof codec.decode !== "function") throw badOption(`${option}.decode`, "must be a function");

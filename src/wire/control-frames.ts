@@ -1,3 +1,4 @@
+// Encodes and decodes the payloads of hello and close frames.
 import { Buffer } from "node:buffer";
 import { assert, LIMITS } from "../env/index.ts";
 import { ByteReader, DecodeError } from "./byte-reader.ts";
@@ -18,9 +19,9 @@ const CLOSE_CODE_MAX = 0xffffff;
  * the payload.
  */
 export function encodeHello(hello: Hello): Uint8Array {
-  assert(isVersionRange(hello), "0 < versionMin <= versionMax");
-  assert(hello.proof.length <= LIMITS.helloProofBytesMax, "the proof is within its limit");
-  assert(hello.payload.length <= HELLO_PAYLOAD_BYTES_MAX, "the payload of a hello is within its limit");
+  assert(isVersionRange(hello), "versions must satisfy 0 < versionMin <= versionMax");
+  assert(hello.proof.length <= LIMITS.helloProofBytesMax, "the proof must not exceed its size limit");
+  assert(hello.payload.length <= HELLO_PAYLOAD_BYTES_MAX, "the hello payload must not exceed its size limit");
   const writer = new ByteWriter(128 + hello.payload.length)
     .varint(hello.versionMin)
     .varint(hello.versionMax)
@@ -29,14 +30,14 @@ export function encodeHello(hello: Hello): Uint8Array {
     .bytes(hello.proof)
     .bytes(hello.payload);
   if (hello.sections !== undefined) writeSections(writer, hello.sections);
-  assert(writer.length <= LIMITS.helloBytesMax, "payload and sections fit one hello");
+  assert(writer.length <= LIMITS.helloBytesMax, "the payload and sections must fit in one hello");
   return writer.finish();
 }
 
 function writeSections(writer: ByteWriter, sections: HelloSections): void {
-  assert(sections.size <= HELLO_SECTIONS_MAX, "the number of sections is within its limit");
+  assert(sections.size <= HELLO_SECTIONS_MAX, "the number of sections must not exceed its limit");
   for (const [number, bytes] of [...sections].sort(([a], [b]) => a - b)) {
-    assert(number <= SECTION_MAX, "the number of a section fits 16 bits");
+    assert(number <= SECTION_MAX, "a section number must fit in 16 bits");
     writer.varint(number).bytes(bytes);
   }
 }
@@ -53,7 +54,7 @@ export function decodeHello(bytes: Uint8Array): ReceivedHello {
     payload: reader.bytesCopy(HELLO_PAYLOAD_BYTES_MAX),
     sections: readSections(reader),
   };
-  if (!isVersionRange(hello)) throw new DecodeError("a version range that is empty");
+  if (!isVersionRange(hello)) throw new DecodeError("empty version range in hello");
   return hello;
 }
 
@@ -62,7 +63,7 @@ function readSections(reader: ByteReader): HelloSections {
   let previous = -1;
   while (reader.remaining > 0) {
     const number = reader.varint(SECTION_MAX);
-    if (number <= previous) throw new DecodeError("sections that are not sorted");
+    if (number <= previous) throw new DecodeError("hello sections are not sorted");
     if (sections.size === HELLO_SECTIONS_MAX) throw new DecodeError(`more than ${HELLO_SECTIONS_MAX} sections`);
     previous = number;
     sections.set(number, reader.bytesCopy(LIMITS.helloBytesMax));
@@ -79,21 +80,21 @@ function isVersionRange({ versionMin, versionMax }: VersionRange): boolean {
   return versionMin >= 1 && versionMin <= versionMax && versionMax <= VERSION_MAX;
 }
 
-/** Returns the highest version that both peers speak, or undefined. Both ends get the same result. */
+/** Returns the highest version that both peers support, or undefined. Both ends get the same result. */
 export function negotiateVersion(ours: VersionRange, theirs: VersionRange): number | undefined {
   const highest = Math.min(ours.versionMax, theirs.versionMax);
   return highest >= Math.max(ours.versionMin, theirs.versionMin) ? highest : undefined;
 }
 
-/** The payload of a close frame. Programs compare the code, and the reason is for people. */
+/** The payload of a close frame. The code is for software, and the reason is for humans. */
 export interface CloseNotice {
   readonly code: number;
   readonly reason: string;
 }
 
-/** Encodes a close frame's payload. A reason longer than `LIMITS.closeReasonBytesMax` is cut between two characters. */
+/** Encodes a close frame's payload. A reason longer than `LIMITS.closeReasonBytesMax` is truncated. */
 export function encodeClose({ code, reason }: CloseNotice): Uint8Array {
-  assert(code <= CLOSE_CODE_MAX, "the close code is within its limit");
+  assert(code <= CLOSE_CODE_MAX, "the close code must not exceed its limit");
   return new ByteWriter(16 + LIMITS.closeReasonBytesMax)
     .varint(code)
     .text(cutText(reason, LIMITS.closeReasonBytesMax))
@@ -108,7 +109,7 @@ export function decodeClose(bytes: Uint8Array): CloseNotice {
   return notice;
 }
 
-/** The beginning of a text that has so many bytes, cut between two characters. */
+/** Truncates a string to at most `bytesMax` UTF-8 bytes, at a character boundary. */
 export function cutText(text: string, bytesMax: number): string {
   if (text.length * 3 <= bytesMax || Buffer.byteLength(text) <= bytesMax) return text;
   let cut = text.slice(0, bytesMax);

@@ -5,7 +5,7 @@ import { copyOf } from "./copies.ts";
 const LENGTHS = [0, 1, 64, 65, 100, 256, 257, 1024, 5000, ...Array.from({ length: 100 }, (_, i) => 60 + i * 2)];
 
 describe("copies for programs", () => {
-  it("are alike, and nobody else's bytes, whatever their length and kind", () => {
+  it("are equal and unshared, whatever their length and kind", () => {
     for (const kind of [Uint8Array, Buffer]) {
       const sources = LENGTHS.map((length, n) => kind.from(new Uint8Array(length + 10).fill(n)));
       const copies = sources.map((source) => copyOf(source, 5, source.length - 5));
@@ -19,7 +19,7 @@ describe("copies for programs", () => {
     }
   });
 
-  it("have buffers of their own, or such as Node does not transfer", () => {
+  it("have dedicated or untransferable buffers", () => {
     const copies = LENGTHS.map((length) => copyOf(new Uint8Array(length).fill(7), 0, length));
     for (const copy of copies) {
       const isAlone = copy.buffer.byteLength === copy.length;

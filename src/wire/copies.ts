@@ -2,9 +2,9 @@ import { Buffer } from "node:buffer";
 import { markAsUntransferable } from "node:worker_threads";
 
 /**
- * Copies of 65 to 256 bytes share buffers. An `ArrayBuffer` of its own costs 0.3 us, which is a third of the whole cost
- * of a value of 100 bytes at its consumer. For up to 64 bytes V8 allocates as fast by itself. Above 256 bytes the saved
- * share is small, and programs begin to transfer buffers instead of copying them.
+ * Copies of 65 to 256 bytes share pooled buffers. A dedicated `ArrayBuffer` costs 0.3 us, a third of a consumer's total
+ * cost for a 100-byte value. Up to 64 bytes, V8 allocates just as fast. Above 256 bytes, the saving is small, and
+ * applications start to transfer buffers instead of copying them.
  */
 const SHARED_BYTES_MIN = 65;
 const SHARED_BYTES_MAX = 256;
@@ -13,7 +13,7 @@ let pool = newPool();
 let used = 0;
 
 /**
- * Copies bytes `start` to `end` (exclusive) for a program. The program may keep and change the copy. It may also
+ * Copies bytes `start` to `end` (exclusive) for the application, which may keep and modify the copy. It may also
  * transfer the copy's buffer, unless that buffer is shared.
  */
 export function copyOf(source: Uint8Array, start: number, end: number): Uint8Array {
@@ -33,14 +33,14 @@ function roomFor(length: number): Uint8Array {
     used = 0;
   }
   const room = new Uint8Array(pool, used, length);
-  // Copies begin at multiples of 8, so that a typed array of wider elements can be made of them.
+  // Align copies to 8 bytes, so that they can back typed arrays with wider elements.
   used += (length + 7) & ~7;
   return room;
 }
 
 /**
- * A buffer that Node refuses to transfer, as it refuses the pool of `Buffer`. So a program that transfers one value
- * cannot empty the others.
+ * Creates a buffer that cannot be transferred, like Node's `Buffer` pool, so that transferring one value cannot detach
+ * the others.
  */
 function newPool(): ArrayBuffer {
   const { buffer } = Buffer.allocUnsafeSlow(POOL_BYTES);

@@ -1,19 +1,18 @@
+// The frame format, with batching for writes and incremental decoding for reads.
 import { Buffer } from "node:buffer";
 import { assert, LIMITS } from "../env/index.ts";
 import { DecodeError } from "./byte-reader.ts";
 import type { ByteWriter } from "./byte-writer.ts";
 import { CLOSE } from "./types.ts";
 
-/**
- * Version of the frame layout, which each frame contains. A frame of another version is refused with `versionMismatch`.
- */
+/** The version of the frame layout, sent in every frame. Other versions are rejected with `versionMismatch`. */
 export const FRAME_VERSION = 1;
 /** A header is the length of what follows it (u32, big-endian), the version (u8) and the kind (u8). */
 export const FRAME_HEADER_BYTES = 6;
 /** Bytes of version and kind, which the length includes. */
 const COUNTED_BYTES = 2;
 
-/** Frame kinds of the link itself. Kinds of protocols begin at `first`. */
+/** The link's built-in frame kinds. Protocol kinds start at `first`. */
 export const KIND = { hello: 0, close: 1, ping: 2, pong: 3, proofs: 4, first: 16 } as const;
 
 export interface Frame {
@@ -38,7 +37,7 @@ export function writeFrameHeader(target: Uint8Array, offset: number, kind: numbe
 
 const HEADER_TO_COME = new Uint8Array(FRAME_HEADER_BYTES);
 
-/** Begins a frame. Everything that is written until `finishFrame` is the payload. */
+/** Starts a frame. Everything written until `finishFrame` is the payload. */
 export function beginFrame(writer: ByteWriter): ByteWriter {
   return writer.fixed(HEADER_TO_COME);
 }
@@ -50,7 +49,7 @@ export function finishFrame(writer: ByteWriter, kind: number): Uint8Array {
   return frame;
 }
 
-/** Encodes one frame into a buffer of its own. Links use `FrameBatch` instead. */
+/** Encodes one frame into a new buffer. Links use `FrameBatch` instead. */
 export function encodeFrame(kind: number, payload: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(FRAME_HEADER_BYTES + payload.length);
   writeFrameHeader(bytes, 0, kind, payload.length);
@@ -61,12 +60,12 @@ export function encodeFrame(kind: number, payload: Uint8Array): Uint8Array {
 /** Payloads and encoded frames up to this length are copied into the batch. Larger ones are written without a copy. */
 const COPIED_BYTES_MAX = 16 * 1024;
 
-/** Stands in place of a kind for a frame that is encoded already. */
+/** A placeholder kind for a frame that is already encoded. */
 const ENCODED = -1;
 
 /**
- * Frames that wait for the end of the turn, to be written together. `#kinds` and `#payloads` have one item each for
- * each frame or part of a frame.
+ * Frames that are queued until the end of the tick, to be written together. `#kinds` and `#payloads` each have one item
+ * per frame or part of a frame.
  */
 export class FrameBatch {
   #kinds: number[] = [];
@@ -94,7 +93,7 @@ export class FrameBatch {
 
   /**
    * Empties the batch and returns the buffers to write. Small frames are joined into one buffer. Large payloads are not
-   * copied, so each is a buffer of its own.
+   * copied, so each remains a separate buffer.
    */
   take(): Uint8Array[] {
     const kinds = this.#kinds;
@@ -103,7 +102,7 @@ export class FrameBatch {
     this.#payloads = [];
     this.#bytes = 0;
 
-    // A single encoded frame is a buffer already. This is the usual case while little is sent.
+    // A single encoded frame is already a buffer. This is the usual case under light load.
     if (payloads.length === 1 && kinds[0] === ENCODED) return payloads;
     const buffers: Uint8Array[] = [];
     for (let next = 0; next < payloads.length; ) {
@@ -179,12 +178,12 @@ export class FrameDecoder {
   #partialBytes = 0;
 
   readonly #areChunksLent: boolean;
-  /** True while `#chunk` is lent: its bytes are valid only until `keep`. */
+  /** True while `#chunk` is lent: its bytes are valid only until `copyLentChunk`. */
   #isLent = false;
 
-  /** @param areChunksLent - true if the bytes of a chunk are valid only until the next call of `keep` */
+  /** @param areChunksLent - true if a chunk's bytes are valid only until the next `copyLentChunk` */
   constructor(payloadBytesMax: number, areChunksLent = false) {
-    assert(payloadBytesMax >= 0 && payloadBytesMax < 0x7fffffff, "the limit of a frame fits its length field");
+    assert(payloadBytesMax >= 0 && payloadBytesMax < 0x7fffffff, "the frame size limit must fit in the length field");
     this.payloadBytesMax = payloadBytesMax;
     this.#areChunksLent = areChunksLent;
   }
@@ -206,8 +205,8 @@ export class FrameDecoder {
   }
 
   /**
-   * Copies the rest of a lent chunk, whose bytes may be overwritten after this call. Returned frames never lie in lent
-   * bytes.
+   * Copies the rest of a lent chunk, whose bytes may be overwritten after this call. Returned frames never reference
+   * lent bytes.
    */
   copyLentChunk(): void {
     if (!this.#isLent) return;
@@ -237,7 +236,7 @@ export class FrameDecoder {
     this.#partialBytes = 0;
   }
 
-  /** Returns a frame that lies within one chunk, without a copy. This is the usual case. */
+  /** Returns a frame that is contained in one chunk, without copying it. This is the usual case. */
   #readWhole(chunk: Uint8Array): Frame | undefined {
     const start = this.#offset;
     const left = chunk.length - start;
@@ -277,12 +276,13 @@ export class FrameDecoder {
       (((bytes[at + 1] as number) << 16) | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number));
     const version = bytes[at + 4] as number;
     if (version !== FRAME_VERSION) {
-      throw new DecodeError(`frame version ${version}`, { closeCode: CLOSE.versionMismatch });
+      throw new DecodeError(`unsupported frame version ${version}`, { closeCode: CLOSE.versionMismatch });
     }
     const payloadBytes = length - COUNTED_BYTES;
     const bytesMax = (bytes[at + 5] as number) < KIND.first ? LIMITS.helloBytesMax : this.payloadBytesMax;
-    if (payloadBytes < 0) throw new DecodeError("a frame without a kind");
-    if (payloadBytes > bytesMax) throw new DecodeError(`a frame of ${payloadBytes} bytes, above ${bytesMax}`);
+    if (payloadBytes < 0) throw new DecodeError("frame has no kind");
+    if (payloadBytes > bytesMax)
+      throw new DecodeError(`frame of ${payloadBytes} bytes exceeds the limit of ${bytesMax}`);
     return FRAME_HEADER_BYTES + payloadBytes;
   }
 
@@ -294,8 +294,8 @@ export class FrameDecoder {
   }
 
   /**
-   * Copies bytes into the incomplete frame. Its buffer grows with the bytes that arrived, so a large length in a header
-   * alone costs no memory.
+   * Copies bytes into the incomplete frame. Its buffer grows only as bytes arrive, so a large length in a header costs
+   * no memory.
    */
   #keep(chunk: Uint8Array, start: number, length: number, size: number): void {
     const needed = this.#partialBytes + length;
@@ -327,9 +327,7 @@ export class FrameDecoder {
   }
 }
 
-/**
- * Tells whether the buffer of this payload holds nothing but its frame. Frames that arrived together share one buffer.
- */
+/** Returns whether this payload's buffer holds only its frame. Frames that arrived together share one buffer. */
 export function isAloneInBuffer({ buffer, byteOffset, length }: Uint8Array): boolean {
   return byteOffset === FRAME_HEADER_BYTES && byteOffset + length === buffer.byteLength;
 }

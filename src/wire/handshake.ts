@@ -1,3 +1,4 @@
+// The handshake that turns a byte stream into a link: both sides exchange hellos and check the network, version and secret.
 import { type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
 import { DecodeError } from "./byte-reader.ts";
 import type { ByteStream } from "./byte-stream.ts";
@@ -8,27 +9,23 @@ import { FramedLink } from "./link.ts";
 import { CLOSE, type Hello, type HelloSections, type Link, type LinkClose, type ReceivedHello } from "./types.ts";
 
 /**
- * The handshake did not lead to a link. `close` tells which side refused, and why. This is an expected failure between
- * peers.
+ * The handshake failed, which is an expected outcome between peers. `close` reports which side rejected it, and why.
  */
 export class HandshakeError extends Error {
   override readonly name = "HandshakeError";
   readonly close: LinkClose;
   constructor(close: LinkClose) {
-    super(`no link: ${close.code} ${close.reason}`);
+    super(`handshake failed: ${close.code} ${close.reason}`);
     this.close = close;
   }
 }
 
-/**
- * Makes and checks the proofs that both peers know the network's secret. A proof is valid on its own connection only
- * (`exportKey`).
- */
+/** Creates and verifies proofs of the network's secret. A proof is valid on only one connection (`exportKey`). */
 export interface LinkProofs {
   /** Returns at most `LIMITS.helloProofBytesMax` bytes. Empty if the network has no secret. */
   prove(stream: ByteStream): Uint8Array;
   verify(stream: ByteStream, proof: Uint8Array): boolean;
-  /** Takes what the peer sends by `Link.sendProofs`. Default: the hello tells the peer that it must not send any. */
+  /** Receives what the peer sends with `Link.sendProofs`. If omitted, the hello asks the peer not to send any. */
   readonly onLater?: (stream: ByteStream, proofs: Uint8Array) => void;
 }
 
@@ -41,13 +38,13 @@ export interface LinkOptions {
   readonly highWaterBytes?: number | undefined;
   readonly hello: Pick<Hello, "versionMin" | "versionMax" | "network" | "features">;
   readonly proofs: LinkProofs;
-  /** A peer without the right proof learns nothing else, such as whether its name of the network was right. */
+  /** Reveals nothing to a peer without a valid proof, not even whether its network name was right. */
   readonly isDiscreet?: boolean;
   /** Longest wait for the peer's hello. Default: `LIMITS.handshakeTimeoutMs`. */
   readonly handshakeTimeoutMs?: number;
   /** Aborts the handshake. Has no effect once the link exists. */
   readonly signal?: AbortSignal;
-  /** Called when a handler threw something else than `DecodeError`. The link is destroyed already. */
+  /** Called when a handler throws anything other than `DecodeError`. The link is already destroyed. */
   readonly onBug: (cause: unknown) => void;
 }
 
@@ -58,7 +55,7 @@ export interface InitiateLinkOptions extends LinkOptions {
   readonly sections?: HelloSections | undefined;
 }
 
-/** The acceptor's decision: the content of its own hello, or the reason to refuse. */
+/** The acceptor's decision: the content of its hello, or the reason for rejecting the peer. */
 export type AcceptDecision = HelloContent | Refusal;
 
 interface HelloContent {
@@ -79,11 +76,11 @@ export interface AcceptLinkOptions extends LinkOptions {
 }
 
 /**
- * Sends a hello and waits for the acceptor's. The link is paused until `start`, which must be called in the turn that
- * received the link.
+ * Sends a hello and waits for the acceptor's. The link is paused until `start`, which must be called in the same tick
+ * in which the link is received.
  *
- * The stream belongs to this function. After a failure it ends the stream itself, at most `LIMITS.closeTimeoutMs`
- * later. Do not destroy the stream before that: the close frame with the reason may still be on its way to the peer.
+ * This function owns the stream, and closes it within `LIMITS.closeTimeoutMs` of a failure. Do not destroy the stream
+ * before that, because the close frame with the reason may still be in flight.
  *
  * @throws HandshakeError; the reason of `signal`
  */
@@ -95,8 +92,8 @@ export function initiateLink(stream: ByteStream, options: InitiateLinkOptions): 
 }
 
 /**
- * Waits for the initiator's hello, and checks network, version and proof, then calls `accept`, in this order. If all
- * are right, it answers with its own hello. Otherwise it answers with a close frame that has the code.
+ * Waits for the initiator's hello, checks the network, version and proof in that order, then calls `accept`. Replies
+ * with a hello if everything passes, and otherwise with a close frame that carries the code.
  *
  * @throws HandshakeError; the reason of `signal`
  */
@@ -125,9 +122,9 @@ function begin(stream: ByteStream, options: LinkOptions, role: (handshake: Hands
   });
 }
 
-/** The bit of `Hello.features` by which a peer says that it takes frames of proofs. */
+/** The bit of `Hello.features` that announces support for proof frames. */
 const LATER_PROOFS = 0x8000_0000;
-/** The only reason that a discreet node gives. */
+/** The only reason that a node with `isDiscreet` reports. */
 export const NAME_OR_SECRET = "the name of the network or the secret differs";
 const NO_SECTIONS: HelloSections = new Map();
 
@@ -159,7 +156,7 @@ class Handshake implements ChannelSink {
       onBug: options.onBug,
     });
     this.#timer = options.env.after(options.handshakeTimeoutMs ?? LIMITS.handshakeTimeoutMs, () =>
-      this.#channel.close(CLOSE.handshakeTimeout, "no hello in time"),
+      this.#channel.close(CLOSE.handshakeTimeout, "timed out waiting for a hello"),
     );
     this.#endListening = whenAborted(options.signal, (reason) => {
       this.#settle();
@@ -179,7 +176,7 @@ class Handshake implements ChannelSink {
     const { hello, proofs } = this.#options;
     const features = (hello.features | (proofs.onLater === undefined ? 0 : LATER_PROOFS)) >>> 0;
     this.#channel.send(KIND.hello, encodeHello({ ...hello, features, proof, payload, sections }));
-    // The hello leaves now. Even if this side destroys the link later in the turn, the peer learns whom it reached.
+    // Flush now, so the peer learns which node it reached even if this side destroys the link later in this tick.
     this.#channel.flush();
   }
 
@@ -207,7 +204,7 @@ class Handshake implements ChannelSink {
   }
 
   onFrame(kind: number, payload: Uint8Array): void {
-    if (kind !== KIND.hello) throw new DecodeError("a frame before the hello");
+    if (kind !== KIND.hello) throw new DecodeError("received a frame before the hello");
     const hello = decodeHello(payload);
     const verdict = this.#judge(hello);
     if ("refuse" in verdict) this.refuse(verdict.refuse, verdict.reason);
@@ -228,15 +225,18 @@ class Handshake implements ChannelSink {
       return { refuse: CLOSE.invalidProof, reason: NAME_OR_SECRET };
     }
     if (hello.network !== ours.network)
-      return { refuse: CLOSE.differentNetwork, reason: "another network: the names given to `Network.create` differ" };
+      return {
+        refuse: CLOSE.differentNetwork,
+        reason: "different network: the names passed to `Network.create` differ",
+      };
 
     const version = negotiateVersion(ours, hello);
     if (version === undefined) {
-      const reason = `versions ${ours.versionMin} to ${ours.versionMax} are spoken here`;
+      const reason = `only protocol versions ${ours.versionMin} to ${ours.versionMax} are supported`;
       return { refuse: CLOSE.versionMismatch, reason };
     }
     if (!isProved) {
-      return { refuse: CLOSE.invalidProof, reason: "the secret was not proved: both nodes need the same `secret`" };
+      return { refuse: CLOSE.invalidProof, reason: "authentication failed: both nodes need the same `secret`" };
     }
     return { version };
   }

@@ -1,15 +1,15 @@
 /** A map with no more keys than this is fast, whatever the keys are. */
 export const SMALL_TABLE_KEYS_MAX = 256;
-/** Usual numbers need two or three comparisons for each key. */
+/** Ordinary numbers need two or three comparisons per key. */
 const COMPARISONS_PER_KEY_MAX = 32;
 
 /**
- * Detects numbers that were chosen to make a map or a set slow. V8 finds numbers by a hash that anybody can compute, so
- * a peer can choose keys that all have the same hash. V8 then compares each key with all keys before it: 65,536 such
- * keys take eight seconds. This class counts the comparisons that V8 will make. Texts are safe, since their hash is
+ * Detects numeric keys that were chosen to make a map or set slow (hash flooding). V8's hash for numbers is
+ * predictable, so a peer can choose keys that all collide. V8 then compares each key with all earlier ones: 65,536 such
+ * keys take eight seconds. This class counts the comparisons that V8 will make. Strings are safe, because their hash is
  * secret.
  *
- * The rule never changes, since all replicas have to refuse the same values.
+ * The rule must never change, because all replicas have to reject the same values.
  */
 export class HashFloodGuard {
   /** Number of keys in each of V8's hash buckets. V8 has a bucket for every two keys. */

@@ -1,11 +1,11 @@
 import { type Env, LIMITS, type Timer } from "../env/index.ts";
 import { FRAME_HEADER_BYTES } from "./frames.ts";
 
-/** After this many silent intervals the peer is considered dead. */
+/** After this many idle intervals, the peer is considered dead. */
 const SILENT_INTERVALS_MAX = Math.ceil(LIMITS.keepAliveTimeoutMs / LIMITS.keepAliveIntervalMs);
 /**
- * Silent intervals before a probe (ping). The side that dialled probes first. The other side receives this probe as a
- * sign of life, and sends its own only if none comes. So an idle link costs two frames in two intervals.
+ * Idle intervals before a ping. The initiator pings first. The acceptor treats that as a sign of life and pings only if
+ * none arrives, so an idle link costs two frames every two intervals.
  */
 const PROBED_AFTER = { initiator: 1, acceptor: 2 } as const;
 /** Upper bound for the bytes of pings and pongs in one interval. */
@@ -13,31 +13,31 @@ const SIGNS_BYTES_MAX = 4 * FRAME_HEADER_BYTES;
 
 export interface KeepAliveHandlers {
   isPaused(): boolean;
-  /** All bytes that were sent since the link began. */
+  /** All bytes sent since the link opened. */
   sentBytes(): number;
-  /** The part of `sentBytes` that the operating system has taken. */
+  /** The part of `sentBytes` that the operating system has accepted. */
   leftBytes(): number;
   /** True if the stream holds bytes back until the peer has read others. */
   hasBacklog(): boolean;
   /** Sends a ping, which the peer answers. */
   sendPing(): void;
-  /** Sends a pong that the peer did not ask for. */
+  /** Sends an unsolicited pong. */
   sendPong(): void;
   onTimeout(): void;
 }
 
 /**
- * Notices a peer that died without closing the connection. Each link has one timer, and received bytes only increase a
+ * Detects a peer that died without closing the connection. Each link has one timer, and received bytes only increment a
  * counter (`receivedBytes`).
  *
- * On a slow line a ping waits behind megabytes of data, and so does its pong. So two things count as signs of life:
- * bytes that arrived, and bytes that the peer took while others were waiting. A 0.1.0 peer counts only the bytes
- * that it receives. So a side that receives data and sends nothing also sends pongs that nobody asked for.
+ * On a slow connection, pings and pongs queue behind megabytes of data, so two things count as signs of life: received
+ * bytes, and bytes that the peer read while more were queued. A 0.1.0 peer counts only received bytes, so a side that
+ * receives data but sends nothing also sends unsolicited pongs.
  *
- * A side that has paused reading cannot tell a silent peer from a talking one, so it does not judge. It cannot see
- * pings either, so it sends pongs that nobody asked for.
+ * A side that has paused reading cannot see whether the peer is sending, so it never times out. It cannot see pings
+ * either, so it also sends unsolicited pongs.
  *
- * The timeout is a number of intervals and not a time. So a process that was frozen itself does not blame its peers.
+ * The timeout counts intervals rather than time, so a process that was frozen does not declare its peers dead.
  */
 export class KeepAlive {
   /** Bytes received so far. The owner of this object increases it. */
@@ -92,8 +92,8 @@ export class KeepAlive {
   }
 
   /**
-   * True if bytes left during an interval that began with bytes held back. The operating system had no room for those,
-   * and only a peer that reads makes room.
+   * True if bytes were sent during an interval that started with a backlog. The socket buffer was full, and only a peer
+   * that reads can drain it.
    */
   get #hasTaken(): boolean {
     return this.#wasHeldUp && this.#handlers.leftBytes() > this.#lastLeftBytes;

@@ -38,7 +38,7 @@ export class FakeWorld implements Env {
     return job();
   }
 
-  /** Runs all timers that are due within this time, each in a turn of its own. */
+  /** Runs all timers that are due within this time, each in a separate tick. */
   async advance(ms = 0): Promise<void> {
     const untilUs = this.#nowUs + ms * 1000;
     await turn();

@@ -82,7 +82,7 @@ describe("the hello", () => {
     });
   }
 
-  it("is answered only after the proof, so that a stranger learns nothing", async () => {
+  it("is answered only after the proof, so that an unauthenticated peer learns nothing", async () => {
     const bench = new Bench();
     await bench.refusal({ proofs: { prove: () => text("guess"), verify: () => true } }, {});
     deepEqual(kindsWritten(bench.bob), [KIND.close]);
@@ -108,7 +108,11 @@ describe("the hello", () => {
     equal(bench.ada.writes.length, 1);
     await bench.world.advance(1);
     const [result] = await initiated;
-    deepEqual(result && closeOf(result), { code: CLOSE.handshakeTimeout, reason: "no hello in time", by: "us" });
+    deepEqual(result && closeOf(result), {
+      code: CLOSE.handshakeTimeout,
+      reason: "timed out waiting for a hello",
+      by: "us",
+    });
     // The peer received the close frame and did not answer, so the stream is destroyed after the time limit.
     deepEqual(kindsWritten(bench.ada), [KIND.hello, KIND.close]);
     equal(bench.ada.isDestroyed, false);

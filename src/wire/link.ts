@@ -15,14 +15,11 @@ export interface Agreement {
   readonly remoteSections: HelloSections;
   readonly frameBytesMax: number;
   readonly highWaterBytes: number;
-  /** Takes the peer's frames of proofs. Undefined if one side does not know them. */
+  /** Receives the peer's proof frames. Undefined if either side does not support them. */
   readonly onProofs: ((proofs: Uint8Array) => void) | undefined;
 }
 
-/**
- * A link, on the side of the initiator and of the acceptor alike. The handshake makes it paused, and `start` begins the
- * delivery of frames.
- */
+/** Implements `Link` for both initiator and acceptor. It is paused after the handshake, until `start` is called. */
 export class FramedLink implements Link, ChannelSink {
   readonly remoteId: PeerId;
   readonly remoteAddress: string;
@@ -82,7 +79,7 @@ export class FramedLink implements Link, ChannelSink {
   }
 
   start(handlers: LinkHandlers): void {
-    assert(this.#handlers === undefined, "a link starts once");
+    assert(this.#handlers === undefined, "a link must be started only once");
     this.#handlers = handlers;
     const end = this.#untold;
     if (end === undefined) this.#channel.resume();
@@ -90,15 +87,15 @@ export class FramedLink implements Link, ChannelSink {
   }
 
   send(kind: number, payload: Uint8Array): boolean {
-    assert(kind >= KIND.first && kind <= 0xff, "the kind of a protocol's frame is 16 to 255");
-    assert(payload.length <= this.#frameBytesMax, "the frame is within the limit of its protocol");
+    assert(kind >= KIND.first && kind <= 0xff, "a protocol's frame kind must be 16 to 255");
+    assert(payload.length <= this.#frameBytesMax, "the frame must not exceed its protocol's size limit");
     return this.#channel.send(kind, payload);
   }
 
   sendEncoded(frame: Uint8Array, tail?: Uint8Array): boolean {
-    assert((frame[FRAME_HEADER_BYTES - 1] as number) >= KIND.first, "the kind of a protocol's frame is 16 to 255");
+    assert((frame[FRAME_HEADER_BYTES - 1] as number) >= KIND.first, "a protocol's frame kind must be 16 to 255");
     const payloadBytes = frame.length - FRAME_HEADER_BYTES + (tail?.length ?? 0);
-    assert(payloadBytes <= this.#frameBytesMax, "the frame is within the limit of its protocol");
+    assert(payloadBytes <= this.#frameBytesMax, "the frame must not exceed its protocol's size limit");
     return this.#channel.sendEncoded(frame, tail);
   }
 
@@ -111,12 +108,12 @@ export class FramedLink implements Link, ChannelSink {
   }
 
   pause(): void {
-    assert(this.#handlers !== undefined, "a link is started before it is paused");
+    assert(this.#handlers !== undefined, "a link must be started before it is paused");
     this.#channel.pause();
   }
 
   resume(): void {
-    assert(this.#handlers !== undefined, "a link is started before it is resumed");
+    assert(this.#handlers !== undefined, "a link must be started before it is resumed");
     this.#channel.resume();
   }
 
@@ -133,9 +130,9 @@ export class FramedLink implements Link, ChannelSink {
 
   /** @internal */
   onFrame(kind: number, payload: Uint8Array): void {
-    if (kind === KIND.hello) throw new DecodeError("a second hello");
+    if (kind === KIND.hello) throw new DecodeError("received a second hello");
     if (kind !== KIND.proofs) this.#handlers?.onFrame(kind, payload);
-    else if (this.#onProofs === undefined) throw new DecodeError(`a frame of kind ${kind}`);
+    else if (this.#onProofs === undefined) throw new DecodeError(`unexpected frame of kind ${kind}`);
     else this.#onProofs(payload);
   }
 

@@ -2,9 +2,9 @@ import { atEndOfTurn, LIMITS } from "../env/index.ts";
 import type { ByteStream } from "./byte-stream.ts";
 import { FRAME_HEADER_BYTES, FrameBatch } from "./frames.ts";
 
-/** Frames that wait to be written to one stream. All frames of one turn of the event loop leave in one write. */
+/** Queues frames for one stream. All frames from one event-loop tick are sent in a single write. */
 export class FrameOutbox {
-  /** From this many queued bytes on, `add` returns false. */
+  /** `add` returns false once this many bytes are queued. */
   highWaterBytes: number = LIMITS.linkHighWaterBytes;
   /** Bytes of all frames that were added so far. */
   sentBytes = 0;
@@ -14,13 +14,13 @@ export class FrameOutbox {
   #isFlushScheduled = false;
   #isDrainAwaited = false;
 
-  /** @param onDrain - called when there is room again after `add` returned false */
+  /** @param onDrain - called when the queue has drained after `add` returned false */
   constructor(stream: ByteStream, onDrain: () => void) {
     this.#stream = stream;
     this.#onDrain = onDrain;
   }
 
-  /** Bytes that were added and have not left yet. */
+  /** Bytes that were added but have not been sent yet. */
   get queuedBytes(): number {
     return this.#batch.bytes + this.#stream.bufferedBytes;
   }
@@ -32,7 +32,7 @@ export class FrameOutbox {
   }
 
   /**
-   * Adds a frame that is encoded already. Returns as `add` does.
+   * Adds an already encoded frame. Returns the same as `add`.
    *
    * @param frame - the frame, without `tail` if there is one
    */
@@ -59,11 +59,11 @@ export class FrameOutbox {
     if (this.#batch.bytes === 0) return;
     let hasRoom = true;
     for (const buffer of this.#batch.take()) hasRoom = this.#stream.write(buffer);
-    // A stream that took everything at once does not report a drain later.
+    // A stream that accepted everything immediately does not report a drain later.
     if (hasRoom) this.drained();
   }
 
-  /** Called when the stream has room again. */
+  /** Called when the stream has drained. */
   drained(): void {
     if (!this.#isDrainAwaited) return;
     this.#isDrainAwaited = false;

@@ -58,7 +58,7 @@ describe("parse", () => {
         equal(error.outcome, "not-applied");
         equal(error.details.rejected[0], value);
         equal(error.details.issues.length, 1);
-        ok(error.message.startsWith("a price does not fit its schema"));
+        ok(error.message.startsWith("a price does not match its schema"));
         ok(!JSON.stringify(error).includes("secret") && !JSON.stringify(error.details).includes("secret"));
         return true;
       },

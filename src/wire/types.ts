@@ -1,6 +1,6 @@
 import type { PeerId, UniqueId } from "../identity/index.ts";
 
-/** The reasons why a link ends. Peers compare the numbers only, so a number never changes its meaning. */
+/** The codes with which a link closes. Peers compare only the numbers, so a number must never change its meaning. */
 export const CLOSE = {
   invalidAlpn: 100,
   differentNetwork: 101,
@@ -10,26 +10,26 @@ export const CLOSE = {
   gracefulShutdown: 204,
   protocolViolation: 400,
   unknownPeer: 401,
-  /** The peer does not fit the network's `require`. A 0.1.0 peer gets `overloaded` instead. */
+  /** The peer does not satisfy the network's `require`. A 0.1.0 peer gets `overloaded` instead. */
   notAdmitted: 403,
   invalidProof: 405,
   handshakeTimeout: 408,
   /** The peer reads too slowly for what it asked for. */
   tooSlow: 413,
-  /** The peer's tickets cannot be judged now, so it should come again soon. A 0.1.0 peer gets `overloaded` instead. */
+  /** The peer's tickets cannot be validated right now, so it should retry soon. A 0.1.0 peer gets `overloaded` instead. */
   undecided: 425,
   versionMismatch: 426,
   overloaded: 429,
-  /** The peer was silent for too long. */
+  /** The peer was unresponsive for too long. */
   keepAliveTimeout: 440,
   streamNotAllowed: 10403,
   /** The peer does not produce this stream, or has stopped. */
   streamNotFound: 10404,
-  /** The stream has another codec at this peer. */
+  /** This peer uses a different codec for the stream. */
   streamMismatch: 10409,
   /** The consumer did not keep up, and the producer does not wait for it. */
   streamTooSlow: 10413,
-  /** The producer has as many consumers as it takes. */
+  /** The producer has reached its consumer limit. */
   streamNoCapacity: 10509,
   groupInvalidHandshake: 30400,
   groupNotAllowed: 30403,
@@ -41,7 +41,7 @@ export const CLOSE = {
    * entry.
    */
   groupStaleStore: 30410,
-  /** This member serves as many observers as it should. The observer should choose another member. */
+  /** This member has reached its observer limit. The observer should choose a different member. */
   groupCrowded: 30413,
   groupAlreadyBonded: 30429,
 } as const;
@@ -84,8 +84,8 @@ export type ReceivedHello = Required<Hello>;
 
 /**
  * A connection that carries the frames of one protocol between two peers. It exists only after both hellos, so the
- * peers have proved their ids and agreed on network, secret and version. All frames of one turn of the event loop leave
- * in one write.
+ * peers are authenticated and agree on the network, secret and version. All frames from one event-loop tick are sent in
+ * a single write.
  */
 export interface Link {
   readonly remoteId: PeerId;
@@ -102,34 +102,34 @@ export interface Link {
   readonly remoteSections: HelloSections;
   exportKey(label: string, context: Uint8Array, length: number): Uint8Array;
   /**
-   * Begins delivery of frames. Must be called exactly once, in the turn in which the link was handed over. Earlier
-   * frames wait until then.
+   * Starts delivering frames. Must be called exactly once, in the tick in which the link was received. Earlier frames
+   * are queued until then.
    */
   start(handlers: LinkHandlers): void;
   /**
-   * Sends one frame. `kind` is 16 to 255, since lower kinds belong to the link. The payload is not copied, so the
-   * caller must not change it. Returns false if the link is closed, or if the peer is slow: then wait for `onDrain`. If
-   * more than `LIMITS.linkQueuedBytesMax` bytes wait, the link closes as `tooSlow`.
+   * Sends one frame. `kind` is 16 to 255, because lower kinds belong to the link. The payload is not copied, so the
+   * caller must not modify it. Returns false if the link is closed, or if the peer is slow, in which case `onDrain`
+   * follows. If more than `LIMITS.linkQueuedBytesMax` bytes are queued, the link closes as `tooSlow`.
    */
   send(kind: number, payload: Uint8Array): boolean;
   /**
    * Sends a frame that was encoded before (`encodeFrame`, `finishFrame`), so that a frame for many links is encoded
    * once. Returns as `send` does. The frame's buffer may be reused once the frame has left every link. It has left a
    * link when `sentBytes - queuedBytes` reaches the value that `sentBytes` had right after this call.
-   * @param tail - the end of the payload, if it lies in another buffer. The length in the frame's header includes it
+   * @param tail - the end of the payload, if it is in a separate buffer. The length in the frame's header includes it
    */
   sendEncoded(frame: Uint8Array, tail?: Uint8Array): boolean;
   /** Sends further proofs of secrets, which the peer gets in `LinkProofs.onLater`. Does nothing for a 0.1.0 peer. */
   sendProofs(proofs: Uint8Array): void;
-  /** Writes the frames that were sent in this turn now, and not at its end. */
+  /** Writes this tick's frames now, instead of at the end of the tick. */
   flush(): void;
-  /** Bytes of all frames sent since the link began, headers included. */
+  /** Bytes of all frames sent since the link opened, headers included. */
   readonly sentBytes: number;
-  /** The part of `sentBytes` that has not left yet. 0 once the link is closed. */
+  /** The part of `sentBytes` that is still queued. 0 once the link is closed. */
   readonly queuedBytes: number;
-  /** Bytes received since the link began. */
+  /** Bytes received since the link opened. */
   readonly receivedBytes: number;
-  /** True while a frame is incomplete. On a slow line a long frame takes a while. */
+  /** True while a frame is incomplete. On a slow connection, a large frame takes a while. */
   readonly isMidFrame: boolean;
   /** Stops delivery and reading, so that the peer has to wait. */
   pause(): void;
@@ -140,7 +140,7 @@ export interface Link {
    * @param timeoutMs - longest wait for the peer. Default: `LIMITS.closeTimeoutMs`
    */
   close(code: number, reason: string, timeoutMs?: number): Promise<void>;
-  /** Closes the link at once, without telling the peer a reason. */
+  /** Closes the link immediately, without sending a reason. */
   destroy(): void;
   readonly isOpen: boolean;
   readonly closed: Promise<LinkClose>;

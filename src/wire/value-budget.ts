@@ -3,9 +3,9 @@ import { SMALL_TABLE_KEYS_MAX as FEW_KEYS, HashFloodGuard } from "./hash-flood-g
 import { FORM_1, type ValueForm } from "./value-forms.ts";
 
 /**
- * Estimated memory of the parts of a value, in bytes. Texts, numbers and keys are not counted: they take a small
- * multiple of their encoded length, which is bounded already. The numbers never change, since all replicas have to
- * refuse the same values.
+ * Estimated memory of the parts of a value, in bytes. Strings, numbers and keys are not counted: they take a small
+ * multiple of their encoded length, which is already bounded. These numbers must never change, because all replicas
+ * have to reject the same values.
  */
 export const MEMORY = {
   /** One item of an array, or one field of a record. */
@@ -24,8 +24,8 @@ export const MEMORY = {
 } as const;
 
 /**
- * If a value has no more keys of maps and items of sets than this, usual numbers among them are not checked. Version 0.1.0
- * accepts values up to this size with any numbers.
+ * Ordinary numeric keys are not checked in a value with at most this many map keys and set items. Version 0.1.0 accepts
+ * any numbers in values up to this size.
  */
 const UNCHECKED_KEYS_MAX = FORM_1.itemsMax / 2;
 
@@ -37,7 +37,7 @@ const STEPS_TOLD = 6;
  * contains nothing of the value's content.
  */
 export class RefusedValue extends Error {
-  /** Steps of the path to the refused part, from the inside outwards. */
+  /** The path to the rejected part, innermost step first. */
   readonly #steps: string[] = [];
   readonly #isOfWhole: boolean;
 
@@ -47,7 +47,7 @@ export class RefusedValue extends Error {
     this.#isOfWhole = isOfWhole;
   }
 
-  /** Adds a step to the path: where the part lies in its parent, such as `.name` or `[3]`. */
+  /** Adds a step to the path: the part's location in its parent, such as `.name` or `[3]`. */
   addStep(step: string): this {
     this.#steps.push(step);
     return this;
@@ -87,9 +87,9 @@ export class ValueBudget<Bytes extends Forms> {
   #keys = 0;
 
   /**
-   * Reused for many values, since making this object costs as much as writing a small value.
+   * Reused for many values, because creating this object costs as much as writing a small value.
    *
-   * @param none - a reader or writer without bytes, which takes the place of the last one
+   * @param none - an empty reader or writer, which replaces the last one after use
    */
   constructor(none: Bytes) {
     this.bytes = none;
@@ -113,7 +113,7 @@ export class ValueBudget<Bytes extends Forms> {
    * Called for a part that only form 2 can contain.
    *
    * @param what - the message of `RefusedValue`
-   * @throws Unfit if only form 1 is allowed
+   * @throws RefusedValue if only form 1 is allowed
    */
   requireForm2(what: string, isOfWhole = false): void {
     if (this.bytes.valueForm === 1) throw new RefusedValue(`${what}, which not all peers can read yet`, isOfWhole);
@@ -125,7 +125,7 @@ export class ValueBudget<Bytes extends Forms> {
    *
    * @param items - number of items, keys and values
    * @param bytes - estimated memory, items included
-   * @throws Unfit
+   * @throws RefusedValue
    */
   countItems(items: number, depth: number, bytes: number): void {
     this.#items += items;
@@ -136,7 +136,7 @@ export class ValueBudget<Bytes extends Forms> {
     this.#checkMemory();
   }
 
-  /** Counts the memory of a part without items. @throws Unfit */
+  /** Counts the memory of a part without items. @throws RefusedValue */
   countMemory(bytes: number): void {
     this.#memory += bytes;
     if (this.#items > FORM_1.itemsMax) this.#checkMemory();
@@ -148,7 +148,7 @@ export class ValueBudget<Bytes extends Forms> {
     return count > FEW_KEYS ? new HashFloodGuard(count, this.#keys > UNCHECKED_KEYS_MAX) : undefined;
   }
 
-  /** Checks the next key or item. @throws Unfit if the keys so far are slow to find */
+  /** Checks the next key or item. @throws RefusedValue if the keys so far collide too often */
   addKey(keys: HashFloodGuard | undefined, key: unknown): void {
     if (keys?.add(key) !== false) return;
     throw new RefusedValue(

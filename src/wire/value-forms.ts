@@ -1,8 +1,8 @@
-// The tokens of MessagePack that mosaik writes and reads. They never change, since logs and snapshots contain them.
+// The MessagePack tokens that mosaik writes and reads. They must never change, because logs and snapshots contain them.
 
 /**
- * Tells which peers can read the encoded value. All peers read form 1. Version 0.1.0 peers reject form 2, and a replica of
- * that version halts there. So form 2 is used only where all readers are known to accept it.
+ * Determines which peers can read an encoded value. All peers read form 1. Version 0.1.0 peers reject form 2, and a
+ * replica of that version halts on it, so form 2 is used only where all readers are known to accept it.
  *
  * A value has exactly one encoding. A value that 0.1.0 accepts is written in form 1, and form 2 is for all others.
  */
@@ -34,7 +34,7 @@ export const TOKEN = {
 
 /**
  * Extension types. A date is a fixext 8 that contains its milliseconds as a float. All others are a fixext 1, which
- * marks the value that follows it. The byte of such a marker is 0, unless a comment below says otherwise.
+ * marks the value that follows it. The marker's byte is 0 unless noted below.
  */
 export const EXTENSION = {
   /** `undefined`. With byte 1 it is a hole in an array (form 2). */

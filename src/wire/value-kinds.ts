@@ -10,9 +10,9 @@ export type ValueKind = "record" | "array" | "map" | "set" | "date" | "bytes" | 
 /**
  * Returns the kind of an object, or undefined if the codec cannot encode it.
  *
- * Objects of another realm (`node:vm`, Jest) have other prototypes than ours, though they are plain data too. So
- * `kindOf` looks at the type that the engine gave to the object, and counts its prototypes. An instance of a subclass
- * has one prototype more, and is refused since it would lose its class.
+ * Objects from another realm (`node:vm`, Jest) are plain data too, but have different prototypes. `kindOf` therefore
+ * checks the object's internal type and counts its prototypes. An instance of a subclass has one extra prototype, and
+ * is rejected because it would lose its class.
  */
 export function kindOf(value: object): ValueKind | undefined {
   const prototype: object | null = Object.getPrototypeOf(value);
@@ -42,7 +42,7 @@ function generationsOf(prototype: object): number {
   return count;
 }
 
-/** Describes the type of a value for people. The text contains nothing of the value's content. */
+/** Describes a value's type for an error message, without revealing its content. */
 export function describe(value: unknown): string {
   if (typeof value !== "object" || value === null) return `a ${typeof value}`;
   if (types.isPromise(value)) return "a Promise (is an `await` missing?)";
@@ -51,8 +51,7 @@ export function describe(value: unknown): string {
 }
 
 /**
- * `String.prototype.isWellFormed` is ES2024. Node has it since version 20, but the TypeScript library of our target
- * lacks it.
+ * `String.prototype.isWellFormed` is ES2024. Node 20 and later have it, but our target's TypeScript library does not.
  */
 export function isWellFormed(text: string): boolean {
   return (text as string & { isWellFormed(): boolean }).isWellFormed();

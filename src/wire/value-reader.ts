@@ -23,21 +23,20 @@ const UINT64_END = 2n ** 64n;
 const HOLE = Symbol("hole");
 
 /**
- * Recently read keys and names, by a hash of length and first byte. The same few keys come again and again. Finding one
- * here takes half the time of making a new string, and V8 sets a field faster if it has seen the same string as a key
- * before.
+ * Caches recently read keys and names by a hash of their length and first byte, because the same few keys recur. A hit
+ * takes half the time of creating a string, and V8 sets a field faster if it has seen the same string as a key before.
  */
 const KEYS_MAX = 256;
 const recentKeys: (string | undefined)[] = new Array(KEYS_MAX).fill(undefined);
 
 /**
- * Reads one value and checks every part of it. It accepts only encodings that `messagePack` writes, in their shortest
- * form. It compares each length with the bytes that are left, and levels, items and memory with `ValueBudget`. An array
- * is allocated at its full length, which is at most the number of bytes that are left. One irregularity is accepted: if
- * a key comes twice, every replica takes the last one. `messagePack` never writes a key twice.
+ * Decodes and validates one value. It accepts only encodings that `messagePack` writes, in their shortest form. It
+ * checks each length against the remaining bytes, and depth, items and memory against `ValueBudget`. An array is
+ * allocated at its full length, which is at most the number of remaining bytes. One irregularity is accepted: if a key
+ * occurs twice, every replica uses the last one. `messagePack` never writes a key twice.
  *
- * Byte strings are copies or belong to the reader (`ByteReader.own`). The caller reads or refuses the bytes after the
- * value. If the value needs form 2, `reader.valueFormSeen` is 2 afterwards.
+ * Byte strings are copies or belong to the reader (`ByteReader.ownedBytes`). The caller reads or rejects the bytes
+ * after the value. If the value needs form 2, `reader.valueFormSeen` is 2 afterwards.
  */
 export function readValue(reader: ByteReader): unknown {
   try {
@@ -50,8 +49,7 @@ export function readValue(reader: ByteReader): unknown {
 }
 
 /**
- * Reads `[name]` or `[name, input]` as `readValue` does, but without making the array. Recently read names are not made
- * again.
+ * Reads `[name]` or `[name, input]` like `readValue`, but without allocating the array. Recently read names are reused.
  */
 export function readNamed(reader: ByteReader): { readonly name: string; readonly input: unknown } {
   try {
@@ -278,7 +276,7 @@ class ValueReader extends ValueBudget<ByteReader> {
 
   #array(count: number, depth: number): unknown[] {
     this.#enter(count, depth, MEMORY.array + count * MEMORY.place);
-    // Allocated at full length. V8 would grow an empty array to 17 places for its first item.
+    // Allocated at full length. V8 would grow an empty array to 17 slots for its first item.
     const array: unknown[] = new Array(count);
     for (let index = 0; index < count; index += 1) {
       const item = this.#value(depth + 1);
@@ -357,7 +355,7 @@ class ValueReader extends ValueBudget<ByteReader> {
   }
 }
 
-/** Refuses a number outside the range of its token, since it has a shorter encoding. */
+/** Rejects a number outside the range of its token, because it has a shorter encoding. */
 function within(value: number, min: number, max: number): number {
   if (value < min || value > max) throw notOnlyForm("a number or length");
   return value;
@@ -371,14 +369,14 @@ function hasMark(text: string): boolean {
   return text.charCodeAt(0) === BYTE_ORDER_MARK;
 }
 
-/** V8 does not allocate places for numbers with more digits. */
+/** V8 does not allocate slots for numbers with more digits. */
 const LONE_NUMBER_DIGITS_MAX = 4;
 /** A number so large that V8 switches the object's fields to a hash table. */
 const FAR_NUMBER = 500_000_000;
 
 /**
- * Tells whether a field's name is a number far above the number of fields. V8 keeps fields with such names in an array
- * that has a place for each smaller number: 12 KB for `{ 1000: 1 }`, for which a peer sends 7 bytes.
+ * Returns whether a field's name is a number far above the number of fields. V8 stores such fields in an array with a
+ * slot for each smaller number: 12 KB for `{ 1000: 1 }`, which a peer can send in 7 bytes.
  */
 function isLoneNumber(key: string, fields: number): boolean {
   const first = key.charCodeAt(0);

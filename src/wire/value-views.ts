@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { types } from "node:util";
 
-/** An `ArrayBuffer` or a view of one. */
+/** An `ArrayBuffer` or a view of one. This file converts them to and from portable bytes. */
 export type View = ArrayBuffer | ArrayBufferView;
 type Floats = Float32Array | Float64Array;
 
@@ -34,7 +34,7 @@ export function kindOfView(view: object): number {
 }
 
 /**
- * The bytes of a view as they are written. They are the same on every machine. The result may share the view's buffer.
+ * Returns the encoded bytes of a view, which are the same on every platform. The result may share the view's buffer.
  */
 export function bytesOfView(view: View): Uint8Array {
   if (!ArrayBuffer.isView(view)) return new Uint8Array(view);
@@ -48,9 +48,9 @@ export function bytesOfView(view: View): Uint8Array {
 }
 
 /**
- * Makes a view of its written bytes.
+ * Creates a view from its encoded bytes.
  *
- * @param bytes - must have a buffer of their own
+ * @param bytes - must not share their buffer
  * @returns undefined for bytes that `bytesOfView` never writes
  */
 export function viewOfBytes(kind: number, bytes: Uint8Array<ArrayBuffer>): View | undefined {
@@ -70,10 +70,10 @@ function hasNaN(floats: Floats): boolean {
 }
 
 /**
- * Replaces every NaN by the usual bit pattern. NaN has many patterns, and the processor decides which one a calculation
- * gives.
+ * Replaces every NaN with the canonical bit pattern. NaN has many patterns, and which one a calculation produces
+ * depends on the CPU.
  *
- * @returns true if any NaN had another pattern
+ * @returns true if any NaN had a different pattern
  */
 function unifyNaNs(floats: Floats): boolean {
   const bytes = Buffer.from(floats.buffer as ArrayBuffer);
@@ -82,7 +82,7 @@ function unifyNaNs(floats: Floats): boolean {
   return !bytes.equals(before);
 }
 
-/** Converts between the machine's byte order and little-endian, in both directions. */
+/** Converts between the host's byte order and little-endian, in both directions. */
 function toLittleEndian(bytes: Uint8Array<ArrayBuffer>, width: 1 | 2 | 4 | 8): Uint8Array<ArrayBuffer> {
   if (IS_LITTLE_ENDIAN || width === 1) return bytes;
   const buffer = Buffer.from(bytes.buffer);

@@ -30,7 +30,7 @@ let idle: ValueWriter | undefined;
  * afterwards.
  *
  * @param name - the name of the value in error messages
- * @throws `not-encodable`, with the path and type of the refused part. The writer is then unchanged
+ * @throws `not-encodable`, with the path and type of the rejected part. The writer is then unchanged
  */
 export function writeValue(writer: ByteWriter, value: unknown, name = "value"): void {
   const { length, valueFormSeen } = writer;
@@ -65,7 +65,7 @@ export function writeNamed(writer: ByteWriter, name: string, input: unknown): vo
   }
 }
 
-/** Returns the shared writer and takes it away meanwhile, since a getter of the value may write another value. */
+/** Checks out the shared writer, because a getter in the value may write another value in the meantime. */
 function takeIdle(): ValueWriter {
   const parts = idle ?? new ValueWriter(NO_BYTES);
   idle = undefined;
@@ -239,7 +239,7 @@ class ValueWriter extends ValueBudget<ByteWriter> {
   }
 
   #map(map: ReadonlyMap<unknown, unknown>, depth: number): void {
-    // A copy, since a getter of a value may change the map after its length was written.
+    // Copied, because a getter may modify the map after its length has been written.
     const entries = [...map];
     const places = 2 * entries.length;
     this.countItems(places, depth, MEMORY.table + places * MEMORY.tablePlace);
@@ -343,8 +343,8 @@ class ValueWriter extends ValueBudget<ByteWriter> {
 }
 
 /**
- * A step of the path in an error message. Only names that look like identifiers are shown. Other keys may be data, such
- * as somebody's address.
+ * A path step in an error message. Only names that look like identifiers are shown, because other keys may be user
+ * data, such as an address.
  */
 function fieldStep(key: string): string {
   return /^[A-Za-z_$][\w$]{0,40}$/.test(key) ? `.${key}` : "[…]";
