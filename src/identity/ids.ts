@@ -2,8 +2,8 @@ import { blake3 } from "@noble/hashes/blake3.js";
 import { bytesToHex, concatBytes, hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 /**
- * The id of a peer, network, group or stream: 32 bytes as 64 lower-case hex digits. An id is a string, so `===`, `Map`
- * keys and JSON work. `UniqueId.short` gives the ten digits that people read.
+ * The id of a peer, network, group or stream: 32 bytes as 64 lower-case hex digits. An id is a string, so it works with
+ * `===`, as a `Map` key and in JSON. `UniqueId.short` returns the first ten digits for display.
  */
 export type UniqueId = string & { readonly "~id": true };
 /** The id of a peer is its Ed25519 public key. */
@@ -13,7 +13,7 @@ export const ID_BYTES = 32;
 const HEX_64 = /^[0-9a-fA-F]{64}$/;
 
 export const UniqueId = {
-  /** A text of 64 hex digits is an id already. Any other text is hashed (BLAKE3 of its UTF-8). */
+  /** A string of 64 hex digits is used as the id. Any other string is hashed (BLAKE3 of its UTF-8 bytes). */
   from(text: string): UniqueId {
     return (HEX_64.test(text) ? text.toLowerCase() : bytesToHex(blake3(utf8ToBytes(text)))) as UniqueId;
   },
@@ -25,7 +25,7 @@ export const UniqueId = {
   is(text: unknown): text is UniqueId {
     return typeof text === "string" && /^[0-9a-f]{64}$/.test(text);
   },
-  /** The hash of an id and what follows it: `blake3(id ‖ part ‖ …)`. Texts are appended as UTF-8. */
+  /** Derives a new id as `blake3(id ‖ part ‖ …)`. Strings are appended as UTF-8. */
   derive(id: UniqueId, ...parts: readonly (string | Uint8Array)[]): UniqueId {
     return hash(UniqueId.toBytes(id), ...parts);
   },
@@ -34,12 +34,12 @@ export const UniqueId = {
   },
   /** @param bytes - exactly 32 */
   fromBytes(bytes: Uint8Array): UniqueId {
-    if (bytes.length !== ID_BYTES) throw new RangeError(`an id has ${ID_BYTES} bytes, not ${bytes.length}`);
+    if (bytes.length !== ID_BYTES) throw new RangeError(`an id must have ${ID_BYTES} bytes, got ${bytes.length}`);
     return bytesToHex(bytes) as UniqueId;
   },
 } as const;
 
-/** BLAKE3 of the joined parts. The parts have no lengths, so `("ab", "c")` and `("a", "bc")` give the same hash. */
+/** BLAKE3 of the concatenated parts. There are no length prefixes, so `("ab", "c")` and `("a", "bc")` have the same hash. */
 export function hashBytes(...parts: readonly (string | Uint8Array)[]): Uint8Array {
   return blake3(concatBytes(...parts.map((part) => (typeof part === "string" ? utf8ToBytes(part) : part))));
 }

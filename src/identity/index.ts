@@ -1,9 +1,9 @@
 /**
- * Ids, keys and secrets: how peers, networks, groups and streams are named, and how a peer proves who it is.
+ * Ids, keys and secrets: how peers, networks, groups and streams are named, and how a peer authenticates.
  *
- * Every id has 32 bytes and is written as 64 hex digits. A peer's id is its Ed25519 public key, so a peer that proves
- * the key has that id, whatever its address. The id of a network, group or stream is a hash of its name. Equal names
- * give equal ids, so no registry is needed. Objects that hold a secret or a private key never print it.
+ * Every id has 32 bytes and is written as 64 hex digits. A peer's id is its Ed25519 public key, so it does not depend
+ * on the peer's address. The id of a network, group or stream is a hash of its name, so no registry is needed. Objects
+ * that hold a secret or a private key never print it.
  */
 export { hash, hashBytes, ID_BYTES, type PeerId, UniqueId } from "./ids.ts";
 export { Identity, SIGNATURE_BYTES, verifySignature } from "./keys.ts";

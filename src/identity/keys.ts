@@ -24,7 +24,7 @@ export class Identity {
 
   /** @param seed - the 32 bytes of an Ed25519 secret key (RFC 8032, section 5.1.5) */
   static fromSeed(seed: Uint8Array): Identity {
-    if (seed.length !== ID_BYTES) throw new RangeError(`a seed has ${ID_BYTES} bytes, not ${seed.length}`);
+    if (seed.length !== ID_BYTES) throw new RangeError(`a seed must have ${ID_BYTES} bytes, got ${seed.length}`);
     return new Identity(seed);
   }
 
@@ -51,7 +51,7 @@ export class Identity {
   }
 }
 
-/** Tells whether the peer signed the bytes. An id that is not a point of the curve gives false. Never throws. */
+/** Returns whether the peer signed the bytes. Returns false for an id that is not a point on the curve, and never throws. */
 export function verifySignature(peer: PeerId, bytes: Uint8Array, signature: Uint8Array): boolean {
   if (signature.length !== SIGNATURE_BYTES) return false;
   try {
@@ -65,8 +65,8 @@ export function verifySignature(peer: PeerId, bytes: Uint8Array, signature: Uint
 }
 
 /**
- * Parsed public keys, least recently used first. Parsing a key costs nearly as much as one verification, and peers sign
- * more than once. A key enters only after a valid signature, so made-up ids cannot push out the keys of real peers.
+ * Caches parsed public keys, least recently used first, because parsing costs nearly as much as a verification. A key
+ * is cached only after a valid signature, so made-up ids cannot evict the keys of real peers.
  */
 const keys = new Map<PeerId, KeyObject>();
 const KEYS_MAX = 1_024;

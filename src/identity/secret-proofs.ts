@@ -2,7 +2,7 @@ import { LIMITS } from "../env/index.ts";
 import type { PeerId } from "./ids.ts";
 import { PROOF_BYTES, type Secret } from "./secret.ts";
 
-/** Peers whose choice is remembered. The choice for a forgotten peer is found again by trying. */
+/** How many peers' choices are remembered. An evicted peer's choice is rediscovered by trial. */
 const PEERS_MAX = 4_096;
 const NOTHING = new Uint8Array(0);
 
@@ -15,7 +15,7 @@ interface Choice {
 interface Memory {
   /** What the next proof for this peer uses. */
   readonly choice: Choice;
-  /** What the peer refused since it last proved a secret. */
+  /** The choices that the peer has rejected since it last proved a secret. */
   readonly refused: readonly Choice[];
 }
 
@@ -25,11 +25,11 @@ interface Stream {
 }
 
 /**
- * Makes and checks the proofs of shared secrets, and chooses secret and form (see `Secret`) for each peer.
+ * Creates and verifies proofs of shared secrets, and chooses a secret and form (see `Secret`) for each peer.
  *
- * A node accepts every form of every secret in its list. It proves its first secret as it was typed, until the peer has
- * proved something else. After a refusal the next dial proves the next choice. So two nodes link as long as they have
- * one secret in common, and a 0.1.0 peer gets the one form that it accepts.
+ * A node accepts every form of every secret in its list. It proves its first secret as typed, until the peer proves a
+ * different one. After a rejection, the next dial tries the next choice. Two nodes can therefore connect if they have
+ * any secret in common, and a 0.1.0 peer eventually gets the only form that it accepts.
  */
 export class SecretProofs {
   readonly #selfId: PeerId;
@@ -49,7 +49,7 @@ export class SecretProofs {
     return this.#secrets;
   }
 
-  /** The number of different proofs that this node can show. */
+  /** The number of different proofs that this node can present. */
   get choiceCount(): number {
     return this.#choices.length;
   }
@@ -62,7 +62,7 @@ export class SecretProofs {
     this.#memory.clear();
   }
 
-  /** @param exported - gives the key material for `Secret.prove`. Not called if there is no secret */
+  /** @param exported - returns the key material for `Secret.prove`. Not called if there is no secret */
   prove(stream: Stream, exported: () => Uint8Array): Uint8Array {
     const choice = this.#choiceFor(stream.remoteId);
     if (choice === undefined) return NOTHING;
@@ -70,15 +70,15 @@ export class SecretProofs {
     return choice.secret.prove(this.#selfId, exported(), choice.form);
   }
 
-  /** The proofs of the first `LIMITS.secretProofsMax` secrets, one after the other, for `HeldProofs.take` at the peer. */
+  /** The concatenated proofs of the first `LIMITS.secretProofsMax` secrets, for the peer's `HeldProofs.take`. */
   proveAll(exported: Uint8Array): Uint8Array {
     const shown = this.#secrets.slice(0, LIMITS.secretProofsMax);
     return Buffer.concat(shown.map((secret) => secret.prove(this.#selfId, exported)));
   }
 
   /**
-   * Tells whether the peer's proof is right. A node with a secret and a node without one refuse each other in both
-   * directions. Otherwise strangers could enter the network through a node that lacks the secret.
+   * Returns whether the peer's proof is valid. A node with a secret and a node without one reject each other in both
+   * directions. Otherwise, unauthenticated peers could enter the network through a node that lacks the secret.
    */
   verify({ remoteId }: Stream, exported: () => Uint8Array, proof: Uint8Array): boolean {
     if (this.#secrets.length === 0) return proof.length === 0;
@@ -94,7 +94,7 @@ export class SecretProofs {
   }
 
   /**
-   * Called when the peer refused the proof of this connection.
+   * Called when the peer has rejected this connection's proof.
    *
    * @returns true if another choice is left to try, so that the caller should dial again
    */
@@ -102,7 +102,7 @@ export class SecretProofs {
     const { remoteId } = stream;
     const shown = this.#shownOn.get(stream);
     if (shown === undefined) return false;
-    // Another dial has changed the choice for this peer since, or the secrets were replaced.
+    // Another dial has changed the choice for this peer in the meantime, or the secrets were replaced.
     if (shown !== this.#choiceFor(remoteId)) return true;
     const refused = [...(this.#memory.get(remoteId)?.refused ?? []), shown];
     const choice = this.#choices.find((one) => !refused.includes(one));
@@ -123,8 +123,8 @@ export class SecretProofs {
 }
 
 /**
- * The proofs that a peer has shown on one open link: that of its hello, and its latest `SecretProofs.proveAll`. They are
- * kept, since this node may learn a secret after the peer has proved it.
+ * The proofs that a peer has presented on one open link: the one in its hello, and its latest `SecretProofs.proveAll`.
+ * They are kept because this node may learn a secret after the peer has proved it.
  */
 export class HeldProofs {
   readonly #peer: PeerId;
@@ -133,14 +133,14 @@ export class HeldProofs {
   #later: readonly Uint8Array[] = [];
   #results = new WeakMap<Secret, boolean>();
 
-  /** @param exported - gives the key material with which the peer makes its proofs on this link */
+  /** @param exported - returns the key material that the peer uses for its proofs on this link */
   constructor(peer: PeerId, exported: () => Uint8Array, hello: Uint8Array) {
     this.#peer = peer;
     this.#exported = exported;
     this.#hello = hello;
   }
 
-  /** Takes the bytes of `proveAll`, and checks nothing yet. Bytes beyond `LIMITS.secretProofsMax` proofs are skipped. */
+  /** Stores the output of `proveAll` without verifying it. Proofs beyond `LIMITS.secretProofsMax` are ignored. */
   take(bytes: Uint8Array): void {
     const length = Math.min(LIMITS.secretProofsMax, Math.floor(bytes.length / PROOF_BYTES));
     this.#later = Array.from({ length }, (_, at) =>

@@ -9,11 +9,11 @@ import { type PeerId, UniqueId } from "./ids.ts";
 export const PROOF_BYTES = 32;
 
 /**
- * A secret that nodes share. Each node proves that it knows the secret without sending it. A secret prints as stars.
+ * A shared secret. Each node proves that it knows the secret without sending it. A secret prints as asterisks.
  *
- * A secret that was read from a file ends in a line end, and the same secret from a variable does not. So a secret has
- * several forms: first the text as it was typed, then the text with each other line end. Each form gives another proof.
- * 0.1.0 peers know only the form that was typed on their side.
+ * A secret read from a file ends in a newline, but the same secret from an environment variable does not. A secret
+ * therefore has several forms: the text as typed, then the text with each other line ending. Each form has a different
+ * proof. 0.1.0 peers know only the form that was typed on their side.
  */
 export class Secret {
   readonly #keys: readonly Uint8Array[];
@@ -67,17 +67,17 @@ export class Secret {
   }
 }
 
-/** Checks the option `secret`. @throws `bad-option` */
+/** Validates the `secret` option. @throws `bad-option` */
 export function secretsOf(secret: OneOrMore<string> | undefined): readonly Secret[] {
   if (secret === undefined) return [];
   const texts: readonly unknown[] = Array.isArray(secret) ? secret : [secret];
-  if (texts.length === 0) throw badOption("secret", "is an empty array; leave it out for a network without a secret");
+  if (texts.length === 0) throw badOption("secret", "is an empty array; omit it for a network without a secret");
   const given = texts.map((text) => {
     const characters = typeof text === "string" ? [...text].length : 0;
     if (typeof text === "string" && characters >= LIMITS.secretCharactersMin) return text;
-    const found = characters > 0 ? `has ${characters}` : `is ${kindOf(text)}`;
-    const reason = text === "" ? ", perhaps from a variable that is set to nothing" : "";
-    throw badOption("secret", `must have at least ${LIMITS.secretCharactersMin} characters, and ${found}${reason}`);
+    const found = characters > 0 ? `${characters}` : kindOf(text);
+    const reason = text === "" ? "; check for an empty environment variable" : "";
+    throw badOption("secret", `must have at least ${LIMITS.secretCharactersMin} characters, got ${found}${reason}`);
   });
   return [...new Set(given)].map((text) => new Secret(text));
 }
