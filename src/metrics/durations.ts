@@ -1,18 +1,18 @@
-/** Upper bounds in microseconds. They are round in decimal, so that "within 10 ms" can be asked. */
+/** Upper bounds in microseconds. They are round decimal numbers, so that a query can ask for "within 10 ms". */
 const BOUNDS_US = [
   500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000, 5_000_000,
   10_000_000,
 ] as const;
 const BUCKETS = [...BOUNDS_US, Number.POSITIVE_INFINITY];
 
-/** Counts durations by their length. Prometheus calls it a histogram. */
+/** A Prometheus histogram of durations. */
 export class Durations {
   readonly #nowUs: () => number;
   /** One count for each bucket. A duration is in the first bucket whose bound it does not exceed. */
   readonly #counts = new Float64Array(BUCKETS.length);
   #sumUs = 0;
 
-  /** @param nowUs - microseconds of a clock that never goes back */
+  /** @param nowUs - a monotonic clock, in microseconds */
   constructor(nowUs: () => number) {
     this.#nowUs = nowUs;
   }
@@ -38,7 +38,7 @@ export class Durations {
     return this.#sumUs / 1_000_000;
   }
 
-  /** Each bound in seconds, the last one infinite, with the number of durations up to it. */
+  /** Each bound in seconds, with the cumulative count up to it. The last bound is infinite. */
   get buckets(): readonly (readonly [boundSeconds: number, count: number])[] {
     let count = 0;
     return BUCKETS.map((boundUs, at) => {

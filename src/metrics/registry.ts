@@ -2,8 +2,8 @@ import { assert } from "../env/index.ts";
 import { Durations } from "./durations.ts";
 
 /**
- * A measured quantity. A counter only grows while the process lives. A gauge goes up and down. A histogram counts
- * durations. `untyped` says nothing.
+ * A measured quantity. A counter only increases during the life of the process, a gauge goes up and down, and a
+ * histogram counts durations. `untyped` declares no type.
  */
 export interface Metric {
   /** Lower-case words joined by underscores, with the unit last. */
@@ -14,12 +14,12 @@ export interface Metric {
 }
 
 /**
- * Tell series of one metric apart, such as the network or the group. A value is any text. A name has letters, digits
- * and underscores, and does not begin with two underscores.
+ * Labels distinguish the series of one metric, for example by network or group. A value can be any string. A name
+ * consists of letters, digits and underscores, and does not start with two underscores.
  */
 export type Labels = Readonly<Record<string, string>>;
 
-/** A measured value. Undefined means that there is none now, so the text leaves it out. */
+/** A measured value. Undefined means that there is currently none, so the series is omitted. */
 export type Value = number | Durations | undefined;
 
 /** Reads series of one metric, each with its labels. */
@@ -27,14 +27,11 @@ type Collect = () => Iterable<readonly [Labels, Value]>;
 
 interface Family {
   readonly metric: Metric;
-  /** By the text of the labels that were given when they were registered. */
+  /** Keyed by the serialized labels that were passed at registration. */
   readonly sources: Map<string, Collect>;
 }
 
-/**
- * The metrics of one network. Hot paths add to plain numbers of their own. The registry reads those numbers when
- * `text()` is called.
- */
+/** The metrics of one network. Hot paths increment plain numbers, which the registry reads when `text()` is called. */
 export class MetricsRegistry {
   readonly #common: Labels;
   readonly #families = new Map<string, Family>();
@@ -59,9 +56,9 @@ export class MetricsRegistry {
   /**
    * Adds series that come and go, such as one for each open stream.
    *
-   * @param collect - reads all of them at every `text()`. Their number must have a bound, since a scraper keeps each
-   *   series that it ever saw
-   * @param labels - labels of all of them
+   * @param collect - reads all series on every `text()`. Their number must be bounded, because a scraper keeps every
+   *   series that it has ever seen
+   * @param labels - labels shared by all the series
    * @returns a function that removes them
    */
   registerEach(metric: Metric, collect: Collect, labels: Labels = {}): () => void {
@@ -100,7 +97,7 @@ export class MetricsRegistry {
   #add(metric: Metric, labels: Labels, collect: Collect): () => void {
     const key = labelText(checkedLabels(labels));
     const family = this.#familyOf(metric);
-    assert(!family.sources.has(key), `metric ${metric.name} has one series for each set of labels`);
+    assert(!family.sources.has(key), `metric ${metric.name} already has a series with these labels`);
     family.sources.set(key, collect);
     return () => {
       if (family.sources.get(key) === collect) family.sources.delete(key);
@@ -109,7 +106,7 @@ export class MetricsRegistry {
   }
 
   #familyOf(metric: Metric): Family {
-    assert(/^[a-z][a-z0-9_]*$/.test(metric.name), `metric name ${JSON.stringify(metric.name)} is not lower-case words`);
+    assert(/^[a-z][a-z0-9_]*$/.test(metric.name), `metric name ${JSON.stringify(metric.name)} must be snake_case`);
     const known = this.#families.get(metric.name);
     if (known === undefined) {
       const family: Family = { metric, sources: new Map() };
@@ -117,7 +114,7 @@ export class MetricsRegistry {
       return family;
     }
     const isSame = known.metric.kind === metric.kind && known.metric.help === metric.help;
-    assert(isSame, `metric ${metric.name} is one thing`);
+    assert(isSame, `metric ${metric.name} is already registered with a different kind or help text`);
     return known;
   }
 
@@ -141,7 +138,7 @@ export class MetricsRegistry {
 
 function checkedLabels(labels: Labels): Labels {
   for (const name of Object.keys(labels)) {
-    assert(/^(?!__)[a-zA-Z_][a-zA-Z0-9_]*$/.test(name), `label name ${JSON.stringify(name)} is a word`);
+    assert(/^(?!__)[a-zA-Z_][a-zA-Z0-9_]*$/.test(name), `label name ${JSON.stringify(name)} is invalid`);
   }
   return labels;
 }

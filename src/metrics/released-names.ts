@@ -4,21 +4,21 @@ import type { Metric } from "./registry.ts";
 function gauge(name: string, help: string, now?: NetworkMetric): Metric {
   return { name: `mosaik_${name}`, kind: "gauge", help: helpOf(help, now) };
 }
-/** A counter whose name lacks `_total`. Prometheus wants another type for it, and treats both alike. */
+/** A counter whose name lacks `_total`. Prometheus expects a different type for it, but treats both alike. */
 function counter(name: string, help: string, now?: NetworkMetric): Metric {
   return { name: `mosaik_${name}`, kind: "untyped", help: helpOf(help, now) };
 }
 function helpOf(help: string, now: NetworkMetric | undefined): string {
-  return `Old${now === undefined ? "" : `, use ${now.name}`}. ${help}`;
+  return `Deprecated${now === undefined ? "" : `, use ${now.name}`}. ${help}`;
 }
 
 /**
- * The metrics that version 0.1.0 exported, for the dashboards and alerts that use them. In their labels `network` and
- * `group` are the first digits of an id, as they were.
+ * The metrics that version 0.1.0 exported, kept for existing dashboards and alerts. As in 0.1.0, their `network` and
+ * `group` labels hold the first digits of an id.
  */
 export const RELEASED_METRICS = {
-  linksOpen: gauge("network_links_open", "Links that are open now.", METRICS.links),
-  catalogSize: gauge("discovery_catalog_size", "Peers in the catalog, this one included.", METRICS.peers),
+  linksOpen: gauge("network_links_open", "Currently open links.", METRICS.links),
+  catalogSize: gauge("discovery_catalog_size", "Peers in the catalog, including this node.", METRICS.peers),
   gossipNeighbors: gauge("discovery_gossip_neighbors", "Peers that discovery has a link with.", METRICS.links),
 
   producersActive: gauge("streams_producers_active", "Streams that this node produces."),
@@ -30,7 +30,7 @@ export const RELEASED_METRICS = {
   producerConsumersAccepted: counter("streams_producer_consumers_accepted", "Consumers that were accepted."),
   producerConsumersRejected: counter(
     "streams_producer_consumers_rejected",
-    "Consumers that were refused, or disconnected later.",
+    "Consumers that were rejected, or disconnected later.",
   ),
   producerItemsSent: counter(
     "streams_producer_items_sent",
@@ -53,16 +53,12 @@ export const RELEASED_METRICS = {
   consumerBytesReceived: counter("streams_consumer_bytes_received", "Bytes of values received, encoded."),
   consumerItemsInvalid: counter(
     "streams_consumer_items_invalid",
-    "Values received that could not be decoded, or that a schema refused.",
+    "Received values that could not be decoded or failed schema validation.",
     METRICS.streamValuesInvalid,
   ),
 
-  elections: counter("groups_raft_elections", "Elections that this member stood for.", METRICS.groupTerm),
-  leaderChanges: counter(
-    "groups_raft_leader_changes",
-    "Changes of the leader that this member saw.",
-    METRICS.groupTerm,
-  ),
+  elections: counter("groups_raft_elections", "Elections in which this member was a candidate.", METRICS.groupTerm),
+  leaderChanges: counter("groups_raft_leader_changes", "Leader changes seen by this member.", METRICS.groupTerm),
   committed: gauge(
     "groups_raft_committed",
     "Last log index that this member knows to be committed.",
@@ -70,13 +66,13 @@ export const RELEASED_METRICS = {
   ),
   position: gauge("groups_position", "Commands that this member applied.", METRICS.groupCommandsApplied),
   voters: gauge("groups_raft_committee_voters", "Voters in the group.", METRICS.groupVoters),
-  nonVoters: gauge("groups_raft_committee_non_voters", "Members that follow without a vote."),
-  committeeSize: gauge("groups_raft_committee_size", "Members that are connected, this one included."),
-  rivals: gauge("groups_rivals", "Other open incarnations of the group in sight.", METRICS.groupRivals),
+  nonVoters: gauge("groups_raft_committee_non_voters", "Non-voting members."),
+  committeeSize: gauge("groups_raft_committee_size", "Connected members, including this one."),
+  rivals: gauge("groups_rivals", "Other reachable, open incarnations of the group.", METRICS.groupRivals),
   storageFull: gauge(
     "groups_storage_full",
-    "1 while the disk has no room for what this member has to write.",
+    "1 while this member cannot write because its disk is full.",
     METRICS.groupStorageFull,
   ),
-  bondsActive: gauge("groups_bonds_active", "Members that this one has a bond with."),
+  bondsActive: gauge("groups_bonds_active", "Members that this member has a connection to."),
 } as const satisfies Readonly<Record<string, Metric>>;
