@@ -5,8 +5,7 @@ import { NetworkHealth } from "./health.ts";
 import { mergedMetrics } from "./merged-metrics.ts";
 
 /**
- * Answers requests. It is a listener of `node:http`, a middleware of Express, and an `onRequest` hook or a route of
- * Fastify.
+ * A request handler that works as a `node:http` listener, Express middleware, or a Fastify `onRequest` hook or route.
  */
 export type HttpHandler = (
   request: IncomingMessage | { readonly raw: IncomingMessage },
@@ -25,24 +24,24 @@ const PLAIN_TEXT = "text/plain; charset=utf-8";
 const PROMETHEUS_TEXT = "text/plain; version=0.0.4; charset=utf-8";
 
 /**
- * Makes a handler that answers these paths. All others go to `next`, or get 404 if there is none.
+ * Creates a handler for the following paths. Other requests are passed to `next`, or get a 404 if there is no `next`.
  *
- * - `/livez`: 200, until the network is closed or a group ended by an error. A restart helps then. It does not help a
- *   group without a majority, a full disk or a long start, so these are alive.
+ * - `/livez`: 200 until the network is closed or a group stops with an error, which is when a restart helps. A lost
+ *   quorum, a full disk or a slow start still counts as alive, because a restart would not help.
  *
- * - `/readyz`: 200 once all groups and streams have been ready, until `close` begins. A group that stops later, or that
- *   is opened later, does not change it, since all nodes would be taken out of service at once.
+ * - `/readyz`: 200 from the moment all groups and streams are ready until `close` is called. A group that goes offline
+ *   or is opened later has no effect, because all nodes would be taken out of service at the same time.
  *
- * - `/readyz?group=orders`: 200 only while `orders` is online, too. For a service that can do nothing without it.
+ * - `/readyz?group=orders`: also requires `orders` to be online. Use it if your service cannot work without that group.
  *
- * - `/metrics`: the metrics for Prometheus.
+ * - `/metrics`: Prometheus metrics.
  *
- * @param networks - one network, or all networks of this process. Their metrics are one text
+ * @param networks - one network, or all networks of this process, whose metrics are then merged
  */
 export function handler(networks: Network | readonly Network[]): HttpHandler {
   const all: readonly Network[] = Array.isArray(networks) ? networks : [networks];
   if (all.length === 0 || !all.every(isNetwork)) {
-    throw wrongCall("networks", "`handler` takes a network, or an array of networks: write `handler(network)`");
+    throw wrongCall("networks", "`handler` expects a network or an array of networks; call `handler(network)`");
   }
   const health = all.map((network) => new NetworkHealth(network));
   return (request, response, next) => {
@@ -55,7 +54,7 @@ export function handler(networks: Network | readonly Network[]): HttpHandler {
 }
 
 function isNetwork(value: unknown): value is Network {
-  // A promise of a network explains the missing `await` when its `status` is read.
+  // If this is a promise of a network, reading `status` reports the missing `await`.
   return typeof value === "object" && value !== null && typeof Reflect.get(value, "status") === "function";
 }
 
@@ -74,13 +73,13 @@ function liveness(health: readonly NetworkHealth[]): Answer {
 
 function readiness(health: readonly NetworkHealth[], wanted: readonly string[]): Answer {
   const known = new Set(health.flatMap((one) => one.groupNames));
-  const unknown = wanted.filter((group) => !known.has(group)).map((group) => `group ${group} is not open here`);
+  const unknown = wanted.filter((group) => !known.has(group)).map((group) => `group ${group} is not open on this node`);
   const obstacles = [...health.flatMap((one) => one.obstacles(wanted)), ...unknown];
   if (obstacles.length > 0) return { code: 503, text: linesOf(obstacles) };
   return { code: 200, text: linesOf(["ok", ...health.flatMap((one) => one.offline)]) };
 }
 
-/** Names of groups are any text, so control characters in them could look like other lines. */
+/** Group names are arbitrary strings, so control characters in them could forge extra lines. */
 function linesOf(lines: readonly string[]): string {
   return lines.map((line) => `${line.replace(/\p{Cc}/gu, " ")}\n`).join("");
 }

@@ -2,18 +2,18 @@ import type { GroupStatus } from "../groups/index.ts";
 import type { Network } from "../network/index.ts";
 
 const WORDS: Readonly<Record<GroupStatus["state"], string>> = {
-  joining: "waits for other members",
-  online: "waits for its vote",
+  joining: "is waiting for other members",
+  online: "is waiting to become a voter",
   offline: "has no leader",
   "no-quorum": "has lost its majority",
   closed: "is closed",
 };
 
-/** Judges whether a network is alive, and whether it was ever ready. */
+/** Tracks whether a network is alive and whether it has ever been ready. */
 export class NetworkHealth {
   readonly #network: Network;
   #isClosed = false;
-  /** How many groups the node had when it was ready. Undefined: it never was. */
+  /** How many groups the node had when it became ready, or undefined if it has never been ready. */
   #readyGroups: number | undefined;
   #isWaiting = false;
 
@@ -29,27 +29,27 @@ export class NetworkHealth {
     return this.#network.status().groups.map(({ name }) => name);
   }
 
-  /** What ended and needs a restart. */
+  /** What has stopped and needs a restart. */
   get ends(): readonly string[] {
     if (this.#isClosed) return ["the network is closed"];
     const { problems, groups } = this.#network.status();
-    // A member whose machine is halted has this problem, too. It still votes, and a restart would halt it again.
+    // A member with a halted state machine also reports this problem, but it still votes, and a restart would halt it again.
     const isOpen = (group: string | undefined): boolean => groups.some(({ name }) => name === group);
     return problems
       .filter(({ code, group }) => code === "ended" && !isOpen(group))
-      .map(({ group }) => `group ${group} ended by an error`);
+      .map(({ group }) => `group ${group} stopped with an error`);
   }
 
   /** The reasons why this node is not ready. @param wanted - groups that have to be online now */
   obstacles(wanted: readonly string[]): readonly string[] {
     const { closing, groups } = this.#network.status();
-    if (closing) return ["the network closes"];
+    if (closing) return ["the network is closing"];
     this.#look();
     const wasReady = this.#wasReady;
     const isObstacle = ({ name, state }: GroupStatus): boolean =>
       !wasReady || (wanted.includes(name) && state !== "online");
     const obstacles = groups.filter(isObstacle).map(inWords);
-    return !wasReady && obstacles.length === 0 ? ["streams wait for other nodes"] : obstacles;
+    return !wasReady && obstacles.length === 0 ? ["streams are waiting for other nodes"] : obstacles;
   }
 
   /** A node that was ready before it opened its first group still has to wait for that one. */
@@ -65,7 +65,7 @@ export class NetworkHealth {
       .map(inWords);
   }
 
-  /** Notes whether the node is ready. Until it was, this also waits for it, since that may come and go between two requests. */
+  /** Records whether the node is ready. Until it is, this also waits for readiness, which may come and go between two requests. */
   #look(): void {
     const note = (): void => {
       const { ready, groups } = this.#network.status();

@@ -1,6 +1,6 @@
 /**
- * `mosaik/http`: health checks and metrics, for a web server that the program has already.
+ * `mosaik/http`: health checks and metrics for the application's existing web server.
  *
- * It reads what `network.status()` and `network.metrics()` tell any program, so it needs no part of a node.
+ * It uses only the public `network.status()` and `network.metrics()`, so it depends on no internals of a node.
  */
 export { type HttpHandler, handler } from "./handler.ts";

@@ -169,7 +169,7 @@ describe("members run with the environment of their manifest", () => {
     for (const member of leaving) {
       member.process.kill("SIGUSR2");
       await untilLeft(member);
-      equal(await ask(`${member.url}/readyz?group=visits`), "503 group visits is not open here");
+      equal(await ask(`${member.url}/readyz?group=visits`), "503 group visits is not open on this node");
       equal(await ask(`${member.url}/livez`), "200 ok");
     }
     await Promise.all(leaving.map(end));

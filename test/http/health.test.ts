@@ -39,10 +39,10 @@ scenario("fault 18: a node is alive without a majority, and ready unless the pro
   const network = nodes.network("ada");
   const health = handler(network);
   equal(ask(health, "/livez"), "200 ok");
-  equal(ask(health, "/readyz"), "503 group counter waits for other members");
+  equal(ask(health, "/readyz"), "503 group counter is waiting for other members");
   await network.when.ready();
   for (const path of ["/livez", "/readyz", "/readyz?group=counter"]) equal(ask(health, path), "200 ok");
-  equal(ask(health, "/readyz?group=counter&group=orders"), "503 group orders is not open here");
+  equal(ask(health, "/readyz?group=counter&group=orders"), "503 group orders is not open on this node");
 
   nodes.kill("bob");
   nodes.kill("cyd");
@@ -98,7 +98,7 @@ scenario("a group that ended by an error needs a restart, or another `join`", as
   const health = handler(network);
   const group = network.groups.join("two\nlines", { machine: Counter, expect: 1 });
   await group.closed;
-  equal(ask(health, "/livez"), "503 group two lines ended by an error");
+  equal(ask(health, "/livez"), "503 group two lines stopped with an error");
   isDamaged = false;
   const again = network.groups.join("two\nlines", { machine: Counter, expect: 1 });
   equal(ask(health, "/livez"), "200 ok");
@@ -118,7 +118,7 @@ scenario(
     await nodes.until(() => network.status().groups[0]?.state === "no-quorum");
     const later = network.groups.join("later", { machine: Counter, expect: 1 });
     match(ask(health, "/readyz"), /^200 /);
-    equal(ask(health, "/readyz?group=later"), "503 group later waits for other members");
+    equal(ask(health, "/readyz?group=later"), "503 group later is waiting for other members");
     await later.when.online();
     equal(ask(health, "/readyz?group=later"), "200 ok\ngroup counter has lost its majority");
   },
@@ -129,11 +129,11 @@ scenario("the first group has to be ready once, and no node is from the start of
   const health = handler(network);
   equal(ask(health, "/readyz"), "200 ok", "there is nothing to wait for");
   const first = network.groups.join("first", { machine: Counter, expect: 1 });
-  equal(ask(health, "/readyz"), "503 group first waits for other members");
+  equal(ask(health, "/readyz"), "503 group first is waiting for other members");
   await first.when.online();
   equal(ask(health, "/readyz"), "200 ok");
   const closing = network.close();
-  equal(ask(health, "/readyz"), "503 the network closes");
+  equal(ask(health, "/readyz"), "503 the network is closing");
   equal(ask(health, "/livez"), "200 ok", "a restart would cut its end short");
   await closing;
   equal(ask(health, "/livez"), "503 the network is closed");

@@ -43,7 +43,7 @@ async function asking(server: Server): Promise<(path: string, method?: string) =
 describe("one handler for all web servers", () => {
   const answers = async (ask: (path: string, method?: string) => Promise<string>): Promise<void> => {
     equal(await ask("/livez"), "200 ok");
-    equal(await ask("/readyz?group="), "503 group  is not open here");
+    equal(await ask("/readyz?group="), "503 group  is not open on this node");
     match(await ask("/metrics"), /^200 # HELP mosaik_clock_offset_seconds .*\n/);
     equal(await ask("/livez", "HEAD"), "200 ");
     equal(await ask("/orders"), "200 the program's own");
