@@ -1,8 +1,7 @@
 /**
- * Adapters: sessions, rate limits, caches and socket.io over mosaik, for packages that otherwise need a Redis.
+ * Adapters that back sessions, rate limits, caches and socket.io with mosaik instead of Redis.
  *
- * They depend on none of these packages. Where a package wants a class of its own to be extended, the caller passes it
- * in.
+ * They depend on none of those packages. If a package requires extending its base class, the caller passes it in.
  */
 export { type KeyvStorage, keyvStore } from "./keyv.ts";
 export type { StoreOptions } from "./options.ts";

@@ -1,9 +1,9 @@
 import { type CollectionGroup, defineMap, type ReplicatedMap } from "../collections/index.ts";
 import { checkStoreOptions, readFrom, type StoreOptions } from "./options.ts";
 
-/** What `keyvStore` makes. Only Keyv calls it. */
+/** The store that `keyvStore` returns. Only Keyv calls it. */
 export interface KeyvStorage {
-  /** Set by Keyv. Each namespace has a collection of its own. */
+  /** Set by Keyv. Each namespace uses a separate collection. */
   namespace: string | undefined;
   get(key: string): Promise<unknown>;
   getMany(keys: readonly string[]): Promise<unknown[]>;
@@ -16,17 +16,17 @@ export interface KeyvStorage {
   clear(): Promise<void>;
 }
 
-/** An entry as Keyv has it. `ttl` is in milliseconds. */
+/** An entry in Keyv's format. `ttl` is in milliseconds. */
 type KeyvItem = Readonly<{ key: string; value: unknown; ttl?: number | undefined }>;
 
 /**
- * Makes a store for Keyv 5 or 6, and so for all that uses Keyv, such as cache-manager: `new Keyv({ store })`.
+ * Creates a store for Keyv 5 or 6, and for packages built on Keyv, such as cache-manager: `new Keyv({ store })`.
  *
- * Each `Keyv` needs a store of its own. Two of one namespace have the same entries. Reads are `weak` by default. Without
- * a majority `set` and `delete` fail as Keyv says: they resolve with `false`, and Keyv emits `error`.
+ * Each `Keyv` needs a separate store. Stores with the same namespace share their entries. Reads are `weak` by default.
+ * Without a quorum, `set` and `delete` resolve with `false` and Keyv emits `error`.
  *
- * @param group - holds the entries in memory, on each of its members
- * @param options - by default `name` is `keyv`
+ * @param group - keeps the entries in memory on every member
+ * @param options - `name` defaults to `keyv`
  * @throws `bad-option`
  */
 export function keyvStore(group: CollectionGroup, options: StoreOptions = {}): KeyvStorage {
@@ -35,8 +35,8 @@ export function keyvStore(group: CollectionGroup, options: StoreOptions = {}): K
 }
 
 /**
- * Keyv 6 looks at the methods of a store. It leaves the namespace to a store that has all of these, and takes one whose
- * methods are not async functions for a `Map`.
+ * Keyv 6 inspects a store's methods. It leaves namespacing to a store that has all of these, and treats a store whose
+ * methods are not async functions as a `Map`.
  */
 class KeyvStore implements KeyvStorage {
   readonly #group: CollectionGroup;
@@ -75,7 +75,7 @@ class KeyvStore implements KeyvStorage {
   }
 
   async set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
-    // The time may have run out while Keyv encoded the value.
+    // The TTL may have expired while Keyv was encoding the value.
     if (ttlMs !== undefined && ttlMs <= 0) return this.delete(key);
     const { timeoutMs } = this.#options;
     return (await this.#entries.set(key, value, { ttlMs, timeoutMs })).result;

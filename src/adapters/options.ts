@@ -1,15 +1,15 @@
 import type { CollectionGroup } from "../collections/index.ts";
 import { badOption, checkFields, MosaikError, type Options } from "../env/index.ts";
 
-/** Options of the stores for other packages. */
+/** Options shared by the session, rate limit and Keyv stores. */
 export type StoreOptions = Options<{
-  /** The name of the collection that the store uses. Stores of one name share their entries. */
+  /** The name of the collection that the store uses. Stores with the same name share their entries. */
   name: string;
-  /** How long a call waits for a majority of the group, in milliseconds. Default: that of the group, 10,000. */
+  /** How long a call waits for a quorum, in milliseconds. Default: the group's timeout, 10,000. */
   timeoutMs: number;
   /**
-   * `strong`: a read sees all that was written before it, on any node, and fails without a majority. `weak`: a read sees
-   * what this node knows, always and at once.
+   * `strong`: a read sees every earlier write from any node, and fails without a quorum. `weak`: a read returns this
+   * node's local copy immediately, even without a quorum.
    */
   consistency: "strong" | "weak";
 }>;
@@ -25,7 +25,7 @@ export function checkStoreOptions(options: StoreOptions, more: readonly string[]
   }
 }
 
-/** Runs a read of the group's collections. A weak one waits only until this node knows them. */
+/** Reads from the group's collections. A weak read waits only until this node has a copy of them. */
 export async function readFrom<T>(
   group: CollectionGroup,
   { consistency, timeoutMs }: StoreOptions,

@@ -3,9 +3,9 @@ import { checkStoreOptions, readFrom, type StoreOptions } from "./options.ts";
 
 type Hits = Readonly<{ totalHits: number; resetTime: Date | undefined }>;
 
-/** What `rateLimitStore` makes. Only express-rate-limit calls it. */
+/** The store that `rateLimitStore` returns. Only express-rate-limit calls it. */
 export interface LimitStorage {
-  /** The name by which express-rate-limit tells several limits of one request apart. */
+  /** Lets express-rate-limit distinguish several limits that apply to one request. */
   readonly prefix: string;
   readonly localKeys: false;
   init(options: { readonly windowMs: number }): void;
@@ -17,12 +17,12 @@ export interface LimitStorage {
 }
 
 /**
- * Makes a store for express-rate-limit, which counts the requests to all nodes together: `rateLimit({ store, limit })`.
+ * Creates a store for express-rate-limit that counts requests across all nodes: `rateLimit({ store, limit })`.
  *
- * Each limit needs a store and a `name` of its own. Without a majority a request waits for `timeoutMs`, and then fails;
- * with the option `passOnStoreError` of express-rate-limit it is let through instead.
+ * Each limit needs a separate store with a unique `name`. Without a quorum, a request fails after `timeoutMs`, unless
+ * express-rate-limit's `passOnStoreError` option lets it through.
  *
- * @param options - by default `name` is `rate-limit`
+ * @param options - `name` defaults to `rate-limit`
  * @throws `bad-option`
  */
 export function rateLimitStore(group: CollectionGroup, options: StoreOptions = {}): LimitStorage {
@@ -57,14 +57,14 @@ class RateLimitStore implements LimitStorage {
     });
   }
 
-  /** The window begins with the first request, so later ones leave its end. */
+  /** The window starts with the first request, and later requests do not extend it. */
   async increment(key: string): Promise<Hits> {
     const { timeoutMs } = this.#options;
     const { result: totalHits } = await this.#counts.increment(key, 1, { ttlMs: this.#windowMs, timeoutMs });
     return { totalHits, resetTime: this.#endOf(key) };
   }
 
-  /** Takes a request back that does not count. An absent key stays absent: its window is over. */
+  /** Undoes a hit that should not count. A missing key is not recreated, because its window has expired. */
   async decrement(key: string): Promise<void> {
     const { timeoutMs } = this.#options;
     await this.#counts.update(key, (hits) => (hits === undefined ? undefined : Math.max(0, hits - 1)), { timeoutMs });

@@ -11,7 +11,7 @@ import { checkStoreOptions, readFrom, type StoreOptions } from "./options.ts";
 /** Options of `sessionStore`. */
 export type SessionOptions = StoreOptions &
   Options<{
-    /** How long a session lives without requests, if its cookie has no end. Default: a day. */
+    /** How long an idle session lives if its cookie has no expiry. Default: one day. */
     ttlMs: number;
   }>;
 
@@ -21,7 +21,7 @@ type Done<T = void> = (error?: unknown, result?: T) => void;
 
 /** The part of express-session's `Store` that is extended here. */
 interface StoreBase {
-  /** Makes the session of a request from what is stored. */
+  /** Builds a request's session from the stored data. */
   createSession(request: unknown, stored: Session): Session;
 }
 
@@ -39,15 +39,15 @@ interface Repeatable {
 const DAY_MS = 86_400_000;
 
 /**
- * Makes a store for express-session: `session({ store: sessionStore(session.Store, group), secret })`. A session that was
- * made on one node is there on all others.
+ * Creates a store for express-session: `session({ store: sessionStore(session.Store, group), secret })`. A session
+ * created on one node is available on all others.
  *
- * A destroyed session stays destroyed: a slower request that began before neither touches nor saves it. Sessions are
- * plain data, as JSON has it. Reads are `strong` by default, since the next request may go to another node. Without a
- * majority requests with a session wait for `timeoutMs`, and then fail.
+ * A destroyed session stays destroyed: a slower request that started earlier cannot touch or save it. Sessions are
+ * stored as JSON data. Reads are `strong` by default, because the next request may go to a different node. Without a
+ * quorum, requests with a session fail after `timeoutMs`.
  *
- * @param Store - the class `Store` of express-session
- * @param options - by default `name` is `sessions`
+ * @param Store - the `Store` class of express-session
+ * @param options - `name` defaults to `sessions`
  * @throws `bad-option`
  */
 export function sessionStore<Store extends object>(
@@ -57,7 +57,7 @@ export function sessionStore<Store extends object>(
 ): Store {
   checkStoreOptions(options, ["ttlMs"]);
   const sessions = new Sessions(group, options);
-  /** Sessions that were read from the store, and not made by this request. */
+  /** Sessions that were loaded from the store rather than created by this request. */
   const stored = new WeakSet<Session>();
 
   class SessionStore extends (Store as unknown as new () => StoreBase) {
@@ -71,7 +71,7 @@ export function sessionStore<Store extends object>(
     }
     set(id: string, session: Session, done?: Done): void {
       if (stored.has(session)) return settle(sessions.replace(id, session), done);
-      // A request may save its new session twice, and another one destroy it in between.
+      // A request may save its new session twice, and another request may destroy it in between.
       const saved = sessions.put(id, session).then(() => void stored.add(session));
       settle(saved, done);
     }
@@ -172,7 +172,7 @@ class Sessions {
     return readFrom(this.#group, this.#options, read);
   }
 
-  /** A session ends with its cookie by the wall clock, because express-session accepts any session that the store returns. */
+  /** A session expires with its cookie, by the wall clock, because express-session accepts any session that the store returns. */
   async #write(
     id: string,
     session: Session,
@@ -206,7 +206,7 @@ function isOver({ cookie: { expires } }: Session): boolean {
   return expires ? new Date(expires).getTime() <= Date.now() : false;
 }
 
-/** A session is an object of several classes, which say by `toJSON` what is to be stored. */
+/** A session consists of class instances, whose `toJSON` methods define what is stored. */
 function dataOf(session: Session): Session {
   return JSON.parse(JSON.stringify(session)) as Session;
 }

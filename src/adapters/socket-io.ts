@@ -5,18 +5,18 @@ import { type Consumer, defineStream, type Message, type Producer } from "../str
 
 /** Options of `socketAdapter`. */
 export type SocketOptions = Options<{
-  /** Servers of one name are one cluster. Default: `socket.io`. */
+  /** Servers with the same name form one cluster. Default: `socket.io`. */
   name: string;
 }>;
 
 /**
- * Makes the adapter of a socket.io server, which joins it with those of all other nodes: broadcasts reach the clients of
- * all, and `fetchSockets` and `serverSideEmit` ask all. `new Server({ adapter: socketAdapter(Base, network) })`.
+ * Creates an adapter that connects a socket.io server to those on all other nodes, so that broadcasts, `fetchSockets`
+ * and `serverSideEmit` reach every server: `new Server({ adapter: socketAdapter(Base, network) })`.
  *
- * It needs no group and no majority: servers that reach each other are joined. A server that dies is left out at once.
- * As with Redis, a client that is not connected misses the broadcast, and `connectionStateRecovery` has no effect.
+ * It needs no group or quorum: servers that can reach each other form a cluster, and a dead server is dropped
+ * immediately. As with Redis, a disconnected client misses broadcasts, and `connectionStateRecovery` has no effect.
  *
- * @param Base - `ClusterAdapterWithHeartbeat` of the package socket.io-adapter
+ * @param Base - `ClusterAdapterWithHeartbeat` from the socket.io-adapter package
  * @throws `bad-option`
  */
 export function socketAdapter<Adapter extends object>(
@@ -26,9 +26,9 @@ export function socketAdapter<Adapter extends object>(
 ): (namespace: unknown) => Adapter {
   checkFields(options, "options", ["name"]);
   if (typeof Base !== "function") {
-    throw badOption("Base", "must be `ClusterAdapterWithHeartbeat`, which socket.io-adapter exports");
+    throw badOption("Base", "must be the `ClusterAdapterWithHeartbeat` class from socket.io-adapter");
   }
-  /** One for each server, since a program may have several with the same namespaces. */
+  /** One per server, because an application may run several servers with the same namespaces. */
   const clusters = new WeakMap<object, SocketCluster>();
   const clusterOf = ({ server }: { readonly server: object }): SocketCluster => {
     const cluster = clusters.get(server) ?? new SocketCluster(network, options.name ?? "socket.io");
@@ -73,7 +73,7 @@ export function socketAdapter<Adapter extends object>(
 interface ClusterAdapter {
   readonly uid: string;
   readonly nsp: { readonly name: string };
-  /** Also takes responses. */
+  /** Also handles responses. */
   onMessage(message: ClusterMessage): void;
   fetchSockets(options: unknown): Promise<unknown>;
   serverSideEmit(packet: unknown[]): Promise<void>;
@@ -83,28 +83,28 @@ interface ClusterAdapter {
 /** `uid` is the adapter that sent it, and `nsp` its namespace. */
 type ClusterMessage = Readonly<{ uid: string; nsp: string; type: number }>;
 
-/** Types of messages, as servers of all versions of socket.io send them. */
+/** Message types, which are the same in all versions of socket.io. */
 const HEARTBEAT = 2;
 const ADAPTER_CLOSE = 13;
 
-/** What servers send each other. `to`: the one server that it is for. */
+/** A message between servers. `to` is set if it is for a single server. */
 type Envelope = Readonly<{ server: string; to?: string | undefined; message: unknown }>;
 
-/** Where an adapter of another server is. */
+/** The location of another server's adapter. */
 type Place = Readonly<{ server: string; peer: PeerId; namespace: string }>;
 
 const LOOK_EVERY_MS = 500;
-/** More broadcasts of one turn would push the first ones out. */
+/** Beyond this many broadcasts in one event-loop tick, the oldest are dropped. */
 const QUEUED_MAX = 16_384;
-/** Known adapters of other servers. Those that were not heard for longest are forgotten first. */
+/** Limits the known adapters of other servers. The least recently seen are evicted first. */
 const PLACES_MAX = 16_384;
 
-/** Joins the adapters of one server with those of the other nodes, by one stream for all namespaces. */
+/** Connects one server's adapters to those on other nodes, using a single stream for all namespaces. */
 class SocketCluster {
   readonly #network: Network;
   readonly #name: string;
   readonly #adapters = new Map<string, ClusterAdapter>();
-  /** The places of other adapters, by their `uid`. */
+  /** The locations of other adapters, by `uid`. */
   readonly #places = new Map<string, Place>();
   /** Peers that know the adapters of this server. */
   #greeted: ReadonlySet<PeerId> = new Set();
@@ -124,7 +124,7 @@ class SocketCluster {
     });
     const { streams } = this.#network;
     const onlineWhen = { minimumOf: 0 };
-    // A server that cannot follow must not hold up the clients of the others.
+    // A slow server must not hold up the clients of the other servers.
     const producer = streams.produce(stream, { onlineWhen, lagging: "drop-oldest", maxQueued: QUEUED_MAX });
     const consumer = streams.consume(stream, { criteria: server });
     this.#open = { server, producer, consumer };
@@ -141,7 +141,7 @@ class SocketCluster {
     await Promise.all([producer.close(), consumer.close()]);
   }
 
-  /** @param requester - the adapter that it answers. Without one it is for all */
+  /** @param requester - the adapter to reply to. If omitted, the message is broadcast */
   async send(message: ClusterMessage, requester?: string): Promise<void> {
     if (this.#open === undefined) return;
     const to = requester === undefined ? undefined : this.#places.get(requester)?.server;
@@ -149,8 +149,8 @@ class SocketCluster {
   }
 
   /**
-   * Notices servers that have come or gone. socket.io itself would wait for the answer of one that died, until it misses
-   * its heartbeats.
+   * Detects servers that have joined or left. Otherwise socket.io would wait for a dead server's response until its
+   * heartbeat times out.
    */
   look(): void {
     if (this.#open === undefined) return;
@@ -203,15 +203,15 @@ class SocketCluster {
     try {
       this.#adapters.get(message.nsp)?.onMessage(message);
     } catch {
-      // Another version of socket.io sent what this one cannot read, or a client's value has no JSON.
+      // The message is from an incompatible socket.io version, or a client's value cannot be serialized as JSON.
     }
   }
 }
 
-/** What a client says of itself at its handshake may be nested as deeply as it likes. */
+/** A client controls its handshake data, and can nest it arbitrarily deep. */
 const DEPTH_MAX = 100;
 
-/** What socket.io sends to clients: plain data as JSON has it, and bytes. What is nested deeper than any data is left out. */
+/** Converts a value to what socket.io sends to clients: JSON data and bytes. Anything deeper than `DEPTH_MAX` is dropped. */
 function plainOf(value: unknown, depth = 0): unknown {
   if (depth > DEPTH_MAX) return undefined;
   if (value instanceof ArrayBuffer || ArrayBuffer.isView(value)) return value;
