@@ -1,21 +1,21 @@
-// Makes the dashboard for Grafana: node observability/grafana.mjs
+// Generates the Grafana dashboard: node observability/grafana.mjs
 //
-// A test compares grafana.json with what this file makes, and its queries with the metrics that there are.
+// A test checks that grafana.json matches this file's output, and that its queries use existing metrics.
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
 const PATH = fileURLToPath(new URL("./grafana.json", import.meta.url));
 const WIDTH = 24;
-// Grafana replaces the variables when it asks Prometheus.
+// Grafana substitutes the variables when it queries Prometheus.
 const DATASOURCE = { type: "prometheus", uid: `\${datasource}` };
 const NETWORK = 'network=~"$network"';
 const GROUP = `${NETWORK}, group=~"$group"`;
 
 const rate = (metric, filter) => `rate(${metric}{${filter}}[$__rate_interval])`;
-/** Most of the durations were shorter. Without `by`, of all series together. */
+/** The 99th percentile. Without `by`, it is computed over all series. */
 const mostly = (metric, filter, by = "") =>
   `histogram_quantile(0.99, sum by (${by === "" ? "le" : `${by}, le`}) (${rate(`${metric}_bucket`, filter)}))`;
-/** All members tell the same of their group. */
+/** All members report the same value for their group. */
 const ofGroup = (metric) => `max by (network, group) (${metric}{${GROUP}})`;
 
 /** Rows of panels. A panel is `kind(title, description, unit, query, legend or colours)`. */
@@ -24,22 +24,22 @@ const ROWS = [
     title: "Now",
     height: 4,
     panels: [
-      number("Groups that take no commands", "They have no leader.", "short", {
+      number("Unavailable groups", "Groups that have no leader and cannot accept commands.", "short", {
         query: `count(${ofGroup("mosaik_group_online")} == 0) or vector(0)`,
         colors: { red: 1 },
       }),
-      number("Voters missing", "Each group works while it has more than half of its voters.", "short", {
+      number("Voters missing", "A group stays available while a majority of its voters is up.", "short", {
         query: `sum(${ofGroup("mosaik_group_voters")} - ${ofGroup("mosaik_group_voters_connected")})`,
         colors: { yellow: 1 },
       }),
-      number("Commands a second", "All groups together.", "ops", {
+      number("Commands per second", "Total for all groups.", "ops", {
         query: `sum(max by (network, group) (${rate("mosaik_group_commands_applied_total", GROUP)}))`,
       }),
-      number("99 % of the commands take less than", "From `execute` to its result.", "s", {
+      number("Command latency (p99)", "From `execute` to its result.", "s", {
         query: mostly("mosaik_group_command_seconds", GROUP),
         colors: { yellow: 0.25, red: 1 },
       }),
-      number("99 % of the disk syncs take less than", "On the slowest node.", "s", {
+      number("Disk sync latency (p99)", "On the slowest node.", "s", {
         query: `max(${mostly("mosaik_storage_sync_seconds", NETWORK, "instance")})`,
         colors: { yellow: 0.05, red: 0.25 },
       }),
@@ -49,40 +49,35 @@ const ROWS = [
     title: "Groups",
     height: 8,
     panels: [
-      lines("Commands a second", "", "ops", {
+      lines("Commands per second", "", "ops", {
         query: `max by (network, group) (${rate("mosaik_group_commands_applied_total", GROUP)})`,
         legend: "{{group}}",
       }),
-      lines("99 % of the commands take less than", "As the nodes that call `execute` see it.", "s", {
+      lines("Command latency (p99)", "Measured on the nodes that call `execute`.", "s", {
         query: mostly("mosaik_group_command_seconds", GROUP, "network, group"),
         legend: "{{group}}",
       }),
-      timeline("Leader", "In a gap there was none.", "short", {
+      timeline("Leader", "A gap means that the group had no leader.", "short", {
         query: `max by (group, instance) (mosaik_group_leader{${GROUP}}) == 1`,
         legend: "{{group}}: {{instance}}",
       }),
-      lines("Elections in 5 minutes", "Commands wait for a second or so during an election.", "short", {
+      lines("Elections in 5 minutes", "Commands wait for about a second during an election.", "short", {
         query: `${ofGroup("mosaik_group_term")} - max by (network, group) (mosaik_group_term{${GROUP}} offset 5m)`,
         legend: "{{group}}",
       }),
-      lines("Log entries that members lack", "They are committed, and not applied there yet.", "short", {
+      lines("Replication lag", "Committed log entries that a member has not applied yet.", "short", {
         query: `${ofGroup("mosaik_group_commit_index")} - on (network, group) group_right () max by (network, group, instance) (mosaik_group_applied_index{${GROUP}})`,
         legend: "{{group}} on {{instance}}",
       }),
-      lines(
-        "Calls that wait",
-        "Their number grows without a leader, or under more load than the group takes.",
-        "short",
-        {
-          query: `sum by (network, group) (mosaik_group_commands_waiting{${GROUP}})`,
-          legend: "{{group}}",
-        },
-      ),
-      lines("Calls that failed a second", "", "ops", {
+      lines("Pending calls", "Grows while the group has no leader or is overloaded.", "short", {
+        query: `sum by (network, group) (mosaik_group_commands_waiting{${GROUP}})`,
+        legend: "{{group}}",
+      }),
+      lines("Failed calls per second", "", "ops", {
         query: `sum by (network, group, code) (${rate("mosaik_group_commands_failed_total", GROUP)})`,
         legend: "{{group}}: {{code}}",
       }),
-      lines("99 % of the machine's turns take less than", "The event loop of the node is blocked meanwhile.", "s", {
+      lines("State machine apply time (p99)", "The node's event loop is blocked during this time.", "s", {
         query: mostly("mosaik_group_apply_seconds", GROUP, "group, instance"),
         legend: "{{group}} on {{instance}}",
       }),
@@ -92,7 +87,7 @@ const ROWS = [
     title: "Nodes",
     height: 7,
     panels: [
-      lines("99 % of the disk syncs take less than", "", "s", {
+      lines("Disk sync latency (p99)", "", "s", {
         query: mostly("mosaik_storage_sync_seconds", NETWORK, "instance"),
         legend: "{{instance}}",
       }),
@@ -107,11 +102,11 @@ const ROWS = [
     title: "Streams",
     height: 7,
     panels: [
-      lines("Values sent a second", "Each consumer counts.", "ops", {
+      lines("Values sent per second", "Counted once per consumer.", "ops", {
         query: `sum by (network, stream) (${rate("mosaik_stream_values_sent_total", NETWORK)})`,
         legend: "{{stream}}",
       }),
-      lines("Values missed a second", "Their consumers were too slow.", "ops", {
+      lines("Values missed per second", "Dropped because a consumer was too slow.", "ops", {
         query: `sum by (network, stream) (${rate("mosaik_stream_values_missed_total", NETWORK)})`,
         legend: "{{stream}}",
       }),
@@ -125,7 +120,7 @@ const ROWS = [
 
 // ── Panels ──
 
-/** One number, whose colour changes from these values on. */
+/** A single number, whose colour changes at the given thresholds. */
 function number(title, description, unit, { query, colors = {} }) {
   const base = Object.keys(colors).length > 0 ? "green" : "text";
   const steps = [{ color: base, value: null }, ...Object.entries(colors).map(([color, value]) => ({ color, value }))];
@@ -173,7 +168,7 @@ function fields(defaults) {
 
 // ── Dashboard ──
 
-/** Puts the panels of each row side by side: four at most, and all numbers. */
+/** Lays out each row: up to five panels side by side, or two columns if there are more. */
 function placed() {
   const panels = [];
   let y = 0;

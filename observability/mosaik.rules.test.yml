@@ -1,6 +1,6 @@
 # promtool test rules observability/mosaik.rules.test.yml
 #
-# `stale` ends a series, as a scrape that fails does. Without it the last value would count for five more minutes.
+# `stale` ends a series, as a failed scrape does. Without it the last value would count for five more minutes.
 rule_files: [mosaik.rules.yml]
 evaluation_interval: 15s
 tests:
@@ -23,19 +23,19 @@ tests:
         exp_alerts:
           - exp_labels: { network: shop, group: orders, severity: warning }
             exp_annotations:
-              summary: "orders lacks 1 of its voters"
-              description: "The group works, but the next failure may stop it. Start the missing node again, or another one in its place."
+              summary: "orders is missing 1 of its voters"
+              description: "The group is available, but another failure may stop it. Restart the missing node, or start a replacement."
       - { eval_time: 19m, alertname: MosaikGroupStopped, exp_alerts: [] }
       - eval_time: 21m
         alertname: MosaikGroupStopped
         exp_alerts:
           - exp_labels: { network: shop, group: orders, severity: critical }
             exp_annotations:
-              summary: "orders takes no commands"
-              description: "No member of orders in shop has a leader. Usually half of its voters or more are down: start them again. Nothing is lost."
+              summary: "orders is not accepting commands"
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them. No data is lost."
       - { eval_time: 27m, alertname: MosaikGroupStopped, exp_alerts: [] }
 
-  - name: three nodes are restarted one by one, a minute each, and nobody is alarmed (fault 19)
+  - name: three nodes are restarted one by one, a minute each, and no alert fires
     interval: 15s
     input_series:
       # a leads until its restart, then c until its own, then b.
@@ -67,7 +67,7 @@ tests:
       - { eval_time: 16m, alertname: MosaikVoterMissing, exp_alerts: [] }
       - { eval_time: 20m, alertname: MosaikLeadersChange, exp_alerts: [] }
 
-  - name: two of the three stay away after their restart, and one alert fires after 30 s (fault 19)
+  - name: two of the three stay away after their restart, and one alert fires after 30 s
     interval: 15s
     input_series:
       - { series: 'mosaik_group_online{network="shop",group="orders",instance="a"}', values: "1x19 0x40" }
@@ -87,8 +87,8 @@ tests:
         exp_alerts:
           - exp_labels: { network: shop, group: orders, severity: critical }
             exp_annotations:
-              summary: "orders takes no commands"
-              description: "No member of orders in shop has a leader. Usually half of its voters or more are down: start them again. Nothing is lost."
+              summary: "orders is not accepting commands"
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them. No data is lost."
 
   - name: leaders that change all the time
     interval: 1m
@@ -102,7 +102,7 @@ tests:
           - exp_labels: { network: shop, group: orders, severity: warning }
             exp_annotations:
               summary: "orders had 8 elections in 15 minutes"
-              description: "Something stops its leaders for a second or more: a blocked event loop, a slow disk, or a network that drops packets."
+              description: "Leaders keep stalling for a second or more. Check for a blocked event loop, a slow disk or packet loss."
 
   - name: problems of one node
     interval: 1m
@@ -131,16 +131,16 @@ tests:
         exp_alerts:
           - exp_labels: { network: shop, instance: b, severity: warning }
             exp_annotations:
-              summary: "The disk of b takes 248.3ms for a sync"
-              description: "Each command waits for the disks of more than half of the voters. Look for other programs that use this disk."
+              summary: "Disk syncs on b take 248.3ms"
+              description: "Every command waits for a disk sync on a majority of the voters. Check whether other processes are using this disk."
       - { eval_time: 10m, alertname: MosaikDiskFull, exp_alerts: [] }
       - eval_time: 12m
         alertname: MosaikDiskFull
         exp_alerts:
           - exp_labels: { network: shop, group: orders, instance: b, severity: warning }
             exp_annotations:
-              summary: "The disk of b refuses what orders writes"
-              description: "The group goes on while more than half of its voters can write. Free some space: the node then catches up by itself."
+              summary: "b cannot write the data of orders to disk"
+              description: "The group stays available while a majority of its voters can write. Free up disk space, and the node will catch up automatically."
       - { eval_time: 10m, alertname: MosaikMachineHalted, exp_alerts: [] }
       - eval_time: 12m
         alertname: MosaikMachineHalted
@@ -148,15 +148,15 @@ tests:
           - exp_labels: { network: shop, group: orders, instance: b, severity: critical }
             exp_annotations:
               summary: "b cannot apply the commands of orders"
-              description: "Its program is probably older than what the group uses. The log of the node says which version it needs."
+              description: "The node probably runs an older application version than the group uses. Its log shows which version it needs."
       - { eval_time: 11m, alertname: MosaikGroupTwice, exp_alerts: [] }
       - eval_time: 13m
         alertname: MosaikGroupTwice
         exp_alerts:
           - exp_labels: { network: shop, group: orders, severity: critical }
             exp_annotations:
-              summary: "orders exists twice, and both take commands"
-              description: "Choose one of the two. The nodes of the other one join again with the option `discard`."
+              summary: "Split brain: two groups named orders are accepting commands"
+              description: "Choose the group to keep, then rejoin the nodes of the other group with the `discard` option."
       - { eval_time: 20m, alertname: MosaikMemberBehind, exp_alerts: [] }
       - eval_time: 30m
         alertname: MosaikMemberBehind
@@ -164,23 +164,23 @@ tests:
           - exp_labels: { network: shop, group: orders, instance: b, severity: warning }
             exp_annotations:
               summary: "b is 100000 log entries behind in orders"
-              description: "The node reads old data, and cannot replace a lost voter at once. Its processor or its disk is too slow."
+              description: "The node serves stale reads and cannot immediately replace a lost voter. Its CPU or disk is too slow."
       - { eval_time: 14m, alertname: MosaikCollectionsFull, exp_alerts: [] }
       - eval_time: 20m
         alertname: MosaikCollectionsFull
         exp_alerts:
           - exp_labels: { network: shop, group: carts, severity: warning }
             exp_annotations:
-              summary: "The collections of carts take 95% of their memory"
-              description: "At 100 % the group refuses writes that add something. Delete entries, or raise `maxBytes` on all voters."
+              summary: "The collections of carts use 95% of their memory limit"
+              description: "At 100%, the group rejects writes that add data. Delete entries, or raise `maxBytes` on all voters."
       - { eval_time: 14m, alertname: MosaikClockOff, exp_alerts: [] }
       - eval_time: 20m
         alertname: MosaikClockOff
         exp_alerts:
           - exp_labels: { network: shop, instance: b, severity: warning }
             exp_annotations:
-              summary: "The clocks of b and a neighbour differ by 40s"
-              description: "Above 50 seconds the two nodes refuse each other. Set both clocks by NTP."
+              summary: "The clocks of b and a peer differ by 40s"
+              description: "Nodes reject each other if their clocks differ by more than 50 seconds. Synchronize both clocks with NTP."
 
   - name: a ticket of an hour is not renewed for a while, and a short one always is
     interval: 1m
@@ -196,6 +196,6 @@ tests:
         exp_alerts:
           - exp_labels: { network: shop, instance: a, severity: warning }
             exp_annotations:
-              summary: "The ticket of a is not renewed, and has 18m 0s left"
-              description: "The other nodes cut this one off when its ticket has ended. Its log says why the renewal fails: mend its issuer or its files."
+              summary: "The ticket of a has not been renewed and expires in 18m 0s"
+              description: "Other nodes will disconnect this node when its ticket expires. Check its log for the reason, then fix the issuer or the ticket files."
       - { eval_time: 51m, alertname: MosaikTicketEnds, exp_alerts: [] }
