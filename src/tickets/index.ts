@@ -1,10 +1,10 @@
 /**
- * `mosaik/tickets`: tickets that name their peer, and validators for them.
+ * `mosaik/tickets`: credentials (tickets) that are bound to a peer, and their validators.
  *
- * Every member sees the tickets of all others. So each ticket is bound to the id of one peer, and a copy is worth nothing to another.
- * All checks use the synchronous functions of `node:crypto`, so they also run in the simulator.
+ * Every member sees the tickets of all others, so each ticket is bound to one peer's id and is useless to any other
+ * peer. All checks use the synchronous functions of `node:crypto`, so they also run in the simulator.
  *
- * - `host/`: files, HTTP and the pod of this process. No other folder touches the world.
+ * - `host/`: files, HTTP and this process's pod. No other folder does I/O.
  * - `jwt/`: JSON Web Tokens, their keys, and issuers that publish keys.
  * - `certificates/`: X.509 certificates and their chains.
  */

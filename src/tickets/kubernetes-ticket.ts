@@ -7,14 +7,14 @@ import { audienceOf, decodeJwt, jwtTicket } from "./jwt/index.ts";
 import { checkDuration, fieldAt } from "./values.ts";
 
 const EXPIRES_IN_MS = 3_600_000;
-/** The API server refuses a shorter life. */
+/** The API server rejects a shorter lifetime. */
 const EXPIRES_IN_MS_MIN = 600_000;
 const REQUEST_MS_MAX = 5_000;
 const ACCOUNT_SUBJECT = /^system:serviceaccount:([a-z0-9][a-z0-9-]*):([a-z0-9][a-z0-9.-]*)$/;
 
 /**
- * Asks Kubernetes for a token of the pod's service account, whose only audience is `mosaik:<peer-id>`. So the token serves no other peer, and does not
- * open the API server. The account needs the right to create `serviceaccounts/token` of itself. `jwtValidator` checks the ticket.
+ * Requests a token for the pod's service account, with `mosaik:<peer-id>` as its only audience, so it is useless to other peers and grants no access
+ * to the API server. The account needs permission to create `serviceaccounts/token` for itself. `jwtValidator` validates the ticket.
  *
  * @throws `bad-option`
  */
@@ -25,18 +25,18 @@ export function kubernetesTicket(
   }> = {},
 ): (self: PeerId) => Promise<Ticket> {
   if (typeof options === "string")
-    throw badOption("tickets", "takes the result of the call: write `kubernetesTicket()`");
+    throw badOption("tickets", "got the function `kubernetesTicket` itself; call it: `kubernetesTicket()`");
   checkFields(options, "options", ["expiresInMs"]);
   const expiresInMs = checkDuration("expiresInMs", options.expiresInMs ?? EXPIRES_IN_MS, EXPIRES_IN_MS_MIN);
   return async (self) => {
     const pod = readPod();
     const [, namespace, account] = ACCOUNT_SUBJECT.exec(`${pod.claims["sub"]}`) ?? [];
-    if (namespace === undefined) throw new TicketObjection("the pod's token names no service account");
+    if (namespace === undefined) throw new TicketObjection("the pod's token does not identify a service account");
     const answer = await withTimeout(runningEnv(), { timeoutMs: REQUEST_MS_MAX }, (signal) =>
       pod.ask(`/api/v1/namespaces/${namespace}/serviceaccounts/${account}/token`, {
         body: tokenRequest(pod, self, expiresInMs),
         signal,
-        // A program that awaits its first ticket has nothing else open, and would end.
+        // Otherwise an application that awaits its first ticket has nothing else open, and would exit.
         holdsProcess: true,
       }),
     );
@@ -53,7 +53,7 @@ function tokenRequest({ claims }: Pod, self: PeerId, expiresInMs: number): objec
     spec: {
       audiences: [audienceOf(self)],
       expirationSeconds: Math.ceil(expiresInMs / 1_000),
-      // A bound token names its pod, which rules can ask for.
+      // A bound token identifies its pod, so rules can check for it.
       boundObjectRef: name === undefined ? undefined : { apiVersion: "v1", kind: "Pod", name, uid },
     },
   };
@@ -62,23 +62,23 @@ function tokenRequest({ claims }: Pod, self: PeerId, expiresInMs: number): objec
 function checkStatus({ status }: JsonAnswer, account: string): void {
   if (status === 200 || status === 201) return;
   const advice: Readonly<Record<number, string>> = {
-    401: "it does not accept the pod's own token",
-    403: "bind a Role to the account that may `create` its own `serviceaccounts/token`",
-    404: "the account or the pod does not exist any more",
+    401: "the API server rejected the pod's token",
+    403: "bind a Role to the service account that allows `create` on its `serviceaccounts/token`",
+    404: "the service account or the pod no longer exists",
   };
   const more = advice[status] === undefined ? "" : `; ${advice[status]}`;
-  throw new TicketObjection(`Kubernetes gives no token for ${account} (${status})${more}`);
+  throw new TicketObjection(`Kubernetes did not issue a token for ${account} (status ${status})${more}`);
 }
 
-/** Every member will see the token, so one with any further audience is not shown. */
+/** Every member will see the token, so a token with any additional audience is rejected. */
 function ticketOf({ body }: JsonAnswer, self: PeerId): Ticket {
   let ticket: Ticket;
   try {
     ticket = jwtTicket(fieldAt(body, "status", "token") as string);
   } catch (cause) {
-    throw new TicketObjection("Kubernetes answered with no token that names this peer", { cause });
+    throw new TicketObjection("Kubernetes did not return a token that is bound to this peer", { cause });
   }
   const audiences = asList(decodeJwt(ticket.data).claims["aud"]);
   if (audiences.length === 1 && audiences[0] === audienceOf(self)) return ticket;
-  throw new TicketObjection("Kubernetes answered with a token for other audiences, which peers must not see");
+  throw new TicketObjection("Kubernetes returned a token with other audiences, which is not safe to share with peers");
 }

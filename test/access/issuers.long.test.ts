@@ -140,7 +140,7 @@ describe("a live network", { concurrency: 2 }, () => {
     const bob = await node(t, { tickets: signed({}), bootstrap: ada.state.address });
     const { accepted } = await ada.knows(bob.peerId);
     await isRefused(t, ada, rule, /for another peer/, jwtTicket(`${accepted[0]?.data}`));
-    await isRefused(t, ada, rule, /for another audience/, signed({ aud: "billing" }));
+    await isRefused(t, ada, rule, /for a different audience/, signed({ aud: "billing" }));
     await isRefused(t, ada, rule, /has expired/, signed({ exp: Math.floor(Date.now() / 1_000) - 60 }));
     await isRefused(t, ada, rule, /is not signed/, forged("none"));
     await isRefused(t, ada, rule, /signed with HS256/, forged("HS256"));
@@ -162,15 +162,21 @@ describe("a live network", { concurrency: 2 }, () => {
     const bob = await node(t, { tickets: shown(orders), bootstrap: ada.state.address });
     await ada.knows(bob.peerId);
     await isRefused(t, ada, rule, /for another peer/, await shown(orders)(bob.peerId));
-    await isRefused(t, ada, rule, /no trusted CA/, shown(await (await Certificate.root("root")).leaf("orders")));
     await isRefused(
       t,
       ada,
       rule,
-      /may not issue certificates/,
+      /not from a trusted CA/,
+      shown(await (await Certificate.root("root")).leaf("orders")),
+    );
+    await isRefused(
+      t,
+      ada,
+      rule,
+      /is not allowed to issue certificates/,
       shown(await (await root.leaf("billing")).leaf("orders")),
     );
-    await isRefused(t, ada, rule, /another name/, shown(await root.leaf("billing")));
+    await isRefused(t, ada, rule, /matches none of the allowed `names`/, shown(await root.leaf("billing")));
     replaceFile(options.roots, next.pem);
     ada.judgeAgain();
     await ada.until(({ peers }) => peers.length === 0);
@@ -223,7 +229,7 @@ describe("a live network", { concurrency: 2 }, () => {
       return { ticket: (await root.leaf("brief", { notAfterMs: Date.now() + 5_000 })).writeTo(folder), rule };
     });
     replaceFile(join(folder, "tls.crt"), renewed.pem);
-    await bob.reports(/cannot be renewed \(the key does not belong to the first certificate/);
+    await bob.reports(/cannot be renewed \(the key does not match the first certificate/);
     replaceFile(join(folder, "tls.key"), renewed.keyPem);
     await ada.until(({ accepted }) => accepted.at(-1)?.by === "a certificate for spiffe://shop/renewed");
     await bob.until(({ problems }) => problems.length === 0);

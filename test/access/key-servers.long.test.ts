@@ -49,15 +49,15 @@ describe("an OpenID issuer", () => {
     const issuer = server.origin;
     const published = { keys: [{ kty: "oct", k: "c2VjcmV0" }, { ...server.keys.jwks.keys[0], d: "AA" }, null] };
     const cases: readonly [Reply, RegExp][] = [
-      [{ status: 503 }, /answers 503$/],
+      [{ status: 503 }, /returned status 503$/],
       [{ status: 302, headers: { location: `${elsewhere.origin}/keys` } }, /redirects are not followed/],
-      [{ body: "<html>" }, /answers no JSON object/],
+      [{ body: "<html>" }, /returned a body that is not a JSON object/],
       [{ body: " ".repeat(2 ** 21) }, /too large/],
       [{ body: {} }, /no OpenID configuration/],
-      [{ body: { issuer: elsewhere.origin, jwks_uri: `${elsewhere.origin}/keys` } }, /the issuer calls itself/],
-      [{ body: { issuer, jwks_uri: "http://keys.invalid/" } }, /no https URL/],
-      [{ body: { issuer, jwks_uri: `${issuer}/keys` } }, /is no JWKS/],
-      [{ body: { issuer, jwks_uri: `${issuer}/keys`, ...published } }, /publishes no key/],
+      [{ body: { issuer: elsewhere.origin, jwks_uri: `${elsewhere.origin}/keys` } }, /the issuer identifies itself as/],
+      [{ body: { issuer, jwks_uri: "http://keys.invalid/" } }, /not an https URL/],
+      [{ body: { issuer, jwks_uri: `${issuer}/keys` } }, /did not return a JWKS/],
+      [{ body: { issuer, jwks_uri: `${issuer}/keys`, ...published } }, /publishes no supported key/],
     ];
     for (const [reply, reason] of cases) {
       server.override = () => reply;
@@ -87,8 +87,8 @@ describe("an OpenID issuer", () => {
 });
 
 it("outside a pod, the ticket and the validator of Kubernetes say so", async () => {
-  await rejects(kubernetesTicket()(PEER.id), isUndecided(/in no Kubernetes pod/));
-  await rejects(prepare(CLUSTER_ISSUER), isUndecided(/in no Kubernetes pod/));
+  await rejects(kubernetesTicket()(PEER.id), isUndecided(/not running in a Kubernetes pod/));
+  await rejects(prepare(CLUSTER_ISSUER), isUndecided(/not running in a Kubernetes pod/));
 });
 
 describe("in a pod", () => {
@@ -113,9 +113,12 @@ describe("in a pod", () => {
     const claims = { "kubernetes.io": { namespace: "shop", pod: { name: pod.name } } };
     const validator = jwtValidator({ issuer: CLUSTER_ISSUER, claims });
     ok((await validator.validate(ticket, PEER)) instanceof Date);
-    equal(validator.describe?.(ticket), `a token for system:serviceaccount:shop:orders of ${CLUSTER_ISSUER}`);
+    equal(validator.describe?.(ticket), `a token for system:serviceaccount:shop:orders from ${CLUSTER_ISSUER}`);
     throws(() => validator.validate(ticket, OTHER_PEER), isRefusal(/for another peer/));
-    throws(() => validator.validate({ ...ticket, data: Buffer.from(pod.token) }, PEER), isRefusal(/names no peer/));
+    throws(
+      () => validator.validate({ ...ticket, data: Buffer.from(pod.token) }, PEER),
+      isRefusal(/is not bound to a peer/),
+    );
   });
 
   it("fault 19: the pod's token is read anew for each ticket and each fetch", async () => {
@@ -133,7 +136,7 @@ describe("in a pod", () => {
     await prepare(CLUSTER_ISSUER);
     api.override = () => ({ status: 307, headers: { location: api.keysUrl } });
     await rejects(prepare(CLUSTER_ISSUER), isUndecided(/redirects are not followed/));
-    await rejects(kubernetesTicket()(PEER.id), isRefusal(/\(307\)/));
+    await rejects(kubernetesTicket()(PEER.id), isRefusal(/\(status 307\)/));
     deepEqual(elsewhere.requests, []);
     await using other = await OpenIdServer.start();
     await prepare(other.origin);
@@ -158,9 +161,9 @@ describe("in a pod", () => {
   it("a token that opens the API server is never shown", async () => {
     const both = await api.token(pod, { audiences: [`mosaik:${PEER.id}`, CLUSTER_ISSUER] }, 600);
     for (const [token, reason] of [
-      [pod.token, /no token that names this peer/],
+      [pod.token, /did not return a token that is bound to this peer/],
       [both, /other audiences/],
-      [7, /no token/],
+      [7, /did not return a token/],
     ] as const) {
       api.override = () => ({ status: 201, body: { status: { token } } });
       await rejects(kubernetesTicket()(PEER.id), isRefusal(reason));
@@ -171,11 +174,11 @@ describe("in a pod", () => {
     pod.hasRole = false;
     await rejects(
       kubernetesTicket()(PEER.id),
-      isRefusal(/shop\/orders \(403\); bind a Role .*`serviceaccounts\/token`/),
+      isRefusal(/shop\/orders \(status 403\); bind a Role .*`serviceaccounts\/token`/),
     );
     await rejects(
       prepare("https://kubernetes.default.svc"),
-      isUndecided(/calls itself https:\/\/kubernetes.default.svc.cluster.local,/),
+      isUndecided(/identifies itself as https:\/\/kubernetes.default.svc.cluster.local,/),
     );
     api.override = () => ({ status: 403 });
     await rejects(prepare(CLUSTER_ISSUER), isUndecided(/system:service-account-issuer-discovery/));
@@ -196,5 +199,5 @@ describe("in a pod", () => {
 it("wrong options of `kubernetesTicket` throw at once", () => {
   throws(() => kubernetesTicket({ expiresInMs: 60_000 }), isBadOption(/from 600000/));
   throws(() => kubernetesTicket({ audience: "shop" } as never), isBadOption(/`audience` is not known/));
-  throws(() => kubernetesTicket(PEER.id as never), isBadOption(/write `kubernetesTicket\(\)`/));
+  throws(() => kubernetesTicket(PEER.id as never), isBadOption(/call it: `kubernetesTicket\(\)`/));
 });

@@ -130,8 +130,8 @@ it("20-reach.ts joins by a secret, a certificate and an account, asks its own is
   const { root, issuer, billing, stock, runAs } = await shop(t);
   await using changes = stock.watch();
   const [ofOrders, ofReports] = await Promise.all([runAs("orders"), runAs("reports")]);
-  doesNotMatch(ofOrders.join("\n"), /another subject/);
-  match(ofReports.join("\n"), /another subject/);
+  doesNotMatch(ofOrders.join("\n"), /different subject/);
+  match(ofReports.join("\n"), /different subject/);
   await changes[Symbol.asyncIterator]().next();
   equal(stock.get("apples"), 3);
   deepEqual(
@@ -179,5 +179,5 @@ it("docs/guides/roles.md: writers restock, and a reader gets its value back", as
     await shop.sync();
     console.log("apples:", shop.collection(defineMap("stock")).get("apples"));`;
   const lines = await run(t, `${example}\n${service}`, { folders: {}, hosts: [], ports: {} }, {});
-  deepEqual(lines, ["its token has another subject [ 3 ]", "apples: 3"]);
+  deepEqual(lines, ["its token has a different subject [ 3 ]", "apples: 3"]);
 });

@@ -165,8 +165,8 @@ describe("mosaik ticket", { concurrency: 2 }, () => {
     const args = ["ticket", "check", at("published"), "--issuer", issuer.origin];
     try {
       writeFileSync(at("published"), await issuer.token(PEER));
-      fails(await mosaik(args), 0, /^accepted: a token of http/);
-      fails(await mosaik(["ticket", "check", "--issuer", issuer.origin], SIGNS), 1, /of another issuer/);
+      fails(await mosaik(args), 0, /^accepted: a token from http/);
+      fails(await mosaik(["ticket", "check", "--issuer", issuer.origin], SIGNS), 1, /from a different issuer/);
     } finally {
       await issuer[Symbol.asyncDispose]();
     }

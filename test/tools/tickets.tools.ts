@@ -75,14 +75,14 @@ for (const options of [
 
 it("refuses a foreign CA, a leaf as issuer, a path that is too long, weak keys and signatures, and unknown critical extensions", async () => {
   const root = issue([], CA);
-  await judge(issue(issue([], CA), LEAF), root, /no trusted CA/);
-  await judge(issue(issue(root, LEAF), LEAF), root, /may not issue/);
+  await judge(issue(issue([], CA), LEAF), root, /not from a trusted CA/);
+  await judge(issue(issue(root, LEAF), LEAF), root, /is not allowed to issue/);
   await judge(
     issue(issue(issue(root, "basicConstraints=critical,CA:TRUE,pathlen:0"), CA), LEAF),
     root,
-    /longer than a CA allows/,
+    /exceeds a CA's path length limit/,
   );
-  await judge(issue(issue(root, CA, { key: "rsa:1024" }), LEAF), root, /weak or not supported/);
+  await judge(issue(issue(root, CA, { key: "rsa:1024" }), LEAF), root, /weak or unsupported key/);
   await judge(issue(root, LEAF, { signing: "-sha1" }), root, /weak algorithm/);
   await judge(
     issue(issue(root, CA, { key: "rsa:2048" }), LEAF, { signing: "-sha1 -sigopt rsa_padding_mode:pss" }),

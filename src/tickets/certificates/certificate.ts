@@ -11,7 +11,7 @@ export interface ParsedCertificate extends CertificateFields {
   readonly key: KeyObject | undefined;
 }
 
-/** Caches verified signatures, so a kept intermediate is verified once for each issuer. */
+/** Caches verified signatures, so a cached intermediate is verified once per issuer. */
 const signers = new WeakMap<ParsedCertificate, WeakSet<ParsedCertificate>>();
 
 /** @throws DecodeError */
@@ -20,7 +20,7 @@ export function readCertificate(der: Uint8Array): ParsedCertificate {
   return { ...fields, der, key: soundKeyOf(fields) };
 }
 
-/** Reads all certificates of a PEM text. Returns undefined if it has none, or a damaged one, as while it is being written. */
+/** Reads all certificates in a PEM text. Returns undefined if there are none or one is damaged, as in a half-written file. */
 export function readPemCertificates(text: string): readonly ParsedCertificate[] | undefined {
   const blocks = pemBlocks(text, /^CERTIFICATE$/);
   if (blocks.length === 0 || blocks.length !== text.split("-----BEGIN CERTIFICATE-----").length - 1) return undefined;
@@ -32,7 +32,7 @@ export function readPemCertificates(text: string): readonly ParsedCertificate[] 
   }
 }
 
-/** True if `issuer` has the name that `certificate` gives for its issuer, and has signed it. Whether it may do so is not checked here. */
+/** True if `certificate` names `issuer` as its issuer and is signed by it. Does not check that `issuer` is a CA. */
 export function isSignedBy(certificate: ParsedCertificate, issuer: ParsedCertificate): boolean {
   const { scheme, signed, signature } = certificate;
   const { key } = issuer;

@@ -1,4 +1,4 @@
-// Reads a certificate (RFC 5280, section 4). Node's `X509Certificate` shows neither path lengths nor critical extensions, and takes half a millisecond.
+// Parses a certificate (RFC 5280, section 4). Node's `X509Certificate` exposes neither path lengths nor critical extensions, and takes half a millisecond.
 import { Buffer } from "node:buffer";
 import type { JsonWebKey } from "node:crypto";
 import { DecodeError } from "../../wire/index.ts";
@@ -35,13 +35,13 @@ export interface CertificateFields {
   readonly jwk: JsonWebKey | undefined;
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
-  /** True if the basic constraints say so, and the key usage allows signing certificates. */
+  /** True if the basic constraints mark it as a CA and the key usage allows signing certificates. */
   readonly isAuthority: boolean;
   /** How many intermediates may follow below it. */
   readonly pathLengthMax: number;
   /** True if the key usage allows signatures. */
   readonly maySign: boolean;
-  /** False if the extended key usage is for other purposes than TLS. */
+  /** False if the extended key usage excludes TLS. */
   readonly isForPeers: boolean;
   readonly hasNameConstraints: boolean;
   /** The id of a critical extension that nothing here checks. */
@@ -56,13 +56,13 @@ interface Extension {
 /** @throws DecodeError */
 export function readFields(der: Uint8Array): CertificateFields {
   const [signed, outerAlgorithm, signature, more] = itemsOf(readValue(der));
-  if (signed === undefined || more !== undefined) throw new DecodeError("no certificate");
+  if (signed === undefined || more !== undefined) throw new DecodeError("not a certificate");
   const parts = itemsOf(signed);
   const [, algorithm, issuer, validity, subject, key, ...optional] = parts.slice(
     parts[0]?.tag === CONTEXT_TAG.version ? 1 : 0,
   );
   if (Buffer.compare(contentOf(algorithm, TAG.sequence), contentOf(outerAlgorithm, TAG.sequence)) !== 0) {
-    throw new DecodeError("a certificate names two algorithms");
+    throw new DecodeError("certificate specifies two different signature algorithms");
   }
   const [notBefore, notAfter] = itemsOf(validity);
   const extensions = readExtensions(optional.find(({ tag }) => tag === CONTEXT_TAG.extensions));
@@ -95,7 +95,7 @@ export function readFields(der: Uint8Array): CertificateFields {
   };
 }
 
-/** True if `certificate` gives the name of `issuer` as that of its issuer. */
+/** True if the issuer name of `certificate` is the subject of `issuer`. */
 export function namesIssuer(certificate: CertificateFields, issuer: CertificateFields): boolean {
   return Buffer.compare(certificate.issuer, issuer.subject) === 0;
 }
@@ -105,8 +105,8 @@ function readExtensions(wrapped: DerValue | undefined): ReadonlyMap<string, Exte
   for (const item of wrapped === undefined ? [] : itemsOf(readValue(wrapped.content))) {
     const parts = itemsOf(item);
     const id = objectIdOf(parts[0]);
-    // Two readers could each believe another one of the two.
-    if (extensions.has(id)) throw new DecodeError("an extension occurs twice");
+    // Two parsers could disagree on which copy applies.
+    if (extensions.has(id)) throw new DecodeError("duplicate certificate extension");
     extensions.set(id, { isCritical: isTrue(parts[1]), bytes: contentOf(parts.at(-1), TAG.octetString) });
   }
   return extensions;
@@ -120,7 +120,7 @@ function readKeyUsage(value: DerValue | undefined): number {
 function readBasicConstraints(value: DerValue | undefined): Pick<CertificateFields, "isAuthority" | "pathLengthMax"> {
   const parts = value === undefined ? [] : itemsOf(value);
   const length = parts.find(({ tag }) => tag === TAG.integer)?.content;
-  if (length !== undefined && (length[0] ?? 0x80) >= 0x80) throw new DecodeError("a negative path length");
+  if (length !== undefined && (length[0] ?? 0x80) >= 0x80) throw new DecodeError("negative path length in certificate");
   return {
     isAuthority: isTrue(parts[0]),
     pathLengthMax: length?.reduce((sum, byte) => sum * 256 + byte, 0) ?? Number.POSITIVE_INFINITY,
@@ -138,14 +138,14 @@ function readCommonName(subject: DerValue | undefined): string | undefined {
   return name === undefined ? undefined : Buffer.from(name.content).toString();
 }
 
-/** Years of two digits are those from 1950 to 2049. */
+/** Two-digit years range from 1950 to 2049. */
 function readTime(value: DerValue | undefined): number {
   const isShort = value?.tag === TAG.utcTime;
   const digits = Buffer.from(contentOf(value, isShort ? TAG.utcTime : TAG.generalizedTime)).toString("latin1");
   const whole = isShort ? `${digits < "50" ? "20" : "19"}${digits}` : digits;
   const form = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/;
   const ms = form.test(whole) ? Date.parse(whole.replace(form, "$1-$2-$3T$4:$5:$6Z")) : Number.NaN;
-  if (Number.isNaN(ms)) throw new DecodeError("no time");
+  if (Number.isNaN(ms)) throw new DecodeError("invalid time in certificate");
   return ms;
 }
 

@@ -1,7 +1,7 @@
 /**
- * X.509 certificates as tickets (RFC 5280). A certificate's key is not the peer's key, so it signs the peer's id.
+ * X.509 certificates as tickets (RFC 5280). A certificate's key differs from the peer's key, so it signs the peer's id.
  *
- * Beside the public functions, this file exports the decoders for the fuzzer.
+ * In addition to the public functions, this file exports the decoders for the fuzzer.
  */
 export { readCertificate } from "./certificate.ts";
 export { readFields } from "./fields.ts";

@@ -4,8 +4,8 @@ import { type ParsedCertificate, readCertificate } from "./certificate.ts";
 const KEPT_MAX = 16;
 
 /**
- * Keeps the latest intermediates as they were parsed, since most peers show the same ones. The cache saves a third of a check. It keeps no verdict: times
- * and roots are looked at for each ticket.
+ * Caches recently parsed intermediates, because most peers present the same ones. This makes a check a third faster.
+ * Results are not cached: validity periods and roots are checked for every ticket.
  */
 export class Intermediates {
   /** The oldest comes first. */
@@ -14,7 +14,7 @@ export class Intermediates {
   /** @throws DecodeError */
   read(der: Uint8Array): ParsedCertificate {
     const bytes = Buffer.from(der).toString("latin1");
-    // A copy, since the parsed certificate refers to its bytes, and the caller may change those.
+    // Copied, because the parsed certificate references its bytes and the caller may change them.
     const certificate = this.#byBytes.get(bytes) ?? readCertificate(Uint8Array.from(der));
     this.#byBytes.delete(bytes);
     this.#byBytes.set(bytes, certificate);

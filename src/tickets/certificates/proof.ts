@@ -1,5 +1,5 @@
-// The data of a certificate ticket: a count, each certificate as DER with its length, the end in milliseconds, and the signature with its length.
-// Counts, lengths and the end are varints.
+// Encodes and signs a certificate ticket: a count, each length-prefixed DER certificate, the expiry in milliseconds,
+// and the length-prefixed signature. The count, lengths and expiry are varints.
 import { Buffer } from "node:buffer";
 import { type KeyObject, sign, verify } from "node:crypto";
 import { LIMITS } from "../../env/index.ts";
@@ -8,12 +8,12 @@ import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 
 export const CERTIFICATE_CLASS = UniqueId.from("mosaik/tickets/certificate/1");
 
-/** The certificate's key also signs TLS handshakes. None of those begins like this. */
+/** Domain separation: the certificate's key also signs TLS handshakes, which never start with this prefix. */
 const DOMAIN = "mosaik certificate ticket 1\0";
-/** That of an RSA key of 8192 bits. */
+/** The signature size of an 8192-bit RSA key. */
 const SIGNATURE_BYTES_MAX = 1_024;
 
-/** The word of a certificate's key that one peer may use the certificate until `untilMs`. */
+/** A statement, signed with a certificate's key, that one peer may use the certificate until `untilMs`. */
 export interface CertificateProof {
   readonly leaf: Uint8Array;
   /** Each one is the issuer of the one before. */
@@ -30,11 +30,11 @@ export function encodeProof({ leaf, intermediates, untilMs, signature }: Certifi
 
 /** @throws DecodeError */
 export function decodeProof(bytes: Uint8Array): CertificateProof {
-  if (bytes.length > LIMITS.ticketBytesMax) throw new DecodeError("a ticket is too large");
+  if (bytes.length > LIMITS.ticketBytesMax) throw new DecodeError("ticket is too large");
   const reader = new ByteReader(bytes);
   const count = reader.count(LIMITS.ticketCertificatesMax);
   const [leaf, ...intermediates] = Array.from({ length: count }, () => reader.bytes(LIMITS.ticketBytesMax));
-  if (leaf === undefined) throw new DecodeError("a ticket without a certificate");
+  if (leaf === undefined) throw new DecodeError("ticket contains no certificate");
   const proof = { leaf, intermediates, untilMs: reader.varint(), signature: reader.bytes(SIGNATURE_BYTES_MAX) };
   reader.end();
   return proof;

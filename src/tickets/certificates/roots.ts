@@ -8,7 +8,7 @@ import { flawOfAuthority } from "./chain.ts";
 /** The roots that can be read now. */
 export interface TrustedRoots {
   readonly roots: readonly ParsedCertificate[];
-  /** Why some are missing. It is undecided, since one of those may have signed a ticket. */
+  /** Why some roots are missing. The objection is undecided, because a missing root may have signed a ticket. */
   readonly failure: TicketObjection | undefined;
 }
 
@@ -16,15 +16,15 @@ export interface TrustedRoots {
 type Parsed = readonly ParsedCertificate[] | string;
 
 /**
- * Checks the option `roots`, and returns a function that reads them.
+ * Validates the `roots` option, and returns a function that reads the roots.
  *
- * Files are read at each call, and parsed when their text has changed. So `network.update({})` right after a change of a file judges by its new roots.
+ * Files are read on every call and parsed again if they have changed, so a `network.update({})` right after a change uses the new roots.
  *
  * @throws `bad-option`
  */
 export function rootReader(option: unknown): () => TrustedRoots {
   const sources = checkOptionalTexts("roots", option)?.map((text) => (isPem(text) ? givenRoots(text) : rootFile(text)));
-  if (sources === undefined) throw badOption("roots", "is missing; pass the path of your CA's certificate, or its PEM");
+  if (sources === undefined) throw badOption("roots", "is missing; pass your CA certificate as a path or as PEM");
   return () => {
     const results = sources.map((read) => read());
     return {
@@ -55,10 +55,10 @@ function rootFile(path: string): () => TrustedRoots {
   };
 }
 
-/** A bundle may hold roots that cannot be used. They stay, so that a refusal names their flaw. */
+/** A bundle may contain unusable roots. They are kept so that a rejection can report what is wrong with them. */
 function parseRoots(text: string): Parsed {
   const roots = readPemCertificates(text);
-  if (roots === undefined) return "has no certificate as PEM, or a damaged one";
+  if (roots === undefined) return "contains no PEM certificate, or a damaged one";
   const flaws = roots.map(flawOfAuthority);
   return flaws.includes(undefined) ? roots : `has no usable root: its first certificate ${flaws[0]}`;
 }

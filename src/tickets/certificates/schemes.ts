@@ -1,4 +1,4 @@
-// The keys and signature algorithms of certificates that are supported (RFC 4055, 5480, 5758, 8410).
+// The supported certificate key types and signature algorithms (RFC 4055, 5480, 5758, 8410).
 import { Buffer } from "node:buffer";
 import type { JsonWebKey } from "node:crypto";
 import { bytesOf, contentOf, type DerValue, itemsOf, objectIdOf, readValue, TAG } from "./der.ts";

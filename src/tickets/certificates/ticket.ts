@@ -9,12 +9,12 @@ import { type CertificatePath, endOfPath, flawOfLeaf } from "./chain.ts";
 import { namesIssuer } from "./fields.ts";
 import { CERTIFICATE_CLASS, encodeProof, signProof } from "./proof.ts";
 
-/** A certificate may last for years. The ticket ends sooner, so the node shows a replaced certificate within this time. */
+/** A certificate may last for years. The ticket expires sooner, so the node picks up a replaced certificate within this time. */
 const TICKET_MS_MAX = 3_600_000;
 
 /**
- * Shows a certificate of your CA, whose key signs this node's id. A ticket lasts an hour, or until the certificate ends. The files are read anew for
- * each ticket, so they may be renewed. `certificateValidator` checks the ticket.
+ * Creates tickets from a certificate issued by your CA, by signing this node's id with its key. A ticket lasts an hour, or until the certificate
+ * expires. The files are read again for each ticket, so you can renew them in place. `certificateValidator` validates the ticket.
  *
  * @throws `bad-option`
  */
@@ -24,7 +24,7 @@ export function certificateTicket(files: {
   /** The path of a PEM file with the unencrypted key: RSA of at least 2048 bits, P-256, P-384, P-521 or Ed25519. */
   readonly key: string;
 }): (self: PeerId) => Promise<Ticket> {
-  checkFields(files, "files", ["certificate", "key"], { cert: "it is called `certificate`" });
+  checkFields(files, "files", ["certificate", "key"], { cert: "use `certificate`" });
   const [certificatePath, keyPath] = [checkPath("certificate", files.certificate), checkPath("key", files.key)];
   return async (self) => {
     const nowMs = runningEnv().clock.wallMs();
@@ -35,15 +35,15 @@ export function certificateTicket(files: {
     const flaw = nowMs >= endMs ? "has expired; renew it" : flawOfLeaf(leaf, nowMs);
     if (flaw !== undefined) throw new TicketObjection(`a certificate in ${certificatePath} ${flaw}`);
     if (!isKeyOf(leaf, key)) {
-      const advice = "unless the files are being renewed, put the key's certificate first";
-      throw new TicketObjection(`the key does not belong to the first certificate in ${certificatePath}; ${advice}`);
+      const advice = "put the matching certificate first, or retry if the files are being renewed";
+      throw new TicketObjection(`the key does not match the first certificate in ${certificatePath}; ${advice}`);
     }
     const untilMs = Math.min(endMs, nowMs + TICKET_MS_MAX);
     const unsigned = { leaf: leaf.der, intermediates: intermediates.map(({ der }) => der), untilMs };
     const data = encodeProof(signProof(key, self, unsigned));
     if (chain.length > LIMITS.ticketCertificatesMax || data.length > LIMITS.ticketBytesMax) {
       const room = `${LIMITS.ticketCertificatesMax} certificates and ${LIMITS.ticketBytesMax} bytes`;
-      throw new TicketObjection(`the chain in ${certificatePath} is too long; a ticket has room for ${room}`);
+      throw new TicketObjection(`the chain in ${certificatePath} is too long; a ticket holds at most ${room}`);
     }
     return Object.freeze({ class: CERTIFICATE_CLASS, data, expires: new Date(untilMs) });
   };
@@ -51,14 +51,14 @@ export function certificateTicket(files: {
 
 function checkPath(option: string, value: unknown): string {
   const path = checkText(option, value);
-  if (isPem(path)) throw badOption(option, "must be the path of a file, and is the content of one");
+  if (isPem(path)) throw badOption(option, "must be a file path, got PEM content");
   return path;
 }
 
-/** Roots are left out, since validators have their own. */
+/** Omits roots, because validators already have them. */
 function readChain(path: string): CertificatePath {
   const [leaf, ...above] = readPemCertificates(readSmallFile(path)) ?? [];
-  if (leaf === undefined) throw new TicketObjection(`${path} has no certificate as PEM, or a damaged one`);
+  if (leaf === undefined) throw new TicketObjection(`${path} contains no PEM certificate, or a damaged one`);
   return [leaf, ...above.filter((issuer) => !isRoot(issuer))];
 }
 
@@ -69,7 +69,7 @@ function isRoot(certificate: ParsedCertificate): boolean {
     : isSignedBy(certificate, certificate);
 }
 
-/** Keys of two types are not compared, since OpenSSL keeps the error of that for a later call. */
+/** Keys of different types are not compared, because OpenSSL would leave an error behind for a later call. */
 function isKeyOf({ key }: ParsedCertificate, privateKey: KeyObject): boolean {
   return (
     key !== undefined &&
@@ -78,13 +78,13 @@ function isKeyOf({ key }: ParsedCertificate, privateKey: KeyObject): boolean {
   );
 }
 
-/** No message has the path, since a key may have been passed in its place. */
+/** Messages omit the path, because the caller may have passed the key itself by mistake. */
 function readKey(path: string): KeyObject {
-  const name = "the file of `key`";
+  const name = "the `key` file";
   const text = readSmallFile(path, name);
   try {
     return createPrivateKey(text);
   } catch {
-    throw new TicketObjection(`${name} has no unencrypted private key as PEM`);
+    throw new TicketObjection(`${name} contains no unencrypted PEM private key`);
   }
 }

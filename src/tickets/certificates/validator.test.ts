@@ -24,7 +24,7 @@ function ticketOf(leaf: Certificate): Promise<Ticket> {
   return certificateTicket(leaf.writeTo(folder))(PEER.id);
 }
 
-/** A ticket without the checks of `certificateTicket`, as a stranger would make it. */
+/** A ticket without the checks of `certificateTicket`, as an attacker would make it. */
 function shown(leaf: Certificate, { chain = leaf.chain, untilMs = Date.now() + HOUR } = {}): Ticket {
   const unsigned = { leaf: leaf.der, intermediates: chain.slice(1).map(({ der }) => der), untilMs };
   return { class: CERTIFICATE_CLASS, data: encodeProof(signProof(leaf.key, PEER.id, unsigned)) };
@@ -116,7 +116,7 @@ describe("a certificate is refused", () => {
     const foreign = await Certificate.root("root");
     const leaf = await foreign.leaf("orders");
     for (const chain of [[leaf], [leaf, foreign], [leaf, middle], [leaf, root]]) {
-      refuses(shown(leaf, { chain }), /no trusted CA/);
+      refuses(shown(leaf, { chain }), /not from a trusted CA/);
     }
   });
 
@@ -125,21 +125,21 @@ describe("a certificate is refused", () => {
   it("when a leaf issued it", async () => {
     const { keyCertSign, digitalSignature } = x509.KeyUsageFlags;
     for (const issuer of [orders, await middle.leaf("eager", { usage: keyCertSign | digitalSignature })]) {
-      refuses(shown(await issuer.leaf("admin")), /an issuer of its certificate may not issue certificates/);
+      refuses(shown(await issuer.leaf("admin")), /an issuer of its certificate is not allowed to issue certificates/);
     }
   });
 
   it("when its chain is longer than a CA or the root allows", async () => {
     const last = await root.authority("last", { pathLength: 0 });
     accepts(shown(await last.leaf("orders")));
-    refuses(shown(await (await last.authority("below")).leaf("orders")), /longer than a CA allows/);
+    refuses(shown(await (await last.authority("below")).leaf("orders")), /exceeds a CA's path length limit/);
     const flat = await Certificate.root("root", { keyOf: root, pathLength: 0 });
-    refuses(shown(orders), /longer than a CA allows/, certificateValidator({ roots: flat.pem }));
+    refuses(shown(orders), /exceeds a CA's path length limit/, certificateValidator({ roots: flat.pem }));
   });
 
   it("with another name, a part of the name, a wildcard, or the name in the wrong field", async () => {
     const names = ["spiffe://shop/order", "spiffe://shop/ORDERS", "shop.example", "*.shop.example", "orders"];
-    refuses(shown(orders), /another name/, certificateValidator({ roots: root.pem, names }));
+    refuses(shown(orders), /matches none of the allowed `names`/, certificateValidator({ roots: root.pem, names }));
     const alternatives = new x509.SubjectAlternativeNameExtension([
       { type: "dns", value: "spiffe://shop/admin" },
       { type: "dns", value: "*.shop.example" },
@@ -148,7 +148,7 @@ describe("a certificate is refused", () => {
     const sly = await root.leaf("sly", { names: [], extensions: [alternatives] });
     refuses(
       shown(sly),
-      /another name/,
+      /matches none of the allowed `names`/,
       certificateValidator({ roots: root.pem, names: ["spiffe://shop/admin", "a.shop.example"] }),
     );
   });
@@ -156,12 +156,16 @@ describe("a certificate is refused", () => {
   const flaws: readonly [string, CertificateInit, RegExp][] = [
     ["has expired", { notAfterMs: Date.now() - HOUR }, /has expired/],
     ["is not valid yet", { notBeforeMs: Date.now() + HOUR }, /not valid yet/],
-    ["has a short RSA key", { keyKind: "RSA-1024" }, /weak or not supported/],
-    ["has another key usage", { usage: x509.KeyUsageFlags.keyEncipherment }, /digitalSignature|may not issue/],
+    ["has a short RSA key", { keyKind: "RSA-1024" }, /weak or unsupported key/],
+    [
+      "has another key usage",
+      { usage: x509.KeyUsageFlags.keyEncipherment },
+      /digitalSignature|is not allowed to issue/,
+    ],
     [
       "is for signing code",
       { extensions: [new x509.ExtendedKeyUsageExtension(["1.3.6.1.5.5.7.3.3"])] },
-      /neither for TLS/,
+      /not valid for TLS client or server/,
     ],
     [
       "has name constraints",
@@ -195,7 +199,7 @@ describe("a certificate is refused", () => {
     const inner = new x509.Extension("1.2.3.4", false, Buffer.from(`\n${orders.pem}`));
     const forged = await (await Certificate.root("middle")).leaf("admin", { keyOf: orders, extensions: [inner] });
     equal(new X509Certificate(forged.der).subject, "CN=orders");
-    refuses(shown(forged, { chain: [forged, middle] }), /no trusted CA/);
+    refuses(shown(forged, { chain: [forged, middle] }), /not from a trusted CA/);
   });
 
   it("when any bit of the ticket is flipped, or its end is cut off", () => {
@@ -215,18 +219,18 @@ describe("a file of roots", () => {
     const [former, renewed] = [shown(orders), shown(await next.leaf("orders"))];
     const fromFile = certificateValidator({ roots: path });
     writeFileSync(path, root.pem);
-    refuses(renewed, /no trusted CA/, fromFile);
+    refuses(renewed, /not from a trusted CA/, fromFile);
     writeFileSync(path, root.pem + next.pem);
     for (const ticket of [former, renewed]) accepts(ticket, fromFile);
     writeFileSync(path, next.pem);
-    refuses(former, /no trusted CA/, fromFile);
+    refuses(former, /not from a trusted CA/, fromFile);
   });
 
   it("leaves tickets undecided while it is missing, empty or half written", async () => {
     const fromFile = certificateValidator({ roots: path });
     const cases = [
       [() => rmSync(path, { force: true }), /ca\.crt cannot be read \(ENOENT\)/],
-      [() => writeFileSync(path, ""), /ca\.crt has no certificate/],
+      [() => writeFileSync(path, ""), /ca\.crt contains no PEM certificate/],
       [() => writeFileSync(path, middle.pem + root.pem.slice(0, 200)), /damaged/],
       [() => writeFileSync(path, orders.pem), /no usable root/],
     ] as const;
@@ -236,20 +240,20 @@ describe("a file of roots", () => {
       await rejects(async () => fromFile.prepare?.(), isUndecided(reason));
       accepts(shown(orders), certificateValidator({ roots: [path, root.pem] }));
     }
-    await rejects(async () => certificateValidator({ roots: folder }).prepare?.(), isUndecided(/it is no file/));
+    await rejects(async () => certificateValidator({ roots: folder }).prepare?.(), isUndecided(/not a regular file/));
     writeFileSync(path, root.pem);
     await fromFile.prepare?.();
   });
 });
 
 describe("certificateTicket", () => {
-  it("fault 19: reads its files anew, and says when only one of them is renewed", async () => {
+  it("fault 19: reads its files again, and reports when only one of them is renewed", async () => {
     const files = orders.writeTo(folder);
     const issue = certificateTicket(files);
     await issue(PEER.id);
     const renewed = await root.leaf("orders", { keyKind: "Ed25519" });
     writeFileSync(files.certificate, renewed.pem);
-    await rejects(issue(PEER.id), isRefusal(/the key does not belong to the first certificate in .*tls\.crt/));
+    await rejects(issue(PEER.id), isRefusal(/the key does not match the first certificate in .*tls\.crt/));
     writeFileSync(files.key, renewed.keyPem);
     deepEqual(Uint8Array.from(decodeProof((await issue(PEER.id)).data).leaf), renewed.der);
   });
@@ -264,15 +268,15 @@ describe("certificateTicket", () => {
     for (let depth = 0; depth < 5; depth++) deep = await deep.authority(`level ${depth}`);
     await rejects(ticketOf(await deep.leaf("orders")), isRefusal(/too long/));
     const { certificate, key } = orders.writeTo(folder);
-    await rejects(certificateTicket({ certificate: key, key })(PEER.id), isRefusal(/has no certificate as PEM/));
+    await rejects(certificateTicket({ certificate: key, key })(PEER.id), isRefusal(/contains no PEM certificate/));
     await rejects(
       certificateTicket({ certificate, key: certificate })(PEER.id),
-      isRefusal(/no unencrypted private key/),
+      isRefusal(/no unencrypted PEM private key/),
     );
     const encoded = readFileSync(key, "base64");
     await rejects(
       certificateTicket({ certificate, key: encoded })(PEER.id),
-      isUndecided(/^the file of `key` cannot be read \(\w+\)$/),
+      isUndecided(/^the `key` file cannot be read \(\w+\)$/),
     );
   });
 });
@@ -281,16 +285,22 @@ it("wrong options throw at once", () => {
   const cases: readonly [() => unknown, RegExp][] = [
     [() => certificateValidator({} as never), /`roots` is missing/],
     [() => certificateValidator({ roots: [] }), /`roots` must not be an empty list/],
-    [() => certificateValidator({ roots: orders.pem }), /no usable root: its first certificate may not issue/],
-    [() => certificateValidator({ roots: root.keyPem }), /^option `roots` has no certificate as PEM, or a damaged one/],
+    [
+      () => certificateValidator({ roots: orders.pem }),
+      /no usable root: its first certificate is not allowed to issue/,
+    ],
+    [
+      () => certificateValidator({ roots: root.keyPem }),
+      /^option `roots` contains no PEM certificate, or a damaged one/,
+    ],
     [() => certificateValidator({ roots: root.pem, names: [] }), /`names` must not be an empty list/],
     [() => certificateValidator({ roots: root.pem, name: "a" } as never), /did you mean `names`/],
     [
       () => certificateTicket({ certificate: "a", key: root.keyPem }),
-      /^option `key` must be the path of a file, and is the content/,
+      /^option `key` must be a file path, got PEM content/,
     ],
-    [() => certificateTicket({ cert: "a", key: "b" } as never), /it is called `certificate`/],
-    [() => certificateTicket({ key: "b" } as never), /`certificate` must be a text, and is undefined/],
+    [() => certificateTicket({ cert: "a", key: "b" } as never), /use `certificate`/],
+    [() => certificateTicket({ key: "b" } as never), /`certificate` must be a non-empty string, got undefined/],
   ];
   for (const [call, message] of cases) throws(call, isBadOption(message));
 });

@@ -11,21 +11,21 @@ import { CERTIFICATE_CLASS, type CertificateProof, decodeProof, isProofFor } fro
 import { rootReader, type TrustedRoots } from "./roots.ts";
 
 /**
- * Accepts a ticket of `certificateTicket` whose certificate leads to one of the roots. It checks the times, the CA flags, the key usages and the path
- * lengths of the whole chain. It refuses chains with name constraints, and reads no revocation lists.
+ * Accepts a ticket from `certificateTicket` if its certificate chains to one of the roots. Checks the validity periods, CA flags,
+ * key usages and path lengths of the whole chain. Rejects chains with name constraints, and does not check revocation lists.
  *
  * @throws `bad-option`
  */
 export function certificateValidator(
   rule: {
-    /** Certificates of CAs: PEM, or the path of a PEM file. A file is read anew for each check, so its roots may be replaced. */
+    /** CA certificates, as PEM or as paths of PEM files. Files are read again for each check, so you can replace them. */
     readonly roots: OneOrMore<string>;
   } & Options<{
-    /** DNS names or URIs. The certificate must have one of them among its alternative names. No wildcard is expanded. Default: any name. */
+    /** DNS names or URIs, one of which must be a subject alternative name of the certificate. Wildcards are not expanded. Default: any name. */
     names: OneOrMore<string>;
   }>,
 ): TicketValidator {
-  checkFields(rule, "rule", ["roots", "names"], { ca: "it is called `roots`" });
+  checkFields(rule, "rule", ["roots", "names"], { ca: "use `roots`" });
   const readRoots = rootReader(rule.roots);
   const names = checkOptionalTexts("names", rule.names);
   const intermediates = new Intermediates();
@@ -66,14 +66,14 @@ function validate(
   const flaw = flawOfLeaf(leaf, nowMs);
   if (flaw !== undefined) throw new TicketObjection(`its certificate ${flaw}`);
   if (names?.some((name) => hasName(leaf, name)) === false)
-    throw new TicketObjection("its certificate has another name");
+    throw new TicketObjection("its certificate matches none of the allowed `names`");
   if (nowMs >= proof.untilMs + CLOCK_TOLERANCE_MS) throw new TicketObjection("its certificate ticket has expired");
   if (leaf.key === undefined || !isProofFor(leaf.key, peer, proof))
     throw new TicketObjection("its certificate ticket is for another peer");
   const { roots, failure } = readRoots();
   const endMs = endOfChain(chain, roots, nowMs);
   if (endMs === undefined)
-    throw failure ?? new TicketObjection("its certificate is of no trusted CA, or lacks an intermediate");
+    throw failure ?? new TicketObjection("its certificate is not from a trusted CA, or lacks an intermediate");
   return new Date(Math.min(endMs, proof.untilMs) + CLOCK_TOLERANCE_MS);
 }
 
@@ -89,7 +89,7 @@ function decode(data: Uint8Array, intermediates: Intermediates): Decoded {
   }
 }
 
-/** Only a URI has a colon. So a CA that issues any DNS name cannot issue a URI by that way. */
+/** Only a URI contains a colon, so a CA that issues arbitrary DNS names cannot be used to forge a URI. */
 function hasName({ dnsNames, uris }: CertificateFields, name: string): boolean {
   return name.includes(":") ? uris.includes(name) : dnsNames.includes(name.toLowerCase());
 }

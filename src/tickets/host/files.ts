@@ -5,9 +5,9 @@ import { LIMITS } from "../../env/index.ts";
 import { fieldAt } from "../values.ts";
 
 /**
- * Reads a small file anew. The read is synchronous, so that a validator answers in the turn in which it is asked.
+ * Reads a small file without caching. The read is synchronous, so that a validator can return in the same tick.
  *
- * @param name - stands for the file in a message
+ * @param name - what messages call the file
  * @throws TicketObjection, undecided
  */
 export function readSmallFile(path: string, name = path): string {
@@ -15,15 +15,15 @@ export function readSmallFile(path: string, name = path): string {
     new TicketObjection(`${name} cannot be read (${why})`, { isUndecided: true });
   let file: number | undefined;
   try {
-    // Without the second flag, opening a named pipe would stop the process until somebody writes to it.
+    // Without `O_NONBLOCK`, opening a named pipe would block the process until something writes to it.
     file = openSync(path, constants.O_RDONLY | (constants.O_NONBLOCK ?? 0));
     const stats = fstatSync(file);
-    if (!stats.isFile()) throw failure("it is no file");
+    if (!stats.isFile()) throw failure("not a regular file");
     if (stats.size > LIMITS.ticketSourceBytesMax) throw failure("it is too large");
     const bytes = Buffer.alloc(stats.size);
     return bytes.toString("utf8", 0, readSync(file, bytes, 0, bytes.length, 0));
   } catch (cause) {
-    // Node's error is dropped, since it has the path.
+    // Node's error is dropped because it contains the path.
     throw TicketObjection.is(cause) ? cause : failure(`${fieldAt(cause, "code")}`);
   } finally {
     if (file !== undefined) closeSync(file);

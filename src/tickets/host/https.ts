@@ -6,7 +6,7 @@ import { LIMITS } from "../../env/index.ts";
 import { fieldAt, type JsonObject, parseJsonObject } from "../values.ts";
 
 export interface JsonRequest {
-  /** Ends the request. The caller owns the deadline. */
+  /** Aborts the request. The caller owns the deadline. */
   readonly signal: AbortSignal;
   /** Makes it a POST. */
   readonly body?: object;
@@ -19,12 +19,12 @@ export interface JsonRequest {
 
 export interface JsonAnswer {
   readonly status: number;
-  /** Undefined if the body is no JSON object. */
+  /** Undefined if the body is not a JSON object. */
   readonly body: JsonObject | undefined;
 }
 
 /**
- * Sends one request over a connection of its own. A redirect is an answer like any other, so `bearer` reaches the host of `url` alone.
+ * Sends one JSON request over a dedicated connection. Redirects are not followed, so `bearer` only reaches the host of `url`.
  *
  * @throws TicketObjection, undecided
  */
@@ -37,24 +37,27 @@ export async function requestJson(url: string, init: JsonRequest): Promise<JsonA
     for await (const chunk of response as AsyncIterable<Buffer>) {
       bytes += chunk.length;
       if (bytes > LIMITS.ticketSourceBytesMax) {
-        throw new TicketObjection(`the answer of ${origin} is too large`, { isUndecided: true });
+        throw new TicketObjection(`the response from ${origin} is too large`, { isUndecided: true });
       }
       chunks.push(chunk);
     }
     return { status: response.statusCode ?? 0, body: parseJsonObject(Buffer.concat(chunks).toString()) };
   } catch (cause) {
     if (TicketObjection.is(cause)) throw cause;
-    const why = init.signal.aborted ? "no answer in time" : (fieldAt(cause, "code") ?? "the request failed");
+    const why = init.signal.aborted ? "timed out" : (fieldAt(cause, "code") ?? "the request failed");
     throw new TicketObjection(`${origin} cannot be reached (${why})`, { isUndecided: true, cause });
   }
 }
 
-/** Returns the body of a successful answer. @throws TicketObjection, undecided */
+/** Returns the body of a successful response. @throws TicketObjection, undecided */
 export function bodyOf(url: string, { status, body }: JsonAnswer): JsonObject {
   if (status === 200 && body !== undefined) return body;
   const isRedirect = status >= 300 && status < 400;
-  const what = status === 200 ? "no JSON object" : `${status}${isRedirect ? ", and redirects are not followed" : ""}`;
-  throw new TicketObjection(`${url} answers ${what}`, { isUndecided: true });
+  const what =
+    status === 200
+      ? "a body that is not a JSON object"
+      : `status ${status}${isRedirect ? "; redirects are not followed" : ""}`;
+  throw new TicketObjection(`${url} returned ${what}`, { isUndecided: true });
 }
 
 function send(url: string, { signal, body, ca, bearer, holdsProcess = false }: JsonRequest): Promise<IncomingMessage> {
@@ -65,7 +68,7 @@ function send(url: string, { signal, body, ca, bearer, holdsProcess = false }: J
     ...(bearer !== undefined && { authorization: `Bearer ${bearer}` }),
   };
   const method = body === undefined ? "GET" : "POST";
-  // Set here, so that `NODE_TLS_REJECT_UNAUTHORIZED=0` does not let a stranger choose the keys.
+  // Set explicitly, so that `NODE_TLS_REJECT_UNAUTHORIZED=0` does not let an attacker supply the keys.
   const options = { method, headers, signal, agent: false, rejectUnauthorized: true, ...(ca !== undefined && { ca }) };
   return new Promise((resolve, reject) => {
     const request = (new URL(url).protocol === "http:" ? httpRequest : httpsRequest)(url, options, resolve);

@@ -6,18 +6,18 @@ import { type JsonAnswer, type JsonRequest, requestJson } from "./https.ts";
 
 const ACCOUNT_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-/** The Kubernetes pod of this process. Its token opens the API server, so the token never leaves this file but in a request to that server. */
+/** This process's Kubernetes pod. Its token grants access to the API server, so it leaves this file only in requests to that server. */
 export interface Pod {
   /** The claims of the pod's token. */
   readonly claims: JsonObject;
   /** The origin of the API server. */
   readonly server: string;
-  /** Asks the API server with the pod's token, and trusts the pod's CA alone. @throws TicketObjection, undecided */
+  /** Calls the API server with the pod's token, trusting only the pod's CA. @throws TicketObjection, undecided */
   ask(path: `/${string}`, request: Pick<JsonRequest, "signal" | "body" | "holdsProcess">): Promise<JsonAnswer>;
 }
 
 /**
- * Reads the pod's files anew, since Kubernetes replaces the token about once an hour.
+ * Reads the pod's files on every call, because Kubernetes rotates the token about once an hour.
  *
  * @throws TicketObjection, undecided, outside a pod
  */
@@ -25,7 +25,7 @@ export function readPod(): Pod {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = "443" } = process.env;
   const server = `https://${host?.includes(":") ? `[${host}]` : host}:${port}`;
   if (!host || !URL.canParse(server)) {
-    throw new TicketObjection("this process is in no Kubernetes pod: KUBERNETES_SERVICE_HOST names no API server", {
+    throw new TicketObjection("not running in a Kubernetes pod: KUBERNETES_SERVICE_HOST is missing or invalid", {
       isUndecided: true,
     });
   }

@@ -27,7 +27,7 @@ export function isKnownAlgorithm(name: string): boolean {
   return name === "HS256" || Object.hasOwn(SIGNATURES, name);
 }
 
-/** Returns no algorithm for a key that is weak or of another kind. */
+/** Returns no algorithms for a weak or unsupported key. */
 export function algorithmsOf(key: KeyObject): readonly PairAlgorithm[] {
   const curve = key.asymmetricKeyDetails?.namedCurve;
   if (key.asymmetricKeyType === "ed25519") return ["EdDSA", "Ed25519"];
@@ -42,7 +42,7 @@ export function signWith(key: SignatureKey, signed: Uint8Array): Buffer {
   return sign(hash, signed, { key: key.key, ...options });
 }
 
-/** @param algorithm - as the signer names it. It can only choose among the algorithms of the key */
+/** @param algorithm - the one that the signer claims. It must be one of the key's algorithms */
 export function verifyWith(key: SignatureKey, algorithm: string, signed: Uint8Array, signature: Uint8Array): boolean {
   if ("secret" in key) {
     return algorithm === "HS256" && signature.length === 32 && timingSafeEqual(signWith(key, signed), signature);

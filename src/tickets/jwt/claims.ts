@@ -6,11 +6,11 @@ import { fieldAt, isJsonObject, type JsonObject } from "../values.ts";
 export const JWT_CLASS = UniqueId.from("mosaik/tickets/jwt/1");
 
 const AUDIENCE_PREFIX = "mosaik:";
-/** The end of the year 9999. Some issuers write a later time for "never", which may be no valid date. */
+/** The end of the year 9999. Some issuers use a later time for "never", which may not be a valid date. */
 const TIME_MS_MAX = 253_402_300_799_000;
 const CLAIM_DEPTH_MAX = 16;
 
-/** What the claims of a token must be. */
+/** The conditions that a token's claims must satisfy. */
 export interface ClaimRule {
   readonly issuer: string | undefined;
   readonly subject: string | undefined;
@@ -32,9 +32,9 @@ export function namesAnyPeer({ sub, aud }: JsonObject): boolean {
 }
 
 /**
- * Checks the claims of a token that `peer` shows. No reason quotes the token.
+ * Validates the claims of a token that `peer` presents. Error messages never quote the token.
  *
- * @returns the end of the token, with the tolerance
+ * @returns when the token expires, including the clock tolerance
  * @throws TicketObjection
  */
 export function checkClaims(claims: JsonObject, rule: ClaimRule, peer: PeerId, nowMs: number): Date {
@@ -42,38 +42,42 @@ export function checkClaims(claims: JsonObject, rule: ClaimRule, peer: PeerId, n
   const audiences = asList(aud);
   const hasPeerAudience = audiences.includes(audienceOf(peer));
   if (sub !== peer && !hasPeerAudience) {
-    throw new TicketObjection(namesAnyPeer(claims) ? "its token is for another peer" : "its token names no peer");
+    throw new TicketObjection(
+      namesAnyPeer(claims) ? "its token is for another peer" : "its token is not bound to a peer",
+    );
   }
-  if (rule.issuer !== undefined && iss !== rule.issuer) throw new TicketObjection("its token is of another issuer");
-  if (rule.subject !== undefined && sub !== rule.subject) throw new TicketObjection("its token has another subject");
-  // A token with audiences is for them alone, also where the rule names none (RFC 7519, section 4.1.3).
+  if (rule.issuer !== undefined && iss !== rule.issuer)
+    throw new TicketObjection("its token is from a different issuer");
+  if (rule.subject !== undefined && sub !== rule.subject)
+    throw new TicketObjection("its token has a different subject");
+  // A token with audiences is valid only for those, even if the rule lists none (RFC 7519, section 4.1.3).
   const isForUs = rule.audiences?.some((one) => audiences.includes(one)) ?? (aud === undefined || hasPeerAudience);
-  if (!isForUs) throw new TicketObjection("its token is for another audience");
+  if (!isForUs) throw new TicketObjection("its token is for a different audience");
   for (const [name, wanted] of Object.entries(rule.claims)) {
     if (!contains(fieldAt(claims, name), wanted))
-      throw new TicketObjection(`its token's claim \`${name}\` does not fit`);
+      throw new TicketObjection(`its token's \`${name}\` claim does not match`);
   }
   return new Date(checkTimes(claims, rule, nowMs));
 }
 
-/** Reads a time of a token in milliseconds. @throws TicketObjection */
+/** Reads a time claim, in milliseconds. @throws TicketObjection */
 export function timeOf(claims: JsonObject, name: "exp" | "nbf" | "iat"): number | undefined {
   const seconds = claims[name];
   if (seconds === undefined) return undefined;
-  if (typeof seconds !== "number") throw new TicketObjection(`its token's \`${name}\` is no time`);
+  if (typeof seconds !== "number") throw new TicketObjection(`its token's \`${name}\` is not a number`);
   return Math.max(0, Math.min(Math.floor(seconds * 1_000), TIME_MS_MAX));
 }
 
-/** Copies the option `claims`, which must be plain JSON. @throws `bad-option` */
+/** Copies the `claims` option, which must be plain JSON. @throws `bad-option` */
 export function checkClaimsOption(value: unknown = {}): JsonObject {
-  if (!isJsonObject(value)) throw badOption("claims", `must be an object, and is ${kindOf(value)}`);
+  if (!isJsonObject(value)) throw badOption("claims", `must be an object, got ${kindOf(value)}`);
   return copyJson("claims", value, 0) as JsonObject;
 }
 
 function checkTimes(claims: JsonObject, { maxAgeMs, clockToleranceMs }: ClaimRule, nowMs: number): number {
   const [expiresMs, notBeforeMs = 0, issuedMs] = (["exp", "nbf", "iat"] as const).map((name) => timeOf(claims, name));
-  const early = "its token is not valid yet; compare the clocks";
-  if (expiresMs === undefined) throw new TicketObjection("its token has no `exp`, and would never end");
+  const early = "its token is not valid yet; check that the clocks are in sync";
+  if (expiresMs === undefined) throw new TicketObjection("its token has no `exp`, so it would never expire");
   if (nowMs >= expiresMs + clockToleranceMs) throw new TicketObjection("its token has expired");
   if (nowMs < notBeforeMs - clockToleranceMs) throw new TicketObjection(early);
   if (maxAgeMs === undefined) return expiresMs + clockToleranceMs;
@@ -83,7 +87,7 @@ function checkTimes(claims: JsonObject, { maxAgeMs, clockToleranceMs }: ClaimRul
   return Math.min(expiresMs, issuedMs + maxAgeMs) + clockToleranceMs;
 }
 
-/** An object may have more fields than are wanted, and a list more items. The depth is that of the rule, not of the token. */
+/** Objects may have extra fields, and arrays extra items. The rule bounds the recursion depth, not the token. */
 function contains(shown: unknown, wanted: unknown): boolean {
   if (Array.isArray(wanted)) {
     return Array.isArray(shown) && wanted.every((item) => shown.some((one) => contains(one, item)));
@@ -92,13 +96,13 @@ function contains(shown: unknown, wanted: unknown): boolean {
   return isJsonObject(shown) && Object.entries(wanted).every(([name, item]) => contains(fieldAt(shown, name), item));
 }
 
-/** `undefined` is refused, since a missing environment variable would otherwise drop a condition. */
+/** Rejects `undefined`, because a missing environment variable would otherwise silently drop a condition. */
 function copyJson(option: string, value: unknown, depth: number): unknown {
   if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value)) return value;
   if (depth >= CLAIM_DEPTH_MAX) throw badOption("claims", `is nested deeper than ${CLAIM_DEPTH_MAX} levels`);
   if (Array.isArray(value)) return Array.from(value, (item) => copyJson(option, item, depth + 1));
   if (Object.prototype.toString.call(value) !== "[object Object]") {
-    throw badOption(option, `must be plain JSON, and is ${kindOf(value)}`);
+    throw badOption(option, `must be plain JSON, got ${kindOf(value)}`);
   }
   const fields = Object.entries(value as JsonObject);
   return Object.fromEntries(fields.map(([name, item]) => [name, copyJson(`${option}.${name}`, item, depth + 1)]));

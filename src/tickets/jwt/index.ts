@@ -1,7 +1,7 @@
 /**
- * JSON Web Tokens as tickets (RFC 7515, 7517, 7519), with keys that are given or that an OpenID issuer publishes.
+ * JSON Web Tokens as tickets (RFC 7515, 7517, 7519), with static keys or keys published by an OpenID issuer.
  *
- * Beside the public functions, this file exports what tests and the simulator's random runs need.
+ * In addition to the public functions, this file exports what the tests and randomized simulations need.
  */
 export { audienceOf, JWT_CLASS } from "./claims.ts";
 export { issueJwt, jwtTicket } from "./issue.ts";

@@ -7,12 +7,12 @@ import { audienceOf, checkClaimsOption, JWT_CLASS, namesAnyPeer, timeOf } from "
 import { checkSigningKey, type JwtKey } from "./keys.ts";
 import { decodeJwt, encodeJwt } from "./token.ts";
 
-/** Claims that `issueJwt` sets, each with the option for it. */
+/** The claims that `issueJwt` sets, and the option that controls each. */
 const OWN_CLAIMS = { iss: "issuer", sub: "subject", aud: "audience", exp: "expiresInMs", iat: "expiresInMs" };
 
 /**
- * Makes a ticket of a token that an issuer gave you. The token must have `exp`, and name its peer: the peer's id is the subject, or
- * `mosaik:<peer-id>` is an audience. Every member sees the token, so it must open nothing else.
+ * Wraps a token from your issuer in a ticket. The token must have `exp` and be bound to a peer, with either the peer's id as its
+ * subject or `mosaik:<peer-id>` as an audience. Every member sees the token, so it must not grant access to anything else.
  *
  * @throws `bad-option`
  */
@@ -21,19 +21,19 @@ export function jwtTicket(token: string): Ticket {
   try {
     const { claims } = decodeJwt(data);
     const expiresMs = timeOf(claims, "exp");
-    if (expiresMs === undefined) throw badOption("token", "has no `exp`; validators refuse a token that never ends");
+    if (expiresMs === undefined) throw badOption("token", "has no `exp`; validators reject tokens that never expire");
     if (!namesAnyPeer(claims)) {
-      const advice = "ask its issuer for the node's id as subject, or for the audience `mosaik:<peer-id>`";
-      throw badOption("token", `names no peer, so every member could use it; ${advice}`);
+      const advice = "request a token with the node's id as its subject, or with the audience `mosaik:<peer-id>`";
+      throw badOption("token", `is not bound to a peer, so any member could use it; ${advice}`);
     }
     return Object.freeze({ class: JWT_CLASS, data, expires: new Date(expiresMs) });
   } catch (cause) {
-    throw TicketObjection.is(cause) ? badOption("token", `would be refused by every peer: ${cause.message}`) : cause;
+    throw TicketObjection.is(cause) ? badOption("token", `would be rejected by every peer: ${cause.message}`) : cause;
   }
 }
 
 /**
- * Signs a token for one peer. The ticket's `data` is the token's text, which `jwtTicket` takes on another machine.
+ * Signs a token for one peer. The ticket's `data` holds the token's text, which you can pass to `jwtTicket` on another host.
  *
  * @throws `bad-option`
  */
@@ -42,20 +42,20 @@ export function issueJwt(
     /** A private key, or the bytes of a shared secret. The `kid` of a JWK goes into the token. */
     readonly key: JwtKey;
     readonly peer: PeerId;
-    /** The end is rounded up to a whole second. */
+    /** The expiry is rounded up to a whole second. */
     readonly expiresInMs: number;
   } & Options<{
     issuer: string;
-    /** Default: the peer's id. With another subject, the audience `mosaik:<peer-id>` names the peer. */
+    /** Default: the peer's id. With a different subject, the audience `mosaik:<peer-id>` binds the token to the peer. */
     subject: string;
     audience: OneOrMore<string>;
-    /** Further claims, as plain JSON. */
+    /** Additional claims, as plain JSON. */
     claims: Readonly<Record<string, unknown>>;
   }>,
 ): Ticket {
   checkFields(options, "options", ["key", "peer", "expiresInMs", "issuer", "subject", "audience", "claims"]);
   const { peer } = options;
-  if (!UniqueId.is(peer)) throw badOption("peer", "must be the whole id of a peer: 64 lower-case hex digits");
+  if (!UniqueId.is(peer)) throw badOption("peer", "must be a full peer id (64 lower-case hex digits)");
   const key = checkSigningKey(options.key);
   const claims = checkClaimsOption(options.claims);
   for (const [name, option] of Object.entries(OWN_CLAIMS)) {
@@ -76,7 +76,7 @@ export function issueJwt(
   if (token.length > LIMITS.ticketBytesMax) {
     throw badOption(
       "claims",
-      `makes a token of ${token.length} bytes, and a ticket has at most ${LIMITS.ticketBytesMax}`,
+      `results in a token of ${token.length} bytes, but a ticket holds at most ${LIMITS.ticketBytesMax}`,
     );
   }
   return jwtTicket(token);

@@ -74,7 +74,7 @@ story("a token of a known key is judged at once, without a fetch", async (scene)
   equal(scene.requests, 2);
 });
 
-story("a validator that nobody prepared fetches at its first token", async (scene) => {
+story("an unprepared validator fetches at its first token", async (scene) => {
   ok((await scene.check(ticketOf(FIRST.own))) instanceof Date);
 });
 
@@ -108,7 +108,7 @@ story("made-up key ids cause one fetch a second, and are refused", async (scene)
 story("a token that its claims refuse causes no fetch", async (scene) => {
   await rejects(
     scene.check(issueJwt({ key: FIRST.own, peer: PEER.id, expiresInMs: MINUTE })),
-    isRefusal(/another issuer/),
+    isRefusal(/different issuer/),
   );
   equal(scene.requests, 0);
 });
@@ -121,11 +121,11 @@ story("a withdrawn key stops working once the keys are five minutes old", async 
   await rejects(scene.check(ticket), isRefusal(/not signed by a trusted key/));
 });
 
-story("an issuer that withdraws all keys admits nobody", async (scene) => {
+story("an issuer that withdraws all keys admits no peer", async (scene) => {
   await scene.prepare();
   scene.keys = [];
-  await rejects(scene.check(ticketOf(SECOND.own)), isUndecided(/publishes no key/));
-  await rejects(scene.check(ticketOf(FIRST.own)), isUndecided(/publishes no key/));
+  await rejects(scene.check(ticketOf(SECOND.own)), isUndecided(/publishes no supported key/));
+  await rejects(scene.check(ticketOf(FIRST.own)), isUndecided(/publishes no supported key/));
 });
 
 for (const state of ["down", "silent"] as const) {

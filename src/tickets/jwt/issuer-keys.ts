@@ -3,20 +3,20 @@ import { orAborted, type RunningEnv, tryWithin, withTimeout } from "../../env/in
 import { KEYS_SUPPORTED, type SignatureKey } from "./algorithms.ts";
 import { fetchKeys, findKeysUrl, type GetJson } from "./openid.ts";
 
-/** Both requests of a fetch end within this time. So a newcomer is in within five seconds after a silent server has returned. */
+/** The timeout for both requests of a fetch, so that a new peer is admitted within five seconds of an unresponsive issuer's recovery. */
 const FETCH_MS_MAX = 2_500;
-/** Tokens cause one fetch in this time, whatever keys they name. */
+/** Tokens trigger at most one fetch per interval, whichever keys they name. */
 const FETCH_INTERVAL_MS = 1_000;
-/** Older keys are fetched again at their next use, since the issuer may have withdrawn one. */
+/** Older keys are refetched on their next use, because the issuer may have withdrawn one. */
 const KEYS_AGE_MS_MAX = 5 * 60_000;
-/** A check waits so long for that fetch, and then uses the old keys. A newcomer is judged within half a second. */
+/** A check waits this long for that fetch, then uses the old keys, so a new peer is validated within half a second. */
 const REFRESH_WAIT_MS = 300;
 
 /**
- * The keys that one issuer publishes.
+ * Fetches and caches the keys that one issuer publishes.
  *
- * At most one fetch runs, and at most one waits. Only an answer of the issuer replaces the keys, so they outlast a server that is away.
- * Nothing happens between calls, so there is nothing to close.
+ * At most one fetch is in flight, and at most one is queued. Only a response from the issuer replaces the keys, so they
+ * survive an outage. Nothing runs between calls, so there is nothing to close.
  */
 export class IssuerKeys {
   readonly #issuer: string;
@@ -64,7 +64,7 @@ export class IssuerKeys {
   }
 
   /**
-   * Fetches the keys until they satisfy `isEnough`. False means that a fetch which began after this call did not bring the key either.
+   * Fetches the keys until they satisfy `isEnough`. Returns false if even a fetch that started after this call does not.
    *
    * @throws TicketObjection, undecided
    */
@@ -73,7 +73,7 @@ export class IssuerKeys {
       await this.#running;
       if (isEnough(this.#keys)) return true;
     }
-    // A fetch that runs now began after the one above had ended.
+    // Any fetch in flight now started after the one above finished.
     await (this.#running ?? this.#fetchInTurn(env));
     return isEnough(this.#keys);
   }
@@ -103,7 +103,7 @@ export class IssuerKeys {
   }
 
   async #replaceKeys(env: RunningEnv): Promise<void> {
-    const late = new TicketObjection(`${this.#issuer} does not answer in time`);
+    const late = new TicketObjection(`${this.#issuer} did not respond in time`);
     try {
       await withTimeout(env, { timeoutMs: FETCH_MS_MAX, reason: () => late }, async (signal) => {
         this.#keysUrl ??= await orAborted(findKeysUrl(this.#issuer, this.#get, signal), signal);
@@ -112,7 +112,7 @@ export class IssuerKeys {
       this.#fetchedMs = nowMs(env);
       this.#isAway = false;
       if (this.#keys.length === 0)
-        throw new TicketObjection(`${this.#issuer} publishes no key that is ${KEYS_SUPPORTED}`);
+        throw new TicketObjection(`${this.#issuer} publishes no supported key (${KEYS_SUPPORTED})`);
     } catch (cause) {
       this.#isAway = true;
       // The keys may have moved. A server that is only slow keeps its URL, so the next fetch needs one request.

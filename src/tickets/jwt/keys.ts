@@ -7,8 +7,8 @@ import { fieldAt, isJsonObject, isPem, type JsonObject, parseJsonObject, pemBloc
 import { algorithmsOf, KEYS_SUPPORTED, type SignatureKey } from "./algorithms.ts";
 
 /**
- * A key as PEM, JWK, JWKS or `KeyObject`: RSA of at least 2048 bits, P-256, P-384 or Ed25519. Or the bytes of a shared secret, at least 32, with
- * which every node that checks can also issue. The key decides the algorithm, never the token.
+ * A key as PEM, JWK, JWKS or `KeyObject` (RSA of at least 2048 bits, P-256, P-384 or Ed25519), or a shared secret of at least 32 bytes.
+ * With a shared secret, every node that validates tokens can also issue them. The key determines the algorithm, never the token.
  */
 export type JwtKey = string | object | Uint8Array;
 
@@ -28,7 +28,8 @@ export function checkVerifyingKeys(value: unknown): readonly SignatureKey[] {
 /** Reads the key of an issuer. @throws `bad-option` */
 export function checkSigningKey(value: unknown): SignatureKey {
   const [key, other] = readKeys("key", value, "sign");
-  if (key === undefined || other !== undefined) throw badOption("key", "has several keys; pass the one that signs");
+  if (key === undefined || other !== undefined)
+    throw badOption("key", "contains several keys; pass only the signing key");
   return key;
 }
 
@@ -39,7 +40,7 @@ export function readPublishedKeys(jwks: readonly unknown[]): readonly SignatureK
   return publicOnes.flatMap((jwk) => readJwk(jwk, "verify") ?? []).slice(0, LIMITS.ticketKeysMax);
 }
 
-/** Returns at least one key. Node's errors are dropped, since they may quote the key. */
+/** Returns at least one key. Node's errors are dropped because they may quote the key. */
 function readKeys(option: string, value: unknown, use: KeyUse): readonly SignatureKey[] {
   if (types.isUint8Array(value)) return [readSecret(option, value)];
   if (types.isCryptoKey(value)) return readKeys(option, KeyObject.from(value), use);
@@ -63,29 +64,28 @@ function readPairKeys(option: string, value: unknown, use: KeyUse): readonly (Si
   if (Array.isArray(set)) return set.flatMap((jwk) => readJwk(jwk, use) ?? []);
   const type = fieldAt(json, "kty");
   if (type === "oct")
-    throw badOption(option, 'takes a shared secret as bytes alone: `Buffer.from(jwk.k, "base64url")`');
+    throw badOption(option, 'must be bytes if it is a shared secret; pass `Buffer.from(jwk.k, "base64url")`');
   if (type !== undefined) return [readJwk(json, use)];
   const advice =
-    typeof value === "string" && value !== "" ? "; read a file first, and pass a shared secret as bytes" : "";
-  throw badOption(
-    option,
-    `must be a key as PEM, JWK or JWKS, or the bytes of a secret, and is ${kindOf(value)}${advice}`,
-  );
+    typeof value === "string" && value !== ""
+      ? "; pass a key file's content rather than its path, or a shared secret as bytes"
+      : "";
+  throw badOption(option, `must be a key as PEM, JWK or JWKS, or the bytes of a secret, got ${kindOf(value)}${advice}`);
 }
 
 function readSecret(option: string, bytes: Uint8Array): SignatureKey {
   const secret = Buffer.from(bytes);
-  // A key file that was read without an encoding would become a secret that everybody knows.
+  // A key file read without an encoding would otherwise become a publicly known secret.
   if (isKeyFile(secret)) {
     throw badOption(
       option,
-      'has the bytes of a key file, and bytes mean a shared secret; pass PEM or JWK as text: `readFileSync(path, "utf8")`',
+      'contains the bytes of a key file, but bytes are treated as a shared secret; pass PEM or JWK as a string: `readFileSync(path, "utf8")`',
     );
   }
   if (secret.length < SECRET_BYTES_MIN) {
     throw badOption(
       option,
-      `has a secret of ${secret.length} bytes, and needs at least ${SECRET_BYTES_MIN} random ones`,
+      `must have at least ${SECRET_BYTES_MIN} random bytes if it is a shared secret, got ${secret.length}`,
     );
   }
   return { id: undefined, algorithms: ["HS256"], secret };
@@ -94,7 +94,7 @@ function readSecret(option: string, bytes: Uint8Array): SignatureKey {
 function isKeyFile(bytes: Buffer): boolean {
   const text = bytes.toString();
   if (isPem(text) || parseJsonObject(text) !== undefined) return true;
-  // DER begins with the tag of a sequence.
+  // DER starts with a sequence tag.
   if (bytes[0] !== 0x30) return false;
   const types = ["spki", "pkcs1"] as const;
   return types.some((type) => pairKey(() => createPublicKey({ key: bytes, format: "der", type })) !== undefined);

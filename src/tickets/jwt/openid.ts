@@ -1,4 +1,4 @@
-// Where an issuer publishes its keys: OpenID Connect Discovery 1.0, section 4.
+// Finds and fetches an issuer's published keys (OpenID Connect Discovery 1.0, section 4).
 import { isIPv4 } from "node:net";
 import { TicketObjection } from "../../discovery/index.ts";
 import { badOption } from "../../env/index.ts";
@@ -8,7 +8,7 @@ import { fieldAt } from "../values.ts";
 import type { SignatureKey } from "./algorithms.ts";
 import { readPublishedKeys } from "./keys.ts";
 
-/** Fetches and parses the JSON at a URL. `signal` aborts once the caller has given up. The simulator has a function of its own. */
+/** Fetches and parses the JSON at a URL. `signal` aborts when the caller gives up. The simulator supplies a replacement. */
 export type GetJson = (url: string, signal: AbortSignal) => Promise<unknown>;
 
 const CONFIGURATION_PATH = "/.well-known/openid-configuration";
@@ -19,7 +19,7 @@ const CLUSTER_ISSUERS = ["https://kubernetes.default.svc", "https://kubernetes.d
 export function checkIssuerUrl(issuer: string): void {
   if (isSafeUrl(issuer, true) && !/[?#]/.test(issuer)) return;
   const advice = "must be an https URL without a password or a query (http on loopback only)";
-  throw badOption("issuer", `${advice}, since its keys are fetched from there; or pass \`keys\``);
+  throw badOption("issuer", `${advice}, because keys are fetched from it; alternatively, pass \`keys\``);
 }
 
 /** Returns the URL of the issuer's keys. @throws TicketObjection, or what `get` throws */
@@ -30,22 +30,22 @@ export async function findKeysUrl(issuer: string, get: GetJson, signal: AbortSig
     throw new TicketObjection(`${issuer} has no OpenID configuration with \`issuer\` and \`jwks_uri\``);
   }
   if (named !== issuer)
-    throw new TicketObjection(`the issuer calls itself ${named.slice(0, 120)}, and the rule says ${issuer}`);
+    throw new TicketObjection(`the issuer identifies itself as ${named.slice(0, 120)}, but the rule expects ${issuer}`);
   if (!isSafeUrl(url, isLoopback(new URL(issuer))))
-    throw new TicketObjection(`the \`jwks_uri\` of ${issuer} is no https URL`);
+    throw new TicketObjection(`the \`jwks_uri\` of ${issuer} is not an https URL`);
   return url;
 }
 
 /** @throws TicketObjection, or what `get` throws */
 export async function fetchKeys(url: string, get: GetJson, signal: AbortSignal): Promise<readonly SignatureKey[]> {
   const keys = fieldAt(await get(url, signal), "keys");
-  if (!Array.isArray(keys)) throw new TicketObjection(`${url} is no JWKS`);
+  if (!Array.isArray(keys)) throw new TicketObjection(`${url} did not return a JWKS`);
   return readPublishedKeys(keys);
 }
 
 /**
- * Fetches over the real network. The documents of the cluster's own issuer come from two fixed paths of the API server, whatever `jwks_uri` says.
- * So no document can lead the pod's token elsewhere.
+ * Fetches over the real network. Documents of the cluster's issuer come from two fixed paths on the API server,
+ * regardless of `jwks_uri`, so no document can redirect the pod's token elsewhere.
  */
 export function realGet(issuer: string): GetJson {
   return async (url, signal) => {
@@ -56,12 +56,12 @@ export function realGet(issuer: string): GetJson {
     if (answer.status !== 403) return bodyOf(`${pod.server}${path}`, answer);
     const role = "system:service-account-issuer-discovery";
     throw new TicketObjection(
-      `Kubernetes does not show its keys to this pod; bind the ClusterRole ${role} to its account`,
+      `Kubernetes denied this pod access to its signing keys; bind the ClusterRole ${role} to the pod's service account`,
     );
   };
 }
 
-/** Returns this process's pod if `issuer` is that of its cluster. @throws TicketObjection if only a pod can reach the issuer */
+/** Returns this process's pod if `issuer` is its cluster's issuer. @throws TicketObjection if only a pod can reach the issuer */
 function podOf(issuer: string): Pod | undefined {
   if (CLUSTER_ISSUERS.includes(issuer)) return readPod();
   try {

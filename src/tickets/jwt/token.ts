@@ -4,7 +4,7 @@ import { LIMITS } from "../../env/index.ts";
 import { type JsonObject, parseJsonObject } from "../values.ts";
 import { isKnownAlgorithm, type SignatureKey, signWith, verifyWith } from "./algorithms.ts";
 
-/** A JWS in its compact form, split. Nothing in it is verified. */
+/** A parsed compact JWS. Nothing in it is verified. */
 export interface DecodedJws {
   readonly algorithm: string;
   readonly keyId: string | undefined;
@@ -18,7 +18,7 @@ export interface DecodedJwt extends DecodedJws {
   readonly claims: JsonObject;
 }
 
-const NO_JWT = "its token is no JWT";
+const NO_JWT = "its token is not a JWT";
 
 /** @throws TicketObjection */
 export function decodeJws(bytes: Uint8Array): DecodedJws {
@@ -28,11 +28,11 @@ export function decodeJws(bytes: Uint8Array): DecodedJws {
   if (head === undefined || payload === undefined || signature === undefined || more !== undefined) {
     throw new TicketObjection(NO_JWT);
   }
-  // Keys that a header brings or points to (`jwk`, `jku`, `x5c`, `x5u`) are never looked at.
+  // Keys that a header embeds or links to (`jwk`, `jku`, `x5c`, `x5u`) are always ignored.
   const { alg, kid, crit, b64 } = parseJsonObject(head.toString()) ?? {};
   if (typeof alg !== "string" || (kid !== undefined && typeof kid !== "string")) throw new TicketObjection(NO_JWT);
   if (alg === "none" || signature.length === 0) throw new TicketObjection("its token is not signed");
-  if (!isKnownAlgorithm(alg)) throw new TicketObjection("its token is signed with an algorithm that is not supported");
+  if (!isKnownAlgorithm(alg)) throw new TicketObjection("its token is signed with an unsupported algorithm");
   if (crit !== undefined || b64 !== undefined) throw new TicketObjection("its token has critical headers");
   return { algorithm: alg, keyId: kid, payload, signed: bytes.subarray(0, text.lastIndexOf(".")), signature };
 }
@@ -51,14 +51,14 @@ export function encodeJwt(key: SignatureKey, claims: JsonObject): string {
   return `${signed}.${signWith(key, Buffer.from(signed)).toString("base64url")}`;
 }
 
-/** Tries the keys that the token may mean. A key or a token without an id means any. */
+/** Tries each key whose id matches the token's. A missing id on either side matches any id. */
 export function isSignedByOneOf(keys: readonly SignatureKey[], jws: DecodedJws): boolean {
   const { keyId, algorithm, signed, signature } = jws;
   const isMeant = ({ id }: SignatureKey): boolean => id === undefined || keyId === undefined || id === keyId;
   return keys.some((key) => isMeant(key) && verifyWith(key, algorithm, signed, signature));
 }
 
-/** Node skips characters that are no base64, so a part counts only if it is the one encoding of its bytes. */
+/** Node skips invalid base64 characters, so a part is accepted only if it is the canonical encoding of its bytes. */
 function decodePart(part: string): Buffer {
   const bytes = Buffer.from(part, "base64url");
   if (bytes.toString("base64url") !== part) throw new TicketObjection(NO_JWT);

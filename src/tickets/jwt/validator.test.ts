@@ -121,7 +121,7 @@ describe("a token is accepted", () => {
     const account = issueJwt({ key: SECRET, peer: PEER.id, expiresInMs: HOUR, subject: "orders", issuer: "us" });
     endOf(account, { subject: "orders", issuer: "us" });
     throws(() => jwtValidator({ keys: SECRET }).validate(account, OTHER_PEER), isRefusal(/is for another peer/));
-    equal(jwtValidator({ keys: SECRET }).describe?.(account), "a token for orders of us");
+    equal(jwtValidator({ keys: SECRET }).describe?.(account), "a token for orders from us");
     equal(jwtValidator({ keys: SECRET }).describe?.(ticket), "a token");
   });
 
@@ -147,19 +147,19 @@ describe("a token is refused", () => {
       { sub: "orders", aud: audienceOf(OTHER_PEER.id) },
       /is for another peer/,
     ],
-    ["that names no peer", { sub: "orders", aud: "https://kubernetes.default.svc" }, /names no peer/],
-    ["for another audience", { aud: "billing" }, /another audience/, { audience: "shop" }],
-    ["without the audience", {}, /another audience/, { audience: "shop" }],
-    ["for an audience, where the rule names none", { aud: "billing" }, /another audience/],
-    ["of another issuer", { iss: "them" }, /another issuer/, { issuer: "us" }],
-    ["with another subject", {}, /another subject/, { subject: "orders" }],
-    ["with another claim", { pod: { namespace: "other" } }, /claim `pod`/, { claims: { pod: { namespace: "shop" } } }],
-    ["with a claim of another type", { level: "1" }, /claim `level`/, { claims: { level: 1 } }],
-    ["without an item of a list", { groups: ["a"] }, /claim `groups`/, { claims: { groups: ["a", "b"] } }],
-    ["without a claim that every object inherits", {}, /claim `__proto__`/, { claims: JSON.parse('{"__proto__":{}}') }],
+    ["that names no peer", { sub: "orders", aud: "https://kubernetes.default.svc" }, /is not bound to a peer/],
+    ["for another audience", { aud: "billing" }, /different audience/, { audience: "shop" }],
+    ["without the audience", {}, /different audience/, { audience: "shop" }],
+    ["for an audience, where the rule names none", { aud: "billing" }, /different audience/],
+    ["of another issuer", { iss: "them" }, /different issuer/, { issuer: "us" }],
+    ["with another subject", {}, /different subject/, { subject: "orders" }],
+    ["with another claim", { pod: { namespace: "other" } }, /`pod` claim/, { claims: { pod: { namespace: "shop" } } }],
+    ["with a claim of another type", { level: "1" }, /`level` claim/, { claims: { level: 1 } }],
+    ["without an item of a list", { groups: ["a"] }, /`groups` claim/, { claims: { groups: ["a", "b"] } }],
+    ["without a claim that every object inherits", {}, /`__proto__` claim/, { claims: JSON.parse('{"__proto__":{}}') }],
     ["that has expired", { exp: NOW_SECONDS - 31 }, /has expired/],
     ["without an end", { exp: undefined }, /no `exp`/],
-    ["whose end is a text", { exp: "9999999999" }, /`exp` is no time/],
+    ["whose end is a text", { exp: "9999999999" }, /`exp` is not a number/],
     ["that is not valid yet", { nbf: NOW_SECONDS + 1_000 }, /not valid yet/],
     ["that is too old", { iat: NOW_SECONDS - 100 }, /older than/, { maxAgeMs: 60_000 }],
     ["that hides its age", {}, /no `iat`/, { maxAgeMs: 60_000 }],
@@ -172,12 +172,14 @@ describe("a token is refused", () => {
   it("with `alg: none`, with or without a signature", () => {
     const none = forged(VALID, { alg: "none" });
     for (const ticket of [none, raw(textOf(none).replace(/[^.]+$/, ""))]) refuses(ticket, /is not signed$/);
-    for (const alg of ["None", "HS512", "toString"]) refuses(forged(VALID, { alg }), /not supported/);
+    for (const alg of ["None", "HS512", "toString"]) refuses(forged(VALID, { alg }), /unsupported algorithm/);
   });
 
   it("with an HMAC whose secret is the public key", () => {
     const keys = pem(RSA.publicKey);
-    refuses(forged(VALID, { alg: "HS256" }, keys), /signed with HS256, which no trusted key is for/, { keys });
+    refuses(forged(VALID, { alg: "HS256" }, keys), /signed with HS256, but no trusted key uses that algorithm/, {
+      keys,
+    });
   });
 
   it("with another algorithm than its key names", async () => {
@@ -196,9 +198,9 @@ describe("a token is refused", () => {
 
   it("that is no JWT", () => {
     const token = textOf(forged(VALID));
-    for (const text of ["", "..", `${token}.`, `${token}=`, ` ${token}`]) refuses(raw(text), /no JWT/);
+    for (const text of ["", "..", `${token}.`, `${token}=`, ` ${token}`]) refuses(raw(text), /not a JWT/);
     for (const ticket of [forged([]), forged(VALID, null), forged(VALID, { alg: "HS256", kid: 1 })])
-      refuses(ticket, /no JWT/);
+      refuses(ticket, /not a JWT/);
   });
 });
 
@@ -212,18 +214,18 @@ it("wrong options throw at once, and quote no key and no token", () => {
   const cases: readonly [() => unknown, RegExp][] = [
     [validate({}), /`keys` is missing/],
     [validate({ keys: [] }), /empty list/],
-    [validate({ keys: "" }), /is an empty string/],
-    [validate({ keys: typed }), /pass a shared secret as bytes/],
-    [validate({ keys: randomBytes(31) }), /needs at least 32/],
+    [validate({ keys: "" }), /got an empty string/],
+    [validate({ keys: typed }), /or a shared secret as bytes/],
+    [validate({ keys: randomBytes(31) }), /must have at least 32 random bytes/],
     [validate({ keys: Buffer.from(pem(RSA.publicKey)) }), /bytes of a key file/],
     [validate({ keys: Buffer.from(JSON.stringify(jwk(RSA.publicKey))) }), /bytes of a key file/],
     [validate({ keys: P256.publicKey.export({ type: "spki", format: "der" }) }), /bytes of a key file/],
-    [validate({ keys: { kty: "oct", k: typed } }), /as bytes alone/],
+    [validate({ keys: { kty: "oct", k: typed } }), /must be bytes if it is a shared secret/],
     [validate({ keys: { kty: "EC", crv: typed } }), /must be a public key/],
     [validate({ keys: jwk(RSA.publicKey, { use: "enc" }) }), /for signatures/],
     [validate({ keys: jwk(RSA.publicKey, { alg: "HS256" }) }), /for signatures/],
     [validate({ keys: generateKeyPairSync("rsa", { modulusLength: 1_024 }).publicKey }), /RSA of 2048/],
-    [validate({ keys: SECRET, algorithm: "HS256" }), /the key decides the algorithm/],
+    [validate({ keys: SECRET, algorithm: "HS256" }), /the key determines the algorithm/],
     [validate({ keys: SECRET, audience: [] }), /empty list/],
     [
       validate({ keys: SECRET, claims: { pod: { namespace: undefined } } }),
@@ -240,13 +242,13 @@ it("wrong options throw at once, and quote no key and no token", () => {
     [issue({ key: pem(RSA.publicKey) }), /private key/],
     [issue({ key: RSA.publicKey }), /private key/],
     [issue({ key: pem(RSA.privateKey) + pem(P256.privateKey) }), /several keys/],
-    [issue({ peer: PEER.id.slice(0, 10) }), /whole id/],
+    [issue({ peer: PEER.id.slice(0, 10) }), /full peer id/],
     [issue({ expiresInMs: undefined }), /`expiresInMs` must be a number/],
     [issue({ expiresInMs: Number.POSITIVE_INFINITY }), /`expiresInMs` must be a number/],
     [issue({ claims: { sub: "orders" } }), /use `subject`/],
     [issue({ claims: { more: "x".repeat(8_192) } }), /at most 8192/],
-    [() => jwtTicket("<html>502</html>"), /no JWT/],
-    [() => jwtTicket(podToken), /names no peer/],
+    [() => jwtTicket("<html>502</html>"), /not a JWT/],
+    [() => jwtTicket(podToken), /is not bound to a peer/],
     [() => jwtTicket(textOf(forged({ sub: PEER.id }))), /no `exp`/],
   ];
   const isDiscreet = (cause: unknown): boolean =>

@@ -10,11 +10,11 @@ import { checkIssuerUrl, type GetJson, realGet } from "./openid.ts";
 import { type DecodedJwt, decodeJwt, isSignedByOneOf } from "./token.ts";
 
 /**
- * Accepts a token that names the peer which shows it: the peer's id is the subject, or `mosaik:<peer-id>` is one of the audiences. So the tokens of
- * an existing issuer serve too, if their requester chooses the audience.
+ * Accepts a token that is bound to the peer presenting it: the peer's id is the subject, or `mosaik:<peer-id>` is one
+ * of the audiences. Tokens from an existing issuer therefore work too, if the requester can choose the audience.
  *
- * Without `keys` it uses those that `issuer` publishes by OpenID Connect Discovery. In a Kubernetes pod it reads the keys of the cluster's own issuer
- * from the API server.
+ * Without `keys`, it uses the keys that `issuer` publishes through OpenID Connect Discovery. In a Kubernetes pod, it
+ * reads the keys of the cluster's issuer from the API server.
  *
  * @throws `bad-option`
  */
@@ -24,11 +24,11 @@ export function jwtValidator(
     subject: string;
     /** The token must have one of these audiences. Without this option, a token that has audiences must have `mosaik:<peer-id>`. */
     audience: OneOrMore<string>;
-    /** Claims that the token must have, at any depth. Its objects may have more fields, and its lists more items. */
+    /** Claims that the token must have, at any depth. The token's objects may have extra fields, and its arrays extra items. */
     claims: Readonly<Record<string, unknown>>;
-    /** A token ends this long after its `iat`, if its `exp` is later. */
+    /** A token expires this long after its `iat`, even if its `exp` is later. */
     maxAgeMs: number;
-    /** By how much the clocks of the issuer and of this node may differ. Default 30 s. */
+    /** The allowed clock skew between the issuer and this node. Default: 30 s. */
     clockToleranceMs: number;
   }> &
     ({ readonly issuer: string; readonly keys?: OneOrMore<JwtKey> | undefined } | { readonly keys: OneOrMore<JwtKey> }),
@@ -37,8 +37,8 @@ export function jwtValidator(
 }
 
 /**
- * As `jwtValidator`, with the function that fetches an issuer's documents. A simulated process needs a validator of its own, since the timers of a
- * crashed process never end a fetch.
+ * Like `jwtValidator`, but takes the function that fetches an issuer's documents. Each simulated process needs a
+ * separate validator, because a crashed process's timers never fire to end a fetch.
  */
 export function jwtValidatorWith(rule: Parameters<typeof jwtValidator>[0], get: GetJson | undefined): TicketValidator {
   const claimRule = checkClaimRule(rule);
@@ -51,8 +51,8 @@ export function jwtValidatorWith(rule: Parameters<typeof jwtValidator>[0], get: 
 
 function checkClaimRule(rule: unknown): ClaimRule {
   checkFields(rule, "rule", ["issuer", "keys", "subject", "audience", "claims", "maxAgeMs", "clockToleranceMs"], {
-    algorithm: "the key decides the algorithm",
-    algorithms: "the key decides the algorithm",
+    algorithm: "the key determines the algorithm",
+    algorithms: "the key determines the algorithm",
   });
   const { issuer, subject, audience, claims, maxAgeMs, clockToleranceMs } = rule as Record<string, unknown>;
   return {
@@ -86,7 +86,7 @@ function withIssuerKeys(rule: ClaimRule, issuer: IssuerKeys): TicketValidator {
     validate(ticket, peer) {
       const env = runningEnv();
       const token = decodeJwt(ticket.data);
-      // The claims come first, so a token that no key could save causes no fetch.
+      // Check the claims first, so that a token that is invalid anyway causes no fetch.
       const end = checkClaims(token.claims, rule, peer.id, env.clock.wallMs());
       const isSigned = isSignedByOneOf(issuer.keys, token);
       const isKeyKnown = token.keyId !== undefined && issuer.keys.some(({ id }) => id === token.keyId);
@@ -112,13 +112,13 @@ function notSigned(keys: readonly SignatureKey[], { algorithm }: DecodedJwt): Ti
   return new TicketObjection(
     hasKey
       ? "its token is not signed by a trusted key"
-      : `its token is signed with ${algorithm}, which no trusted key is for`,
+      : `its token is signed with ${algorithm}, but no trusted key uses that algorithm`,
   );
 }
 
 function describe(ticket: Ticket): string {
   const { sub, iss } = decodeJwt(ticket.data).claims;
-  // A subject that is the peer's id says nothing new.
+  // Omit a subject that only repeats the peer's id.
   const subject = typeof sub === "string" && !UniqueId.is(sub) ? ` for ${sub}` : "";
-  return `a token${subject}${typeof iss === "string" ? ` of ${iss}` : ""}`;
+  return `a token${subject}${typeof iss === "string" ? ` from ${iss}` : ""}`;
 }
