@@ -57,7 +57,7 @@ export interface LinkClose {
 /**
  * Additional fields of a hello, by number. Numbers 0 to 15 belong to the link, and higher ones to the protocol. A peer
  * skips numbers that it does not know, and a 0.1.0 peer skips all sections. So new fields of a protocol go here,
- * since its released payload cannot grow.
+ * because its released payload cannot grow.
  */
 export type HelloSections = ReadonlyMap<number, Uint8Array>;
 
