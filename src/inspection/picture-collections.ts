@@ -1,32 +1,15 @@
-import type { CollectionReport, CollectionsReport, LockReport } from "./node-report.ts";
+import type { CollectionsReport, LockReport } from "./node-report.ts";
 
 /** What a group of collections has, in numbers. */
-export interface PictureCollections {
-  /** The memory that they take, and the memory that they may take. */
-  readonly bytes: number;
-  readonly bytesMax: number;
-  readonly count: number;
-  /** Those with most entries, by name. There may be more: see `count`. */
-  readonly listed: readonly CollectionReport[];
-  /** Locks that somebody holds. */
-  readonly lockCount: number;
+export interface PictureCollections extends Omit<CollectionsReport, "locks"> {
   /** The most wanted locks come first, then those that have been held for longest. There may be more: see `lockCount`. */
   readonly locks: readonly PictureLock[];
-  /** Calls that wait for any lock. */
-  readonly waiting: number;
 }
 
-export interface PictureLock {
-  /** The name of the locks that it belongs to. */
-  readonly collection: string;
-  /** With `collection` it tells the lock apart from all others. */
-  readonly token: number;
+/** A reported lock, with `sinceMs` converted to the local clock. */
+export interface PictureLock extends Omit<LockReport, "holder"> {
   /** The name of the node that holds it. Of several holders the first one. */
   readonly holder: string;
-  readonly holders: number;
-  /** It is held since then at least, by the wall clock of this machine. Nodes remember a quarter of an hour. */
-  readonly sinceMs: number;
-  readonly waiting: number;
 }
 
 /** What one member tells. */

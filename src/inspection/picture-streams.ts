@@ -13,15 +13,12 @@ export interface PictureStream {
 }
 
 /** What one node consumes of another one's values. */
-export interface PictureStreamLink {
+export interface PictureStreamLink extends Pick<StreamPeerReport, "missed" | "queued"> {
   readonly producer: string;
   readonly consumer: string;
   /** Nodes of one machine have its name, unless they were given others. */
   readonly consumerId: string;
   readonly sent: number;
-  readonly missed: number;
-  /** Values that wait for the consumer. */
-  readonly queued: number;
   /** The part of the values that the consumer got, over the last half minute, from 0 to 1. Null if there were none. */
   readonly share: number | null;
 }

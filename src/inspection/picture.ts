@@ -54,8 +54,7 @@ export interface PictureProblem {
   readonly groups: readonly string[];
 }
 
-export interface PictureGroup {
-  readonly id: string;
+export interface PictureGroup extends Pick<GroupReport, "id" | "voters" | "votersConnected"> {
   /** The short id, if the group has a secret of its own. */
   readonly name: string;
   readonly takesWrites: boolean;
@@ -63,8 +62,6 @@ export interface PictureGroup {
   readonly isElecting: boolean;
   /** The name of the leader. Null if there is none, or if the group has a secret of its own. */
   readonly leader: string | null;
-  readonly voters: number;
-  readonly votersConnected: number;
   /** Names of the voters that are silent. */
   readonly missing: readonly string[];
   /** Log entries that the slowest voter in sight lacks. Null if no leader answered. */

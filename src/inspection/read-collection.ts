@@ -1,49 +1,45 @@
 import { DecodeError, decodeMessagePack } from "../wire/index.ts";
-import { Fields } from "./node-report.ts";
+import { list, number, object, optional, optionalBase64, optionalFinite, text, texts } from "./schema.ts";
 
 /** What a collection holds, as one member told it. */
-export interface ReadCollection {
-  /** `map`, `set`, `cell`, `once`, `list`, `priority-queue` or `locks`. Undefined: there is no such collection, or it is empty. */
-  readonly kind: string | undefined;
-  /** Of one key: where it was last written. Otherwise the position of the last change. 0: there is none. */
-  readonly position: number;
-  /** The incarnation of the group. Positions can be compared only within one. Undefined if the member runs 0.2.0. */
-  readonly history?: string | undefined;
-  /** The number of all items. There are fewer `items` if they did not fit in one answer. */
-  readonly size: number;
-  readonly items: readonly ReadItem[];
-}
+export type ReadCollection = ReturnType<typeof readCollection>;
+export type ReadItem = ReturnType<typeof readItem>;
 
-export interface ReadItem {
-  /** Undefined for items of a list, and for single values. */
-  readonly key: string | number | bigint | undefined;
-  readonly position: number;
-  /** The encoded value. Undefined for sets and locks. */
-  readonly value: Uint8Array | undefined;
-  readonly priority: number | undefined;
+const sentItem = object({
+  key: optional(text),
+  type: optional(text),
+  position: number,
+  value: optionalBase64,
+  priority: optionalFinite,
   /** Of a lock: the ids of the peers that hold it, and the calls that wait. */
-  readonly holders: readonly string[] | undefined;
-  readonly waiting: number | undefined;
+  holders: optional(texts),
+  waiting: optional(number),
+});
+
+function readItem(sent: unknown) {
+  const { key, type, position, value, ...others } = sentItem(sent);
+  return {
+    /** Undefined for items of a list, and for single values. */
+    key: keyOf(key, type),
+    position,
+    /** The encoded value. Undefined for sets and locks. */
+    value: value === undefined ? undefined : (Buffer.from(value, "base64") as Uint8Array),
+    ...others,
+  } as const;
 }
 
 /** Checks an answer that came from a node. @throws DecodeError */
-export function readCollection(document: unknown): ReadCollection {
-  const fields = new Fields(document);
-  return {
-    kind: fields.optional("kind", "text"),
-    position: fields.number("position"),
-    history: fields.optional("history", "text"),
-    size: fields.number("size"),
-    items: fields.list("items").map((item) => ({
-      key: keyOf(item.optional("key", "text"), item.optional("type", "text")),
-      position: item.number("position"),
-      value: item.bytes("value"),
-      priority: item.finite("priority"),
-      holders: item.optional("holders", "texts"),
-      waiting: item.optional("waiting", "number"),
-    })),
-  };
-}
+export const readCollection = object({
+  /** `map`, `set`, `cell`, `once`, `list`, `priority-queue` or `locks`. Undefined: there is no such collection, or it is empty. */
+  kind: optional(text),
+  /** Of one key: where it was last written. Otherwise the position of the last change. 0: there is none. */
+  position: number,
+  /** The incarnation of the group. Positions can be compared only within one. Undefined if the member runs 0.2.0. */
+  history: optional(text),
+  /** The number of all items. There are fewer `items` if they did not fit in one answer. */
+  size: number,
+  items: list(readItem),
+});
 
 /** Decodes a value as `mosaik` stores it by default. Undefined if the collection has a codec of its own. */
 export function storedValue(bytes: Uint8Array): { readonly value: unknown } | undefined {
@@ -55,7 +51,7 @@ export function storedValue(bytes: Uint8Array): { readonly value: unknown } | un
   }
 }
 
-function keyOf(text: string | undefined, type: string | undefined): ReadItem["key"] {
+function keyOf(text: string | undefined, type: string | undefined): string | number | bigint | undefined {
   if (text === undefined || type === undefined) return text;
   if (type === "number" && Number.isFinite(Number(text))) return Number(text);
   if (type === "bigint" && /^-?\d+$/.test(text)) return BigInt(text);

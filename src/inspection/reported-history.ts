@@ -1,11 +1,10 @@
 import { type HistoryPoint, POINT_NUMBERS } from "./history.ts";
-import { Fields } from "./node-report.ts";
+import { list, numbers, object, text } from "./schema.ts";
 
 /** The points of a group, as a node sends them: the numbers of each point in a row, since names would take most of the answer. */
-export interface ReportedHistory {
-  readonly id: string;
-  readonly points: readonly number[];
-}
+export type ReportedHistory = ReturnType<typeof reportedHistory>;
+const reportedHistory = object({ id: text, points: numbers });
+const answer = object({ groups: list(reportedHistory) });
 
 export interface GroupHistory {
   /** The id of the group. */
@@ -20,15 +19,14 @@ export function flatPoints(points: readonly HistoryPoint[]): readonly number[] {
 
 /** Checks the history that came from a node. @throws DecodeError */
 export function readHistory(document: unknown): readonly GroupHistory[] {
-  return new Fields(document).list("groups").map((group) => {
-    const numbers = group.numbers("points");
-    const points = Array.from({ length: Math.floor(numbers.length / POINT_NUMBERS) }, (_, index): HistoryPoint => {
-      const [atMs = 0, position = 0, calls = 0, callsMs = 0] = numbers.slice(
+  return answer(document).groups.map(({ id, points: flat }) => {
+    const points = Array.from({ length: Math.floor(flat.length / POINT_NUMBERS) }, (_, index): HistoryPoint => {
+      const [atMs = 0, position = 0, calls = 0, callsMs = 0] = flat.slice(
         index * POINT_NUMBERS,
         (index + 1) * POINT_NUMBERS,
       );
       return { atMs, position, calls, callsMs };
     });
-    return { group: group.text("id"), points };
+    return { group: id, points };
   });
 }

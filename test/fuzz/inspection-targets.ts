@@ -1,4 +1,4 @@
-import type { UniqueId } from "../../src/identity/index.ts";
+import type { PeerId, UniqueId } from "../../src/identity/index.ts";
 import {
   decodeAnswer,
   decodeQuestion,
@@ -144,7 +144,7 @@ function report(chance: FuzzRandom): object {
 function stream(chance: FuzzRandom): StreamReport {
   const numbers = { values: chance.number(), missed: chance.number() };
   const peer = (): StreamReport["peers"][number] => ({
-    ...{ id: id(chance), ...numbers, queued: chance.number() },
+    ...{ id: id(chance) as PeerId, ...numbers, queued: chance.number() },
     share: chance.pick([undefined, 0.5]),
   });
   return { name: text(chance, 9), role: "producer", ...numbers, peerCount: 2, peers: chance.list(2, peer) };
@@ -167,7 +167,14 @@ function group(chance: FuzzRandom): GroupReport {
 
 function collections(chance: FuzzRandom): NonNullable<GroupReport["collections"]> {
   const [collection, number] = [text(chance, 9), chance.number()];
-  const lock = { collection, holder: id(chance), holders: 1, token: number, sinceMs: number, waiting: number };
+  const lock = {
+    collection,
+    holder: id(chance) as PeerId,
+    holders: 1,
+    token: number,
+    sinceMs: number,
+    waiting: number,
+  };
   return {
     ...{ bytes: number, bytesMax: number, count: 1, lockCount: 1, waiting: number },
     listed: [{ name: collection, kind: "locks", entries: number }],
