@@ -218,6 +218,10 @@ test("events are told in words, also those of later versions", () => {
     event("unreachable", idOf("cyd"), "over", 4),
     event("no-bootstrap", "old:7000", "over", 5),
     event("moon-phase", "", "began", 6),
+    event("constructor", "", "over", 7),
+    event("unfit-voter", idOf("bob"), "began", 8),
+    event("not-enforced", idOf("cyd"), "began", 9),
+    event("command-in-doubt", "pay", "began", 10),
   ];
   deepEqual(
     pictureOf(survey([{ ...report("ada", [orders([])]), events: told }])).events.map(({ message }) => message),
@@ -228,6 +232,10 @@ test("events are told in words, also those of later versions", () => {
       "ada: cyd can be reached again, or is gone",
       "`bootstrap` works again: old:7000",
       "ada: moon-phase began",
+      "ada: constructor is over",
+      "ada: voter bob no longer met `require.vote`",
+      "ada: voter cyd did not enforce the group's `require`",
+      "command `pay` threw after a crash and may have been lost",
     ],
   );
 });

@@ -4,6 +4,7 @@ import { type PictureAdmission, pictureAdmissions } from "./picture-access.ts";
 import { type PictureCollections, pictureCollections } from "./picture-collections.ts";
 import { type PictureRotation, pictureRotation } from "./picture-rotation.ts";
 import { type PictureStream, pictureStreams } from "./picture-streams.ts";
+import { problemKind } from "./problem-kinds.ts";
 import type { ReportedEvent } from "./reported-events.ts";
 import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
 
@@ -94,19 +95,6 @@ export interface PictureNode {
 
 /** What a node does in a group. `silent`: it votes, and the leader does not hear it. `member`: the group has a secret of its own, and does not tell. */
 export type PictureRole = "leads" | "votes" | "follows" | "silent" | "member";
-
-/** Problems that a person need not mend while the group works. Founders wait, strangers try, and one bootstrap address of several may be old. */
-const NOTES: ReadonlySet<string> = new Set(["waiting", "refused", "no-bootstrap"]);
-/** Problems that several nodes report alike. All others belong to the node that reports them. */
-const SHARED: ReadonlySet<string> = new Set([
-  "voter-lost",
-  "no-candidate",
-  "rival",
-  "replicas-differ",
-  "command-in-doubt",
-  "group-full",
-  "no-bootstrap",
-]);
 
 /** A problem with the node that reported it, on the clock of this machine. */
 interface Told extends ReportedProblem {
@@ -270,8 +258,8 @@ function toldBy({ reports }: Survey): readonly Told[] {
 
 /** While a group works, a member that waits for it or misses its voters has a problem of its own. */
 function isShared({ code }: ReportedProblem, group: PictureGroup | undefined): boolean {
-  if (code === "waiting" || code === "no-quorum") return group?.takesWrites === false;
-  return SHARED.has(code);
+  const { shared } = problemKind(code);
+  return shared === "while-down" ? group?.takesWrites === false : shared === "always";
 }
 
 /** Joins what several nodes or groups report of one fact, and puts aside what nobody has to mend. */
@@ -293,7 +281,7 @@ function sortOut(
     const first = (told.find(({ group }) => group === concerned[0]?.id) ?? told[0]) as Told;
     const isDown = concerned.some(({ takesWrites }) => !takesWrites);
     const message = messageOf(first, concerned);
-    if (NOTES.has(first.code) && !isDown) notes.push(message);
+    if (problemKind(first.code).severity === "note" && !isDown) notes.push(message);
     else {
       const sinceMs = Math.min(...told.map((one) => one.sinceMs));
       const names = concerned.map(({ name }) => name);
@@ -337,7 +325,7 @@ function eventsOf(
   for (const event of all.sort((a, b) => a.atMs - b.atMs)) {
     const { atMs, type, code, key, term } = event;
     const group = groups.find(({ id }) => id === event.group)?.name ?? null;
-    const isOwn = code !== undefined && !SHARED.has(code);
+    const isOwn = code !== undefined && problemKind(code).shared !== "always";
     const fact = JSON.stringify([code, key, event.group, term, isOwn ? event.by.id : ""]);
     const last = latest.get(fact);
     // A voter in a crash loop is lost and back within seconds. Each change is shown, so the latest event tells its state.
@@ -351,48 +339,8 @@ function eventsOf(
 
 function eventText({ type, code, key = "", leader }: ReportedEvent, names: Names): string {
   if (type === "leader") return leader === undefined ? "there is a new leader" : `${names.of(leader)} leads`;
-  const [began, over] = problemTexts(code, key, names);
+  const [began, over] = problemKind(code).timeline(key, (id) => names.of(id));
   return type === "over" ? over : began;
-}
-
-/** What happened when a problem began, and when it was over. Problems that no node remembers, or that only later versions know, have their code. */
-function problemTexts(code: string | undefined, key: string, names: Names): readonly [began: string, over: string] {
-  switch (code) {
-    case "voter-lost":
-      return [`${names.of(key)} went silent`, `${names.of(key)} is back, or was replaced`];
-    case "no-quorum":
-      return ["a majority of the voters went silent", "a majority of the voters is back"];
-    case "no-candidate":
-      return ["no voter was left that may lead", "a voter may lead again"];
-    case "rival":
-      return ["a second group of the same name came in sight", "the second group of the same name is out of sight"];
-    case "replicas-differ":
-      return ["members had different states", "members no longer differ"];
-    case "storage-full":
-      return ["the disk refused writes", "the disk takes writes again"];
-    case "group-full":
-      return ["the group was nearly full", "the group has room again"];
-    case "restore-failed":
-      return ["a backup could not be restored", "no backup waits any more that could not be restored"];
-    case "ended":
-      return ["the member of the group stopped with an error", "the member of the group works again"];
-    case "unreachable":
-      return key === ""
-        ? ["hardly any neighbour could connect to this node", "neighbours can connect to this node again"]
-        : [`${names.of(key)} could not be reached`, `${names.of(key)} can be reached again, or is gone`];
-    case "no-bootstrap":
-      return [`\`bootstrap\` led to nobody: ${key}`, `\`bootstrap\` works again: ${key}`];
-    case "clock":
-      return [`the clock differed from that of ${names.of(key)}`, `the clock agrees with that of ${names.of(key)}`];
-    case "ticket":
-      return key.startsWith("own/")
-        ? ["a ticket of this node could not be renewed", "the ticket of this node was renewed"]
-        : ["tickets could not be judged", "tickets can be judged again"];
-    case "duplicate-identity":
-      return ["another node used the same identity", "no other node uses the same identity any more"];
-    default:
-      return [`${code ?? "a problem"} began`, `${code ?? "a problem"} is over`];
-  }
 }
 
 function nodesOf({ atMs, reports, unasked }: Survey, names: Names): readonly PictureNode[] {

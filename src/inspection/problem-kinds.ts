@@ -1,0 +1,136 @@
+import type { ProblemCode } from "../env/index.ts";
+
+/** How `mosaik status` and the dashboard present the problems of one code. */
+interface ProblemKind {
+  /** A `note` needs no action while its group accepts writes. For example, one of several bootstrap addresses may be out of date. */
+  readonly severity: "problem" | "note";
+  /** Whether several nodes report the same fact, which is then shown once. `while-down`: only while the group accepts no writes. */
+  readonly shared: "always" | "while-down" | "never";
+  /** The timeline entries for the start and the end of the problem. */
+  readonly timeline: (key: string, nameOf: (id: string) => string) => readonly [began: string, over: string];
+}
+
+export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
+  waiting: {
+    severity: "note",
+    shared: "while-down",
+    timeline: () => ["the node started waiting", "the node is no longer waiting"],
+  },
+  "voter-lost": {
+    severity: "problem",
+    shared: "always",
+    timeline: (key, nameOf) => [`${nameOf(key)} went silent`, `${nameOf(key)} is back, or was replaced`],
+  },
+  "no-quorum": {
+    severity: "problem",
+    shared: "while-down",
+    timeline: () => ["a majority of the voters went silent", "a majority of the voters is back"],
+  },
+  "no-candidate": {
+    severity: "problem",
+    shared: "always",
+    timeline: () => ["no voter was left that may lead", "a voter may lead again"],
+  },
+  "unfit-voter": {
+    severity: "problem",
+    shared: "never",
+    timeline: (key, nameOf) => [
+      `voter ${nameOf(key)} no longer met \`require.vote\``,
+      `${nameOf(key)} meets \`require.vote\` again, or can be replaced`,
+    ],
+  },
+  "not-enforced": {
+    severity: "problem",
+    shared: "never",
+    timeline: (key, nameOf) => [
+      `voter ${nameOf(key)} did not enforce the group's \`require\``,
+      `${nameOf(key)} now enforces \`require\`, or is no longer a connected voter`,
+    ],
+  },
+  rival: {
+    severity: "problem",
+    shared: "always",
+    timeline: () => [
+      "a second group of the same name came in sight",
+      "the second group of the same name is out of sight",
+    ],
+  },
+  "replicas-differ": {
+    severity: "problem",
+    shared: "always",
+    timeline: () => ["members had different states", "members no longer differ"],
+  },
+  "command-in-doubt": {
+    severity: "problem",
+    shared: "always",
+    timeline: (key) => [
+      `command \`${key}\` threw after a crash and may have been lost`,
+      `the warning about command \`${key}\` expired`,
+    ],
+  },
+  "storage-full": {
+    severity: "problem",
+    shared: "never",
+    timeline: () => ["the disk refused writes", "the disk takes writes again"],
+  },
+  "group-full": {
+    severity: "problem",
+    shared: "always",
+    timeline: () => ["the group was nearly full", "the group has room again"],
+  },
+  "restore-failed": {
+    severity: "problem",
+    shared: "never",
+    timeline: () => ["a backup could not be restored", "no backup waits any more that could not be restored"],
+  },
+  ended: {
+    severity: "problem",
+    shared: "never",
+    timeline: () => ["the member of the group stopped with an error", "the member of the group works again"],
+  },
+  refused: {
+    severity: "note",
+    shared: "never",
+    timeline: () => ["a connection was rejected", "the connection is no longer rejected"],
+  },
+  ticket: {
+    severity: "problem",
+    shared: "never",
+    timeline: (key) =>
+      key.startsWith("own/")
+        ? ["a ticket of this node could not be renewed", "the ticket of this node was renewed"]
+        : ["tickets could not be judged", "tickets can be judged again"],
+  },
+  unreachable: {
+    severity: "problem",
+    shared: "never",
+    timeline: (key, nameOf) =>
+      key === ""
+        ? ["hardly any neighbour could connect to this node", "neighbours can connect to this node again"]
+        : [`${nameOf(key)} could not be reached`, `${nameOf(key)} can be reached again, or is gone`],
+  },
+  "no-bootstrap": {
+    severity: "note",
+    shared: "always",
+    timeline: (key) => [`\`bootstrap\` led to nobody: ${key}`, `\`bootstrap\` works again: ${key}`],
+  },
+  clock: {
+    severity: "problem",
+    shared: "never",
+    timeline: (key, nameOf) => [
+      `the clock differed from that of ${nameOf(key)}`,
+      `the clock agrees with that of ${nameOf(key)}`,
+    ],
+  },
+  "duplicate-identity": {
+    severity: "problem",
+    shared: "never",
+    timeline: () => ["another node used the same identity", "no other node uses the same identity any more"],
+  },
+};
+
+/** A newer node may report a code that this version does not know. Such a problem is shown by its code. */
+export function problemKind(code = "a problem"): ProblemKind {
+  if (Object.hasOwn(PROBLEM_KINDS, code)) return PROBLEM_KINDS[code as ProblemCode];
+  return { severity: "problem", shared: "never", timeline: () => [`${code} began`, `${code} is over`] };
+}
