@@ -1,4 +1,4 @@
-import { realEnv, tryWithin } from "../env/index.ts";
+import { diagnosisOf, realEnv, tryWithin } from "../env/index.ts";
 import type { Network, NetworkOptions } from "../index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure, wrongUsage } from "./failure.ts";
@@ -85,9 +85,9 @@ async function findPeer(
     const [problem] = [...problems.filter(({ code }) => code === "refused"), ...problems];
     const reason = problem?.message ?? `no node answered at ${addresses.join(", ")}`;
     // The sentence of the library advises options, which a command does not have.
-    const [refusal] = /^.* does not admit this node.*?(?=: give this node)/.exec(reason) ?? [];
-    if (refusal !== undefined)
-      throw new CliFailure(EXIT.unreachable, "not-admitted", `${refusal}. ${adviceIfRefused(hasTickets)}`);
+    const diagnosis = problem && diagnosisOf(problem);
+    if (diagnosis?.code === "not-admitted")
+      throw new CliFailure(EXIT.unreachable, diagnosis.code, `${diagnosis.summary}. ${adviceIfRefused(hasTickets)}`);
     throw new CliFailure(EXIT.unreachable, problem?.code ?? "no-answer", reason);
   }
 }

@@ -43,6 +43,8 @@ export {
 } from "./options/checks.ts";
 export { nearestName } from "./options/spelling.ts";
 export {
+  type Diagnosis,
+  diagnosisOf,
   type GroupProblems,
   type KeyedProblem,
   type Problem,

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { LIMITS, type Logger, Problems, silentLogger } from "./index.ts";
+import { diagnosisOf, LIMITS, type Logger, Problems, silentLogger } from "./index.ts";
 
 /** Problems on a clock that the test moves, and their log. */
 function bench(): { problems: Problems; lines: string[]; pass(ms: number): void } {
@@ -82,4 +82,15 @@ test("strangers cannot make the list grow without end", () => {
   const { problems } = bench();
   for (let i = 0; i < LIMITS.problemsMax + 10; i++) problems.begin("refused", String(i), "refused");
   equal(problems.all.length, LIMITS.problemsMax);
+});
+
+test("a diagnosis follows its problem without becoming a field of it", () => {
+  const { problems } = bench();
+  const diagnosis = { code: "not-admitted", summary: "ada rejects this node" } as const;
+  problems.begin("refused", "ada", "any wording", { diagnosis });
+  problems.begin("refused", "bob", "another secret");
+  deepEqual(problems.all.map(diagnosisOf), [diagnosis, undefined]);
+  deepEqual(problems.all[0], { code: "refused", message: "any wording", sinceMs: 1_005_000 });
+  problems.begin("refused", "ada", "another secret");
+  deepEqual(problems.all.map(diagnosisOf), [undefined, undefined]);
 });

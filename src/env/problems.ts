@@ -43,7 +43,22 @@ export type KeyedProblem = Problem & {
   readonly isSecret: boolean;
 };
 
+/** Lets the CLI recognize a problem without parsing its message, and give its own advice. Not part of the public `Problem`, and never sent. */
+export interface Diagnosis {
+  readonly code: "not-admitted";
+  /** What is wrong, without the advice. */
+  readonly summary: string;
+}
+
+const diagnoses = new WeakMap<Problem, Diagnosis>();
+
+/** @param problem - from `Problems.all` or `network.status()` */
+export function diagnosisOf(problem: Problem): Diagnosis | undefined {
+  return diagnoses.get(problem);
+}
+
 export interface ProblemOptions {
+  readonly diagnosis?: Diagnosis | undefined;
   /** Further fields for the log, without secrets and payloads. */
   readonly fields?: object;
   /** The problem is logged once it has lasted this long. Default: at once. */
@@ -83,6 +98,7 @@ interface OpenProblem {
   readonly sinceMs: number;
   readonly sinceUs: number;
   message: string;
+  diagnosis: Diagnosis | undefined;
   fields: object | undefined;
   quietMs: number;
   endsUs: number;
@@ -112,7 +128,11 @@ export class Problems implements ProblemReporter {
 
   /** All open problems, the oldest first. */
   get all(): readonly Problem[] {
-    return this.keyed.map(({ key: _key, isSecret: _isSecret, ...problem }) => problem);
+    return this.keyed.map(({ key, isSecret: _isSecret, ...problem }) => {
+      const diagnosis = this.#open.get(idOf(problem.group, problem.code, key))?.diagnosis;
+      if (diagnosis !== undefined) diagnoses.set(problem, diagnosis);
+      return problem;
+    });
   }
 
   /** As `all`, for visitors. */
@@ -160,7 +180,7 @@ export class Problems implements ProblemReporter {
   #begin(
     head: Pick<OpenProblem, "code" | "key" | "group" | "isSecret">,
     message: string,
-    { fields, quietMs = 0, lastsMs = Number.POSITIVE_INFINITY, isLogged = false }: ProblemOptions = {},
+    { diagnosis, fields, quietMs = 0, lastsMs = Number.POSITIVE_INFINITY, isLogged = false }: ProblemOptions = {},
   ): void {
     const id = idOf(head.group, head.code, head.key);
     const nowUs = this.#clock.monotonicUs();
@@ -169,7 +189,7 @@ export class Problems implements ProblemReporter {
     if (known === undefined && this.#open.size >= LIMITS.problemsMax) return;
     if (known === undefined) this.#remember("began", head);
     const since = known ?? { sinceMs: this.#clock.wallMs(), sinceUs: nowUs, told: undefined };
-    const now = { ...head, message, fields, quietMs, endsUs, isLogged };
+    const now = { ...head, message, diagnosis, fields, quietMs, endsUs, isLogged };
     const problem: OpenProblem = Object.assign(since, now);
     this.#open.set(id, problem);
     this.#tell(id, problem, nowUs);

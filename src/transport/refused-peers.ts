@@ -1,4 +1,4 @@
-import type { Clock, ProblemReporter } from "../env/index.ts";
+import type { Clock, Diagnosis, ProblemReporter } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { CLOSE, type LinkClose, NAME_OR_SECRET } from "../wire/index.ts";
 
@@ -65,7 +65,8 @@ export class RefusedPeers {
   }
 
   /** @param message - the sentence of the problem */
-  report({ remoteId: peer, remoteAddress: address }: Ends, { code, reason, by }: LinkClose, message: string): void {
+  report(ends: Ends, { code, reason, by }: LinkClose, message: string, diagnosis?: Diagnosis): void {
+    const { remoteId: peer, remoteAddress: address } = ends;
     const nowUs = this.#clock.monotonicUs();
     if (!this.#peers.has(peer)) {
       if (nowUs - this.#newcomerUs < NEWCOMER_EVERY_US) return;
@@ -74,7 +75,7 @@ export class RefusedPeers {
       this.#peers.add(peer);
     }
     const fields = { peer: UniqueId.short(peer), address, code, reason, by };
-    this.#problems.begin("refused", this.#prefix + peer, message, { fields, lastsMs: LASTS_MS });
+    this.#problems.begin("refused", this.#prefix + peer, message, { diagnosis, fields, lastsMs: LASTS_MS });
   }
 }
 

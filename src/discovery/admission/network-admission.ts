@@ -245,7 +245,8 @@ export class NetworkAdmission implements NetworkGate {
     const own = this.isRequired ? this.#standings.show(this.#init.local.entry) : undefined;
     const why = own?.type === "refused" ? `, and neither does its own \`require\` (${own.reason})` : "";
     const mend = "give this node `tickets` that the other one's `require` accepts, whose log says more";
-    this.#refusals.report(link, close, `the node at ${link.remoteAddress} does not admit this node${why}: ${mend}`);
+    const summary = `the node at ${link.remoteAddress} does not admit this node${why}`;
+    this.#refusals.report(link, close, `${summary}: ${mend}`, { code: "not-admitted", summary });
   }
 
   /** Without a secret anybody may answer at an address. Such an acceptor gets our tickets first, and our entry once it has shown valid ones. */
