@@ -1,115 +1,43 @@
 import { type Env, mosaikError } from "../env/index.ts";
 import { ID_BYTES, UniqueId } from "../identity/index.ts";
-import type { Entry, HardState, Index, LogPosition } from "../raft/index.ts";
-import { headOf, heldSnapshot, memorySnapshotReader, memorySnapshotWriter } from "./memory-snapshot.ts";
+import type { Entry, Index } from "../raft/index.ts";
+import { HeldStorage } from "./held-storage.ts";
 import { StoreState } from "./store-state.ts";
-import type {
-  IncarnationId,
-  Snapshot,
-  SnapshotHead,
-  SnapshotPlace,
-  SnapshotReader,
-  SnapshotWriter,
-  Storage,
-  StorageFactory,
-  StorageWrite,
-  StoreId,
-  Successor,
-} from "./types.ts";
+import type { StorageFactory, StoreId, Successor } from "./types.ts";
 
 /**
  * A store in memory. Each write counts as durable at once. After a restart the peer has a new store, and joins its
  * groups as a new member.
  */
-export class MemoryStorage implements Storage {
-  readonly #state: StoreState;
+export class MemoryStorage extends HeldStorage {
   readonly #stores: MemoryStores;
   readonly #group: UniqueId;
   #isClosed = false;
 
-  readonly predecessor = undefined;
-
   constructor(stores: MemoryStores, group: UniqueId, state: StoreState) {
+    super(state);
     this.#stores = stores;
     this.#group = group;
-    this.#state = state;
     state.noteOpening(drawOpeningId(stores.env));
   }
 
-  get storeId(): StoreId {
-    return this.#state.storeId;
-  }
-  get incarnation(): IncarnationId | undefined {
-    return this.#state.incarnation;
-  }
-  get hardState(): HardState {
-    return this.#state.hardState;
-  }
-  get snapshot(): SnapshotHead | undefined {
-    const { snapshot } = this.#state;
-    return snapshot && headOf(snapshot);
-  }
-  get openingIds(): readonly string[] {
-    return this.#state.openingIds;
-  }
-  get openingCount(): number {
-    return this.#state.openingCount;
-  }
-  get last(): LogPosition {
-    return this.#state.last;
-  }
-  get available(): { readonly start: Index; readonly end: Index } {
-    return this.#state.available;
-  }
-
-  async get(index: Index): Promise<Entry | undefined> {
-    return this.#open().get(index);
-  }
-  async getRange(from: Index, to: Index): Promise<readonly Entry[]> {
-    return this.#open().getRange(from, to);
-  }
-  async termAt(index: Index): Promise<number | undefined> {
-    return this.#open().termAt(index);
-  }
-  async write(change: StorageWrite): Promise<void> {
-    this.#open().write(change);
-  }
   async append(entries: readonly Entry[]): Promise<Index> {
-    this.#open().write({ entries });
+    this.check();
+    this.state.write({ entries });
     return this.last.index;
-  }
-  async truncate(from: Index): Promise<void> {
-    this.#open().truncate(from);
-  }
-  async prunePrefix(upTo: Index): Promise<void> {
-    this.#open().prunePrefix(upTo);
-  }
-  async resetTo(snapshot: Snapshot): Promise<void> {
-    this.#open().resetTo(heldSnapshot(snapshot));
-  }
-  async createSnapshot(place: SnapshotPlace): Promise<SnapshotWriter> {
-    this.#open();
-    return memorySnapshotWriter(place, {
-      save: async (snapshot) => this.#open().saveSnapshot(snapshot),
-      install: async (snapshot, whose) => this.#open().resetTo(snapshot, whose),
-    });
-  }
-  async openSnapshot(): Promise<SnapshotReader | undefined> {
-    const { snapshot } = this.#open();
-    return snapshot && memorySnapshotReader(snapshot);
   }
   async setAside(_reason: string): Promise<void> {
     this.#isClosed = true;
   }
   async createSuccessor(): Promise<Successor> {
-    this.#open();
+    this.check();
     const state = new StoreState(drawStoreId(this.#stores.env));
     const storage = new MemoryStorage(this.#stores, this.#group, state);
     return {
       storage,
       replace: async () => {
-        this.#open();
-        storage.#open();
+        this.check();
+        storage.check();
         await storage.close();
         await this.close();
         this.#stores.successors.set(this.#group, state);
@@ -121,9 +49,15 @@ export class MemoryStorage implements Storage {
     this.#isClosed = true;
   }
 
-  #open(): StoreState {
+  protected check(): void {
     if (this.#isClosed) throw mosaikError("closed", "the store is closed");
-    return this.#state;
+  }
+  protected async read<T>(read: (state: StoreState) => T): Promise<T> {
+    this.check();
+    return read(this.state);
+  }
+  protected change(apply: (state: StoreState) => void): Promise<void> {
+    return this.read(apply);
   }
 }
 

@@ -1,22 +1,10 @@
 import { assert, type Env, mosaikError, type SeededRandom } from "../../env/index.ts";
 import { ID_BYTES, type UniqueId } from "../../identity/index.ts";
-import type { Entry, HardState, Index, LogPosition } from "../../raft/index.ts";
+import type { Entry, Index } from "../../raft/index.ts";
+import { HeldStorage } from "../held-storage.ts";
 import { drawOpeningId, drawStoreId } from "../memory.ts";
-import { headOf, heldSnapshot, memorySnapshotReader, memorySnapshotWriter } from "../memory-snapshot.ts";
 import { StoreState } from "../store-state.ts";
-import type {
-  IncarnationId,
-  Snapshot,
-  SnapshotHead,
-  SnapshotPlace,
-  SnapshotReader,
-  SnapshotWriter,
-  Storage,
-  StorageFactory,
-  StorageWrite,
-  StoreId,
-  Successor,
-} from "../types.ts";
+import type { SnapshotPlace, SnapshotWriter, StorageFactory, StorageWrite, Successor } from "../types.ts";
 import { type CrashEffect, type NodeDisk, type SyncDelay, USUAL_READ_DELAY, USUAL_SYNC_DELAY } from "./node-disk.ts";
 
 /** The simulated size of a term, a vote or an opening. */
@@ -182,71 +170,33 @@ function ioError(disk: SimDisk): Error {
 }
 
 /** A store on a `SimDisk`. One sync runs at a time; changes that arrive meanwhile share the next one. */
-class SimStorage implements Storage {
+class SimStorage extends HeldStorage {
   readonly #disk: SimDisk;
   readonly #env: Env;
   readonly #group: UniqueId;
-  /** The content that the process sees: all changes that were called. */
-  readonly #state: StoreState;
   readonly #durable: StoreState;
   #pending: PendingChange[] = [];
   #syncing: PendingChange[] = [];
   #whenIdle: (() => void)[] = [];
   #failure: Error | undefined;
   #isAside = false;
-  readonly predecessor = undefined;
 
   constructor(disk: SimDisk, env: Env, group: UniqueId, durable: StoreState) {
+    super(durable.clone());
     this.#disk = disk;
     this.#env = env;
     this.#group = group;
     this.#durable = durable;
-    this.#state = durable.clone();
     disk.attach(this);
   }
 
-  get storeId(): StoreId {
-    return this.#state.storeId;
-  }
-  get incarnation(): IncarnationId | undefined {
-    return this.#state.incarnation;
-  }
-  get hardState(): HardState {
-    return this.#state.hardState;
-  }
-  get snapshot(): SnapshotHead | undefined {
-    const { snapshot } = this.#state;
-    return snapshot && headOf(snapshot);
-  }
-  get openingIds(): readonly string[] {
-    return this.#state.openingIds;
-  }
-  get openingCount(): number {
-    return this.#state.openingCount;
-  }
-  get last(): LogPosition {
-    return this.#state.last;
-  }
-  get available(): { readonly start: Index; readonly end: Index } {
-    return this.#state.available;
-  }
-
-  get(index: Index): Promise<Entry | undefined> {
-    return this.#read((state) => state.get(index));
-  }
-  getRange(from: Index, to: Index): Promise<readonly Entry[]> {
-    return this.#read((state) => state.getRange(from, to));
-  }
-  termAt(index: Index): Promise<number | undefined> {
-    return this.#read((state) => state.termAt(index));
-  }
-  async write(change: StorageWrite): Promise<void> {
-    this.#check();
+  override async write(change: StorageWrite): Promise<void> {
+    this.check();
     const { entries = [] } = change;
     if (Object.values(change).every((part) => part === undefined)) return;
     if (entries.length === 0) this.#disk.takeReserve();
     else this.#disk.takeRoom(entries.reduce((sum, { data }) => sum + RECORD_BYTES + data.length, 0));
-    await this.#change((state) => state.write(change));
+    await super.write(change);
   }
   async append(entries: readonly Entry[]): Promise<Index> {
     const written = this.write({ entries });
@@ -254,30 +204,14 @@ class SimStorage implements Storage {
     await written;
     return index;
   }
-  truncate(from: Index): Promise<void> {
-    return this.#change((state) => state.truncate(from));
-  }
-  prunePrefix(upTo: Index): Promise<void> {
-    return this.#change((state) => state.prunePrefix(upTo));
-  }
-  resetTo(snapshot: Snapshot): Promise<void> {
-    return this.#change((state) => state.resetTo(heldSnapshot(snapshot)));
-  }
 
-  async createSnapshot(place: SnapshotPlace): Promise<SnapshotWriter> {
-    this.#check();
-    const writer = memorySnapshotWriter(place, {
-      save: (snapshot) => this.#change((state) => state.saveSnapshot(snapshot)),
-      install: (snapshot, whose) => this.#change((state) => state.resetTo(snapshot, whose)),
-    });
+  override async createSnapshot(place: SnapshotPlace): Promise<SnapshotWriter> {
+    const writer = await super.createSnapshot(place);
     const write = async (chunk: Uint8Array): Promise<void> => {
       this.#disk.takeRoom(chunk.length);
       await writer.write(chunk);
     };
     return { ...writer, write };
-  }
-  openSnapshot(): Promise<SnapshotReader | undefined> {
-    return this.#read(({ snapshot }) => snapshot && memorySnapshotReader(snapshot));
   }
 
   setAside(_reason: string): Promise<void> {
@@ -285,7 +219,7 @@ class SimStorage implements Storage {
   }
 
   async createSuccessor(): Promise<Successor> {
-    this.#check();
+    this.check();
     const image = new StoreState(drawStoreId(this.#env));
     image.noteOpening(drawOpeningId(this.#env));
     const storage = new SimStorage(this.#disk, this.#env, this.#group, image);
@@ -326,31 +260,31 @@ class SimStorage implements Storage {
 
   /** Replaces this store by another one, or by none, in one atomic change. */
   #replaceBy(image: StoreState | undefined): Promise<void> {
-    const done = this.#change((state) => {
+    const done = this.change((state) => {
       if (state === this.#durable) this.#disk.setImage(this.#group, image);
     });
     this.#isAside = true;
     return done;
   }
 
-  async #read<T>(read: (state: StoreState) => T): Promise<T> {
-    this.#check();
+  protected async read<T>(read: (state: StoreState) => T): Promise<T> {
+    this.check();
     await new Promise<void>((resolve) => this.#env.after(this.#disk.drawReadDelayUs() / 1000, resolve));
-    this.#check();
-    return read(this.#state);
+    this.check();
+    return read(this.state);
   }
 
-  async #change(apply: (state: StoreState) => void): Promise<void> {
-    this.#check();
+  protected async change(apply: (state: StoreState) => void): Promise<void> {
+    this.check();
     assert(!this.#isAside, "a store that was set aside takes no changes");
-    apply(this.#state);
+    apply(this.state);
     await new Promise<void>((resolve, reject) => {
       this.#pending.push({ apply, resolve, reject });
       if (this.#syncing.length === 0) this.#sync();
     });
   }
 
-  #check(): void {
+  protected check(): void {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
