@@ -119,8 +119,8 @@ async function writeCode() {
     });
   }
   await bundle.close();
-  for (const name of Object.keys(programs)) {
-    chmodSync(join(DIST, `${name}.js`), 0o755);
+  for (const name of Object.keys(programs)) chmodSync(join(DIST, `${name}.js`), 0o755);
+  for (const name of [...Object.keys(programs), "shared-ui"]) {
     for (const ending of ["cjs", "cjs.map"]) rmSync(join(DIST, `${name}.${ending}`));
   }
   const packages = bundle.watchFiles.map((path) => /[\\/]node_modules[\\/]((?:@[^\\/]+[\\/])?[^\\/]+)/.exec(path)?.[1]);
@@ -142,25 +142,35 @@ function bundleOf(input, ...plugins) {
 }
 
 /**
- * Sorts the modules that several entry points use into three files. `library` has all that `import "mosaik"` loads. `visitor` has what `mosaik status`
- * needs besides, and `node` the rest of a first network. Left to itself, the bundler would make a small file for each set of entry points.
+ * Sorts the modules that several entry points use into a few files. `library` has all that `import "mosaik"` loads. `visitor` has what `mosaik status`
+ * needs besides, `node` the rest of a first network, and `ui` the server of `mosaik ui`. Left to itself, the bundler would make a small file for each set
+ * of entry points. It places only the remaining modules, which a node never loads.
  *
  * @returns the file of each module, by its path
  */
 async function sharedFiles(bundle) {
   const { output } = await bundle.generate({ format: "es" });
-  const chunks = new Map(output.filter(({ type }) => type === "chunk").map((chunk) => [chunk.fileName, chunk]));
-  const loaded = new Set(["index.js"]);
-  for (const name of loaded) for (const next of chunks.get(name)?.imports ?? []) loaded.add(next);
+  const chunks = output.filter(({ type }) => type === "chunk");
+  const library = modulesLoadedWith(join(ROOT, "src", "index.ts"), chunks);
+  const node = modulesLoadedWith(join(ROOT, "src", "network", "node.ts"), chunks);
   const visitor = await visitorModules();
-  const files = new Map();
-  for (const { fileName, isEntry, modules } of chunks.values()) {
-    if (isEntry) continue;
-    for (const path of Object.keys(modules)) {
-      files.set(path, loaded.has(fileName) ? "library" : visitor.has(path) ? "visitor" : "node");
-    }
+  const fileOf = (path) => {
+    if (library.has(path)) return "library";
+    if (visitor.has(path)) return "visitor";
+    if (node.has(path)) return "node";
+    return path.startsWith(join(ROOT, "src", "cli", "ui")) ? "ui" : undefined;
+  };
+  const paths = chunks.filter(({ isEntry }) => !isEntry).flatMap(({ moduleIds }) => moduleIds);
+  return new Map(paths.map((path) => [path, fileOf(path)]));
+}
+
+/** Returns the paths of all modules in the chunk of `path`, and in the chunks that it imports statically. */
+function modulesLoadedWith(path, chunks) {
+  const loaded = new Set(chunks.filter(({ moduleIds }) => moduleIds.includes(path)));
+  for (const { imports } of loaded) {
+    for (const chunk of chunks) if (imports.includes(chunk.fileName)) loaded.add(chunk);
   }
-  return files;
+  return new Set([...loaded].flatMap(({ moduleIds }) => moduleIds));
 }
 
 /** The paths of the modules whose code a visitor runs. A bundle of its own finds them, since an `index.ts` also leads to modules that it never uses. */

@@ -177,6 +177,23 @@ function compile(): void {
   run(project, process.execPath, [join("node_modules", "typescript", "bin", "tsc"), "-p", "."]);
 }
 
+/** Returns these files of dist/, and all that they import statically. */
+function filesLoadedBy(...files: readonly string[]): readonly string[] {
+  const loaded = new Set(files);
+  for (const file of loaded) {
+    const code = readFileSync(join(packaged, "dist", file), "utf8");
+    for (const [, next] of code.matchAll(/(?:from|import)\s*"\.\/([\w-]+\.js)"/g)) loaded.add(`${next}`);
+  }
+  return [...loaded];
+}
+
+/** Returns the source files that match `pattern`, and whose code is loaded with a file of dist/. */
+function sourcesLoadedBy(file: string, pattern: RegExp): readonly string[] {
+  return filesLoadedBy(file)
+    .flatMap((name): string[] => JSON.parse(readFileSync(join(packaged, "dist", `${name}.map`), "utf8")).sources)
+    .filter((path) => pattern.test(path));
+}
+
 test("the code knows its version", () => {
   equal(VERSION, JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version);
 });
@@ -201,15 +218,24 @@ describe("the package", () => {
     );
   });
 
+  test('`import "mosaik"` loads two files, without the code of a node', () => {
+    deepEqual(filesLoadedBy("index.js"), ["index.js", "shared-library.js"]);
+    deepEqual(sourcesLoadedBy("index.js", /\/(network\/node\.ts|raft\/|storage\/)/), []);
+  });
+
   test("has a command that asks nodes without loading the code of a node", () => {
-    const importsOf = (file: string): string[] =>
-      [...readFileSync(join(packaged, "dist", file), "utf8").matchAll(/from\s*"\.\/([\w-]+\.js)"/g)].map(
-        (found) => `${found[1]}`,
-      );
-    const loaded = new Set(["cli.js", "shared-visitor.js"]);
-    for (const file of loaded) for (const next of importsOf(file)) loaded.add(next);
-    ok(loaded.has("shared-library.js"));
-    ok(!loaded.has("shared-node.js"));
+    const loaded = filesLoadedBy("cli.js", "shared-visitor.js", "shared-ui.js");
+    ok(loaded.includes("shared-library.js"));
+    ok(!loaded.includes("shared-node.js"));
+  });
+
+  test("a production node loads no code of the simulator, the test helpers or the command", () => {
+    // Commands draw their random numbers from `seeded-random.ts`.
+    const unwanted = /\/(cli|sim|testing|transport\/memory|env\/virtual)\/(?!seeded-random)|conformance|other-host/;
+    ok(sourcesLoadedBy("sim.js", unwanted).length > 0);
+    for (const file of ["index.js", "shared-node.js", "adapters.js", "http.js", "tickets.js"]) {
+      deepEqual(sourcesLoadedBy(file, unwanted), [], file);
+    }
   });
 
   test("has every file that its exports name", () => {

@@ -32,7 +32,7 @@ Exit codes: 0 done, 1 refused.`,
     const { output, settings, signals } = call;
     const [group = "", file = ""] = call.arguments;
     const { checkBackup, checkRoomFor, RestoreFolder, readPieces } = await import("../../operate/index.ts");
-    const { realFileSystem } = await import("../../storage/index.ts");
+    const { realFileSystem } = await import("../../storage/file/index.ts");
     const dataDir = resolve(settings.dataDir);
     const real = realFileSystem();
     const { position, group: source } = await checkBackup(file, signals.asked);
