@@ -42,17 +42,6 @@ export const WORLD_FAULTS = [
   "disk-error",
 ] as const;
 
-/** Faults that only a node with a disk can have. `disk-full` counts members that reported a write without room, and occurs only in runs of disks. */
-export const DISK_FAULTS: readonly FaultKind[] = [
-  "slow-disk",
-  "lost-writes",
-  "torn-write",
-  "io-crash",
-  "bit-flip",
-  "disk-error",
-  "disk-full",
-];
-
 /**
  * Changes of a group's membership.
  *

@@ -11,45 +11,30 @@ import {
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import type { Entry, HardState, Index, MemberId, Persist, SnapshotMark, Term } from "../raft/index.ts";
 import type { IncarnationId } from "../storage/index.ts";
-import type { AccessInvariantName } from "./access-invariant-name.ts";
-import type { CollectionsInvariantName } from "./collections-invariant-name.ts";
 import { DurabilityInvariants } from "./durability-invariants.ts";
 import { type EntryFact, type InvariantName, InvariantViolation, RaftInvariants } from "./raft-invariants.ts";
 import { type StoreInvariantName, StoreInvariants } from "./store-invariants.ts";
-import type { StreamInvariantName } from "./stream-invariant-name.ts";
 import { TimeInvariants } from "./time-invariants.ts";
 
-/** Names of all invariants of a run, those of Raft included. */
+/** Names of the invariants that the simulator checks, those of Raft included. */
 export type RunInvariantName =
   | InvariantName
   | StoreInvariantName
-  | StreamInvariantName
-  | AccessInvariantName
-  | CollectionsInvariantName
   | "group-time"
-  | "failed-commands"
-  | "deploys"
   | "machine-runs"
   | "replicas-differ"
   | "durability"
   | "stale-store"
   | "linearizability"
-  | "exactly-once"
-  | "equal-states"
   | "one-open-incarnation"
-  | "rivals-reported"
-  | "waits-end"
-  | "peers-meet"
   | "dense-positions"
-  | "survives-operators"
-  | "roles"
   | "no-bug";
 
-/** An invariant of the whole system that a run broke. */
-export class RunViolation extends Error {
+/** An invariant of the whole system that a run broke. `Own` has the names of the invariants that the caller checks itself. */
+export class RunViolation<Own extends string = never> extends Error {
   override readonly name = "RunViolation";
-  readonly invariant: RunInvariantName;
-  constructor(invariant: RunInvariantName, message: string, cause?: unknown) {
+  readonly invariant: RunInvariantName | Own;
+  constructor(invariant: RunInvariantName | NoInfer<Own>, message: string, cause?: unknown) {
     super(`${invariant}: ${message}`, cause === undefined ? undefined : { cause });
     this.invariant = invariant;
   }

@@ -2,11 +2,9 @@ import { badOption, type OneOrMore, type Options, replaySeed } from "../env/inde
 import type { AnyMachine, Group } from "../groups/index.ts";
 import type { Network, NetworkOptions } from "../network/index.ts";
 import { beginFaults, checkFaults, type Faults } from "./background-faults.ts";
-import { RunViolation } from "./group-invariants.ts";
 import { HistoryChecker } from "./history-checker.ts";
 import type { NetworkFault } from "./network-faults.ts";
 import { type RunReport, verdictOf } from "./report.ts";
-import type { SimulatedDns } from "./simulated-dns.ts";
 import { type SimulatedNode, Simulation } from "./simulation.ts";
 
 /** A node on virtual time. Each restart gives it a new `network`. `restart` keeps the disk, unless `keepDisk` is false. */
@@ -55,32 +53,6 @@ export interface Sim {
 /** The part of a test that runs once for each seed. */
 export type Scenario = (sim: Sim) => Promise<void>;
 
-/** Methods for the scenarios of `test/stories` alone. */
-export interface StorySim extends Sim {
-  /** Limits the bandwidth between two nodes, in each direction, until `heal`. */
-  slow(one: SimNode, two: SimNode, bytesPerSecond: number): void;
-  /** Drops all further data on the present connections of two nodes. Neither node is told. */
-  halfOpen(one: SimNode, two: SimNode): void;
-  /** Allows two incarnations of one group to take commands, which is a violation otherwise. */
-  allowRivals(): void;
-  /** Waits like `until`. A timeout is a violation of `peers-meet`: peers that can reach each other must find each other in time. */
-  meets(condition: () => boolean, options: { readonly withinMs: number }): Promise<void>;
-  /**
-   * The DNS names and load balancers. Nodes are at 10.0.0.1:7000, 10.0.0.2:7000 and so on, in the order in which they
-   * were first started.
-   */
-  readonly dns: SimulatedDns;
-  /** Drops all data that is sent to this address. */
-  silence(address: string): void;
-  /** Gives the node's machine another address. */
-  move(node: SimNode, address: string): void;
-  /** Puts a backup beside a node, as `mosaik restore` does. The next founding of the group takes it. */
-  putBackup(node: SimNode, group: string, bytes: Uint8Array): void;
-  /** Declares all voters of an in-memory group dead, so that the group may begin anew. */
-  allowNewBeginning(): void;
-}
-export type StoryScenario = (sim: StorySim) => Promise<void>;
-
 /** The options of `simulate`. `MOSAIK_SEED` in the environment runs one seed alone. */
 export type SimulateOptions = Options<{
   /** The number of runs. Default 10. */
@@ -101,12 +73,7 @@ const ONLINE_MS = 60_000;
  *
  * @throws an error that names the seed of the first run that failed. Its `cause` is the error of the scenario, or the broken invariant
  */
-export function simulate(scenario: Scenario, options: SimulateOptions = {}): Promise<void> {
-  return simulateStory(scenario, options);
-}
-
-/** @internal Runs a scenario of `test/stories`, like `simulate`. */
-export async function simulateStory(scenario: StoryScenario, options: SimulateOptions = {}): Promise<void> {
+export async function simulate(scenario: Scenario, options: SimulateOptions = {}): Promise<void> {
   const { seeds = SEEDS, seed = 1, faults = {} } = options;
   if (!Number.isSafeInteger(seeds) || seeds < 1) throw badOption("seeds", "must be a whole number above 0");
   if (!Number.isSafeInteger(seed)) throw badOption("seed", "must be a whole number");
@@ -125,7 +92,7 @@ export async function simulateStory(scenario: StoryScenario, options: SimulateOp
 
 /** Runs a scenario under one seed. `cause` is the exception that ended the run, if it failed. */
 export async function runScenario(
-  scenario: StoryScenario,
+  scenario: Scenario,
   seed: number,
   faults: Faults = {},
   { keepTrace = false }: { readonly keepTrace?: boolean } = {},
@@ -150,15 +117,15 @@ export async function runScenario(
   return { report: simulation.report(verdictOf(hasFailed, cause), director.operations), cause };
 }
 
-/** Implements the methods that a scenario calls. */
-class Director implements StorySim {
-  readonly #simulation: Simulation;
+/** Implements the methods that a scenario calls. `test/stories` adds more. */
+export class Director implements Sim {
+  readonly simulation: Simulation;
   readonly #cuts = new Set<NetworkFault>();
   readonly #members = new Map<SimNode, SimulatedNode>();
   readonly #witnesses: HistoryChecker[] = [];
 
   constructor(simulation: Simulation) {
-    this.#simulation = simulation;
+    this.simulation = simulation;
   }
 
   get operations(): RunReport["operations"] {
@@ -177,32 +144,32 @@ class Director implements StorySim {
   }
 
   node(name: string, options: NetworkOptions = {}): Promise<SimNode> {
-    return this.#simulation.addNode(name, options);
+    return this.simulation.addNode(name, options);
   }
 
   async group<M extends AnyMachine, const Name extends string>(
     machine: M,
     names: readonly Name[],
   ): Promise<Record<Name, SimMember<M>>> {
-    const witness = new HistoryChecker(this.#simulation, machine);
+    const witness = new HistoryChecker(this.simulation, machine);
     this.#witnesses.push(witness);
     const members = {} as Record<Name, SimMember<M>>;
     for (const name of names) {
-      const node = await this.#simulation.addNode(name);
+      const node = await this.simulation.addNode(name);
       node.join(machine.name, { machine, expect: names.length });
       const member = new Member<M>(node, machine.name, witness);
       this.#members.set(member, node);
       members[name] = member;
     }
     const areOnline = (): boolean => names.every((name) => members[name].group.state === "online");
-    await this.#simulation.until(areOnline, ONLINE_MS, `that all of ${names.join(", ")} are online`);
+    await this.simulation.until(areOnline, ONLINE_MS, `that all of ${names.join(", ")} are online`);
     return members;
   }
 
   // biome-ignore lint/suspicious/noExplicitAny: a member of whatever machine
   async elect(member: SimMember<any>): Promise<void> {
-    const { invariants, networkFaults, nodes } = this.#simulation;
-    const wanted = this.#nodeOf(member);
+    const { invariants, networkFaults, nodes } = this.simulation;
+    const wanted = this.nodeOf(member);
     const { id, name } = member.group;
     let nextTryUs = 0;
     const tryNow = (): void => {
@@ -218,13 +185,13 @@ class Director implements StorySim {
     };
     const leads = (): boolean => {
       if (member.group.isLeader) return true;
-      if (this.#simulation.world.nowUs >= nextTryUs) {
-        nextTryUs = this.#simulation.world.nowUs + 500_000;
+      if (this.simulation.world.nowUs >= nextTryUs) {
+        nextTryUs = this.simulation.world.nowUs + 500_000;
         tryNow();
       }
       return false;
     };
-    await this.#simulation.until(leads, ELECT_MS, `that ${wanted.name} leads`);
+    await this.simulation.until(leads, ELECT_MS, `that ${wanted.name} leads`);
   }
 
   cut(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options: Options<{ oneWay: boolean }> = {}): void {
@@ -235,81 +202,41 @@ class Director implements StorySim {
       isBlocking: true,
       concerns: (a, b) => (senders.has(a) && receivers.has(b)) || (!isOneWay && senders.has(b) && receivers.has(a)),
     };
-    this.#simulation.trace.add("sim", `cuts ${[...senders]} from ${[...receivers]}`);
-    this.#cuts.add(disturbance);
-    this.#simulation.networkFaults.begin(disturbance);
+    this.simulation.trace.add("sim", `cuts ${[...senders]} from ${[...receivers]}`);
+    this.disturb(disturbance);
   }
 
-  slow(one: SimNode, two: SimNode, bytesPerSecond: number): void {
-    const addresses = new Set(this.#addresses([one, two]));
-    const concerns = (from: string, to: string): boolean => addresses.has(from) && addresses.has(to);
-    const disturbance: NetworkFault = { kind: "rate-limit", concerns, bytesPerSecond };
-    this.#simulation.trace.add("sim", `slows ${[...addresses]} to ${bytesPerSecond} bytes a second`);
-    this.#cuts.add(disturbance);
-    this.#simulation.networkFaults.begin(disturbance);
-  }
-
-  halfOpen(one: SimNode, two: SimNode): void {
-    this.#simulation.breakConnections("half-open", this.#nodeOf(one), this.#nodeOf(two));
-  }
-
-  allowRivals(): void {
-    this.#simulation.invariants.allowRivals();
-  }
-
-  get dns(): SimulatedDns {
-    return this.#simulation.dns;
-  }
-
-  silence(address: string): void {
-    this.#simulation.wire.silence(address);
-  }
-
-  move(node: SimNode, address: string): void {
-    this.#nodeOf(node).move(address);
-  }
-
-  putBackup(node: SimNode, group: string, bytes: Uint8Array): void {
-    this.#nodeOf(node).putBackup(group, bytes);
-  }
-
-  allowNewBeginning(): void {
-    this.#simulation.invariants.onExtinct();
+  /** Starts a fault of the network that lasts until `heal`. */
+  disturb(fault: NetworkFault): void {
+    this.#cuts.add(fault);
+    this.simulation.networkFaults.begin(fault);
   }
 
   heal(): void {
-    this.#simulation.trace.add("sim", "heals");
-    for (const cut of this.#cuts) this.#simulation.networkFaults.end(cut);
+    this.simulation.trace.add("sim", "heals");
+    for (const cut of this.#cuts) this.simulation.networkFaults.end(cut);
     this.#cuts.clear();
   }
 
   sleep(ms: number): Promise<void> {
-    return this.#simulation.sleep(ms);
+    return this.simulation.sleep(ms);
   }
 
   random(): number {
-    return this.#simulation.random.uint32() / 0x1_0000_0000;
+    return this.simulation.random.uint32() / 0x1_0000_0000;
   }
 
   until(condition: () => boolean | Promise<boolean>, { withinMs }: { readonly withinMs: number }): Promise<void> {
-    return this.#simulation.until(condition, withinMs);
+    return this.simulation.until(condition, withinMs);
   }
 
-  async meets(condition: () => boolean, { withinMs }: { readonly withinMs: number }): Promise<void> {
-    try {
-      await this.#simulation.until(condition, withinMs);
-    } catch (cause) {
-      throw new RunViolation("peers-meet", `peers did not find each other within ${withinMs} ms`, cause);
-    }
-  }
-
-  #nodeOf(node: SimNode): SimulatedNode {
-    return this.#members.get(node) ?? this.#simulation.node(node.name);
+  nodeOf(node: SimNode): SimulatedNode {
+    return this.#members.get(node) ?? this.simulation.node(node.name);
   }
 
   #addresses(side: OneOrMore<SimNode>): string[] {
     const nodes: readonly SimNode[] = Array.isArray(side) ? side : [side as SimNode];
-    return nodes.map((node) => this.#nodeOf(node).address);
+    return nodes.map((node) => this.nodeOf(node).address);
   }
 }
 

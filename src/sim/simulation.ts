@@ -1,5 +1,5 @@
 import type { Ticket } from "../discovery/index.ts";
-import { type Logger, MosaikError, type SeededRandom, silentLogger, VirtualWorld } from "../env/index.ts";
+import { type Env, type Logger, MosaikError, type SeededRandom, silentLogger, VirtualWorld } from "../env/index.ts";
 import {
   type AnyMachine,
   type Group,
@@ -7,12 +7,12 @@ import {
   type OpenOptions,
   type RoleOptions,
   THIS_CODE,
+  type WaitingBackups,
 } from "../groups/index.ts";
 import { Identity, type PeerId, type UniqueId } from "../identity/index.ts";
 import type { NetworkOptions } from "../network/index.ts";
 import { asNetwork, createNode, type Network } from "../network/index.ts";
-import { RestoreFolder } from "../operate/index.ts";
-import { FileDisk, memoryStorageFactory, type NodeDisk, SimDisk } from "../storage/index.ts";
+import { memoryStorageFactory, type NodeDisk, SimDisk } from "../storage/index.ts";
 import { type Address, MemoryNetwork, type Transport } from "../transport/index.ts";
 import { FaultCounter, type FaultKind } from "./fault-counter.ts";
 import { GroupInvariants, type RunInvariantName, RunViolation } from "./group-invariants.ts";
@@ -29,8 +29,8 @@ export interface SimulationOptions {
   readonly onTrace?: ((text: string) => void) | undefined;
   readonly usualDelay?: DelayRange | undefined;
   readonly virtualMsMax?: number | undefined;
-  /** Nodes store their data with the product's own code for files, on simulated file systems. */
-  readonly hasFiles?: boolean | undefined;
+  /** Makes the disk of a node, which calls `onStep` with each of its steps. Default: a `SimDisk`. */
+  readonly makeDisk?: ((random: SeededRandom, onStep: (step: string) => void) => NodeDisk) | undefined;
 }
 
 const NETWORK_NAME = "simulated";
@@ -64,7 +64,7 @@ export class Simulation {
   readonly dns = new SimulatedDns();
   readonly wire: MemoryNetwork;
   readonly invariants: GroupInvariants;
-  readonly hasFiles: boolean;
+  readonly makeDisk: SimulationOptions["makeDisk"];
   /** Called before each event, once the previous event is over. An exception ends the run. */
   onEvent: () => void = () => {};
   /** The group code of nodes that start from now on. */
@@ -91,7 +91,7 @@ export class Simulation {
         this.trace.add(node, label);
       },
     });
-    this.hasFiles = options.hasFiles === true;
+    this.makeDisk = options.makeDisk;
     this.trace = new Trace(() => this.world.nowUs, {
       keepLines: options.keepTrace === true,
       onText: options.onTrace,
@@ -236,8 +236,12 @@ function machineOf({ machine }: JoinedGroup["options"]): AnyMachine {
   return typeof machine === "function" ? machine() : machine;
 }
 
-/** The data directory of a node, as far as backups for its groups go. */
-const DATA_DIR = "/data";
+/** The backups that an operator has put beside a node's stores. */
+export interface BackupDisk {
+  /** Returns them as one process of the node sees them. */
+  backupsOf(env: Env): WaitingBackups;
+  crash(): void;
+}
 
 /** One node over all its restarts. Its disk stays, and its network is new each time. */
 export class SimulatedNode {
@@ -251,7 +255,7 @@ export class SimulatedNode {
   #disk: NodeDisk;
   #disks = 1;
   /** The files beside the stores. Undefined while there are none. */
-  #backups: FileDisk | undefined;
+  backups: BackupDisk | undefined;
   /** The number of stores on this disk that were found damaged. */
   #damages = 0;
   #identity: Identity;
@@ -328,13 +332,9 @@ export class SimulatedNode {
     return group;
   }
 
-  /** Puts a backup beside the node, as `mosaik restore` does. The next founding of the group takes it. */
-  putBackup(group: string, bytes: Uint8Array): void {
-    this.#backups ??= new FileDisk(this.#simulation.random.fork(`backups/${this.name}/${this.#disks}`));
-    const { files } = this.#backups;
-    const folder = new RestoreFolder(files, DATA_DIR);
-    if (!files.paths().includes(folder.path)) files.furnish(folder.path);
-    files.place(folder.pathOf(group), bytes);
+  /** Returns random numbers for one purpose, which are new for each disk that the node gets. */
+  randomFor(purpose: string): SeededRandom {
+    return this.#simulation.random.fork(`${purpose}/${this.name}/${this.#disks}`);
   }
 
   /** Replaces the tickets that the running node shows. @throws `bad-option`, `too-large` */
@@ -372,9 +372,7 @@ export class SimulatedNode {
       },
       storage: this.#isDurable ? this.#disk.storage(env) : memoryStorageFactory(env),
       hasLastingIdentity: true,
-      backups: {
-        find: async (group) => this.#backups && new RestoreFolder(this.#backups.filesOf(env), DATA_DIR).find(group),
-      },
+      backups: { find: async (group) => this.backups?.backupsOf(env).find(group) },
       logger: this.#logger(),
       probe: this.#simulation.invariants,
       groupCode: this.#simulation.groupCode,
@@ -402,7 +400,7 @@ export class SimulatedNode {
     this.machine.crash();
     this.#simulation.wire.crash(this.address, { silent });
     this.#disk.crash();
-    this.#backups?.crash();
+    this.backups?.crash();
     const { lost, torn } = this.#disk.takeEffects();
     this.#simulation.faults.count(silent ? "power-loss" : "crash");
     this.#simulation.faults.count("lost-writes", lost);
@@ -422,7 +420,7 @@ export class SimulatedNode {
     this.machine.crash();
     this.#simulation.wire.crash(this.address, { silent: false });
     this.#disk.crash();
-    this.#backups?.crash();
+    this.backups?.crash();
   }
 
   /** Starts the node again. With another disk it is another peer, unless it has its key from elsewhere (`keepKey`). */
@@ -431,7 +429,7 @@ export class SimulatedNode {
     if (this.#network !== undefined) this.crash();
     if (!keepDisk) {
       this.#disks++;
-      this.#backups = undefined;
+      this.backups = undefined;
       this.#disk = this.#makeDisk();
       this.#damages = 0;
     }
@@ -458,9 +456,9 @@ export class SimulatedNode {
   }
 
   #makeDisk(): NodeDisk {
-    const random = this.#simulation.random.fork(`disk/${this.name}/${this.#disks}`);
+    const random = this.randomFor("disk");
     const onStep = (step: string): void => this.#note(`disk ${step}`);
-    return this.#simulation.hasFiles ? new FileDisk(random, onStep) : new SimDisk(this.name, random, onStep);
+    return this.#simulation.makeDisk?.(random, onStep) ?? new SimDisk(this.name, random, onStep);
   }
 
   #note(what: string): void {

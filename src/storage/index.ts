@@ -5,8 +5,8 @@
  * cannot vote a second time in the same term.
  *
  * `MemoryStorage` lasts as long as its process, the stores of `file/` as long as their disk. In the simulator each node
- * has a `NodeDisk`: `FileDisk` runs the stores of `file/` on simulated files that lose what was not synced; `SimDisk`
- * is simpler and faster.
+ * has a `NodeDisk`: `FileDisk` of `test/disks` runs the stores of `file/` on simulated files that lose what was not
+ * synced; `SimDisk` is simpler and faster.
  */
 export { CustomCalls } from "./custom-calls.ts";
 export { customStorageFactory } from "./custom-storage.ts";
@@ -26,7 +26,12 @@ export {
   socketFolder,
 } from "./file/index.ts";
 export { drawStoreId, MemoryStorage, memoryStorageFactory } from "./memory.ts";
-export { FileDisk } from "./sim/file-disk.ts";
-export type { CrashEffect, NodeDisk, SyncDelay } from "./sim/node-disk.ts";
+export {
+  type CrashEffect,
+  type NodeDisk,
+  type SyncDelay,
+  USUAL_READ_DELAY,
+  USUAL_SYNC_DELAY,
+} from "./sim/node-disk.ts";
 export { SimDisk, simStorageFactory } from "./sim/sim-disk.ts";
 export type * from "./types.ts";

@@ -1,6 +1,7 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { MosaikError } from "../../src/env/index.ts";
-import { FileDisk, type NodeDisk, SimDisk } from "../../src/storage/index.ts";
+import { type NodeDisk, SimDisk } from "../../src/storage/index.ts";
+import { FileDisk } from "../disks/file-disk.ts";
 import { Counter, type Counters, counted, type Nodes, scenario } from "./nodes.ts";
 
 const NAMES = ["ada", "bob", "cyd"] as const;

@@ -3,7 +3,8 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
 import { MosaikError } from "../../src/env/index.ts";
 import type { Network } from "../../src/network/network.ts";
-import { FileDisk, type StorageFactory } from "../../src/storage/index.ts";
+import type { StorageFactory } from "../../src/storage/index.ts";
+import { FileDisk } from "../disks/file-disk.ts";
 import { Counter, type Counters, Nodes, scenario } from "./nodes.ts";
 
 const FORCED = { acceptDataLoss: true, force: true } as const;

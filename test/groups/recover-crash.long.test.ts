@@ -2,7 +2,7 @@
 import { equal, notEqual, ok } from "node:assert/strict";
 import { test } from "node:test";
 import type { Network } from "../../src/network/network.ts";
-import { FileDisk } from "../../src/storage/index.ts";
+import { FileDisk } from "../disks/file-disk.ts";
 import { Counter, type Counters, Nodes } from "./nodes.ts";
 
 const ACCEPTED = { acceptDataLoss: true } as const;

@@ -1,7 +1,8 @@
 // A member that leaves while it recovers its group. No store that could vote may stay behind.
 import { deepEqual, equal, notEqual, rejects } from "node:assert/strict";
 import { mosaikError } from "../../src/env/index.ts";
-import { FileDisk, type StorageFactory } from "../../src/storage/index.ts";
+import type { StorageFactory } from "../../src/storage/index.ts";
+import { FileDisk } from "../disks/file-disk.ts";
 import { Counter, type Counters, expectErrors, type Nodes, scenario } from "./nodes.ts";
 
 const FORCED = { acceptDataLoss: true, force: true } as const;

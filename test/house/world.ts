@@ -116,7 +116,14 @@ function names(text: string): ReadonlySet<string> {
 }
 
 /** The product, and the code that the simulator runs beside it. Here one seed must give one history. */
-export const REPEATABLE = ["src", "test/random", "test/linearizability", "test/stories"];
+export const REPEATABLE = [
+  "src",
+  "test/random",
+  "test/linearizability",
+  "test/disks",
+  "test/invariants",
+  "test/stories",
+];
 
 /** Finds uses of the world in files that may not use it. Tests may. */
 export function worldFindings(source: Source): readonly Finding[] {

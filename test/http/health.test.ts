@@ -2,7 +2,8 @@ import { equal, match } from "node:assert/strict";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { mosaikError } from "../../src/env/index.ts";
 import { type HttpHandler, handler } from "../../src/http/index.ts";
-import { FileDisk, memoryStorageFactory, type StorageFactory } from "../../src/storage/index.ts";
+import { memoryStorageFactory, type StorageFactory } from "../../src/storage/index.ts";
+import { FileDisk } from "../disks/file-disk.ts";
 import { Counter, expectErrors, type Nodes, scenario } from "../groups/nodes.ts";
 
 const NAMES = ["ada", "bob", "cyd"];

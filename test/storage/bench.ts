@@ -8,8 +8,8 @@ import { crc32c } from "../../src/storage/file/crc32c.ts";
 import { fileStorageFactory } from "../../src/storage/file/data-directory.ts";
 import type { IncarnationId, Storage, StorageFactory, StorageWrite } from "../../src/storage/index.ts";
 import { heldSnapshot } from "../../src/storage/memory-snapshot.ts";
-import { SimFileSystem } from "../../src/storage/sim/sim-file-system.ts";
 import { StoreState } from "../../src/storage/store-state.ts";
+import { SimFileSystem } from "../disks/sim-file-system.ts";
 
 export const GROUP = hash("a group on a disk");
 export const FOLDER = `/data/groups/${GROUP}`;

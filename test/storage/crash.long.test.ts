@@ -2,7 +2,7 @@
 import { equal, ok } from "node:assert/strict";
 import { test } from "node:test";
 import type { Storage } from "../../src/storage/index.ts";
-import type { SimFileSystem } from "../../src/storage/sim/sim-file-system.ts";
+import type { SimFileSystem } from "../disks/sim-file-system.ts";
 import fc from "../property.ts";
 import { FOLDER, factoryOn, GROUP, Model, type Operation, perform, STORY, simFiles } from "./bench.ts";
 

@@ -3,7 +3,7 @@ import { equal, notEqual, ok, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { fileStorageFactory } from "../../src/storage/file/data-directory.ts";
 import type { FileSystem, Storage, StorageFactory } from "../../src/storage/index.ts";
-import type { SimFileSystem } from "../../src/storage/sim/sim-file-system.ts";
+import type { SimFileSystem } from "../disks/sim-file-system.ts";
 import { FOLDER, GROUP, SMALL_SEGMENTS, seededEnv, simFiles } from "./bench.ts";
 
 /** Each write fills most of a segment. */

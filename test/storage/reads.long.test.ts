@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { MosaikError } from "../../src/env/index.ts";
 import type { Entry } from "../../src/raft/index.ts";
 import type { Storage } from "../../src/storage/index.ts";
-import type { SimFileSystem } from "../../src/storage/sim/sim-file-system.ts";
+import type { SimFileSystem } from "../disks/sim-file-system.ts";
 import { factoryOn, GROUP, simFiles } from "./bench.ts";
 
 const COUNT = 12;

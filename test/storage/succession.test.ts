@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { MosaikError } from "../../src/env/index.ts";
 import { hash } from "../../src/identity/index.ts";
 import type { IncarnationId, Storage, Successor } from "../../src/storage/index.ts";
-import type { SimFileSystem } from "../../src/storage/sim/sim-file-system.ts";
+import type { SimFileSystem } from "../disks/sim-file-system.ts";
 import { SEEDS } from "../seeds.ts";
 import { contentOf, factoryOn, GROUP, simFiles } from "./bench.ts";
 

@@ -3,7 +3,7 @@ import { deepEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { MosaikError } from "../../src/env/index.ts";
 import type { Storage } from "../../src/storage/index.ts";
-import type { SimFileSystem } from "../../src/storage/sim/sim-file-system.ts";
+import type { SimFileSystem } from "../disks/sim-file-system.ts";
 import { contentOf, FOLDER, factoryOn, GROUP, Model, type Operation, perform, STORY, simFiles } from "./bench.ts";
 
 /** A fault of the disk that begins at one call and ends some attempts later. */

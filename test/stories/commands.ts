@@ -1,5 +1,5 @@
 import { defineMachine } from "../../src/index.ts";
-import { RunViolation } from "../../src/sim/group-invariants.ts";
+import { RunViolation } from "../invariants/index.ts";
 import { Counter } from "./cast.ts";
 import { story } from "./story.ts";
 

@@ -1,10 +1,11 @@
 import { deepEqual } from "node:assert/strict";
 import { MosaikError } from "../../src/env/index.ts";
 import type { PeerId } from "../../src/identity/index.ts";
-import { RunViolation } from "../../src/sim/group-invariants.ts";
-import type { SimMember, StorySim } from "../../src/sim/simulate.ts";
+import type { SimMember } from "../../src/sim/simulate.ts";
+import { RunViolation } from "../invariants/index.ts";
 import { Counter } from "./cast.ts";
 import { story } from "./story.ts";
+import type { StorySim } from "./story-sim.ts";
 
 type Voter = SimMember<typeof Counter>;
 

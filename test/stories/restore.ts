@@ -1,9 +1,10 @@
 import { equal, match } from "node:assert/strict";
 import type { Group } from "../../src/groups/index.ts";
-import { RunViolation } from "../../src/sim/group-invariants.ts";
-import type { SimNode, StorySim } from "../../src/sim/simulate.ts";
+import type { SimNode } from "../../src/sim/simulate.ts";
+import { RunViolation } from "../invariants/index.ts";
 import { Counter } from "./cast.ts";
 import { story } from "./story.ts";
+import type { StorySim } from "./story-sim.ts";
 
 const NAMES = ["ada", "bob", "cyd"];
 

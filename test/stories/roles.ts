@@ -1,8 +1,9 @@
 import { type Group, type GroupRule, MosaikError } from "../../src/index.ts";
-import { RunViolation } from "../../src/sim/group-invariants.ts";
-import type { SimNode, StorySim } from "../../src/sim/simulate.ts";
+import type { SimNode } from "../../src/sim/simulate.ts";
+import { RunViolation } from "../invariants/index.ts";
 import { Counter } from "./cast.ts";
 import { story } from "./story.ts";
+import type { StorySim } from "./story-sim.ts";
 
 const ROLES: GroupRule = { write: { tags: "write" }, vote: { tags: "vote" } };
 

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { defineMachine } from "../../src/index.ts";
-import type { StorySim } from "../../src/sim/simulate.ts";
 import { story } from "./story.ts";
+import type { StorySim } from "./story-sim.ts";
 
 /** Keeps the files that it gets. */
 const Files = defineMachine("files", {

@@ -1,9 +1,9 @@
 import { test } from "node:test";
-import { simulateStory } from "../../src/sim/simulate.ts";
+import { simulate } from "../../src/sim/simulate.ts";
 import { SEEDS } from "../seeds.ts";
 import "./all.ts";
 import { stories } from "./story.ts";
 
 for (const { name, scenario, faults } of stories()) {
-  test(name, () => simulateStory(scenario, { seeds: 2 * SEEDS.length, faults }));
+  test(name, () => simulate(scenario, { seeds: 2 * SEEDS.length, faults }));
 }

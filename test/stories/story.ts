@@ -1,9 +1,10 @@
 import type { Faults } from "../../src/sim/background-faults.ts";
-import type { StoryScenario } from "../../src/sim/simulate.ts";
+import type { Scenario } from "../../src/sim/simulate.ts";
+import { asStorySim, type StoryScenario } from "./story-sim.ts";
 
 export interface Story {
   readonly name: string;
-  readonly scenario: StoryScenario;
+  readonly scenario: Scenario;
   readonly faults: Faults;
 }
 
@@ -15,7 +16,7 @@ const told = new Map<string, Story>();
  */
 export function story(name: string, scenario: StoryScenario, options: { readonly faults?: Faults } = {}): void {
   if (told.has(name)) throw new Error(`there are two stories "${name}"`);
-  told.set(name, { name, scenario, faults: options.faults ?? {} });
+  told.set(name, { name, scenario: (sim) => scenario(asStorySim(sim)), faults: options.faults ?? {} });
 }
 
 /** All stories, in the order of their definition. */

@@ -10,7 +10,8 @@
  * See docs/internals/storage.md.
  */
 export { type DataDirectory, type DiskFigures, fileStorageFactory, openDataDirectory } from "./data-directory.ts";
-export { type FileSystem, isNoRoom, type OpenFile, type OpenMode } from "./file-system.ts";
+export { type FileSystem, isNoRoom, type OpenFile, type OpenMode, type Whereabouts } from "./file-system.ts";
 export { realFileSystem } from "./real-file-system.ts";
+export type { SegmentSizes } from "./segment-space.ts";
 export { type SocketFolder, socketFolder } from "./socket-folder.ts";
 export { groupsIn, hasBegun } from "./stored-groups.ts";

@@ -1,8 +1,8 @@
 import { MosaikError } from "../../../src/env/index.ts";
 import { defineMachine, type Group } from "../../../src/groups/index.ts";
 import type { PeerId } from "../../../src/identity/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import { defineStream } from "../../../src/streams/index.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { checkExactlyOnce } from "../nodes/exactly-once.ts";
 import { type Member, sleep } from "./member.ts";
 import { GUEST, NEWCOMER, VOTERS } from "./plan.ts";

@@ -1,8 +1,8 @@
 import type { SeededRandom } from "../../../src/env/index.ts";
 import type { PeerId } from "../../../src/identity/index.ts";
-import type { AccessInvariantName } from "../../../src/sim/access-invariant-name.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { Simulation } from "../../../src/sim/simulation.ts";
+import type { AccessInvariantName } from "../../invariants/index.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import type { Issuer } from "./issuer.ts";
 import type { AccessModel } from "./model.ts";
 import { type AccessPlan, FORGERIES } from "./plan.ts";

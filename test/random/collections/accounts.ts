@@ -1,5 +1,5 @@
 import { defineMap, defineSet, MosaikError, type On, type ReplicatedMap, type Written } from "../../../src/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import type { Client, Home, Usage } from "./client.ts";
 
 const Purses = defineMap<number, number>("purses");

@@ -1,7 +1,7 @@
 import { MosaikError, type SeededRandom } from "../../../src/env/index.ts";
 import type { CollectionGroup } from "../../../src/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import type { PendingCalls } from "../nodes/waits.ts";
 import type { CollectionsPlan } from "./plan.ts";
 

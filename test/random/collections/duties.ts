@@ -1,5 +1,5 @@
 import { defineCell, type On } from "../../../src/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import type { Client, Home, Usage } from "./client.ts";
 
 const Day = defineCell<number>("day off of one");

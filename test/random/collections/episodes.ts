@@ -1,8 +1,8 @@
 import { defineMap, MosaikError } from "../../../src/index.ts";
 import type { FaultKind } from "../../../src/sim/fault-counter.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { NetworkFault } from "../../../src/sim/network-faults.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { GROUP_EPISODES } from "../nodes/episodes.ts";
 import { comes, operate, seize } from "../nodes/operators.ts";
 import type { Episode, GroupEpisodeContext } from "../nodes/scene.ts";

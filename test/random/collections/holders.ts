@@ -1,5 +1,5 @@
 import type { Lease } from "../../../src/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { type Home, isAlive } from "./client.ts";
 
 /** A lease that an application received. */

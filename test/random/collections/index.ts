@@ -9,5 +9,5 @@
  * - `episodes.ts` has the faults that only these runs have.
  * - `reader.ts` puts together what it is told by `watch`.
  */
-export type { CollectionsInvariantName } from "../../../src/sim/collections-invariant-name.ts";
+export type { CollectionsInvariantName } from "../../invariants/index.ts";
 export { runCollections } from "./run.ts";

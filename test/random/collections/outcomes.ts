@@ -1,5 +1,5 @@
 import { defineCell, defineSet, MosaikError, type On, type Receipt } from "../../../src/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { type Client, type Home, isAlive, pause, type Usage } from "./client.ts";
 
 const Latest = defineCell<number>("latest attempt");

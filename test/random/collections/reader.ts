@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { MapChange, SetChange } from "../../../src/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { type CollectionsRunContext, type Home, isAlive, pause } from "./client.ts";
 
 type Change = MapChange<string, unknown> | SetChange<string>;

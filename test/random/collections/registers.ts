@@ -1,6 +1,6 @@
 import { defineMap, type ReplicatedMap } from "../../../src/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { Simulation } from "../../../src/sim/simulation.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { checkLinearizability } from "../../linearizability/checker.ts";
 import { History } from "../../linearizability/history.ts";
 import { type Client, type Home, isAlive, type Usage } from "./client.ts";

@@ -6,11 +6,11 @@ import {
 } from "../../../src/collections/state/index.ts";
 import { assert, LIMITS, type SeededRandom, SimulationError } from "../../../src/env/index.ts";
 import { type Group, type OpenOptions, type RoleOptions, THIS_CODE } from "../../../src/groups/index.ts";
-import type { CollectionsInvariantName } from "../../../src/sim/collections-invariant-name.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import { type RunReport, verdictOf } from "../../../src/sim/report.ts";
 import { type SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
 import { DRIFT_PPM_MAX } from "../../../src/sim/time-invariants.ts";
+import type { CollectionsInvariantName } from "../../invariants/index.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { GroupMembers } from "../nodes/cast.ts";
 import { DISK_EPISODES } from "../nodes/disk-episodes.ts";
 import { GROUP_EPISODES } from "../nodes/episodes.ts";

@@ -1,6 +1,6 @@
 import { defineMap, type ReplicatedMap, type Written } from "../../../src/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import { DRIFT_PPM_MAX } from "../../../src/sim/time-invariants.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { type CallResult, type Client, type Home, isAlive, type Usage } from "./client.ts";
 
 export const Sessions = defineMap<string, number>("sessions");

@@ -1,5 +1,5 @@
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { Simulation } from "../../../src/sim/simulation.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { PendingCalls } from "../nodes/waits.ts";
 import type { CollectionsRunContext, Home } from "./client.ts";
 

@@ -1,5 +1,5 @@
 import { type CollectionGroup, defineList, definePriorityQueue, type Written } from "../../../src/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import type { Client, Home, Usage } from "./client.ts";
 
 const List = defineList<number>("list");

@@ -1,4 +1,4 @@
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { type CollectionsRunContext, type Home, untilClosed } from "./client.ts";
 
 /** Checks that the terms of `whileLeader` only grow, so that a database can use them as fencing tokens. */

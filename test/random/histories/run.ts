@@ -1,6 +1,7 @@
 import { type SeededRandom, SimulationError } from "../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../src/sim/report.ts";
 import { type SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
+import { putBackup } from "../../disks/backups.ts";
 import { Client, type CollectionsRunContext, type Home, isAlive, type Usage } from "../collections/client.ts";
 import { isolate } from "../collections/episodes.ts";
 import { LedgerUsage } from "../collections/ledger.ts";
@@ -156,7 +157,7 @@ class HistoryRun {
   /** Starts the node with an empty disk. */
   async #replace(node: SimulatedNode, backup?: Uint8Array): Promise<void> {
     await node.restart({ keepDisk: false });
-    if (backup !== undefined) node.putBackup(GROUP, backup);
+    if (backup !== undefined) putBackup(node, GROUP, backup);
     this.#join(node);
   }
 

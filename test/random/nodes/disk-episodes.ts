@@ -1,7 +1,7 @@
 import { UniqueId } from "../../../src/identity/index.ts";
 import type { FaultKind } from "../../../src/sim/fault-counter.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
-import { FileDisk } from "../../../src/storage/index.ts";
+import { FileDisk } from "../../disks/file-disk.ts";
 import { dieAndReturn, withMortal, withVictim } from "./episodes.ts";
 import type { Episode, GroupEpisodeContext } from "./scene.ts";
 import { WORKLOAD_GROUP } from "./workload.ts";

@@ -1,5 +1,5 @@
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import type { Builds } from "./builds.ts";
 import type { LastActs } from "./scene.ts";
 import { WORKLOAD_GROUP, type WorkloadGroup } from "./workload.ts";

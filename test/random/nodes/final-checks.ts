@@ -1,8 +1,8 @@
 import { assert, MosaikError, SimulationError } from "../../../src/env/index.ts";
 import { UniqueId } from "../../../src/identity/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
 import type { IncarnationId } from "../../../src/storage/index.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import type { Builds } from "./builds.ts";
 import type { GroupMembers } from "./cast.ts";
 import type { Records } from "./records.ts";

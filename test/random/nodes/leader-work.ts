@@ -1,8 +1,8 @@
 import { MosaikError } from "../../../src/env/index.ts";
 import type { Group } from "../../../src/groups/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
 import type { IncarnationId } from "../../../src/storage/index.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import type { PendingCalls } from "./waits.ts";
 
 interface Work {

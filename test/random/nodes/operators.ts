@@ -1,7 +1,7 @@
 import type { PeerId } from "../../../src/identity/index.ts";
 import type { FaultKind } from "../../../src/sim/fault-counter.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import type { Episode, GroupEpisodeContext } from "./scene.ts";
 
 /** An operator waits this long for a healthy group, and otherwise gives up. */

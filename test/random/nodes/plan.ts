@@ -1,8 +1,19 @@
 import { LIMITS, type SeededRandom } from "../../../src/env/index.ts";
 import type { GroupTuning, LeadershipPreference } from "../../../src/groups/index.ts";
-import { DISK_FAULTS, type FaultKind, MEMBERSHIP_FAULTS, WORLD_FAULTS } from "../../../src/sim/fault-counter.ts";
+import { type FaultKind, MEMBERSHIP_FAULTS, WORLD_FAULTS } from "../../../src/sim/fault-counter.ts";
 import { type BuildPlan, drawBuilds } from "./builds.ts";
 import { drawReach, type ReachPlan } from "./reach.ts";
+
+/** Faults that only a node with a disk can have. `disk-full` counts members that reported a write without room, and occurs only in runs of disks. */
+export const DISK_FAULTS: readonly FaultKind[] = [
+  "slow-disk",
+  "lost-writes",
+  "torn-write",
+  "io-crash",
+  "bit-flip",
+  "disk-error",
+  "disk-full",
+];
 
 /**
  * The kind of a node run.

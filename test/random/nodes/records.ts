@@ -1,6 +1,6 @@
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { RunReport } from "../../../src/sim/report.ts";
 import type { IncarnationId } from "../../../src/storage/index.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { checkLinearizability } from "../../linearizability/checker.ts";
 import { History } from "../../linearizability/history.ts";
 import { checkExactlyOnce } from "./exactly-once.ts";

@@ -1,5 +1,5 @@
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
-import { FileDisk } from "../../../src/storage/index.ts";
+import { FileDisk } from "../../disks/file-disk.ts";
 import type { LastActs } from "./scene.ts";
 
 /**

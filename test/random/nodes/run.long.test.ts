@@ -1,6 +1,6 @@
 import { equal, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { DISK_FAULTS } from "../../../src/sim/fault-counter.ts";
+import { DISK_FAULTS } from "./plan.ts";
 import { runNodes } from "./run.ts";
 
 test("a member that comes late and closes before it is online has come late, once it is online in a later life", async () => {

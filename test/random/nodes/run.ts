@@ -1,11 +1,12 @@
 import { type SeededRandom, SimulationError } from "../../../src/env/index.ts";
 import { type OpenOptions, type RoleOptions, THIS_CODE } from "../../../src/groups/index.ts";
 import type { FaultKind } from "../../../src/sim/fault-counter.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { NetworkFault } from "../../../src/sim/network-faults.ts";
 import { type RunReport, verdictOf } from "../../../src/sim/report.ts";
 import { type SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
 import { DRIFT_PPM_MAX } from "../../../src/sim/time-invariants.ts";
+import { FileDisk } from "../../disks/file-disk.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { dieAtABadMoment } from "./bad-moments.ts";
 import { Builds } from "./builds.ts";
 import { GroupMembers } from "./cast.ts";
@@ -60,7 +61,7 @@ export async function runNodes(seed: number, options: NodeRunOptions = {}): Prom
     seed,
     keepTrace: options.keepTrace,
     onTrace: options.onTrace,
-    hasFiles: true,
+    makeDisk: (random, onStep) => new FileDisk(random, onStep),
   });
   const run = new NodeRun(simulation, options.faultsMs ?? 20_000, options.style);
   let cause: unknown;

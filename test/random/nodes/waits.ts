@@ -1,6 +1,6 @@
 import { MosaikError, type SeededRandom } from "../../../src/env/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import type { WorkloadGroup } from "./workload.ts";
 
 interface OpenWait {

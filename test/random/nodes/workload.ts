@@ -1,7 +1,7 @@
 import { type Env, MosaikError, type Receipt, type SeededRandom } from "../../../src/env/index.ts";
 import type { Group } from "../../../src/groups/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import type { OperationEnd } from "../../linearizability/history.ts";
 import type { Builds } from "./builds.ts";
 import type { Record } from "./records.ts";

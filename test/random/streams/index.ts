@@ -5,5 +5,5 @@
  * - `sender.ts` and `receiver.ts` are the programs, `released/` is a 0.1.0 peer.
  * - `judge.ts` has the rules.
  */
-export type { StreamInvariantName } from "../../../src/sim/stream-invariant-name.ts";
+export type { StreamInvariantName } from "../../invariants/index.ts";
 export { runStreams } from "./run.ts";

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { PeerId } from "../../../src/identity/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { Lagging, Message } from "../../../src/streams/index.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { fits, oddOf, type Parcel, type Parity } from "./plan.ts";
 
 /** A producer keeps a lane without consumers for a minute. Within this shorter time, the gap between two values must be exact. */

@@ -1,7 +1,7 @@
 import type { SeededRandom } from "../../../src/env/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import { type RunReport, verdictOf } from "../../../src/sim/report.ts";
 import { type SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import { WORLD_EPISODES } from "../nodes/episodes.ts";
 import type { EpisodeContext } from "../nodes/scene.ts";
 import { PendingCalls } from "../nodes/waits.ts";

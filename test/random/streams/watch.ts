@@ -1,6 +1,6 @@
 import type { PeerId } from "../../../src/identity/index.ts";
-import { RunViolation } from "../../../src/sim/group-invariants.ts";
 import type { Channel } from "../../../src/streams/index.ts";
+import { RunViolation } from "../../invariants/index.ts";
 import type { StreamPlan } from "./plan.ts";
 import type { Receiver } from "./receiver.ts";
 import type { Sender } from "./sender.ts";

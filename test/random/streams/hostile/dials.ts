@@ -1,5 +1,5 @@
 import type { PeerId, UniqueId } from "../../../../src/identity/index.ts";
-import { RunViolation } from "../../../../src/sim/group-invariants.ts";
+import { RunViolation } from "../../../invariants/index.ts";
 
 const WINDOW_US = 10_000_000;
 /**

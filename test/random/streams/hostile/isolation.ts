@@ -1,7 +1,7 @@
 import type { PeerId } from "../../../../src/identity/index.ts";
-import { RunViolation } from "../../../../src/sim/group-invariants.ts";
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
 import { CLOSE } from "../../../../src/wire/index.ts";
+import { RunViolation } from "../../../invariants/index.ts";
 
 /** A consumer in the output of `inspect`. */
 interface ConsumerView {

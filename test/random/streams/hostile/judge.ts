@@ -1,6 +1,6 @@
 import type { PeerId } from "../../../../src/identity/index.ts";
-import { RunViolation } from "../../../../src/sim/group-invariants.ts";
 import type { Message } from "../../../../src/streams/index.ts";
+import { RunViolation } from "../../../invariants/index.ts";
 import type { ConsumerRecord } from "../judge.ts";
 import { isParcel, type Parcel } from "../plan.ts";
 

@@ -1,7 +1,7 @@
 import { LIMITS } from "../../../../src/env/index.ts";
-import { RunViolation } from "../../../../src/sim/group-invariants.ts";
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
 import { STREAM_PROTOCOL } from "../../../../src/streams/index.ts";
+import { RunViolation } from "../../../invariants/index.ts";
 import type { StreamPlan } from "../plan.ts";
 
 /** A node in the output of `inspect`. */

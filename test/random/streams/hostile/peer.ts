@@ -1,10 +1,10 @@
 import type { SeededRandom } from "../../../../src/env/index.ts";
 import { Identity } from "../../../../src/identity/index.ts";
-import { RunViolation } from "../../../../src/sim/group-invariants.ts";
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
 import { STREAM_PROTOCOL } from "../../../../src/streams/index.ts";
 import type { Connection, Transport } from "../../../../src/transport/index.ts";
 import { acceptLink, HandshakeError, type Hello, initiateLink, type Link } from "../../../../src/wire/index.ts";
+import { RunViolation } from "../../../invariants/index.ts";
 import { linkByHand } from "../by-hand.ts";
 import type { StreamRunContext } from "../stage.ts";
 import { Answers } from "./answers.ts";

@@ -1,4 +1,3 @@
-import { RunViolation } from "../../../../src/sim/group-invariants.ts";
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
 import {
   encodeHelloPayload,
@@ -17,6 +16,7 @@ import {
   type Link,
   messagePack,
 } from "../../../../src/wire/index.ts";
+import { RunViolation } from "../../../invariants/index.ts";
 import { linkByHand } from "../by-hand.ts";
 import { ConsumerRecord } from "../judge.ts";
 import type { Parcel, ParcelStream } from "../plan.ts";

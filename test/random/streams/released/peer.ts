@@ -1,9 +1,9 @@
 import { Identity } from "../../../../src/identity/index.ts";
-import { RunViolation } from "../../../../src/sim/group-invariants.ts";
 import type { SimulatedNode } from "../../../../src/sim/simulation.ts";
 import { STREAM_PROTOCOL } from "../../../../src/streams/index.ts";
 import type { Connection, Transport } from "../../../../src/transport/index.ts";
 import { acceptLink, DecodeError, HandshakeError } from "../../../../src/wire/index.ts";
+import { RunViolation } from "../../../invariants/index.ts";
 import { linkByHand } from "../by-hand.ts";
 import type { ProducerRecord } from "../judge.ts";
 import type { ParcelStream } from "../plan.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { test } from "node:test";
-import { SeededRandom } from "../../env/index.ts";
+import { SeededRandom } from "../../src/env/index.ts";
 import { SimFileSystem } from "./sim-file-system.ts";
 
 test("what a failed sync dropped stays lost, though the next one succeeds: until the crash it looks written", async () => {

@@ -1,5 +1,5 @@
-import type { SeededRandom } from "../../env/index.ts";
-import type { FileSystem, OpenFile, OpenMode, Whereabouts } from "../file/file-system.ts";
+import type { SeededRandom } from "../../src/env/index.ts";
+import type { FileSystem, OpenFile, OpenMode, Whereabouts } from "../../src/storage/file/index.ts";
 import { type Folder, isFolder, type Losses, SECTOR_BYTES, SimFile, SimFolders } from "./sim-folders.ts";
 
 export interface SimFileSystemOptions {

@@ -1,10 +1,15 @@
-import type { Env, SeededRandom } from "../../env/index.ts";
-import { ID_BYTES } from "../../identity/index.ts";
-import { fileStorageFactory } from "../file/data-directory.ts";
-import type { FileSystem } from "../file/file-system.ts";
-import type { SegmentSizes } from "../file/segment-space.ts";
-import type { StorageFactory } from "../types.ts";
-import { type CrashEffect, type NodeDisk, type SyncDelay, USUAL_READ_DELAY, USUAL_SYNC_DELAY } from "./node-disk.ts";
+import type { Env, SeededRandom } from "../../src/env/index.ts";
+import { ID_BYTES } from "../../src/identity/index.ts";
+import type { FileSystem, SegmentSizes } from "../../src/storage/file/index.ts";
+import { fileStorageFactory } from "../../src/storage/file/index.ts";
+import type { StorageFactory } from "../../src/storage/index.ts";
+import {
+  type CrashEffect,
+  type NodeDisk,
+  type SyncDelay,
+  USUAL_READ_DELAY,
+  USUAL_SYNC_DELAY,
+} from "../../src/storage/index.ts";
 import { SimFileSystem } from "./sim-file-system.ts";
 import type { Folder } from "./sim-folders.ts";
 

@@ -1,4 +1,4 @@
-import { assert, type SeededRandom } from "../../env/index.ts";
+import { assert, type SeededRandom } from "../../src/env/index.ts";
 
 export const SECTOR_BYTES = 512;
 

@@ -1,0 +1,64 @@
+/** The invariants that only our own stories and random runs check. `docs/internals/simulator.md` explains each. */
+import { RunViolation as SimulatorViolation } from "../../src/sim/group-invariants.ts";
+
+/** Names of the invariants of streams. */
+export type StreamInvariantName =
+  | "stream-order"
+  | "stream-once"
+  | "stream-invented"
+  | "stream-gap"
+  | "stream-bounds"
+  | "stream-places"
+  | "stream-wait-loses-nothing"
+  | "stream-progress"
+  | "stream-released"
+  | "stream-put-out"
+  | "stream-isolation"
+  | "stream-dials";
+
+/** Names of the invariants of access. */
+export type AccessInvariantName =
+  | "access-strangers"
+  | "access-ends"
+  | "access-revoked"
+  | "access-returns"
+  | "access-newcomers"
+  | "access-cuts-nothing"
+  | "access-no-storm"
+  | "access-roles";
+
+/** Names of the invariants of collections. */
+export type CollectionsInvariantName =
+  | "local-reads"
+  | "counters"
+  | "transactions"
+  | "lifetimes"
+  | "real-time-ttl"
+  | "locks"
+  | "lock-holders"
+  | "keeps-locks"
+  | "tokens-grow"
+  | "terms-grow"
+  | "one-history"
+  | "outcomes"
+  | "full-group"
+  | "stocks"
+  | "watched-changes"
+  | "unexplained-failure";
+
+type OwnInvariantName =
+  | StreamInvariantName
+  | AccessInvariantName
+  | CollectionsInvariantName
+  | "failed-commands"
+  | "deploys"
+  | "exactly-once"
+  | "equal-states"
+  | "rivals-reported"
+  | "waits-end"
+  | "peers-meet"
+  | "survives-operators"
+  | "roles";
+
+/** The simulator's `RunViolation`, which also accepts the names above. */
+export const RunViolation = SimulatorViolation<OwnInvariantName>;
