@@ -5,8 +5,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePorts, kill } from "../test/children.ts";
 import type { Hosts, Part } from "./hosts.ts";
-import { debianProgram, ended, freePorts, npmPackage, startProgram } from "./installed.ts";
+import { debianProgram, npmPackage, startProgram } from "./installed.ts";
 
 const MEMBERS = 3;
 /**
@@ -41,7 +42,7 @@ export async function startEtcd(hosts: Hosts): Promise<Etcd> {
     ),
   );
   const stop = async (): Promise<void> => {
-    await Promise.all(members.map(ended));
+    await Promise.all(members.map((child) => kill(child)));
     rmSync(dataFolder, { recursive: true, force: true });
   };
   try {

@@ -1,7 +1,6 @@
 /** Programs that only benches need. A missing one is unpacked for this checkout, and nothing is installed. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { MissingPeer } from "./harness.ts";
@@ -72,20 +71,6 @@ function isDone(command: string, args: readonly string[], cwd: string): boolean 
   return spawnSync(command, args, { cwd, stdio: ["ignore", 2, 2] }).status === 0;
 }
 
-export async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = Array.from({ length: count }, () => createServer());
-  const ports = await Promise.all(
-    servers.map(
-      (server) =>
-        new Promise<number>((resolve) => {
-          server.listen(0, "127.0.0.1", () => resolve((server.address() as { port: number }).port));
-        }),
-    ),
-  );
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
-}
-
 /** Starts a server that a bench compares with. It ends with this process at the latest, however a bench fails. */
 export function startProgram({ path, env }: Program, args: readonly string[]): ChildProcess {
   const child = spawn(path, args, { stdio: "ignore", env });
@@ -94,12 +79,4 @@ export function startProgram({ path, env }: Program, args: readonly string[]): C
   process.once("SIGTERM", () => process.exit(143));
   child.once("exit", () => process.off("exit", end));
   return child;
-}
-
-/** Kills a process, and waits until it is gone. */
-export async function ended(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null || child.pid === undefined) return;
-  const gone = new Promise((resolve) => child.once("exit", resolve));
-  child.kill("SIGKILL");
-  await gone;
 }

@@ -1,8 +1,9 @@
 /**
  * A NATS server with its defaults over plain TCP, as a peer. It comes from the Debian package `nats-server`, its client from the npm package `nats`.
  */
+import { freePorts, kill } from "../test/children.ts";
 import type { Hosts, Part } from "./hosts.ts";
-import { debianProgram, ended, freePorts, npmPackage, startProgram } from "./installed.ts";
+import { debianProgram, npmPackage, startProgram } from "./installed.ts";
 
 const CLIENT_VERSION = "2.29.3";
 
@@ -25,9 +26,9 @@ export async function startNats(hosts: Hosts): Promise<Nats> {
     const end = async (): Promise<Part> => hosts.start().make("nats", "NatsEnd", { folder, port });
     const near = await end();
     const far = await end();
-    return { name: `nats-server ${program.version} + nats ${CLIENT_VERSION}`, near, far, stop: () => ended(server) };
+    return { name: `nats-server ${program.version} + nats ${CLIENT_VERSION}`, near, far, stop: () => kill(server) };
   } catch (error) {
-    await ended(server);
+    await kill(server);
     throw error;
   }
 }

@@ -6,9 +6,10 @@ import type { ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freePorts, kill } from "../test/children.ts";
 import { nowUs } from "./cluster.ts";
 import type { Hosts, Part } from "./hosts.ts";
-import { debianProgram, ended, freePorts, npmPackage, type Program, startProgram } from "./installed.ts";
+import { debianProgram, npmPackage, type Program, startProgram } from "./installed.ts";
 import { REDIS, REDIS_FSYNC, REDLOCK } from "./peers.ts";
 
 const CLIENT = { name: "redis", version: "6.4.0" } as const;
@@ -55,7 +56,7 @@ export async function startRedis(hosts: Hosts, persistence: Persistence): Promis
     client,
     connect: () => clientOf(port),
     async restart(keys) {
-      await ended(server);
+      await kill(server);
       const beganUs = nowUs();
       server = start();
       return ((await client.call<number>("until", keys)) - beganUs) / 1_000;
@@ -65,11 +66,11 @@ export async function startRedis(hosts: Hosts, persistence: Persistence): Promis
       const beganUs = nowUs();
       const replica = startServer(program, replicaPort, ["--dir", data, "--replicaof", "127.0.0.1", String(port)]);
       const doneUs = await reader.call<number>("until", keys);
-      await ended(replica);
+      await kill(replica);
       return (doneUs - beganUs) / 1_000;
     },
     async stop() {
-      await ended(server);
+      await kill(server);
       rmSync(data, { recursive: true, force: true });
     },
   };
@@ -92,7 +93,7 @@ export async function startRedlock(hosts: Hosts): Promise<Redlock> {
   return {
     name: `${REDLOCK} ${LOCKS.version} + redis ${program.version} (${LOCK_SERVERS})`,
     client,
-    stop: async () => void (await Promise.all(servers.map(ended))),
+    stop: async () => void (await Promise.all(servers.map((child) => kill(child)))),
   };
 }
 

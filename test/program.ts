@@ -11,7 +11,7 @@ export interface Program {
 
 /**
  * Returns the arguments that make Node run a TypeScript file. `scripts/compile.mjs` compiles every such file whose path appears as a string in a module that
- * imports this one, because a compiled program starts several times faster. Any other file runs with tsx.
+ * imports this one or calls `forkProgram` or `spawnProgram`, because a compiled program starts several times faster. Any other file runs with tsx.
  *
  * @param file - relative to the repository
  */

@@ -2,6 +2,7 @@ import { deepEqual, ok } from "node:assert/strict";
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { Network } from "../../src/index.ts";
+import { nextMessage } from "../children.ts";
 import { program } from "../program.ts";
 import { endAll, flood, hello, peer } from "./attacker.ts";
 import type { Attack, Ports } from "./attacks.ts";
@@ -41,7 +42,7 @@ export class AbusedGroup {
   static async begin(): Promise<AbusedGroup> {
     const { path, options } = program("test/abuse/victim.ts");
     const child = fork(path, { execArgv: ["--expose-gc", ...options] });
-    const ready = await nextMessage(child);
+    const ready = await nextMessage<VictimMessage>(child);
     ok(ready.type === "ready");
     // Memory that the first connections take for good is no leak, so it is part of the baseline.
     await flood(WARM_UP_MS, 8, async (number) => {
@@ -114,16 +115,11 @@ async function newcomer(ports: Ports): Promise<void> {
 }
 
 async function ask(child: ChildProcess): Promise<Report> {
-  const answer = nextMessage(child);
+  const answer = nextMessage<VictimMessage>(child);
   child.send("report");
   const message = await answer;
   ok(message.type === "report");
   return message.report;
-}
-
-async function nextMessage(child: ChildProcess): Promise<VictimMessage> {
-  const [received] = (await once(child, "message")) as [VictimMessage];
-  return received;
 }
 
 export const megabytes = (bytes: number): string => `${(bytes / 1024 / 1024).toFixed(1)} MiB`;

@@ -1,8 +1,8 @@
 // Processes with real issuers, over TLS on loopback. Strangers are nodes of this process.
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
-import { type ChildProcess, fork } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { createHmac } from "node:crypto";
-import { on, once } from "node:events";
+import { on } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { after, describe, it, type TestContext } from "node:test";
 import { Network, type NetworkOptions, type PeerId, type Ticket, type TicketValidator } from "../../src/index.ts";
 import { certificateTicket, certificateValidator, jwtTicket, jwtValidator } from "../../src/tickets/index.ts";
 import { JWT_CLASS } from "../../src/tickets/jwt/index.ts";
-import { program } from "../program.ts";
+import { forkProgram, kill, nextMessage } from "../children.ts";
 import { Certificate, replaceFile } from "./authority.ts";
 import { ACCOUNT_FOLDER, CLUSTER_ISSUER, KubernetesApi } from "./kubernetes-api.ts";
 import type { MemberOptions, MemberState } from "./member-process.ts";
@@ -30,11 +30,9 @@ class Member {
 
   /** @param options - called once the process runs, so that a brief certificate does not end before */
   static async start(t: TestContext, options: () => MemberOptions | Promise<MemberOptions>): Promise<Member> {
-    const { options: execArgv, path } = program("test/access/member-process.ts");
-    const child = fork(path, [], { execArgv });
-    const ended = once(child, "exit");
-    t.after(() => child.kill("SIGKILL") && ended);
-    await once(child, "message");
+    const child = forkProgram("test/access/member-process.ts");
+    t.after(() => kill(child));
+    await nextMessage(child);
     child.send(await options());
     const member = new Member(child);
     await member.until(() => true);

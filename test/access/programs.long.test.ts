@@ -1,16 +1,14 @@
 // Programs with tickets run as they are written, with stand-ins behind their paths and host names.
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
-import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { after, it, type TestContext } from "node:test";
 import { build } from "esbuild";
 import { defineMap, Network, type NetworkOptions } from "../../src/index.ts";
 import { certificateTicket, certificateValidator, jwtTicket, jwtValidator } from "../../src/tickets/index.ts";
+import { kill, linesOf, spawnNode } from "../children.ts";
 import { ENTRY_POINTS, Reader, stepsOf, textOf } from "../docs/programs.ts";
 import { ROOT } from "../root.ts";
 import { Certificate } from "./authority.ts";
@@ -42,14 +40,10 @@ async function run(
     stdin: { contents, resolveDir: ROOT, loader: "ts" },
     ...{ outfile, alias: ENTRY_POINTS, bundle: true, platform: "node", format: "esm", target: "node20" },
   });
-  const child = spawn(process.execPath, [outfile], {
-    env: { MOSAIK_LOG: "error", ...env },
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  const ended = once(child, "exit");
-  t.after(() => child.kill("SIGKILL") && ended);
+  const child = spawnNode([outfile], { MOSAIK_LOG: "error", ...env });
+  t.after(() => kill(child));
   const lines: string[] = [];
-  for await (const line of createInterface({ input: child.stdout })) {
+  for await (const line of linesOf(child)) {
     if (line === DONE) return lines;
     lines.push(line);
   }

@@ -1,8 +1,6 @@
 // `mosaik get` reads the collections of a service, without joining its group.
 import { deepEqual, equal, match } from "node:assert/strict";
-import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
-import { createInterface } from "node:readline";
+import type { ChildProcess } from "node:child_process";
 import { after, describe, it } from "node:test";
 import {
   defineCell,
@@ -14,7 +12,7 @@ import {
   defineSet,
   Network,
 } from "../../src/index.ts";
-import { program } from "../program.ts";
+import { forkProgram, kill, linesOf, nextMessage } from "../children.ts";
 import { mosaik, startMosaik } from "./mosaik.ts";
 
 const SECRET = "a secret of this test only";
@@ -125,15 +123,15 @@ describe("mosaik get --watch", () => {
     const states = group.collection(defineMap<string, number>("states"));
     await states.set("a", 1);
     const child = startMosaik(["get", "shop/states", "--watch"], { env });
-    const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream })[Symbol.asyncIterator]();
+    const lines = linesOf(child)[Symbol.asyncIterator]();
     const next = async (): Promise<unknown> => (await lines.next()).value;
     equal(await next(), "a 1");
     await states.set("b", 2);
     equal(await next(), "b 2");
     await states.delete("a");
     equal(await next(), "a deleted");
-    child.kill("SIGTERM");
-    equal((await once(child, "exit"))[0], 0);
+    await kill(child, "SIGTERM");
+    equal(child.exitCode, 0);
   });
 
   it("prints the new items of a list after its group has started again", async () => {
@@ -142,14 +140,13 @@ describe("mosaik get --watch", () => {
     for (const line of ["a", "b", "c", "old"]) await first.collection(Lines).push(line);
     await first.collection(Lines).splice(0, 3);
     const child = startMosaik(["get", "again/lines", "--watch"], { env });
-    const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream })[Symbol.asyncIterator]();
+    const lines = linesOf(child)[Symbol.asyncIterator]();
     equal((await lines.next()).value, '"old"');
     await first.close();
     const second = service.collections.join("again", { expect: 1 });
     await second.collection(Lines).push("new");
     equal((await lines.next()).value, '"new"');
-    child.kill("SIGTERM");
-    await once(child, "exit");
+    await kill(child, "SIGTERM");
     await second.close();
   });
 
@@ -157,28 +154,23 @@ describe("mosaik get --watch", () => {
     const gates = group.collection(defineLocks("gates"));
     const lease = await gates.acquire("front");
     const child = startMosaik(["get", "shop/gates", "--watch"], { env });
-    const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream })[Symbol.asyncIterator]();
+    const lines = linesOf(child)[Symbol.asyncIterator]();
     equal((await lines.next()).value, 'front {"holders":["ada"]}');
     await lease.release();
     equal((await lines.next()).value, "front deleted");
-    child.kill("SIGTERM");
-    equal((await once(child, "exit"))[0], 0);
+    await kill(child, "SIGTERM");
+    equal(child.exitCode, 0);
   });
 });
 
 it("mosaik get asks who is left, and without a majority tells only with --weak what a member has", async () => {
-  const { options: execArgv, path } = program("test/cli/stock-process.ts");
   const members = ["bob", "cyd"].map((name) =>
-    fork(path, [name, env.MOSAIK_BOOTSTRAP], { execArgv, env: { ...process.env, MOSAIK_SECRET: SECRET } }),
+    forkProgram("test/cli/stock-process.ts", [name, env.MOSAIK_BOOTSTRAP], { MOSAIK_SECRET: SECRET }),
   );
-  const kill = async (member: ChildProcess): Promise<void> => {
-    const exit = once(member, "exit");
-    if (member.kill("SIGKILL")) await exit;
-  };
   const [bob, cyd] = members as [ChildProcess, ChildProcess];
   try {
     const stock = service.collections.join("stock", { expect: 3 });
-    await Promise.all(members.map((member) => once(member, "message")));
+    await Promise.all(members.map((member) => nextMessage(member)));
     await stock.collection(defineMap("amounts")).set("tea", 5);
     await kill(bob);
     equal((await get("stock/amounts", "tea")).stdout, "5\n");
@@ -188,6 +180,6 @@ it("mosaik get asks who is left, and without a majority tells only with --weak w
     match(stderr, /no member could tell: ada .* Missing: .*`--weak` /s);
     equal((await get("stock/amounts", "tea", "--weak")).stdout, "5\n");
   } finally {
-    await Promise.all(members.map(kill));
+    await Promise.all(members.map((member) => kill(member)));
   }
 });

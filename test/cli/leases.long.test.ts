@@ -5,13 +5,14 @@ import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { after, describe, it } from "node:test";
 import { defineLocks, Network } from "../../src/index.ts";
-import { endOf, mosaik, startMosaik } from "./mosaik.ts";
+import { Children, endOf } from "../children.ts";
+import { mosaik, startMosaik } from "./mosaik.ts";
 
 const SECRET = "a secret of this test only";
-const started: ChildProcess[] = [];
+const children = new Children();
 const networks: Network[] = [];
 after(async () => {
-  for (const child of started) child.kill("SIGKILL");
+  await children.killAll();
   await Promise.all(networks.map((network) => network.close()));
 });
 
@@ -25,8 +26,7 @@ async function startService(): Promise<{ readonly network: Network; readonly env
 }
 
 function start(args: readonly string[], env: Record<string, string>): ChildProcess {
-  const child = startMosaik(args, { env });
-  started.push(child);
+  const child = children.add(startMosaik(args, { env }));
   child.stdout?.setEncoding("utf8");
   return child;
 }

@@ -1,14 +1,12 @@
 // `mosaik status` on real processes, and the faults that an operator meets.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
-import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
-import { createServer } from "node:net";
+import type { ChildProcess } from "node:child_process";
 import { after, before, describe, it } from "node:test";
 import { statusText } from "../../src/cli/commands/status-text.ts";
 import { Network } from "../../src/index.ts";
 import type { Picture } from "../../src/inspection/index.ts";
-import { program } from "../program.ts";
-import { type Ended, mosaik } from "./mosaik.ts";
+import { type Ended, forkProgram, freePort, kill, nextMessage } from "../children.ts";
+import { mosaik } from "./mosaik.ts";
 
 const SECRET = "a secret for the tests of status";
 
@@ -20,28 +18,16 @@ interface Node {
 const nodes: Node[] = [];
 
 async function start(name: string): Promise<Node> {
-  const { options, path } = program("test/cli/status-process.ts");
-  const env = { ...process.env, MOSAIK_SECRET: SECRET };
-  const started = fork(path, [name, nodes[0]?.address ?? ""], { execArgv: options, env });
-  const [address] = await once(started, "message");
+  const started = forkProgram("test/cli/status-process.ts", [name, nodes[0]?.address ?? ""], { MOSAIK_SECRET: SECRET });
+  const address = await nextMessage<string>(started);
   const node = { process: started, address };
   nodes.push(node);
   return node;
 }
 
-async function kill({ process: killed }: Node): Promise<void> {
-  killed.kill("SIGKILL");
-  await once(killed, "exit");
-}
-
 /** An address where nobody listens any more. */
 async function oldAddress(): Promise<string> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as { readonly port: number };
-  server.close();
-  await once(server, "close");
-  return `127.0.0.1:${port}`;
+  return `127.0.0.1:${await freePort()}`;
 }
 
 function status(args: readonly string[] = [], variables: Readonly<Record<string, string>> = {}): Promise<Ended> {
@@ -61,7 +47,7 @@ async function picture(...args: readonly string[]): Promise<Picture & { readonly
 describe("mosaik status", () => {
   before(async () => {
     for (const name of ["ada", "bob", "cyd"]) await start(name);
-    await Promise.all(nodes.map(({ process: started }) => once(started, "message")));
+    await Promise.all(nodes.map(({ process: started }) => nextMessage(started)));
   });
   after(() => {
     for (const { process: started } of nodes) started.kill("SIGKILL");
@@ -104,7 +90,7 @@ describe("mosaik status", () => {
   it("names a killed voter at once, with its address and since when; the others are there, too (fault 1)", async () => {
     const cyd = nodes[2] as Node;
     const sinceMs = Date.now();
-    await kill(cyd);
+    await kill(cyd.process);
     const { exitCode, verdict, problems, groups, nodes: shown } = await picture();
     deepEqual([exitCode, verdict, problems.length], [1, "degraded", 1]);
     const [problem] = problems;
@@ -131,7 +117,7 @@ describe("mosaik status", () => {
   });
 
   it("answers without a majority, with what is left, and what to do (fault 4)", async () => {
-    await kill(nodes[1] as Node);
+    await kill((nodes[1] as Node).process);
     const { exitCode, stdout } = await status(["--allow-degraded"]);
     equal(exitCode, 1);
     match(stdout, /^shop: 2 of 2 groups take no writes {3}1 of 3 nodes answered\n/);
@@ -144,7 +130,7 @@ describe("mosaik status", () => {
   });
 
   it("ends with 3 if the last node is gone", async () => {
-    await kill(nodes[0] as Node);
+    await kill((nodes[0] as Node).process);
     const { exitCode, verdict, nodes: shown } = await picture();
     deepEqual([exitCode, verdict, shown.map(({ reason }) => reason)], [3, "unknown", ["does not answer"]]);
   });

@@ -3,7 +3,8 @@ import { deepEqual, equal, match } from "node:assert/strict";
 import { once } from "node:events";
 import { after, describe, it } from "node:test";
 import { defineStream, Network } from "../../src/index.ts";
-import { endOf, mosaik, startMosaik } from "./mosaik.ts";
+import { endOf } from "../children.ts";
+import { mosaik, startMosaik } from "./mosaik.ts";
 
 const SECRET = "a secret of this test only";
 const service = await Network.create("shop", { secret: SECRET, listen: "127.0.0.1:0", logger: false });

@@ -9,7 +9,8 @@ import { defineMap, Network, type NetworkOptions, type PeerId } from "../../src/
 import { certificateTicket, certificateValidator, issueJwt, jwtValidator } from "../../src/tickets/index.ts";
 import { Certificate } from "../access/authority.ts";
 import { OpenIdServer } from "../access/openid-server.ts";
-import { type Ended, endOf, mosaik, startMosaik } from "./mosaik.ts";
+import { type Ended, endOf } from "../children.ts";
+import { mosaik, startMosaik } from "./mosaik.ts";
 
 const PEER = "ab".repeat(32);
 const HOSTILE = "\u202e<b>eve";

@@ -5,7 +5,8 @@ import { describe, it } from "node:test";
 import { COMMANDS } from "../../src/cli/commands/index.ts";
 import { helpText, overviewText } from "../../src/cli/help.ts";
 import { jsonText, plainText } from "../../src/cli/output.ts";
-import { endOf, mosaik, startMosaik } from "./mosaik.ts";
+import { endOf } from "../children.ts";
+import { mosaik, startMosaik } from "./mosaik.ts";
 
 describe("help", () => {
   for (const command of COMMANDS) {

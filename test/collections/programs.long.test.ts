@@ -5,7 +5,6 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { freePorts } from "../../bench/installed.ts";
 import {
   type CollectionGroup,
   defineCell,
@@ -14,6 +13,7 @@ import {
   definePriorityQueue,
   Network,
 } from "../../src/index.ts";
+import { freePorts } from "../children.ts";
 import { type RunningProgram, RunningPrograms } from "./programs.ts";
 
 const THREE = ["ada", "bob", "cyd"] as const;

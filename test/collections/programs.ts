@@ -3,8 +3,8 @@ import { EventEmitter, once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { build } from "esbuild";
+import { linesOf } from "../children.ts";
 import { ROOT } from "../root.ts";
 
 const FOLDER = join(ROOT, "test/types/programs/collections");
@@ -25,7 +25,7 @@ export class RunningProgram {
   constructor(process: ChildProcess) {
     this.#process = process;
     this.ended = once(process, "close");
-    createInterface({ input: process.stdout as NonNullable<ChildProcess["stdout"]> }).on("line", (line) => {
+    linesOf(process).on("line", (line) => {
       this.lines.push(line);
       this.#events.emit("line");
     });

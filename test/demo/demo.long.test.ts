@@ -3,23 +3,13 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { describe, it } from "node:test";
 import { isGood, judge } from "../../demo/verdict.ts";
-import { program } from "../program.ts";
+import { endOf, spawnNode, spawnProgram } from "../children.ts";
 import { ROOT } from "../root.ts";
 
-const MAIN = program("demo/main.ts");
-
 /** The exit code, and the last line of standard output. */
-async function demo(...options: string[]): Promise<{ code: number; last: Record<string, unknown> }> {
-  const child = spawn(process.execPath, ["scripts/demo.mjs", "--json", ...options], {
-    cwd: ROOT,
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  let output = "";
-  child.stdout.on("data", (chunk: Buffer) => {
-    output += chunk.toString();
-  });
-  const [code] = (await once(child, "close")) as [number];
-  const lines = output.trim().split("\n");
+async function demo(...options: string[]): Promise<{ code: number | null; last: Record<string, unknown> }> {
+  const { exitCode: code, stdout } = await endOf(spawnNode(["scripts/demo.mjs", "--json", ...options]));
+  const lines = stdout.trim().split("\n");
   for (const line of lines) JSON.parse(line);
   return { code, last: JSON.parse(lines.at(-1) ?? "{}") as Record<string, unknown> };
 }
@@ -87,10 +77,7 @@ describe("the demo, with real processes", () => {
   });
 
   it("ends when it is told to, by Ctrl-C", async () => {
-    const child = spawn(process.execPath, [...MAIN.options, MAIN.path], {
-      cwd: ROOT,
-      stdio: ["ignore", "pipe", "inherit"],
-    });
+    const child = spawnProgram("demo/main.ts");
     const closed = once(child, "close");
     await once(child.stdout, "data");
     child.kill("SIGINT");

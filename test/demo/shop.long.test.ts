@@ -1,20 +1,12 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
 import { type Books, isShopGood, judgeShop } from "../../demo/shop-verdict.ts";
-
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+import { endOf, spawnNode } from "../children.ts";
 
 /** The exit code, and the last line of standard output. */
-async function demo(...options: string[]): Promise<{ code: number; last: Record<string, unknown> }> {
-  const args = ["scripts/demo.mjs", "--shop", "--json", ...options];
-  const child = spawn(process.execPath, args, { cwd: ROOT, stdio: ["ignore", "pipe", "inherit"] });
-  const closed = once(child, "close");
-  const lines = (await text(child.stdout)).trim().split("\n");
-  const [code] = (await closed) as [number];
+async function demo(...options: string[]): Promise<{ code: number | null; last: Record<string, unknown> }> {
+  const { exitCode: code, stdout } = await endOf(spawnNode(["scripts/demo.mjs", "--shop", "--json", ...options]));
+  const lines = stdout.trim().split("\n");
   return { code, last: JSON.parse(lines.at(-1) ?? "{}") as Record<string, unknown> };
 }
 

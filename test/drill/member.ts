@@ -1,6 +1,6 @@
-import { type ChildProcess, fork } from "node:child_process";
-import { on, once } from "node:events";
-import { program } from "../program.ts";
+import type { ChildProcess } from "node:child_process";
+import { on } from "node:events";
+import { forkProgram, kill } from "../children.ts";
 import type { NodeOptions, Told } from "./node.ts";
 
 const START_MS = 60_000;
@@ -30,8 +30,7 @@ export class Member {
 
   /** Resolves once the node is ready. */
   async start(): Promise<void> {
-    const { path, options } = program("test/drill/node.ts");
-    const started = fork(path, [JSON.stringify(this.options)], { execArgv: options, stdio: "inherit" });
+    const started = forkProgram("test/drill/node.ts", [JSON.stringify(this.options)]);
     this.#process = started;
     started.on("message", (told: Told) => {
       if (told.type === "written") this.acknowledged++;
@@ -43,10 +42,7 @@ export class Member {
   async kill(): Promise<void> {
     const killed = this.#process;
     this.#process = undefined;
-    if (killed === undefined) return;
-    const exit = once(killed, "exit");
-    killed.kill("SIGKILL");
-    await exit;
+    if (killed !== undefined) await kill(killed);
   }
 
   freeze(): void {

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
+import { connect } from "node:net";
 import { test } from "node:test";
 import { createDiscovery, type DiscoveryOptions, type DiscoveryService } from "../../src/discovery/index.ts";
 import { type Logger, type ProblemReporter, realEnv, silentLogger } from "../../src/env/index.ts";
 import { Identity, Secret, UniqueId } from "../../src/identity/index.ts";
 import { createEndpoint, type Endpoint, tlsTransport } from "../../src/transport/index.ts";
+import { freePort } from "../children.ts";
 
 const env = realEnv();
 const NETWORK = UniqueId.from("discovery end to end");
@@ -67,12 +68,7 @@ function story(name: string, body: (start: (init?: NodeInit) => Promise<Node>) =
 
 /** The address of a program that has ended. */
 async function closedAddress(): Promise<string> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  await once(server, "close");
-  return `127.0.0.1:${port}`;
+  return `127.0.0.1:${await freePort()}`;
 }
 
 const found = (nodes: readonly Node[], minimumOf: number): Promise<unknown> =>

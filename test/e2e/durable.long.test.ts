@@ -1,22 +1,21 @@
 // Processes with data directories over TLS, which are killed, closed and started again.
 import { deepEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
-import { type ChildProcess, fork } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { Network } from "../../src/index.ts";
-import { program } from "../program.ts";
+import { Children, forkProgram } from "../children.ts";
 import type { Order, Told } from "./durable-process.ts";
 
 // Sockets, disks and time are real, so the only deadline is the runner's for this file.
-const PROGRAM = program("test/e2e/durable-process.ts");
 
 const root = mkdtempSync(join(tmpdir(), "mosaik-durable-"));
-const running = new Set<ChildProcess>();
-after(() => {
-  for (const child of running) child.kill("SIGKILL");
+const children = new Children();
+after(async () => {
+  await children.killAll();
   rmSync(root, { recursive: true, force: true });
 });
 
@@ -31,10 +30,8 @@ class Process {
 
   private constructor(dataDir: string, bootstrap: readonly string[]) {
     const argument = JSON.stringify({ dataDir, bootstrap });
-    this.#child = fork(PROGRAM.path, [argument], { execArgv: PROGRAM.options, stdio: "inherit" });
-    running.add(this.#child);
+    this.#child = children.add(forkProgram("test/e2e/durable-process.ts", [argument]));
     this.#exit = once(this.#child, "exit").then(([code]) => {
-      running.delete(this.#child);
       for (const { reject } of this.#calls.values()) reject(Object.assign(new Error("it died"), { code: "died" }));
       return code;
     });

@@ -1,12 +1,11 @@
 import { equal, ok } from "node:assert/strict";
-import { type ChildProcess, fork } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { it } from "node:test";
 import { Network } from "../../src/index.ts";
-import { program } from "../program.ts";
+import { forkProgram, nextMessage } from "../children.ts";
 
 const DEADLINE_MS = 20_000;
-const PROGRAM = program("test/e2e/founder-process.ts");
 
 interface Look {
   readonly state: string;
@@ -15,19 +14,18 @@ interface Look {
   readonly problems: readonly string[];
 }
 
-async function answerOf<T>(child: ChildProcess, message: string | number): Promise<T> {
-  const answer = once(child, "message", { signal: AbortSignal.timeout(DEADLINE_MS) });
+function answerOf<T>(child: ChildProcess, message: string | number): Promise<T> {
+  const answer = nextMessage<T>(child, { signal: AbortSignal.timeout(DEADLINE_MS) });
   child.send(message);
-  return ((await answer) as [T])[0];
+  return answer;
 }
 
 it("processes that founded alone, and get to know each other late, are one group in a later term", async () => {
-  const children = [1, 2, 3].map(() => fork(PROGRAM.path, { execArgv: PROGRAM.options, stdio: "inherit" }));
+  const children = [1, 2, 3].map(() => forkProgram("test/e2e/founder-process.ts"));
   const begun = await Promise.all(
-    children.map(async (child) => {
-      const signal = AbortSignal.timeout(DEADLINE_MS);
-      return ((await once(child, "message", { signal })) as [{ address: string; term: number }])[0];
-    }),
+    children.map((child) =>
+      nextMessage<{ address: string; term: number }>(child, { signal: AbortSignal.timeout(DEADLINE_MS) }),
+    ),
   );
   // The hub knows all founders, so they learn of each other.
   const hub = await Network.create("e2e founders", {

@@ -1,10 +1,9 @@
 import { deepEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
-import { fork } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { after, describe, it } from "node:test";
 import { defineMachine, type Group, Network, type NetworkOptions } from "../../src/index.ts";
-import { program } from "../program.ts";
+import { forkProgram, nextMessage } from "../children.ts";
 
 // Sockets and time are real. Each wait has its own deadline, far beyond the time that it needs.
 const DEADLINE_MS = 20_000;
@@ -106,18 +105,16 @@ describe("groups over TLS", () => {
 
 describe("processes", () => {
   it("a leader that is killed is replaced, what was acknowledged stays, and closed networks let their processes exit", async () => {
-    const { path, options: execArgv } = program("test/e2e/group-process.ts");
     const ada = await start();
     const address = ada.status().addresses[0] as string;
-    const children = [1, 2, 3].map(() => fork(path, [address], { execArgv, stdio: "inherit" }));
+    const children = [1, 2, 3].map(() => forkProgram("test/e2e/group-process.ts", [address]));
     const group = ada.groups.join("counter", { leadership: "observer", machine: Counter });
     await group.when.online(within());
     for (let i = 0; i < 10; i++) await group.execute({ add: 1 }, within());
     const ids = await Promise.all(
       children.map(async (child) => {
         child.send("who");
-        const [id] = (await once(child, "message", within())) as [string];
-        return id;
+        return await nextMessage<string>(child, within());
       }),
     );
     const leads = ids.indexOf(group.leader as string);

@@ -4,6 +4,7 @@ import { type AddressInfo, connect, createServer, type Server } from "node:net";
 import { after, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineStream, Network } from "../../src/index.ts";
+import { freePort } from "../children.ts";
 
 const BYTES_PER_SECOND = 300_000;
 /** A value of the allowed size that is longer under way than a peer may be silent. */
@@ -46,10 +47,7 @@ function slowLineTo(port: number): { readonly line: Server; readonly answered: r
 }
 
 it("a value that is long under way on a slow line comes, by the link that it was sent on", async () => {
-  const reserved = createServer().listen(0, "127.0.0.1");
-  await once(reserved, "listening");
-  const { port } = reserved.address() as AddressInfo;
-  await once(reserved.close(), "close");
+  const port = await freePort();
   const { line, answered } = slowLineTo(port);
   await once(line.listen(0, "127.0.0.1"), "listening");
   const advertise = `127.0.0.1:${(line.address() as AddressInfo).port}`;

@@ -1,12 +1,12 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { type ChildProcess, fork } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { defineStream, Network, type NetworkOptions, type Producer } from "../../src/index.ts";
-import { program } from "../program.ts";
+import { Children, forkProgram, kill, nextMessage } from "../children.ts";
 import type { Figures, StreamProcessOptions } from "./stream-process.ts";
 
 // Sockets and time are real. Each wait has its own deadline, far beyond the time that it needs.
@@ -20,9 +20,9 @@ interface Parcel {
 const Parcels = defineStream<Parcel>("parcels");
 const Bytes = defineStream<Uint8Array>("bytes");
 const open: Network[] = [];
-const children = new Set<ChildProcess>();
+const children = new Children();
 after(async () => {
-  for (const child of children) child.kill("SIGKILL");
+  await children.killAll();
   await Promise.all(open.map((network) => network.close()));
 });
 
@@ -36,18 +36,15 @@ async function start(options: NetworkOptions = {}): Promise<Network> {
 async function spawn(
   options: Partial<StreamProcessOptions> & { readonly network: NetworkOptions },
 ): Promise<ChildProcess> {
-  const { path, options: execArgv } = program("test/e2e/stream-process.ts");
   const whole = { nodes: 1, produces: undefined, consumers: 0, ...options };
-  const child = fork(path, [JSON.stringify(whole)], { execArgv, stdio: "inherit" });
-  children.add(child);
-  await once(child, "message", within());
+  const child = children.add(forkProgram("test/e2e/stream-process.ts", [JSON.stringify(whole)]));
+  await nextMessage(child, within());
   return child;
 }
 
-async function figuresOf(child: ChildProcess): Promise<Figures[]> {
+function figuresOf(child: ChildProcess): Promise<Figures[]> {
   child.send("figures");
-  const [figures] = (await once(child, "message", within())) as [Figures[]];
-  return figures;
+  return nextMessage(child, within());
 }
 
 /** Waits until all consumers of a process have the value with this number. */
@@ -64,7 +61,6 @@ async function close(child: ChildProcess): Promise<void> {
   const exited = once(child, "exit", within());
   child.send("close");
   deepEqual(await exited, [0, null]);
-  children.delete(child);
 }
 
 const bootstrapOf = (network: Network): NetworkOptions => ({
@@ -161,7 +157,6 @@ describe("streams over TLS, between processes", () => {
     ok(number < 5_000, "it never waited");
     const sending = producer.send({ number: number + 1 }, within());
     stopped.kill("SIGKILL");
-    children.delete(stopped);
     await sending;
     const figures = await untilLast(other, number + 1);
     deepEqual(figures, [{ received: number + 1, missed: 0, isOrdered: true, last: number + 1 }]);
@@ -230,10 +225,7 @@ describe("streams over TLS, between processes", () => {
       first.send("send");
       equal((await consumer.receive(within())).number, 1);
       const id = consumer.producers[0]?.peer.id;
-      const killed = once(first, "exit");
-      first.kill("SIGKILL");
-      await killed;
-      children.delete(first);
+      await kill(first);
       const second = await spawn({ network, produces: 1 });
       second.send("send");
       const messages = consumer.messages({ keepOpen: true, ...within() })[Symbol.asyncIterator]();

@@ -1,31 +1,16 @@
 import { deepEqual, equal, match } from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { Agent, type IncomingMessage, request } from "node:http";
-import { type AddressInfo, createServer } from "node:net";
-import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
-import { program } from "../program.ts";
-
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-
-function start(file: string, env: NodeJS.ProcessEnv = {}, ...args: string[]) {
-  const { options, path } = program(file);
-  return spawn(process.execPath, [...options, path, ...args], {
-    cwd: ROOT,
-    env: { ...process.env, ...env },
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-}
+import { freePort, linesOf, spawnProgram } from "../children.ts";
 
 describe("the examples run as they are", () => {
   it("order-book.ts matches orders, and ends", async () => {
-    const child = start("examples/order-book.ts");
+    const child = spawnProgram("examples/order-book.ts");
     const closed = once(child, "close");
     const lines: string[] = [];
-    for await (const line of createInterface({ input: child.stdout })) lines.push(line);
+    for await (const line of linesOf(child)) lines.push(line);
     deepEqual(lines, [
       "order 3, at position 3: 5 at 100, 3 at 101",
       "order 1 again: duplicate-order",
@@ -36,10 +21,10 @@ describe("the examples run as they are", () => {
   });
 
   it("cron-leader.ts runs its job while it leads, and ends when it is told to", async () => {
-    const child = start("examples/cron-leader.ts", { CRON_EVERY_MS: "20" });
+    const child = spawnProgram("examples/cron-leader.ts", [], { CRON_EVERY_MS: "20" });
     const closed = once(child, "close");
     let runs = 0;
-    for await (const line of createInterface({ input: child.stdout })) {
+    for await (const line of linesOf(child)) {
       match(line, /^invoices, in term \d+$/);
       if (++runs === 3) child.kill("SIGTERM");
     }
@@ -48,10 +33,10 @@ describe("the examples run as they are", () => {
   });
 
   it("http-service.ts counts, and ends when it is told to, though a client keeps its connection", async () => {
-    const child = start("examples/http-service.ts", { PORT: "0" });
+    const child = spawnProgram("examples/http-service.ts", [], { PORT: "0" });
     const closed = once(child, "close");
     const agent = new Agent({ keepAlive: true });
-    for await (const url of createInterface({ input: child.stdout })) {
+    for await (const url of linesOf(child)) {
       equal(await ask(url, agent, "POST"), "200 1\n");
       equal(await ask(url, agent, "POST"), "200 2\n");
       equal(await ask(url, agent, "GET"), "200 2\n");
@@ -65,17 +50,16 @@ describe("the examples run as they are", () => {
   it("event-stream.ts sends all orders to one consumer and the big ones to another, whoever is slow", async () => {
     const secret = "a secret for the example";
     const port = await freePort();
-    const producer = start(
-      "examples/event-stream.ts",
-      { MOSAIK_SECRET: secret, MOSAIK_LISTEN: `127.0.0.1:${port}` },
-      "produce",
-    );
+    const producer = spawnProgram("examples/event-stream.ts", ["produce"], {
+      MOSAIK_SECRET: secret,
+      MOSAIK_LISTEN: `127.0.0.1:${port}`,
+    });
     const env = { MOSAIK_SECRET: secret, MOSAIK_BOOTSTRAP: `127.0.0.1:${port}` };
     const read = async (role: string, count: number): Promise<string[]> => {
-      const child = start("examples/event-stream.ts", env, role);
+      const child = spawnProgram("examples/event-stream.ts", [role], env);
       const closed = once(child, "close");
       const lines: string[] = [];
-      for await (const line of createInterface({ input: child.stdout })) if (lines.push(line) === count) child.kill();
+      for await (const line of linesOf(child)) if (lines.push(line) === count) child.kill();
       await closed;
       return lines;
     };
@@ -97,13 +81,4 @@ describe("the examples run as they are", () => {
 async function ask(url: string, agent: Agent, method: string): Promise<string> {
   const [response] = (await once(request(url, { agent, method }).end(), "response")) as [IncomingMessage];
   return `${response.statusCode} ${await text(response)}`;
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  await once(server, "close");
-  return port;
 }

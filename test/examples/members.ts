@@ -2,14 +2,13 @@ import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { build } from "esbuild";
+import { freePort, linesOf } from "../children.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** Of a probe; those of manifests take longer. */
@@ -68,7 +67,7 @@ export class Cluster implements AsyncDisposable {
     });
     const member = { process: child, url: "", ended: once(child, "close") };
     this.#members.add(member);
-    for await (const url of createInterface({ input: child.stdout })) {
+    for await (const url of linesOf(child)) {
       // Unread lines would keep it from closing.
       child.stdout.resume();
       return Object.assign(member, { url });
@@ -136,13 +135,4 @@ export async function check([type, command = "", ...args]: readonly string[], { 
   if (type !== "CMD" || command !== "node") throw new Error(`no way to run ${type} ${command}`);
   const own = args.map((arg) => arg.replace("http://127.0.0.1:8080", url));
   await promisify(execFile)(process.execPath, own);
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as { port: number };
-  server.close();
-  await once(server, "close");
-  return port;
 }

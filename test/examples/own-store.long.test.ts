@@ -1,21 +1,18 @@
 import { equal, ok } from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { after, describe, it } from "node:test";
 import { STORAGE_CONFORMANCE } from "mosaik/testing";
 import { databaseStorage } from "../../examples/own-store/store.ts";
-import { program } from "../program.ts";
+import { Children, freePorts, linesOf, spawnProgram } from "../children.ts";
 import { DATABASES, hasSqlite } from "./own-databases.ts";
 
 const root = mkdtempSync(join(tmpdir(), "mosaik-own-store-"));
-const running = new Set<ChildProcess>();
-after(() => {
-  for (const child of running) child.kill("SIGKILL");
+const running = new Children();
+after(async () => {
+  await running.killAll();
   rmSync(root, { recursive: true, force: true });
 });
 
@@ -29,30 +26,17 @@ describe(`a group's store in a database${hasSqlite ? "" : ", without SQLite, whi
   }
 });
 
-/** Ports that were free a moment ago. */
-async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => once(server.close(), "close")));
-  return ports;
-}
-
 /** Starts all members. Resolves with the values that they printed until `isEnough`, and all of them killed. */
 async function runUntil(ports: readonly number[], isEnough: (values: readonly number[]) => boolean): Promise<number[]> {
   const values: number[] = [];
-  const { options, path } = program("examples/own-store/counter.ts");
   const children = ports.map((port, i) => {
     const others = ports.filter((other) => other !== port).map(String);
-    const child = spawn(process.execPath, [...options, path, join(root, `member-${i}`), `${port}`, ...others], {
-      stdio: ["ignore", "pipe", "inherit"],
-    });
-    running.add(child);
-    return child;
+    const args = [join(root, `member-${i}`), `${port}`, ...others];
+    return running.add(spawnProgram("examples/own-store/counter.ts", args));
   });
   const ends = children.map((child) => once(child, "close"));
   const lines = children.map(async (child) => {
-    for await (const line of createInterface({ input: child.stdout })) {
+    for await (const line of linesOf(child)) {
       values.push(Number(line));
       if (isEnough(values)) for (const one of children) one.kill("SIGKILL");
     }

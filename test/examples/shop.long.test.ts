@@ -1,20 +1,14 @@
 // The commands of examples/shop/README.md, at a shop of one node. The demo runs three.
 import { deepEqual, equal, match } from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { createInterface } from "node:readline";
 import { it } from "node:test";
-import { fileURLToPath } from "node:url";
-import { program } from "../program.ts";
-
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+import { linesOf, spawnProgram } from "../children.ts";
 
 it("examples/shop sells what it has, ships an order once, and refuses who asks too much", async () => {
-  const { options, path } = program("examples/shop/main.ts");
-  const env = { ...process.env, PORT: "0", MOSAIK_LISTEN: "127.0.0.1:0", SHOP_LIMIT: "20", MOSAIK_LOG: "error" };
-  const child = spawn(process.execPath, [...options, path], { cwd: ROOT, env, stdio: ["ignore", "pipe", "inherit"] });
+  const env = { PORT: "0", MOSAIK_LISTEN: "127.0.0.1:0", SHOP_LIMIT: "20", MOSAIK_LOG: "error" };
+  const child = spawnProgram("examples/shop/main.ts", [], env);
   const closed = once(child, "close");
-  const [url] = (await once(createInterface({ input: child.stdout }), "line")) as [string];
+  const [url] = (await once(linesOf(child), "line")) as [string];
   let cookie = "";
   const ask = async (method: string, path: string): Promise<[number, unknown]> => {
     const response = await fetch(`${url}${path}`, { method, headers: { cookie } });

@@ -1,6 +1,6 @@
 // The page of `mosaik ui` in a browser, on a group of real processes that loses one after the other.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
-import { type ChildProcess, fork } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -15,8 +15,8 @@ import { PageServer } from "../../src/cli/ui/page-server.ts";
 import { Network } from "../../src/index.ts";
 import type { PictureRole } from "../../src/inspection/index.ts";
 import { issueJwt, jwtValidator } from "../../src/tickets/index.ts";
+import { forkProgram, kill, nextMessage } from "../children.ts";
 import { buildPage, startMosaik } from "../cli/mosaik.ts";
-import { program } from "../program.ts";
 import { tool } from "./programs.ts";
 
 const SECRET = "a secret for the tests of the page";
@@ -89,21 +89,15 @@ let complaints: readonly string[];
 
 /** The second node reads its stream too slowly. */
 async function start(name: string, listen = "127.0.0.1:0"): Promise<Node> {
-  const { options, path } = program("test/cli/status-process.ts");
-  const env = { ...process.env, MOSAIK_SECRET: SECRET };
-  const started = fork(path, [name, nodes[0]?.address ?? "", listen, nodes.length === 1 ? "slow" : "quick"], {
-    execArgv: options,
-    env,
-  });
-  const [address] = await once(started, "message");
+  const started = forkProgram(
+    "test/cli/status-process.ts",
+    [name, nodes[0]?.address ?? "", listen, nodes.length === 1 ? "slow" : "quick"],
+    { MOSAIK_SECRET: SECRET },
+  );
+  const address = await nextMessage<string>(started);
   const node = { process: started, address };
   nodes.push(node);
   return node;
-}
-
-async function kill({ process: killed }: Node): Promise<void> {
-  killed.kill("SIGKILL");
-  await once(killed, "exit");
 }
 
 /** Waits until the page says this in its first sentence. */
@@ -117,7 +111,7 @@ function rowsOf(name: string): Locator {
 
 before(async () => {
   for (const name of ["ada", "bob", HOSTILE]) await start(name);
-  await Promise.all(nodes.map(({ process: started }) => once(started, "message")));
+  await Promise.all(nodes.map(({ process: started }) => nextMessage(started)));
   const env = { MOSAIK_NETWORK: "shop", MOSAIK_SECRET: SECRET, MOSAIK_BOOTSTRAP: nodes[0]?.address ?? "" };
   ui = startMosaik(["ui", "--timeout", "10s"], { env });
   const [url] = await once(ui.stdout?.setEncoding("utf8") ?? ui, "data");
@@ -178,7 +172,7 @@ describe("the page of a group that is well", () => {
 // The tests build on each other: the group loses one node after the other.
 describe("the page of a group that loses its nodes", () => {
   it("names a lost voter, and what to do", async () => {
-    await kill(nodes[2] as Node);
+    await kill((nodes[2] as Node).process);
     await headline("Works, but one more failure stops it");
     const problem = page.locator("section[aria-labelledby=problems] li").first();
     match((await problem.textContent()) ?? "", /voter <img .*> at 127\.0\.0\.1:\d+ is silent since .*Start it again/s);
@@ -200,15 +194,15 @@ describe("the page of a group that loses its nodes", () => {
   });
 
   it("works without a majority", async () => {
-    await kill(nodes[1] as Node);
-    await kill(nodes[3] as Node);
+    await kill((nodes[1] as Node).process);
+    await kill((nodes[3] as Node).process);
     await headline("3 of 3 groups take no writes");
     await page.getByRole("button", { name: "Copy mosaik recover orders" }).waitFor();
     await examine(page, "down");
   });
 
   it("says that nobody could be asked", async () => {
-    await kill(nodes[0] as Node);
+    await kill((nodes[0] as Node).process);
     await headline("Nobody could be asked");
     await examine(page, "unknown");
     deepEqual(complaints, []);

@@ -1,16 +1,14 @@
 // A real Prometheus scrapes a live group of three, with the alert rules and the dashboard's queries that users get.
 import { deepEqual, ok } from "node:assert/strict";
-import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
+import type { ChildProcess } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ended, freePorts } from "../../bench/installed.ts";
 // @ts-expect-error: a plain script has no types
 import { dashboard } from "../../observability/grafana.mjs";
-import { program } from "../program.ts";
+import { forkProgram, freePorts, kill, nextMessage } from "../children.ts";
 import { ROOT } from "../root.ts";
 import { Prometheus } from "./prometheus.ts";
 
@@ -35,20 +33,17 @@ class Member {
 
   /** Resolves when the node is ready. */
   async start(): Promise<void> {
-    const { path, options: execArgv } = program("test/tools/monitored-node.ts");
-    this.#process = fork(path, [JSON.stringify(this.#options)], { execArgv, stdio: "inherit" });
-    await once(this.#process, "message", { signal: AbortSignal.timeout(DEADLINE_MS) });
+    this.#process = forkProgram("test/tools/monitored-node.ts", [JSON.stringify(this.#options)]);
+    await nextMessage(this.#process, { signal: AbortSignal.timeout(DEADLINE_MS) });
   }
 
   async restart(): Promise<void> {
-    const exit = once(this.#process as ChildProcess, "exit");
-    this.#process?.kill("SIGTERM");
-    await exit;
+    await kill(this.#process as ChildProcess, "SIGTERM");
     await this.start();
   }
 
   async kill(): Promise<void> {
-    if (this.#process !== undefined) await ended(this.#process);
+    if (this.#process !== undefined) await kill(this.#process);
   }
 }
 

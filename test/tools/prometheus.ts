@@ -1,7 +1,8 @@
 import type { ChildProcess } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ended, startProgram } from "../../bench/installed.ts";
+import { startProgram } from "../../bench/installed.ts";
+import { kill } from "../children.ts";
 import { tool } from "./programs.ts";
 
 export interface Sample {
@@ -58,6 +59,6 @@ export class Prometheus {
   }
 
   close(): Promise<void> {
-    return ended(this.#server);
+    return kill(this.#server);
   }
 }

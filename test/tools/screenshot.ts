@@ -1,11 +1,10 @@
 // Takes the README's screenshot of `mosaik ui`, on a cluster of three real processes.
-import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
+import { Children, forkProgram, nextMessage } from "../children.ts";
 import { buildPage, startMosaik } from "../cli/mosaik.ts";
-import { program } from "../program.ts";
 import { ROOT } from "../root.ts";
 import { tool } from "./programs.ts";
 
@@ -13,24 +12,20 @@ const SECRET = "a secret for the screenshot";
 /** Long enough for the group to form and for the write rate to settle. */
 const WARM_UP_MS = 15_000;
 
-const children: ChildProcess[] = [];
-process.once("exit", () => {
-  for (const child of children) child.kill("SIGKILL");
-});
+const children = new Children();
+process.once("exit", () => void children.killAll());
 
-const { options, path } = program("test/cli/status-process.ts");
 let bootstrap = "";
 for (const name of ["shop-1", "shop-2", "shop-3"]) {
-  const env = { ...process.env, MOSAIK_SECRET: SECRET };
-  const node = fork(path, [name, bootstrap, "127.0.0.1:0", "quick"], { execArgv: options, env });
-  children.push(node);
-  const [address] = await once(node, "message");
+  const args = [name, bootstrap, "127.0.0.1:0", "quick"];
+  const node = children.add(forkProgram("test/cli/status-process.ts", args, { MOSAIK_SECRET: SECRET }));
+  const address = await nextMessage<string>(node);
   bootstrap ||= address;
 }
 
 buildPage();
 const ui = startMosaik(["ui"], { env: { MOSAIK_NETWORK: "shop", MOSAIK_SECRET: SECRET, MOSAIK_BOOTSTRAP: bootstrap } });
-children.push(ui);
+children.add(ui);
 const [url] = await once(ui.stdout ?? ui, "data");
 
 const browser = await chromium.launch({ executablePath: tool("chromium").path });

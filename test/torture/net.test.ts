@@ -2,6 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { after, describe, it } from "node:test";
+import { freePort } from "../children.ts";
 import { Net, type Place, PROXY_HOST } from "./net.ts";
 
 // The first member is a socket bound to its own address. The second one is a server that keeps the received data.
@@ -18,12 +19,6 @@ async function portOf(host: string): Promise<{ server: Server; port: number }> {
   return { server, port: (server.address() as AddressInfo).port };
 }
 
-async function freePort(): Promise<number> {
-  const { server, port } = await portOf(PROXY_HOST);
-  server.close();
-  return port;
-}
-
 interface Stage {
   readonly net: Net;
   /** Connects as member 0 to the advertised address of member 1. */
@@ -36,8 +31,8 @@ interface Stage {
 async function stage(): Promise<Stage> {
   const { server, port } = await portOf(HOSTS[1]);
   const places: Place[] = [
-    { host: HOSTS[0], port: 1, proxyPort: await freePort() },
-    { host: HOSTS[1], port, proxyPort: await freePort() },
+    { host: HOSTS[0], port: 1, proxyPort: await freePort(PROXY_HOST) },
+    { host: HOSTS[1], port, proxyPort: await freePort(PROXY_HOST) },
   ];
   const net = new Net(places);
   await net.listen();
