@@ -49,7 +49,7 @@ export {
   THIS_CODE,
 } from "./api/index.ts";
 export { GROUP_PROTOCOL } from "./bonds/index.ts";
-export type { WaitingBackup, WaitingBackups } from "./context/index.ts";
+export type { PendingRestore, PendingRestores } from "./context/index.ts";
 export { KnownVoters } from "./context/index.ts";
 export type { GroupMonitor, LeaderChoice, LogStart, MonitorSource } from "./driver/index.ts";
 export {

@@ -37,7 +37,7 @@ import {
   GroupRegistry,
   type GroupStatus,
   type Groups,
-  type WaitingBackups,
+  type PendingRestores,
 } from "../groups/index.ts";
 import { Identity, type PeerId, UniqueId } from "../identity/index.ts";
 import { offerInspection, peersWithoutFirstSecret } from "../inspection/server/index.ts";
@@ -80,7 +80,7 @@ export interface World {
   /** The folder with the socket for operators. Default: nobody operates the node from another process. */
   readonly dataDir?: Pick<DataDirectory, "path" | "isInUse"> | undefined;
   /** Backups that groups begin with. Default: there are none. */
-  readonly backups?: WaitingBackups | undefined;
+  readonly backups?: PendingRestores | undefined;
   /** The memory that the process takes. Default: visitors do not learn it. */
   readonly memoryBytes?: (() => number) | undefined;
   /** Releases all resources once the node is closed. */

@@ -1,5 +1,5 @@
 import { LIMITS } from "../env/index.ts";
-import type { WaitingBackup, WaitingBackups } from "../groups/index.ts";
+import type { PendingRestore, PendingRestores } from "../groups/index.ts";
 import { hash } from "../identity/index.ts";
 import type { FileSystem, OpenFile } from "../storage/index.ts";
 
@@ -13,7 +13,7 @@ const PLAIN = /^[a-z0-9_-]$/;
 const MISSING = new Set<unknown>(["ENOENT", "ENOTDIR"]);
 
 /** The backups that `mosaik restore` puts into a data directory, one for each group. The next founding of the group takes it. */
-export class RestoreFolder implements WaitingBackups {
+export class RestoreFolder implements PendingRestores {
   readonly path: string;
   readonly #files: FileSystem;
 
@@ -27,7 +27,7 @@ export class RestoreFolder implements WaitingBackups {
     return `${this.path}/${fileNameOf(group)}`;
   }
 
-  async find(group: string): Promise<WaitingBackup | undefined> {
+  async find(group: string): Promise<PendingRestore | undefined> {
     const path = this.pathOf(group);
     const files = this.#files;
     let version: string;

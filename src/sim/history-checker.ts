@@ -207,7 +207,7 @@ export class HistoryChecker {
       for (const { index, from, to } of recoveries) {
         if (index !== entry.index) continue;
         answer();
-        replica.beginAnew(to, { incarnation: from, last: entry, position: replica.position });
+        replica.beginIncarnation(to, { incarnation: from, last: entry, position: replica.position });
       }
     }
     answer();

@@ -8,9 +8,9 @@ import {
   type GroupCode,
   type NoMachine,
   type OpenOptions,
+  type PendingRestores,
   Rejection,
   type RoleOptions,
-  type WaitingBackups,
 } from "../../src/groups/index.ts";
 import { hashBytes, Identity } from "../../src/identity/index.ts";
 import { asNetwork, type Network } from "../../src/network/network.ts";
@@ -56,7 +56,7 @@ export interface NodeOptions extends NetworkOptions {
   /** Replaces both `storage` and `identitySeed`. Keeps the groups and the identity of a node from one process to the next. */
   readonly disk?: NodeDisk;
   /** Backups that groups begin with. */
-  readonly backups?: WaitingBackups;
+  readonly backups?: PendingRestores;
   /** The disk holds a history that the invariants have not seen, such as a recording, so they cannot check this node. */
   readonly hasUnseenHistory?: boolean;
 }

@@ -2,13 +2,18 @@
 
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { ENTRY_VERSION } from "../../src/groups/entries/index.ts";
-import { defineMachine, defineStateMachine, type WaitingBackup, type WaitingBackups } from "../../src/groups/index.ts";
+import {
+  defineMachine,
+  defineStateMachine,
+  type PendingRestore,
+  type PendingRestores,
+} from "../../src/groups/index.ts";
 import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../src/storage/index.ts";
 import { Counter, type Counters, expectErrors, type Nodes, scenario } from "./nodes.ts";
 import { over, told } from "./problem-kit.ts";
 
 /** A folder with at most one backup, which outlives the process of its node. */
-class Folder implements WaitingBackups {
+class Folder implements PendingRestores {
   bytes: Uint8Array | undefined;
   aside: Uint8Array | undefined;
   /** Called before the backup is removed. */
@@ -16,7 +21,7 @@ class Folder implements WaitingBackups {
   /** Called before the bytes are read. */
   onRead = async (): Promise<void> => {};
 
-  async find(): Promise<WaitingBackup | undefined> {
+  async find(): Promise<PendingRestore | undefined> {
     const { bytes } = this;
     if (bytes === undefined) return undefined;
     return {

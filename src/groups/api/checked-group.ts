@@ -274,8 +274,8 @@ function checkedWhen(when: GroupWhen): GroupWhen {
 function checkPeer(option: string, peer: unknown): void {
   if (peer === undefined || UniqueId.is(peer)) return;
   const isWait = typeof peer === "object" && peer !== null && "signal" in peer;
-  const mend = isWait ? "; options come second: `(undefined, { signal })`" : "";
-  throw badOption(option, `must be the id of a peer, 64 hex digits, and is ${kindOf(peer)}${mend}`);
+  const fix = isWait ? "; options come second: `(undefined, { signal })`" : "";
+  throw badOption(option, `must be the id of a peer, 64 hex digits, and is ${kindOf(peer)}${fix}`);
 }
 
 function checkPosition(option: string, position: unknown): void {

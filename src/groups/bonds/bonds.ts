@@ -6,7 +6,7 @@ import { CLOSE, DecodeError, type Hello, type Link, type LinkClose } from "../..
 import { RELEASED_FORMAT, type Support } from "../entries/index.ts";
 import { Bond, type BondHandlers } from "./bond.ts";
 import { BondSecrets, type BondSecretsOptions, type HelloSide, type ProvenLink } from "./bond-secrets.ts";
-import { type KeptApart, NO_GROUP_YET, Refusals } from "./formation-blockers.ts";
+import { FormationBlockers, type KeptApart, NO_GROUP_YET } from "./formation-blockers.ts";
 import { type BondHello, decodeHello } from "./frames.ts";
 import { BondHandshake, type BondHandshakeOptions, type BondRefusal } from "./handshake.ts";
 import { MemberVersions } from "./member-versions.ts";
@@ -106,7 +106,7 @@ export class Bonds {
   readonly #bondedBefore = new Set<PeerId>();
   readonly #knownStores = new KnownStores();
   readonly #handshake: BondHandshake;
-  readonly #refusals: Refusals;
+  readonly #blockers: FormationBlockers;
   readonly #observerPeers: ObserverPeers | undefined;
   readonly #unsubscribe: () => void;
   /** The id under which observers of this group advertise themselves. */
@@ -119,7 +119,7 @@ export class Bonds {
     this.#observers = observersOf(options.group);
     this.secrets = new BondSecrets(options);
     this.#handshake = new BondHandshake(options, this.#knownStores, this.secrets);
-    this.#refusals = new Refusals(options.env.clock);
+    this.#blockers = new FormationBlockers(options.env.clock);
     this.memberVersions = new MemberVersions(() => options.env.clock.monotonicUs(), options.settleMs);
     options.sharedLinks.enter(options.group, this.#observers);
     this.#unsubscribe = options.sharedLinks.onDialled((by) => this.#awaitPeerDial(by));
@@ -159,7 +159,7 @@ export class Bonds {
     const isAdvertised = (peer: PeerId): boolean =>
       this.#o.directory.get(peer)?.groups.includes(this.#o.group) === true;
     return [
-      ...this.#refusals.keptApart(refused, isAdvertised),
+      ...this.#blockers.keptApart(refused, isAdvertised),
       ...undecided.map((peer) => ({ peer, why: "undecided" }) as const),
     ];
   }
@@ -224,7 +224,7 @@ export class Bonds {
     }
     if (refusal?.refuse === CLOSE.groupNotAllowed && stream.remoteId !== this.#o.selfId) {
       const { isOpen, isEligible } = said.status;
-      this.#refusals.onRefusedHello(stream.remoteId, isOpen && isEligible);
+      this.#blockers.onRefusedHello(stream.remoteId, isOpen && isEligible);
     }
     if (refusal !== undefined) {
       // A dial to this peer would fail for the same reason, so founding need not wait for one. But its store may still open, and a hello proves
@@ -409,9 +409,9 @@ export class Bonds {
       attempt.controller = undefined;
       if (controller.signal.aborted || this.#isClosed) return;
       if (!(error instanceof DialError || error instanceof LinkRefused || error instanceof DecodeError)) throw error;
-      const isShownAnew =
+      const canRetryProof =
         error instanceof LinkRefused && dialled && this.#handshake.canRetryProof(dialled, error.close);
-      if (isShownAnew === true) this.#arm(peer, attempt, 0);
+      if (canRetryProof === true) this.#arm(peer, attempt, 0);
       else this.#onDialFailed(peer, attempt, error);
     }
   }
@@ -464,7 +464,7 @@ export class Bonds {
     if (code === CLOSE.groupNotAllowed && by === "us") return;
     // An observer with a stricter rule must not keep the members from beginning.
     const isObserver = this.#o.directory.get(peer)?.groups.includes(this.#observers) === true;
-    if (code === CLOSE.groupNotAllowed && by === "peer" && !isObserver) this.#refusals.onRefusedBy(peer, reason);
+    if (code === CLOSE.groupNotAllowed && by === "peer" && !isObserver) this.#blockers.onRefusedBy(peer, reason);
     this.#handshake.report(peer, code, reason);
     if (code === CLOSE.groupStaleStore && by === "peer") this.#o.handlers.onDoubted(peer);
   }
@@ -477,7 +477,7 @@ export class Bonds {
     this.#attempts.delete(link.remoteId);
     this.#observerPeers?.onBonded(link.remoteId);
     this.#handshake.onBonded(link.remoteId);
-    this.#refusals.onBonded(link.remoteId);
+    this.#blockers.onBonded(link.remoteId);
     this.#knownStores.remember(link.remoteId, hello.status.storeId, hello.openings);
     const isReleased = this.#o.support.format === RELEASED_FORMAT;
     const bond = new Bond(link, hello.status, this.#o.env.clock.monotonicUs(), isReleased);

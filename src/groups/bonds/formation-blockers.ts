@@ -21,7 +21,7 @@ export interface KeptApart {
 }
 
 /** Members that a rule keeps apart from this node. While one of them may serve the group, this node must not found it. */
-export class Refusals {
+export class FormationBlockers {
   readonly #clock: Clock;
   readonly #refusingUs = new Map<PeerId, number>();
   /** Refusals by members without an incarnation. They hold no data, so they count only while the member is advertised. */

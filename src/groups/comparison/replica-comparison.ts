@@ -210,8 +210,8 @@ export class ReplicaComparison {
     const text = `replicas differ, ${endOf(difference, minority)}`;
     context.logger.error(fields, text);
     const lastsMs = 2 * (context.compareEveryMs ?? STATE_EVERY_MS);
-    const mend = "see `differences` in `network.inspect()`, and that commands depend on nothing but their arguments";
-    context.problems.begin("replicas-differ", "", `${text}; ${mend}`, { isLogged: true, lastsMs });
+    const fix = "see `differences` in `network.inspect()`, and that commands depend on nothing but their arguments";
+    context.problems.begin("replicas-differ", "", `${text}; ${fix}`, { isLogged: true, lastsMs });
     if (difference.isOpen && !difference.isState) this.#compareStates();
     const frame: ComparisonFrame = { type: "state-differs", incarnation, majority: majority.slice(0, MAJORITY_MAX) };
     for (const peer of minority) {

@@ -11,7 +11,7 @@ import type { ReplicaEvents } from "../replica/index.ts";
 import type { Compatibility } from "./compatibility.ts";
 import type { KnownVoters } from "./known-voters.ts";
 import type { MemberFigures } from "./member-figures.ts";
-import type { WaitingBackups } from "./pending-restores.ts";
+import type { PendingRestores } from "./pending-restores.ts";
 
 /** What the parts of a member share: its options, its connections, and the calls by which they report changes. */
 export interface MemberContext {
@@ -100,5 +100,5 @@ export type MemberOptions = Pick<
     /** An export from which the group is founded. */
     readonly from: AsyncIterable<Uint8Array> | Iterable<Uint8Array> | undefined;
     /** Backups that wait on this node. Default: there are none. */
-    readonly backups?: WaitingBackups | undefined;
+    readonly backups?: PendingRestores | undefined;
   };

@@ -3,4 +3,4 @@ export { Compatibility } from "./compatibility.ts";
 export type { MemberContext, MemberOptions } from "./context.ts";
 export { KnownVoters } from "./known-voters.ts";
 export { MemberFigures } from "./member-figures.ts";
-export type { WaitingBackup, WaitingBackups } from "./pending-restores.ts";
+export type { PendingRestore, PendingRestores } from "./pending-restores.ts";

@@ -1,10 +1,10 @@
 /** The backups that wait on this node, each for the founding of its group. `mosaik restore` puts them there. */
-export interface WaitingBackups {
+export interface PendingRestores {
   /** Returns the backup for the group of this name. Undefined if there is none. */
-  find(group: string): Promise<WaitingBackup | undefined>;
+  find(group: string): Promise<PendingRestore | undefined>;
 }
 
-export interface WaitingBackup {
+export interface PendingRestore {
   /** Where it lies, for people. */
   readonly path: string;
   /** Differs if somebody has put other bytes there. */

@@ -246,7 +246,7 @@ export class FailureAgreement {
   }
 
   /** Asks all members anew. No member has a state in which the command had its effect, and the one that told of it may be gone for ever. */
-  askAnew(): void {
+  askAgain(): void {
     for (const failure of this.#open.values()) if (!this.#isWrong(failure)) failure.askAtTick = 0;
   }
 
@@ -383,7 +383,7 @@ export class FailureAgreement {
     this.#first = [];
     this.#agreed = [];
     failures.onLeaderChange();
-    this.askAnew();
+    this.askAgain();
     if (!isLeader) return;
     this.#heedLog();
     for (const bond of this.#fellows) this.#tellSure(bond, bond.status.index);

@@ -6,7 +6,7 @@ import type { IncarnationId, Storage, StorageWrite } from "../../storage/index.t
 import { DecodeError } from "../../wire/index.ts";
 import { notAllowed } from "../access/index.ts";
 import { type Bond, LEFT_MAX, type MemberStatus } from "../bonds/index.ts";
-import type { MemberContext, WaitingBackups } from "../context/index.ts";
+import type { MemberContext, PendingRestores } from "../context/index.ts";
 import { decodeGenesis, ENTRY_GENESIS, encodeGenesis, memberId, peerOf } from "../entries/index.ts";
 import { RaftNode } from "../node/index.ts";
 import type { Replica } from "../replica/index.ts";
@@ -44,7 +44,7 @@ export interface FounderOptions {
   /** An export from which the group is founded. */
   readonly source: AsyncIterable<Uint8Array> | Iterable<Uint8Array> | undefined;
   /** Backups that wait on this node. */
-  readonly backups: WaitingBackups | undefined;
+  readonly backups: PendingRestores | undefined;
   readonly status: () => MemberStatus;
   readonly openStorage: () => Promise<Storage>;
   readonly begin: (raftNode: RaftNode) => void;
@@ -166,7 +166,7 @@ export class Founder {
     // Nobody else may know of the restored state. Others would found an empty group while it is loaded.
     this.#isBindingRestored = isImported(storage);
     if (this.#isBindingRestored) context.onChange();
-    if (this.#isBindingRestored && (await this.#hasBegunWithout(storage))) return this.#startAnew(storage);
+    if (this.#isBindingRestored && (await this.#hasBegunWithout(storage))) return this.#startWithEmptyStore(storage);
     // The store counts only once its log is read. Before that it would look free, and its vote would be forgotten.
     const stored = await loadStore(storage, this.#o.context);
     if (this.restore.isWaiting) await this.#settleBackup(storage, stored);
@@ -207,7 +207,7 @@ export class Founder {
     }
   }
 
-  async #startAnew(storage: Storage): Promise<void> {
+  async #startWithEmptyStore(storage: Storage): Promise<void> {
     const { diskSpace } = this.#o.context;
     await diskSpace.until(() => storage.setAside("its group had begun without the restored state"));
     this.restore.reportDiscarded();

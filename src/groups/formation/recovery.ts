@@ -222,7 +222,7 @@ async function prepareRecovery(
   const { term } = raftNode.driver.raft;
   const origin = { incarnation: raftNode.incarnation, last, position: replica.position };
   const incarnation = drawIncarnation(context, replica);
-  replica.beginAnew(incarnation, origin);
+  replica.beginIncarnation(incarnation, origin);
   const pieces = replica.encodeSnapshot();
   if (pieces === undefined) throw refused("no-snapshot");
   const successor = await raftNode.storage.createSuccessor();

@@ -281,8 +281,8 @@ export class Health {
       const there = bonds().all.find(({ status }) => status.incarnation === theirs);
       const who = there === undefined ? "elsewhere" : `with ${this.#describe(there.peer)}`;
       const both = `group \`${group}\` exists twice, and both serve: ${this.#o.raftNode()?.incarnation} here, ${theirs} ${who}`;
-      const mend = "choose one; members of the other `join` with the id of theirs as `discard`";
-      problems.begin("rival", theirs, `${both}; ${mend}`, { isLogged: true });
+      const fix = "choose one; members of the other `join` with the id of theirs as `discard`";
+      problems.begin("rival", theirs, `${both}; ${fix}`, { isLogged: true });
     }
   }
 
@@ -313,8 +313,8 @@ export class Health {
     const missing = this.#missing.map(({ who }) => who).sort();
     const start = missing.length === 0 ? "" : `start ${missing.join(" or ")} again, or `;
     const one = raftNode?.isOpen === true ? "start one more member" : "restart one of those here";
-    const mend = `${start}${one} with another \`leadership\``;
-    return `group \`${group}\` has nobody to lead it, since all voters here joined with \`leadership: "never"\`: ${mend}`;
+    const fix = `${start}${one} with another \`leadership\``;
+    return `group \`${group}\` has nobody to lead it, since all voters here joined with \`leadership: "never"\`: ${fix}`;
   }
 
   get #silent(): readonly MemberId[] {

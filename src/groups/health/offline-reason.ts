@@ -40,8 +40,8 @@ export function whyOffline({ group, expect, voters, members, known, isUnfit }: O
     const needed = majorityOf(count);
     if (seen >= needed) return { code: "waiting", text: `group ${name} elects a leader` };
     const lost = `group ${name} has ${seen} of its ${count} voters here, and needs ${needed}`;
-    const mend = "start them again, or call `recover` if they are lost for ever";
-    return { code: "no-quorum", text: `${lost}. Missing: ${missing.map(silence).sort().join(", ")}; ${mend}` };
+    const fix = "start them again, or call `recover` if they are lost for ever";
+    return { code: "no-quorum", text: `${lost}. Missing: ${missing.map(silence).sort().join(", ")}; ${fix}` };
   }
   if (expect === undefined)
     return { code: "waiting", text: `no member of group ${name} that votes is connected${refused}` };

@@ -95,11 +95,11 @@ export class RoleProblems {
       const lacking = OPTIONS.filter(([role]) => roles.has(role) && (bond.status.rules & RULE_BIT[role]) === 0);
       if (lacking.length === 0) return [];
       const options = lacking.map(([, option]) => option).join(", ");
-      const mend =
+      const fix =
         (bond.link.features & GROUP_FEATURE.roles) === 0
           ? "runs an earlier version: upgrade it"
           : "has joined without the rule: give it the same `require`";
-      const text = `group \`${group}\` does not enforce ${options}, since voter ${describe(bond.peer)} ${mend}`;
+      const text = `group \`${group}\` does not enforce ${options}, since voter ${describe(bond.peer)} ${fix}`;
       return [[bond.peer, text]];
     });
   }

@@ -259,11 +259,11 @@ function nameAndInput(option: "command" | "query", value: unknown, handlers: Han
   if (typeof value === "string") return { name: value, input: undefined };
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     const call = option === "command" ? "execute" : "query";
-    const mend =
+    const fix =
       Array.isArray(value) && option === "command"
         ? "`executeMany` takes several"
         : `write \`${call}({ name: input })\``;
-    throw badOption(option, `must be a name or an object with one field, and is ${kindOf(value)}: ${mend}`);
+    throw badOption(option, `must be a name or an object with one field, and is ${kindOf(value)}: ${fix}`);
   }
   const fields = value as Readonly<Record<string, unknown>>;
   const only = onlyFieldOf(fields);

@@ -48,8 +48,8 @@ export function wrongFields(
     const tagged = given.map((field) => fields[field]).find((value) => typeof value === "string" && known.has(value));
     return badOption(option, `${problem}: write \`${call}({ ${tagged ?? "name"}: input })\``);
   }
-  const mend = given.length > 1 && option === "command" ? ": `executeMany([...])` takes several" : "";
-  return badOption(option, `${problem}${mend}`);
+  const fix = given.length > 1 && option === "command" ? ": `executeMany([...])` takes several" : "";
+  return badOption(option, `${problem}${fix}`);
 }
 
 /** The error for a command or query that the machine does not have. It suggests the one that was probably meant. */

@@ -681,8 +681,8 @@ export class GroupMember {
     this.#o.problems.forget();
     if (cause !== undefined) {
       const text = `this node's member of group \`${this.#o.name}\` ended: ${cause.message}`;
-      const mend = "once that is mended, restart the node, or `join` again";
-      this.#o.problems.begin("ended", "", `${text}; ${mend}`, { isLogged: true });
+      const fix = "once that is mended, restart the node, or `join` again";
+      this.#o.problems.begin("ended", "", `${text}; ${fix}`, { isLogged: true });
     }
     this.proposer.close(cause);
     this.reads.close(cause ?? mosaikError("closed", "the group was closed"));

@@ -349,7 +349,7 @@ export class ReplicaRunner {
       { group: this.#o.context.name },
       "no member has another state to give. This member goes on with its own",
     );
-    this.#agreement.askAnew();
+    this.#agreement.askAgain();
     // The cause of the damage may be gone.
     if (this.replica.damage !== undefined) this.#rebuild(this.#resume);
   }

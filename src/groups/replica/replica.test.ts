@@ -78,9 +78,9 @@ class Bench {
       this.replica.apply(entry);
       while (this.replica.damage !== undefined) {
         this.rebuilds++;
-        const anew = this.#create(this.known.copy(), NOBODY, this.replica);
-        for (const earlier of this.#log) anew.apply(earlier);
-        this.replica.adoptRebuilt(anew);
+        const rebuilt = this.#create(this.known.copy(), NOBODY, this.replica);
+        for (const earlier of this.#log) rebuilt.apply(earlier);
+        this.replica.adoptRebuilt(rebuilt);
         this.replica.apply(entry);
       }
       this.#log.push(entry);

@@ -351,7 +351,7 @@ export class Replica {
    *
    * @param origin - the former incarnation, whose sessions go on. Undefined if the state comes from another group
    */
-  beginAnew(incarnation: IncarnationId, origin?: FormerIncarnation): void {
+  beginIncarnation(incarnation: IncarnationId, origin?: FormerIncarnation): void {
     this.#incarnation = incarnation;
     this.#position = Math.max(this.#position, startOf(incarnation).position);
     this.#raisedTermBase = undefined;
@@ -454,8 +454,8 @@ export class Replica {
 
   #versionText(needed: number): string {
     const { name, version } = this.#runtime;
-    const mend = `start a build with version ${needed} or later`;
-    return `version ${needed} of machine \`${name}\`, and this build has version ${version}: ${mend}`;
+    const fix = `start a build with version ${needed} or later`;
+    return `version ${needed} of machine \`${name}\`, and this build has version ${version}: ${fix}`;
   }
 
   /**

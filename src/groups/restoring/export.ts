@@ -97,8 +97,8 @@ export async function* exportState(
   if (!replica.isOpen) throw snapshotRefused("no-state");
   raftNode.inDoubt.report(raftNode.inDoubt.read(inDoubt));
   const summary = { position: replica.position, entriesLeftOut };
-  replica.beginAnew(raftNode.incarnation);
-  for (const origin of nameAsOrigins(context.name)) replica.beginAnew(raftNode.incarnation, origin);
+  replica.beginIncarnation(raftNode.incarnation);
+  for (const origin of nameAsOrigins(context.name)) replica.beginIncarnation(raftNode.incarnation, origin);
   const pieces = replica.encodeSnapshot();
   if (pieces === undefined) throw snapshotRefused("no-snapshot");
   const hash = createHash("sha256");
@@ -289,7 +289,7 @@ export async function writeImport(
   replica: Replica,
   mayBegin: () => Promise<boolean>,
 ): Promise<boolean> {
-  replica.beginAnew(incarnation);
+  replica.beginIncarnation(incarnation);
   const pieces = replica.encodeSnapshot();
   assert(pieces !== undefined, "what was restored can be given again");
   const pause = new Pause(context, undefined);

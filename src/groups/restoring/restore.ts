@@ -1,6 +1,6 @@
 import { isError, MosaikError } from "../../env/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
-import type { MemberContext, WaitingBackup, WaitingBackups } from "../context/index.ts";
+import type { MemberContext, PendingRestore, PendingRestores } from "../context/index.ts";
 import { startOf } from "../entries/index.ts";
 import type { Replica } from "../replica/index.ts";
 import { readFacts, readImport } from "./export.ts";
@@ -27,8 +27,8 @@ export interface WaitingReason {
  */
 export class Restore {
   readonly #context: MemberContext;
-  readonly #backups: WaitingBackups | undefined;
-  #backup: WaitingBackup | undefined;
+  readonly #backups: PendingRestores | undefined;
+  #backup: PendingRestore | undefined;
   /** What was read, and the version of the backup that had it. */
   #read: { readonly state: Replica; readonly version: string } | undefined;
   /** The version with which the group is being founded. */
@@ -41,7 +41,7 @@ export class Restore {
   #kept: { readonly isSpare: boolean } | undefined;
   #releasing: Promise<void> | undefined;
 
-  constructor(context: MemberContext, backups: WaitingBackups | undefined) {
+  constructor(context: MemberContext, backups: PendingRestores | undefined) {
     this.#context = context;
     this.#backups = backups;
   }
@@ -62,8 +62,8 @@ export class Restore {
     const standing = this.#context.roles.standingOf("vote", this.#context.selfId);
     if (standing.type === "refused") {
       const why = `this node may not vote (\`not-allowed\`: ${standing.reason})`;
-      const mend = "move it to another node by `mosaik restore`, and delete this one";
-      return { isRefused: true, text: this.#refusalOf(this.#backup.path, why, mend) };
+      const fix = "move it to another node by `mosaik restore`, and delete this one";
+      return { isRefused: true, text: this.#refusalOf(this.#backup.path, why, fix) };
     }
     const begins = `${this.#group} begins with the backup that waits on this node`;
     const { expect = 1 } = this.#context;
@@ -115,7 +115,7 @@ export class Restore {
   }
 
   /** @returns the version that was read. Undefined if another attempt may succeed */
-  async #readBackup(storage: Storage, { path, version, read }: WaitingBackup): Promise<string | undefined> {
+  async #readBackup(storage: Storage, { path, version, read }: PendingRestore): Promise<string | undefined> {
     const { scope, isObserver } = this.#context;
     const round = this.#round;
     this.#read = undefined;
@@ -229,11 +229,11 @@ export class Restore {
     return `group \`${this.#context.name}\``;
   }
 
-  #refuse(path: string, reason: string, mend: string): void {
-    this.#refusal = this.#refusalOf(path, reason, mend);
+  #refuse(path: string, reason: string, fix: string): void {
+    this.#refusal = this.#refusalOf(path, reason, fix);
   }
 
-  #refusalOf(path: string, reason: string, mend: string): string {
-    return `${this.#group} does not begin, since the backup in ${path} cannot be restored: ${reason}; ${mend}`;
+  #refusalOf(path: string, reason: string, fix: string): string {
+    return `${this.#group} does not begin, since the backup in ${path} cannot be restored: ${reason}; ${fix}`;
   }
 }
