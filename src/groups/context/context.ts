@@ -8,9 +8,9 @@ import type { DiskSpace, GroupMonitor, Timing } from "../driver/index.ts";
 import type { Support } from "../entries/index.ts";
 import type { MachineRuntime } from "../machine/index.ts";
 import type { ReplicaEvents } from "../replica/index.ts";
+import type { MemberFigures } from "../requests/index.ts";
 import type { Compatibility } from "./compatibility.ts";
 import type { KnownVoters } from "./known-voters.ts";
-import type { MemberFigures } from "./member-figures.ts";
 import type { PendingRestores } from "./pending-restores.ts";
 
 /** What the parts of a member share: its options, its connections, and the calls by which they report changes. */

@@ -29,7 +29,7 @@ import {
   storeHistoryOf,
 } from "../bonds/index.ts";
 import type { MemberContext, MemberOptions } from "../context/index.ts";
-import { Compatibility, MemberFigures } from "../context/index.ts";
+import { Compatibility } from "../context/index.ts";
 import { DiskSpace, TICK_MS } from "../driver/index.ts";
 import { peerOf } from "../entries/index.ts";
 import { Founder, LostMembers } from "../formation/index.ts";
@@ -37,7 +37,7 @@ import { DeployReadiness, Health } from "../health/index.ts";
 import { LeaveProtocol, Shutdown, VoterRemoval } from "../leaving/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import { type MachineFailure, machineFailed } from "../replica/index.ts";
-import { type NoLeaderReason, Proposer, ReadRequests } from "../requests/index.ts";
+import { MemberFigures, type NoLeaderReason, Proposer, ReadRequests } from "../requests/index.ts";
 import { exportState } from "../restoring/index.ts";
 import { LeaderRoute } from "./leader-route.ts";
 import { MemberEvents } from "./member-events.ts";

@@ -3,6 +3,7 @@
  * until a leader has confirmed an index.
  */
 
+export { MemberFigures } from "./member-figures.ts";
 export { type MayStayUnhandled, noResult, PendingCall, type ResultOf, resultOf, resultsOf } from "./pending-call.ts";
 export { Proposer, type Submission } from "./proposer.ts";
 export {

@@ -1,8 +1,8 @@
 import { type MosaikError, mosaikError, whenAborted } from "../../env/index.ts";
-import type { MemberFigures } from "../context/index.ts";
 import type { CommandBatch } from "../entries/index.ts";
 import type { Positioned } from "../machine/index.ts";
 import type { AppliedBatch, CommandEffect } from "../replica/index.ts";
+import type { MemberFigures } from "./member-figures.ts";
 import type { Submission } from "./proposer.ts";
 
 /**
