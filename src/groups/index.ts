@@ -3,9 +3,9 @@
  *
  * The path of a command, from `execute` on one node to `apply` on all members:
  *
- * 1. `ClientCalls` encodes it, and makes the promise of the call: a `PendingCall` (`requests/`).
+ * 1. `ClientCalls` (`api/`) encodes it, and makes the promise of the call: a `PendingCall` (`requests/`).
  * 2. `Proposer` (`requests/`) first opens a session, which is a log entry of its own. In it the command gets a number. The proposer sends the command
- *    again and again until this node has applied it. `LeaderRoute` passes it to the present leader, which may be this node.
+ *    again and again until this node has applied it. `LeaderRoute` (`member/`) passes it to the present leader, which may be this node.
  * 3. `AuthorCheck` and `CommandCheck` (`leading/`) let the leader take it if its author may write, and all members know such a command.
  * 4. `LeaderAppender` (`leading/`) makes log entries, in order and without repetition.
  * 5. `RaftDriver` (`driver/`) gives the entries to the Raft core, which says what to write and what to send. `StoreWriter` writes them.
@@ -13,11 +13,12 @@
  * 7. `Replica` (`replica/`) applies them to the program's machine, and tells the outcomes to `Proposer.onBatch`. On the node where the call began, that resolves
  *    its `PendingCall`.
  *
- * A `GroupMember` owns the parts of one member. Its `Founder` (`founding/`) gives the store an incarnation: it founds the group with others, or follows one
+ * A `GroupMember` (`member/`) owns the parts of one member. Its `Founder` (`formation/`) gives the store an incarnation: it founds the group with others, or follows one
  * that exists. Then a `RaftNode` (`node/`) runs on the store. Members without a vote fetch entries with a `LogFetcher` (`fetching/`).
  *
- * The folders import only those before them: `access`, `entries`, `machine`, `sessions`; `replica`; `bonds`; `snapshots`, `requests`; `driver`; `voters`, `fetching`,
- * `failed-commands`, `comparison`; `leading`, `replica-runner`; `node`; `founding`. `docs/internals/groups.md` has states, frames and invariants.
+ * The folders import only those before them: `access`, `entries`, `machine`, `sessions`; `replica`; `bonds`; `snapshots`, `requests`, `fetching`; `driver`;
+ * `context`, `voters`; `failed-commands`, `comparison`, `leading`; `replica-runner`; `node`; `restoring`; `formation`; `health`, `leaving`; `member`; `api`.
+ * `docs/internals/groups.md` has states, frames and invariants.
  */
 export type { GroupRule } from "./access/index.ts";
 export type {

@@ -261,12 +261,14 @@ export class FailureWorld {
       snapshotEveryEntries: 1,
       compatibility: { own: { format: undefined } },
       figures: { turns: new Durations(() => 0) },
-      replicaEvents: {
+      proposer: {
         onBatch: (batch: AppliedBatch) => this.#note(batch),
         onSession: ignore,
         onSessionEnd: ignore,
-        onFailure: (failure: unknown) => this.world.fail(failure),
+        isAwaited: () => false,
       },
+      replicaEvents: { onFailure: (failure: unknown) => this.world.fail(failure) },
+      onApplied: ignore,
       onChange: ignore,
       onRestored: ignore,
       onStorageFailure: (cause: unknown) => this.world.fail(cause),
@@ -280,9 +282,12 @@ export class FailureWorld {
       stored: { base: { index: 0, term: 0 }, entries: member.log, snapshot },
       leader: () => (leader() === undefined ? undefined : peer((leader() as Member).name)),
       source: () => undefined,
-      onApplied: ignore,
-      onRepair: ignore,
-      onProgress: ignore,
+      probeSource: {
+        peer: context.selfId,
+        group: context.groupId,
+        member: memberId(peer(name), store(name)),
+        incarnation: HOME,
+      },
     });
     for (const other of this.#members.values())
       if (other.runner !== undefined && other !== member) this.#bond(member, other);

@@ -43,10 +43,9 @@ async function leadFrom(
       } as unknown as Bonds,
       conditions,
       selfId: peer("dan"),
-      isEligible: !isObserver,
-      raftNode: () => raftNode as unknown as RaftNode,
-      isSucceeding: () => false,
-      state: () => "online",
+      isObserver,
+      member: { raftNode: raftNode as unknown as RaftNode, state: "online" },
+      founder: { isSucceeding: false },
       onChange: () => {},
     });
     const member = {

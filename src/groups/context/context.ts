@@ -1,5 +1,5 @@
 import type { PeerDirectory } from "../../discovery/index.ts";
-import type { Env, EventLog, GroupProblems, Logger, Scope, SharedTimers } from "../../env/index.ts";
+import type { ConditionWaits, Env, EventLog, GroupProblems, Logger, Scope, SharedTimers } from "../../env/index.ts";
 import type { PeerId, UniqueId } from "../../identity/index.ts";
 import type { IncarnationId, StorageFactory } from "../../storage/index.ts";
 import type { CheckedRule, GroupRoles } from "../access/index.ts";
@@ -8,7 +8,7 @@ import type { DiskSpace, GroupMonitor, Timing } from "../driver/index.ts";
 import type { Support } from "../entries/index.ts";
 import type { MachineRuntime } from "../machine/index.ts";
 import type { ReplicaEvents } from "../replica/index.ts";
-import type { MemberFigures } from "../requests/index.ts";
+import type { MemberFigures, Proposer } from "../requests/index.ts";
 import type { Compatibility } from "./compatibility.ts";
 import type { KnownVoters } from "./known-voters.ts";
 import type { PendingRestores } from "./pending-restores.ts";
@@ -44,7 +44,10 @@ export interface MemberContext {
   readonly isObserver: boolean;
   /** This member is about to leave the group. */
   isLeaving(): boolean;
-  readonly replicaEvents: ReplicaEvents;
+  readonly conditions: ConditionWaits;
+  readonly proposer: Pick<Proposer, "onBatch" | "onSession" | "onSessionEnd" | "isAwaited">;
+  /** The replica's events that do not go to the proposer. */
+  readonly replicaEvents: Omit<ReplicaEvents, keyof Proposer>;
   readonly compatibility: Compatibility;
   readonly figures: MemberFigures;
   readonly diskSpace: DiskSpace;

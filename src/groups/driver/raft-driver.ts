@@ -63,6 +63,7 @@ export interface Draft {
  */
 const IN_TURN_MAX = { steps: 16, us: 10_000 } as const;
 
+/** Implemented in `RaftNode.#makeDriver`. Committed entries go on to `ReplicaRunner.onCommitted`. */
 export interface RaftDriverEvents {
   send(envelopes: readonly Envelope[]): void;
   onCommitted(entries: readonly Entry[]): void;

@@ -5,10 +5,10 @@ import type { Entry, MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId, Storage, StorageWrite } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { notAllowed } from "../access/index.ts";
-import { type Bond, LEFT_MAX, type MemberStatus } from "../bonds/index.ts";
+import { type Bond, LEFT_MAX } from "../bonds/index.ts";
 import type { MemberContext, PendingRestores } from "../context/index.ts";
 import { decodeGenesis, ENTRY_GENESIS, encodeGenesis, memberId, peerOf } from "../entries/index.ts";
-import { RaftNode } from "../node/index.ts";
+import { type MemberView, RaftNode } from "../node/index.ts";
 import type { Replica } from "../replica/index.ts";
 import { drawIncarnation, isImported, Restore, readImport, snapshotRefused, writeImport } from "../restoring/index.ts";
 import { loadStore, loadStoreOrClose, type StoreContent } from "../snapshots/index.ts";
@@ -45,17 +45,16 @@ export interface FounderOptions {
   readonly source: AsyncIterable<Uint8Array> | Iterable<Uint8Array> | undefined;
   /** Backups that wait on this node. */
   readonly backups: PendingRestores | undefined;
-  readonly status: () => MemberStatus;
+  readonly member: Pick<MemberView, "status">;
   readonly openStorage: () => Promise<Storage>;
   readonly begin: (raftNode: RaftNode) => void;
   /** The former store ended. The new one is free, or goes on with the same state. */
   readonly end: (storage: Storage, isCarriedOn: boolean) => void;
-  readonly onFailure: (cause: unknown) => void;
 }
 
 /**
  * Gives a free store its incarnation: it founds one, accepts one that names this store, or follows one that is open. Also sets a store aside that leads
- * nowhere (`AbandonRule`). `founding.ts` has the rules; this class has their timers and writes.
+ * nowhere (`AbandonRule`). `formation-rules.ts` has the rules; this class has their timers and writes.
  *
  * A store belongs to its incarnation durably before this member answers anything in its name, and never changes to another one.
  */
@@ -605,7 +604,7 @@ export class Founder {
       try {
         await work();
       } catch (cause) {
-        return this.#o.onFailure(cause);
+        return this.#o.context.onStorageFailure(cause);
       } finally {
         this.#isBusy = false;
       }
@@ -626,7 +625,7 @@ export class Founder {
   }
 
   #self(): Seen {
-    return { peer: this.#o.context.selfId, status: this.#o.status() };
+    return { peer: this.#o.context.selfId, status: this.#o.member.status() };
   }
 
   #others(): Seen[] {

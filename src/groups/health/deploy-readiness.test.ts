@@ -2,6 +2,7 @@ import { equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { incarnation, peer, statusOf, store } from "../../../test/groups/kit.ts";
 import type { Bond } from "../bonds/index.ts";
+import type { MemberContext } from "../context/index.ts";
 import { memberId } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import { DeployReadiness } from "./deploy-readiness.ts";
@@ -28,8 +29,15 @@ const raftNodeOf = (change: Partial<RaftNode> = {}): RaftNode =>
 
 function readinessOf(bonds: readonly Bond[], isEligible = true) {
   const clock = { nowUs: 0 };
-  const options = { maxVoters: 5, removeDeadAfterMs: 30_000, isEligible, bonds: () => bonds };
-  return { clock, readiness: new DeployReadiness({ ...options, nowUs: () => clock.nowUs }) };
+  const context = {
+    env: { clock: { monotonicUs: () => clock.nowUs } },
+    maxVoters: 5,
+    timing: { removeDeadAfterMs: 30_000 },
+    isObserver: !isEligible,
+    roles: { ownStanding: () => ({ type: "admitted" }) },
+    bonds: { all: bonds },
+  } as unknown as MemberContext;
+  return { clock, readiness: new DeployReadiness(context) };
 }
 
 describe("a member is ready once it is online and there is no vacant vote that it could get", () => {

@@ -1,25 +1,15 @@
-import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
-import {
-  type Clock,
-  type EventLog,
-  type GroupProblems,
-  type GroupState,
-  isError,
-  type Logger,
-} from "../../env/index.ts";
-import type { PeerId, UniqueId } from "../../identity/index.ts";
+import { describePeer } from "../../discovery/index.ts";
+import { type GroupState, isError } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
-import type { IncarnationId } from "../../storage/index.ts";
+import type { CustomCalls, IncarnationId } from "../../storage/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
-import type { GroupRoles } from "../access/index.ts";
-import { type Bonds, DISTANCE_MAX } from "../bonds/index.ts";
-import type { KnownVoters } from "../context/index.ts";
-import type { DiskRefusal, Timing } from "../driver/index.ts";
+import { DISTANCE_MAX } from "../bonds/index.ts";
+import type { MemberContext, MemberOptions } from "../context/index.ts";
 import { peerOf } from "../entries/index.ts";
-import { restoresBefore, type Seen } from "../formation/index.ts";
+import { type Founder, restoresBefore, type Seen } from "../formation/index.ts";
 import { couldLead } from "../leading/index.ts";
-import type { RaftNode } from "../node/index.ts";
-import type { WaitingReason } from "../restoring/index.ts";
+import type { MemberView } from "../node/index.ts";
 import { heldByObserver, type MissingVoter, type OfflineReason, voterLost, whyOffline } from "./offline-reason.ts";
 import { RoleProblems } from "./role-problems.ts";
 import { SilentVoters } from "./silent-voters.ts";
@@ -33,39 +23,19 @@ const SILENT_QUIET_MS = 500;
 /** A dead voter is replaced within this time. */
 const VOTE_QUIET_MS = 60_000;
 
-export interface HealthView {
+export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds" | "roles" | "diskSpace"> {
   readonly group: string;
-  readonly groupId: UniqueId;
-  readonly selfId: PeerId;
-  readonly isObserver: boolean;
-  /** This member joined with `leadership: "never"`. */
-  readonly neverLeads: boolean;
-  readonly expect: number | undefined;
-  readonly timing: Timing;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly problems: GroupProblems;
-  /** Default: new leaders are only logged. */
-  readonly events?: EventLog | undefined;
-  readonly directory: PeerDirectory;
-  readonly voters: KnownVoters;
-  readonly roles: GroupRoles;
-  /** Why the disk refuses what this member writes. */
-  readonly diskRefusal: () => DiskRefusal | undefined;
-  /** The method that a custom store has not answered for long. */
-  readonly unansweredByStore: () => string | undefined;
+  readonly member: MemberView;
+  readonly founder: Pick<Founder, "restore">;
+  /** Undefined for the library's own stores. */
+  readonly customCalls: Pick<CustomCalls, "unanswered"> | undefined;
   /** Other incarnations of this group that serve too. */
   readonly rivals: () => readonly IncarnationId[];
-  readonly bonds: () => Bonds;
-  readonly raftNode: () => RaftNode | undefined;
-  readonly self: () => Seen;
-  /** What the group waits for if a backup waits on this node. */
-  readonly restore: () => WaitingReason | undefined;
 }
 
 /** Reports what is wrong with a group, as one member sees it: missing voters, and what this member waits for. */
 export class Health {
-  readonly #o: HealthView;
+  readonly #o: HealthOptions;
   readonly #lost = new Set<PeerId>();
   readonly #rivals = new Set<IncarnationId>();
   /** How the connections to missing voters ended. */
@@ -74,16 +44,16 @@ export class Health {
   readonly #roleProblems: RoleProblems;
   #leader: PeerId | undefined;
 
-  constructor(options: HealthView) {
+  constructor(options: HealthOptions) {
     this.#o = options;
-    this.#silentVoters = new SilentVoters(options.clock, options.timing);
+    this.#silentVoters = new SilentVoters(options.env.clock, options.timing);
     this.#roleProblems = new RoleProblems({ ...options, describe: (peer) => this.#describe(peer) });
     // A former member that failed may have left problems behind.
     options.problems.forget();
   }
 
   get voterCount(): number {
-    return this.#o.raftNode()?.voters.length ?? 0;
+    return this.#o.member.raftNode?.voters.length ?? 0;
   }
 
   /** Voters that this node can reach, itself included. */
@@ -100,21 +70,21 @@ export class Health {
   get offline(): OfflineReason {
     const { group, expect, groupId, directory, isObserver, roles } = this.#o;
     const unanswered = this.#unansweredByStore;
-    if (unanswered !== undefined && this.#o.raftNode() === undefined) return { code: "waiting", text: unanswered };
+    if (unanswered !== undefined && this.#o.member.raftNode === undefined) return { code: "waiting", text: unanswered };
     const withoutCandidate = this.#withoutCandidate;
     if (withoutCandidate !== undefined) return { code: "no-candidate", text: withoutCandidate };
-    const restoring = this.#o.raftNode() === undefined ? this.#restoring : this.#awaitingVoters;
+    const restoring = this.#o.member.raftNode === undefined ? this.#restoring : this.#awaitingVoters;
     if (restoring !== undefined) return restoring;
     // A member that is kept out must not be told to recover the group.
     const barrier = this.#hasMajority && !isObserver ? undefined : this.#roleProblems.barrier;
     if (barrier !== undefined) return { code: "waiting", text: barrier };
     if (this.#isHeldByObserver) return heldByObserver(group);
-    const eligible = this.#o.bonds().all.filter(({ status }) => status.isEligible);
+    const eligible = this.#o.bonds.all.filter(({ status }) => status.isEligible);
     const members = eligible.filter((bond) => roles.mayVote(bond)).length;
     const known = directory.inGroup(groupId).length - (eligible.length - members);
-    const isCounted = this.#o.raftNode() !== undefined && !isObserver;
+    const isCounted = this.#o.member.raftNode !== undefined && !isObserver;
     const voters = isCounted ? { count: this.voterCount, missing: this.#missing } : undefined;
-    return whyOffline({ group, expect, voters, members, known, isUnfit: this.#o.self().status.isUnfit });
+    return whyOffline({ group, expect, voters, members, known, isUnfit: this.#o.member.status().isUnfit });
   }
 
   /** The reason why an online member is not ready. */
@@ -131,12 +101,12 @@ export class Health {
    */
   look(state: GroupState | undefined, isReady: boolean): void {
     const { problems } = this.#o;
-    this.#silentVoters.look(this.#o.raftNode(), this.#o.bonds().all);
+    this.#silentVoters.look(this.#o.member.raftNode, this.#o.bonds.all);
     this.#listen();
     if (state !== "online" || isReady) problems.end("waiting", "vote");
     else problems.begin("waiting", "vote", this.waitingForVote, { quietMs: VOTE_QUIET_MS });
     // A leader without a majority steps down a moment later, and a lost leader is missed a moment later. The group takes no command until then, either.
-    const leader = this.#o.raftNode()?.leader;
+    const leader = this.#o.member.raftNode?.leader;
     const isLed = leader !== undefined && leader !== this.#o.selfId && !this.missingVoters.includes(leader);
     const isCutOff = leader !== undefined && !isLed && !this.#o.isObserver && !this.#hasMajority;
     const isOffline = state !== undefined && (state !== "online" || isCutOff);
@@ -159,8 +129,8 @@ export class Health {
   }
 
   #tellDisk(): void {
-    const { problems, group, diskRefusal } = this.#o;
-    const refusal = diskRefusal();
+    const { problems, group, diskSpace } = this.#o;
+    const { refusal } = diskSpace;
     if (refusal === undefined) return problems.end("storage-full", "");
     const { isWantOfRoom, cause } = refusal;
     const text = isWantOfRoom
@@ -171,9 +141,9 @@ export class Health {
 
   /** Notes how a connection to a member ended. */
   noteClosed(peer: PeerId, { by, code }: LinkClose): void {
-    if (this.#o.raftNode()?.voters.some((voter) => peerOf(voter) === peer) !== true) return;
+    if (this.#o.member.raftNode?.voters.some((voter) => peerOf(voter) === peer) !== true) return;
     const isOrderly = by === "peer" && code === CLOSE.gracefulShutdown;
-    this.#closed.set(peer, { atUs: this.#o.clock.monotonicUs(), isOrderly });
+    this.#closed.set(peer, { atUs: this.#o.env.clock.monotonicUs(), isOrderly });
   }
 
   /** Logs a new leader. */
@@ -189,10 +159,10 @@ export class Health {
 
   /** The reason to wait if a backup waits here, or at another member. */
   get #restoring(): OfflineReason | undefined {
-    const here = this.#o.restore();
+    const here = this.#o.founder.restore.reason;
     if (here?.isRefused === true) return { code: "restore-failed", text: here.text };
-    const self = this.#o.self();
-    const other = this.#o.bonds().all.find((bond) => restoresBefore(bond, self));
+    const self = this.#self();
+    const other = this.#o.bonds.all.find((bond) => restoresBefore(bond, self));
     if (other === undefined) return here && { code: "waiting", text: here.text };
     const who = this.#describe(other.peer);
     return {
@@ -204,10 +174,10 @@ export class Health {
   /** The reason to wait if the group was restored, and still lacks some of its first voters. */
   get #awaitingVoters(): OfflineReason | undefined {
     const { group, bonds, roles } = this.#o;
-    const raftNode = this.#o.raftNode();
+    const raftNode = this.#o.member.raftNode;
     const needed = raftNode?.duties.restoreGate.votersNeeded;
     if (raftNode === undefined || needed === undefined || !this.#hasMajority) return undefined;
-    const members = bonds().all.filter((bond) => roles.mayVote(bond) && bond.status.isEligible);
+    const members = bonds.all.filter((bond) => roles.mayVote(bond) && bond.status.isEligible);
     const awaited = members.filter(({ status }) => status.index === 0).map(({ peer }) => this.#describe(peer));
     const absent = needed - 1 - members.length;
     if (absent > 0) awaited.push(`${absent} more to start`);
@@ -217,9 +187,9 @@ export class Health {
 
   /** True if only observers have this group's state, and new in-memory members follow them instead of forming a group. */
   get #isHeldByObserver(): boolean {
-    const raftNode = this.#o.raftNode();
+    const raftNode = this.#o.member.raftNode;
     if (raftNode === undefined || raftNode.leader !== undefined || this.votersConnected > 0) return false;
-    const statuses = [this.#o.self(), ...this.#o.bonds().all]
+    const statuses = [this.#self(), ...this.#o.bonds.all]
       .map(({ status }) => status)
       .filter(({ incarnation }) => incarnation === raftNode.incarnation);
     const members = statuses.filter(({ isEligible }) => isEligible);
@@ -233,7 +203,7 @@ export class Health {
   }
 
   get #unansweredByStore(): string | undefined {
-    const method = this.#o.unansweredByStore();
+    const method = this.#o.customCalls?.unanswered;
     if (method === undefined) return undefined;
     const text = `the store of group \`${this.#o.group}\` does not answer \`${method}\``;
     return `${text}: see whether its database hangs, then restart the node`;
@@ -257,14 +227,14 @@ export class Health {
 
   /** The time until the log tells that these voters are missing. */
   #quietMsOf(missing: readonly PeerId[]): number {
-    const { clock, bonds } = this.#o;
+    const { env, bonds } = this.#o;
     const quietMs = missing.map((peer) => {
-      const bond = bonds().get(peer);
+      const bond = bonds.get(peer);
       if (bond !== undefined && this.#silentVoters.has(bond.member)) return 0;
       const end = this.#closed.get(peer);
       // Without an end there was no connection yet, as at the start of all nodes.
       if (end === undefined || end.isOrderly) return RESTART_QUIET_MS;
-      return Math.max(0, SILENT_QUIET_MS - (clock.monotonicUs() - end.atUs) / 1_000);
+      return Math.max(0, SILENT_QUIET_MS - (env.clock.monotonicUs() - end.atUs) / 1_000);
     });
     return Math.min(RESTART_QUIET_MS, ...quietMs);
   }
@@ -278,9 +248,9 @@ export class Health {
     }
     for (const theirs of rivals) {
       this.#rivals.add(theirs);
-      const there = bonds().all.find(({ status }) => status.incarnation === theirs);
+      const there = bonds.all.find(({ status }) => status.incarnation === theirs);
       const who = there === undefined ? "elsewhere" : `with ${this.#describe(there.peer)}`;
-      const both = `group \`${group}\` exists twice, and both serve: ${this.#o.raftNode()?.incarnation} here, ${theirs} ${who}`;
+      const both = `group \`${group}\` exists twice, and both serve: ${this.#o.member.raftNode?.incarnation} here, ${theirs} ${who}`;
       const fix = "choose one; members of the other `join` with the id of theirs as `discard`";
       problems.begin("rival", theirs, `${both}; ${fix}`, { isLogged: true });
     }
@@ -288,28 +258,28 @@ export class Health {
 
   /** Remembers the voters that are connected now, and when. */
   #listen(): void {
-    const { directory, voters, clock } = this.#o;
-    const all = this.#o.raftNode()?.voters ?? [];
+    const { directory, knownVoters, env } = this.#o;
+    const all = this.#o.member.raftNode?.voters ?? [];
     for (const peer of this.#closed.keys()) if (!all.some((voter) => peerOf(voter) === peer)) this.#closed.delete(peer);
     for (const voter of all) {
       const peer = peerOf(voter);
       if (this.#isSeen(voter)) this.#closed.delete(peer);
       const entry = directory.get(peer);
-      if (entry === undefined || (!this.#isSeen(voter) && voters.get(peer) !== undefined)) continue;
-      voters.heard(peer, entry, clock.wallMs());
+      if (entry === undefined || (!this.#isSeen(voter) && knownVoters.get(peer) !== undefined)) continue;
+      knownVoters.heard(peer, entry, env.clock.wallMs());
     }
   }
 
   /** The advice if a majority is connected, but all of it joined with `leadership: "never"`. */
   get #withoutCandidate(): string | undefined {
-    const { group, neverLeads, bonds } = this.#o;
-    const raftNode = this.#o.raftNode();
+    const { group, timing, bonds } = this.#o;
+    const raftNode = this.#o.member.raftNode;
     const here = (raftNode?.voters ?? []).filter((voter) => this.#isSeen(voter));
     const mayLead = (voter: MemberId): boolean =>
-      voter === raftNode?.self ? !neverLeads : bonds().get(peerOf(voter))?.status.neverLeads !== true;
+      voter === raftNode?.self ? timing.neverLeads !== true : bonds.get(peerOf(voter))?.status.neverLeads !== true;
     if (here.length * 2 <= this.voterCount || here.some(mayLead)) return undefined;
     // This member gets a vote soon, and can lead then.
-    if (bonds().all.some(({ status }) => couldLead(status, raftNode?.incarnation))) return undefined;
+    if (bonds.all.some(({ status }) => couldLead(status, raftNode?.incarnation))) return undefined;
     const missing = this.#missing.map(({ who }) => who).sort();
     const start = missing.length === 0 ? "" : `start ${missing.join(" or ")} again, or `;
     const one = raftNode?.isOpen === true ? "start one more member" : "restart one of those here";
@@ -318,7 +288,7 @@ export class Health {
   }
 
   get #silent(): readonly MemberId[] {
-    return (this.#o.raftNode()?.voters ?? []).filter((voter) => !this.#isSeen(voter));
+    return (this.#o.member.raftNode?.voters ?? []).filter((voter) => !this.#isSeen(voter));
   }
 
   get #missing(): readonly MissingVoter[] {
@@ -328,16 +298,20 @@ export class Health {
   /** True if a voter is connected, and answers. An observer has few connections, so it asks discovery. */
   #isSeen(voter: MemberId): boolean {
     const { bonds, directory, isObserver } = this.#o;
-    if (voter === this.#o.raftNode()?.self) return true;
-    if (bonds().get(peerOf(voter))?.member === voter) return !this.#silentVoters.has(voter);
+    if (voter === this.#o.member.raftNode?.self) return true;
+    if (bonds.get(peerOf(voter))?.member === voter) return !this.#silentVoters.has(voter);
     return isObserver && directory.get(peerOf(voter)) !== undefined;
   }
 
+  #self(): Seen {
+    return { peer: this.#o.selfId, status: this.#o.member.status() };
+  }
+
   #missingVoter(peer: PeerId): MissingVoter {
-    return { who: this.#describe(peer), heardMs: this.#o.voters.get(peer)?.heardMs };
+    return { who: this.#describe(peer), heardMs: this.#o.knownVoters.get(peer)?.heardMs };
   }
 
   #describe(peer: PeerId): string {
-    return describePeer(peer, this.#o.directory.get(peer) ?? this.#o.voters.get(peer));
+    return describePeer(peer, this.#o.directory.get(peer) ?? this.#o.knownVoters.get(peer));
   }
 }

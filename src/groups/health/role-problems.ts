@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { type GroupRole, type GroupRoles, RULE_BIT } from "../access/index.ts";
 import { type Bond, type Bonds, GROUP_FEATURE, type KeptApart } from "../bonds/index.ts";
 import { peerOf } from "../entries/index.ts";
-import type { RaftNode } from "../node/index.ts";
+import type { MemberView } from "../node/index.ts";
 
 /** A ticket may come a moment after the start, and an unfit voter is replaced within this time. Neither is worth a warning. */
 const QUIET = { quietMs: 10_000 };
@@ -18,8 +18,8 @@ export interface RoleProblemsOptions {
   readonly selfId: PeerId;
   readonly roles: GroupRoles;
   readonly problems: GroupProblems;
-  readonly bonds: () => Bonds;
-  readonly raftNode: () => RaftNode | undefined;
+  readonly bonds: Bonds;
+  readonly member: MemberView;
   readonly describe: (peer: PeerId) => string;
 }
 
@@ -42,7 +42,7 @@ export class RoleProblems {
     const { roles, selfId, group, bonds, describe } = this.#o;
     const own = roles.standingOf("member", selfId);
     if (own.type === "refused") return this.#notAdmitted(own.reason);
-    const [first] = bonds().keptApart;
+    const [first] = bonds.keptApart;
     return first && whyApart(first, describe(first.peer), group);
   }
 
@@ -71,12 +71,12 @@ export class RoleProblems {
   /** Voters that do not fit, while no member is there to take their votes. An observer knows too few members to tell. */
   #ofUnfitVoters(): readonly Found[] {
     const { roles, group, selfId, describe, bonds } = this.#o;
-    const raftNode = this.#o.raftNode();
-    if (raftNode === undefined || bonds().isObserver) return [];
+    const raftNode = this.#o.member.raftNode;
+    if (raftNode === undefined || bonds.isObserver) return [];
     const voters = raftNode.voters.map(peerOf);
     const isSpare = (bond: Bond): boolean =>
       !voters.includes(bond.peer) && bond.status.incarnation === raftNode.incarnation && roles.mayVote(bond);
-    if (bonds().all.some(isSpare) || (!voters.includes(selfId) && roles.admits("vote", selfId))) return [];
+    if (bonds.all.some(isSpare) || (!voters.includes(selfId) && roles.admits("vote", selfId))) return [];
     return voters.flatMap((peer): Found[] => {
       const standing = roles.standingOf("vote", peer);
       if (standing.type !== "refused") return [];
@@ -89,8 +89,8 @@ export class RoleProblems {
   /** Voters that would not enforce a rule of this node if they led. */
   #ofLaxVoters(): readonly Found[] {
     const { roles, group, describe, bonds } = this.#o;
-    return (this.#o.raftNode()?.voters ?? []).flatMap((voter): Found[] => {
-      const bond = bonds().get(peerOf(voter));
+    return (this.#o.member.raftNode?.voters ?? []).flatMap((voter): Found[] => {
+      const bond = bonds.get(peerOf(voter));
       if (bond === undefined) return [];
       const lacking = OPTIONS.filter(([role]) => roles.has(role) && (bond.status.rules & RULE_BIT[role]) === 0);
       if (lacking.length === 0) return [];

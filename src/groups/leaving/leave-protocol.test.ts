@@ -29,10 +29,9 @@ describe("a reader that leaves", () => {
         bonds: { all: [deposed, leader] } as unknown as Bonds,
         conditions: new ConditionWaits("the group"),
         selfId: peer("cyd"),
-        isEligible: true,
-        raftNode: () => raftNode,
-        isSucceeding: () => false,
-        state: () => "online",
+        isObserver: false,
+        member: { raftNode, state: "online" },
+        founder: { isSucceeding: false },
         onChange: () => {},
       });
       const left = leaveProtocol.leave(1_000).then(() => {

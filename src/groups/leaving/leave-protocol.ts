@@ -1,34 +1,21 @@
-import {
-  type ConditionWaits,
-  type GroupState,
-  type MosaikError,
-  mosaikError,
-  type Outcome,
-  type Scope,
-} from "../../env/index.ts";
+import { type MosaikError, mosaikError, type Outcome } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { type GroupRoles, notAllowed } from "../access/index.ts";
-import type { Bond, Bonds, MemberStatus } from "../bonds/index.ts";
+import type { Bond, MemberStatus } from "../bonds/index.ts";
+import type { MemberContext } from "../context/index.ts";
 import { peerOf } from "../entries/index.ts";
-import type { RaftNode } from "../node/index.ts";
+import type { Founder } from "../formation/index.ts";
+import type { MemberView, RaftNode } from "../node/index.ts";
 import { waitWithin } from "./wait-within.ts";
 
-export interface LeaveProtocolOptions {
-  readonly scope: Scope;
-  readonly bonds: Bonds;
+export interface LeaveProtocolOptions
+  extends Pick<MemberContext, "scope" | "bonds" | "conditions" | "selfId" | "isObserver" | "onChange"> {
   readonly roles: Pick<GroupRoles, "assertOwn" | "mayVote" | "standingOf">;
-  readonly conditions: ConditionWaits;
-  readonly selfId: PeerId;
-  /** This member may get a vote. */
-  readonly isEligible: boolean;
-  readonly raftNode: () => RaftNode | undefined;
-  /** The store is being replaced, so that nothing tells whether this member has a vote. */
-  readonly isSucceeding: () => boolean;
-  readonly state: () => GroupState;
-  /** The status of this member changed. */
-  readonly onChange: () => void;
+  readonly member: Pick<MemberView, "raftNode" | "state">;
+  /** While the store is being replaced, nothing tells whether this member has a vote. */
+  readonly founder: Pick<Founder, "isSucceeding">;
 }
 
 /** Gives up leadership or membership, in order and within a time limit. */
@@ -48,14 +35,14 @@ export class LeaveProtocol {
 
   /** Called each tick. A leader that leaves hands over as soon as it can. Until then it releases others. */
   tick(): void {
-    const raftNode = this.#o.raftNode();
+    const raftNode = this.#o.member.raftNode;
     if (this.#isLeaving && raftNode?.isLeader === true && !raftNode.driver.raft.isHandingOver)
       raftNode.duties.handOver();
   }
 
   /** The leader says that this member has no vote, and gets none. A deposed leader cannot know that. */
   onReleased(by: Bond, incarnation: IncarnationId): void {
-    if (!this.#isLeaving || this.#o.raftNode()?.incarnation !== incarnation) return;
+    if (!this.#isLeaving || this.#o.member.raftNode?.incarnation !== incarnation) return;
     const isDeposed = this.#o.bonds.all.some(
       ({ peer, status }) =>
         status.incarnation === incarnation && status.leader === peer && status.term > by.status.term,
@@ -67,7 +54,7 @@ export class LeaveProtocol {
 
   /** Hands leadership to the best other voter. Resolves once this member no longer leads, or after `timeoutMs`. */
   async handOver(timeoutMs: number): Promise<void> {
-    const raftNode = this.#o.raftNode();
+    const raftNode = this.#o.member.raftNode;
     if (raftNode?.isLeader !== true) return;
     let isNoted: true | undefined;
     void raftNode.noteApplied().then(() => {
@@ -89,7 +76,7 @@ export class LeaveProtocol {
    * @throws `not-allowed`
    */
   async transfer(to: PeerId | undefined, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
-    const raftNode = this.#o.raftNode();
+    const raftNode = this.#o.member.raftNode;
     if (raftNode?.role !== "voter") this.#o.roles.assertOwn("write", "move the leadership of this group");
     const before = raftNode?.leader;
     if (raftNode === undefined || before === undefined)
@@ -102,7 +89,7 @@ export class LeaveProtocol {
     if (raftNode.isLeader) raftNode.duties.handOver(to);
     else await this.#askToHandOver(before, to, timeoutMs, signal);
     const isDone = (): true | undefined => {
-      const now = this.#o.raftNode()?.leader;
+      const now = this.#o.member.raftNode?.leader;
       return now !== undefined && (to === undefined ? now !== before : now === to) ? true : undefined;
     };
     if ((await waitWithin(this.#o, timeoutMs, signal, isDone)) === undefined)
@@ -149,7 +136,7 @@ export class LeaveProtocol {
    * @param neededMs - the further time, after `timeoutMs`, while the group would lose its majority without this member
    */
   async leaveQuietly(timeoutMs: number, neededMs: number): Promise<void> {
-    const raftNode = this.#o.raftNode();
+    const raftNode = this.#o.member.raftNode;
     if (!this.#hasPart || (raftNode?.role === "voter" && !raftNode.replica.isOpen)) return;
     this.#begin();
     // A member that disappeared without a word still counts, since only its link may be broken.
@@ -169,7 +156,7 @@ export class LeaveProtocol {
    * since it may have become one a moment ago.
    */
   #isNeeded(seen: ReadonlyMap<MemberId, MemberStatus>): boolean {
-    const raftNode = this.#o.raftNode();
+    const raftNode = this.#o.member.raftNode;
     if (raftNode === undefined) return false;
     const inSight = [...seen].filter(([, { incarnation }]) => incarnation === raftNode.incarnation);
     const others = raftNode.voters.filter((voter) => peerOf(voter) !== this.#o.selfId);
@@ -182,14 +169,14 @@ export class LeaveProtocol {
 
   /** True if this member may have a vote. A reader may have become a voter without knowing it yet. */
   get #hasPart(): boolean {
-    if (this.#o.isSucceeding()) return true;
-    const raftNode = this.#o.raftNode();
-    return raftNode?.role === "voter" || (this.#o.isEligible && raftNode?.leader !== undefined);
+    if (this.#o.founder.isSucceeding) return true;
+    const raftNode = this.#o.member.raftNode;
+    return raftNode?.role === "voter" || (!this.#o.isObserver && raftNode?.leader !== undefined);
   }
 
   #hasLeft(): true | undefined {
-    if (this.#o.isSucceeding()) return undefined;
-    const raftNode = this.#o.raftNode();
+    if (this.#o.founder.isSucceeding) return undefined;
+    const raftNode = this.#o.member.raftNode;
     if (raftNode === undefined || raftNode.incarnation === this.#releasedFrom) return true;
     return raftNode.role === "voter" || this.#seesKeeper(raftNode) ? undefined : true;
   }
@@ -217,7 +204,7 @@ export class LeaveProtocol {
 
   /** True for the only voter if no connected member could take over. */
   #isLast(): boolean {
-    const raftNode = this.#o.isSucceeding() ? undefined : this.#o.raftNode();
+    const raftNode = this.#o.founder.isSucceeding ? undefined : this.#o.member.raftNode;
     if (raftNode === undefined || raftNode.voters.some((voter) => peerOf(voter) !== this.#o.selfId)) return false;
     return !this.#o.bonds.all.some(
       ({ peer, status }) => this.#couldTakeOver(peer, status) && status.incarnation === raftNode.incarnation,
@@ -229,7 +216,7 @@ export class LeaveProtocol {
   }
 
   #offline(message: string, outcome?: Outcome): MosaikError {
-    const details = { state: this.#o.state() };
+    const details = { state: this.#o.member.state };
     return mosaikError("group-offline", message, { outcome, details, hidden: { rejected: [] } });
   }
 }

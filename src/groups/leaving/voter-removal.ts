@@ -1,35 +1,16 @@
-import {
-  type Clock,
-  type ConditionWaits,
-  type GroupState,
-  type MosaikError,
-  mosaikError,
-  type Outcome,
-  type RemoveRefusal,
-  type Scope,
-} from "../../env/index.ts";
+import { type MosaikError, mosaikError, type Outcome, type RemoveRefusal } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
-import { type GroupRoles, notAllowed } from "../access/index.ts";
-import { type Bond, type Bonds, GROUP_FEATURE, type RemovalFrame } from "../bonds/index.ts";
+import { notAllowed } from "../access/index.ts";
+import { type Bond, GROUP_FEATURE, type RemovalFrame } from "../bonds/index.ts";
+import type { MemberContext } from "../context/index.ts";
 import { peerOf } from "../entries/index.ts";
-import type { RaftNode } from "../node/index.ts";
+import type { MemberView } from "../node/index.ts";
 import { waitWithin } from "./wait-within.ts";
 
 /** The leader forgets a request that is not repeated. */
 const ASK_EVERY_MS = 500;
 const REMOVE = "remove a voter of this group";
-
-interface VoterRemovalOptions {
-  readonly scope: Scope;
-  readonly clock: Clock;
-  readonly bonds: Bonds;
-  readonly roles: GroupRoles;
-  readonly conditions: ConditionWaits;
-  readonly selfId: PeerId;
-  readonly raftNode: () => RaftNode | undefined;
-  readonly state: () => GroupState;
-}
 
 type Answer = Pick<RemovalFrame & { readonly type: "remove-voter-reply" }, "answer" | "waitMs">;
 
@@ -43,11 +24,13 @@ interface Request {
 
 /** Has the leader remove a voter that is lost for good, also if the leader is another member. */
 export class VoterRemoval {
-  readonly #o: VoterRemovalOptions;
+  readonly #c: MemberContext;
+  readonly #member: MemberView;
   readonly #requests = new Set<Request>();
 
-  constructor(options: VoterRemovalOptions) {
-    this.#o = options;
+  constructor(context: MemberContext, member: MemberView) {
+    this.#c = context;
+    this.#member = member;
   }
 
   /**
@@ -56,8 +39,8 @@ export class VoterRemoval {
    * @throws `remove-refused`, `not-allowed`; `group-offline` there is no leader, or it did not do it in time; the reason of `signal`
    */
   async run(peer: PeerId, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
-    if (this.#o.raftNode()?.role !== "voter") this.#o.roles.assertOwn("write", REMOVE);
-    const voters = this.#o.raftNode()?.voters ?? [];
+    if (this.#member.raftNode?.role !== "voter") this.#c.roles.assertOwn("write", REMOVE);
+    const voters = this.#member.raftNode?.voters ?? [];
     const voter = voters.find((one) => peerOf(one) === peer);
     if (voter === undefined) throw refused("no-voter");
     if (voters.length === 1) throw refused("last-voter");
@@ -72,7 +55,7 @@ export class VoterRemoval {
 
   /** A leader answered. */
   onReply(bond: Bond, { voter, answer, waitMs }: RemovalFrame & { readonly type: "remove-voter-reply" }): void {
-    if (bond.peer !== this.#o.raftNode()?.leader) return;
+    if (bond.peer !== this.#member.raftNode?.leader) return;
     for (const request of this.#requests) {
       if (request.voter !== voter) continue;
       request.answer = { answer, waitMs };
@@ -81,11 +64,11 @@ export class VoterRemoval {
       request.unanswered.clear();
       if (left > 0) request.unanswered.set(bond.peer, left);
     }
-    this.#o.conditions.notify();
+    this.#c.conditions.notify();
   }
 
   async #insist(request: Request, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
-    const { clock } = this.#o;
+    const { clock } = this.#c.env;
     const endUs = clock.monotonicUs() + timeoutMs * 1_000;
     let wasAsked = false;
     for (;;) {
@@ -95,7 +78,7 @@ export class VoterRemoval {
       if (isWorthwhile) wasAsked = this.#ask(request) || wasAsked;
       const isRefused = (): boolean => isFinal(request.answer) && request.unanswered.size === 0;
       const isOver = (): true | undefined => this.#isRemoved(request.voter) || isRefused() || undefined;
-      await waitWithin(this.#o, Math.min(leftMs, ASK_EVERY_MS), signal, isOver);
+      await waitWithin(this.#c, Math.min(leftMs, ASK_EVERY_MS), signal, isOver);
       if (this.#isRemoved(request.voter)) return;
       if (isRefused() || leftMs <= ASK_EVERY_MS) throw this.#failure(request, wasAsked);
     }
@@ -103,15 +86,15 @@ export class VoterRemoval {
 
   /** @returns false if there is no leader, or no connection with it @throws `remove-refused` */
   #ask(request: Request): boolean {
-    const raftNode = this.#o.raftNode();
+    const raftNode = this.#member.raftNode;
     const leader = raftNode?.leader;
     if (raftNode === undefined || leader === undefined) return false;
-    if (leader === this.#o.selfId) {
+    if (leader === this.#c.selfId) {
       request.answer = raftNode.duties.writeOff(request.voter) ?? request.answer;
       return true;
     }
-    this.#o.bonds.connectToLeader(leader);
-    const bond = this.#o.bonds.get(leader);
+    this.#c.bonds.connectToLeader(leader);
+    const bond = this.#c.bonds.get(leader);
     if (bond === undefined) return false;
     if ((bond.link.features & GROUP_FEATURE.removal) === 0) throw refused("earlier-version");
     bond.send({ type: "remove-voter", voter: request.voter });
@@ -121,7 +104,7 @@ export class VoterRemoval {
 
   /** The removal is committed, as far as this member knows. */
   #isRemoved(voter: MemberId): boolean {
-    const raft = this.#o.raftNode()?.driver.raft;
+    const raft = this.#member.raftNode?.driver.raft;
     return raft !== undefined && !raft.voters.includes(voter) && raft.status().configurationIndex <= raft.commit;
   }
 
@@ -134,7 +117,7 @@ export class VoterRemoval {
       ? "the leader did not remove the voter in time"
       : "there is no leader that could remove a voter";
     const outcome: Outcome = wasAsked ? "unknown" : "not-applied";
-    const details = { state: this.#o.state() };
+    const details = { state: this.#member.state };
     return mosaikError("group-offline", text, { outcome, details, hidden: { rejected: [] } });
   }
 }

@@ -35,7 +35,7 @@ import { peerOf } from "../entries/index.ts";
 import { Founder, LostMembers } from "../formation/index.ts";
 import { DeployReadiness, Health } from "../health/index.ts";
 import { LeaveProtocol, Shutdown, VoterRemoval } from "../leaving/index.ts";
-import type { RaftNode } from "../node/index.ts";
+import type { MemberView, RaftNode } from "../node/index.ts";
 import { type MachineFailure, machineFailed } from "../replica/index.ts";
 import { MemberFigures, type NoLeaderReason, Proposer, ReadRequests } from "../requests/index.ts";
 import { exportState } from "../restoring/index.ts";
@@ -60,7 +60,7 @@ const ELECTION_TIMEOUTS_MAX = 4;
  * This node as a member of one group. It owns the connections to other members, the store with all that runs on it, and the node's own commands and reads on their
  * way to the leader.
  */
-export class GroupMember {
+export class GroupMember implements MemberView {
   readonly bonds: Bonds;
   readonly roles: GroupRoles;
   readonly proposer: Proposer;
@@ -106,17 +106,19 @@ export class GroupMember {
     this.roles = new GroupRoles({ ...options, onChange: (peer) => this.#onStandingChange(peer) });
     const { env, selfId, groupId, directory, logger, support } = options;
     this.#advertisedId = options.isObserver ? observersOf(groupId) : groupId;
-    this.events = new MemberEvents(logger, options.name, () => ({
-      raftNode: this.#raftNode,
-      bonds: this.bonds.all,
-      status: this.status(),
-      mayMerge: (bond) => this.founder.merging.isDue(bond),
-    }));
+    this.events = new MemberEvents(logger, options.name, this);
     this.#scope = new Scope(env, (cause) => this.shutdown.stop(cause));
-    this.#customCalls = options.isCustomStorage ? this.#makeCustomCalls(options) : undefined;
+    this.#customCalls = options.isCustomStorage
+      ? new CustomCalls(env, options.name, this.#scope.signal, (cause) => this.shutdown.onStorageFailure(cause))
+      : undefined;
     this.#stores =
       this.#customCalls === undefined ? options.storage : customStorageFactory(options.storage, this.#customCalls);
-    this.#ticker = this.#makeTicker(options);
+    this.#ticker = new Ticker({
+      ...options,
+      scope: this.#scope,
+      member: this,
+      onTicks: (count) => this.#onTicks(count),
+    });
     const onChange = (): void => this.#onChange();
     this.diskSpace = new DiskSpace({ scope: this.#scope, onChange });
     const nowUs = (): number => env.clock.monotonicUs();
@@ -128,8 +130,6 @@ export class GroupMember {
       () => this.#raftNode?.replica.index ?? 0,
       () => this.offline,
     );
-    this.readiness = this.#makeReadiness(options);
-    this.health = this.#makeHealth(options);
     this.#leaderRoute = new LeaderRoute(selfId, this.proposer, this.reads);
     this.compatibility = new Compatibility({
       own: support,
@@ -138,23 +138,21 @@ export class GroupMember {
       raftNode: () => this.#raftNode,
     });
     this.bonds = this.#makeBonds(options);
-    this.leaveProtocol = this.#makeLeaveProtocol(options);
-    this.voterRemoval = this.#makeVoterRemoval(options);
-    this.shutdown = this.#makeShutdown(options);
-    this.#context = this.#makeContext(options);
-    this.founder = new Founder({
-      context: this.#context,
-      directory,
-      expect: options.expect,
-      discard: options.discard,
-      lost: this.#lost,
-      source: options.from,
-      backups: options.backups,
-      status: () => this.status(),
-      openStorage: () => this.#stores.open(groupId),
-      begin: (raftNode) => this.#begin(raftNode),
-      end: (storage, isCarriedOn) => this.#end(storage, isCarriedOn),
-      onFailure: (cause) => this.shutdown.onStorageFailure(cause),
+    const context = this.#makeContext(options);
+    this.#context = context;
+    this.founder = this.#makeFounder(options);
+    const parts = { ...context, member: this, founder: this.founder };
+    this.readiness = new DeployReadiness(context);
+    const rivals = (): readonly IncarnationId[] => this.events.rivals;
+    this.health = new Health({ ...parts, group: options.name, customCalls: this.#customCalls, rivals });
+    this.leaveProtocol = new LeaveProtocol(parts);
+    this.voterRemoval = new VoterRemoval(context, this);
+    this.shutdown = new Shutdown({
+      ...context,
+      isDurable: options.storage.isDurable,
+      leaveProtocol: this.leaveProtocol,
+      storage: () => this.#storage,
+      onEnd: (cause) => this.#onEnd(cause),
     });
     this.#unsubscribe = directory.onChange(({ entry }) => {
       this.bonds.refresh(entry.id);
@@ -318,10 +316,6 @@ export class GroupMember {
     return exportState(this.#context, this.#raftNode, signal);
   }
 
-  #makeCustomCalls({ env, name }: MemberOptions): CustomCalls {
-    return new CustomCalls(env, name, this.#scope.signal, (cause) => this.shutdown.onStorageFailure(cause));
-  }
-
   /** Whether the group is hidden may change with `update`, so it is asked for each problem. */
   #makeProblems({ problems, hiddenProblems }: JoinOptions): GroupProblems {
     return {
@@ -332,90 +326,6 @@ export class GroupMember {
       end: (code, key) => problems.end(code, key),
       forget: () => problems.forget(),
     };
-  }
-
-  #makeShutdown({ name, logger, storage }: JoinOptions): Shutdown {
-    return new Shutdown({
-      name,
-      logger,
-      isDurable: storage.isDurable,
-      scope: this.#scope,
-      bonds: this.bonds,
-      leaveProtocol: this.leaveProtocol,
-      storage: () => this.#storage,
-      onEnd: (cause) => this.#onEnd(cause),
-    });
-  }
-
-  #makeLeaveProtocol(options: JoinOptions): LeaveProtocol {
-    return new LeaveProtocol({
-      roles: this.roles,
-      scope: this.#scope,
-      bonds: this.bonds,
-      conditions: this.conditions,
-      selfId: options.selfId,
-      isEligible: !options.isObserver,
-      raftNode: () => this.#raftNode,
-      isSucceeding: () => this.founder.isSucceeding,
-      state: () => this.state,
-      onChange: () => this.#onChange(),
-    });
-  }
-
-  #makeVoterRemoval({ env, selfId }: MemberOptions): VoterRemoval {
-    return new VoterRemoval({
-      roles: this.roles,
-      scope: this.#scope,
-      clock: env.clock,
-      bonds: this.bonds,
-      conditions: this.conditions,
-      selfId,
-      raftNode: () => this.#raftNode,
-      state: () => this.state,
-    });
-  }
-
-  #makeHealth(options: MemberOptions): Health {
-    return new Health({
-      ...options,
-      group: options.name,
-      clock: options.env.clock,
-      voters: options.knownVoters,
-      roles: this.roles,
-      neverLeads: options.timing.neverLeads === true,
-      diskRefusal: () => this.diskSpace.refusal,
-      unansweredByStore: () => this.#customCalls?.unanswered,
-      rivals: () => this.events.rivals,
-      bonds: () => this.bonds,
-      raftNode: () => this.#raftNode,
-      self: () => ({ peer: options.selfId, status: this.status() }),
-      restore: () => this.founder.restore.reason,
-    });
-  }
-
-  #makeTicker({ env, timers, groupCount, timing }: MemberOptions): Ticker {
-    return new Ticker({
-      scope: this.#scope,
-      clock: env.clock,
-      timers,
-      groupCount,
-      heartbeatIntervalMs: timing.heartbeatIntervalMs,
-      isBusy: () => this.#isBusy,
-      isWorking: () => this.#raftNode?.isLeader === true && this.conditions.isAwaited,
-      isWaiting: () => this.#raftNode === undefined,
-      onTicks: (count) => this.#onTicks(count),
-    });
-  }
-
-  #makeReadiness({ env, maxVoters, timing, isObserver }: MemberOptions): DeployReadiness {
-    return new DeployReadiness({
-      nowUs: () => env.clock.monotonicUs(),
-      maxVoters,
-      removeDeadAfterMs: timing.removeDeadAfterMs,
-      isEligible: !isObserver,
-      isRefusedVote: () => this.roles.ownStanding("vote").type === "refused",
-      bonds: () => this.bonds.all,
-    });
   }
 
   #makeBonds(options: MemberOptions): Bonds {
@@ -452,7 +362,21 @@ export class GroupMember {
     });
   }
 
-  #makeContext(options: MemberOptions): MemberContext {
+  #makeFounder(options: MemberOptions): Founder {
+    return new Founder({
+      ...options,
+      context: this.#context,
+      member: this,
+      lost: this.#lost,
+      source: options.from,
+      backups: options.backups,
+      openStorage: () => this.#stores.open(options.groupId),
+      begin: (raftNode) => this.#begin(raftNode),
+      end: (storage, isCarriedOn) => this.#end(storage, isCarriedOn),
+    });
+  }
+
+  #makeContext(options: MemberOptions): MemberOptions & MemberContext {
     return {
       ...options,
       scope: this.#scope,
@@ -461,16 +385,14 @@ export class GroupMember {
       compatibility: this.compatibility,
       diskSpace: this.diskSpace,
       figures: this.figures,
+      conditions: this.conditions,
+      proposer: this.proposer,
       replicaEvents: {
-        onBatch: (batch) => this.proposer.onBatch(batch),
-        onSession: (key, session) => this.proposer.onSession(key, session),
-        onSessionEnd: (session, last) => this.proposer.onSessionEnd(session, last),
         onAgreed: () => {
           this.bonds.dropOutdated();
           this.#resume();
         },
         onFailure: (failure) => this.#onMachineFailure(failure),
-        isAwaited: (session, number) => this.proposer.isAwaited(session, number),
         isWatched: () => this.events.isWatched,
         onCommand: (command) => this.events.tell(command),
       },
@@ -624,7 +546,7 @@ export class GroupMember {
   }
 
   /** Something is under way that needs ticks. */
-  get #isBusy(): boolean {
+  get isBusy(): boolean {
     if (this.proposer.isBusy || this.reads.pending > 0 || this.leaveProtocol.isLeaving) return true;
     return this.#raftNode?.isUnsettled === true;
   }
@@ -649,7 +571,7 @@ export class GroupMember {
   #onChange(): void {
     this.events.update(this.#raftNode);
     this.health.noteLeader(this.leader, this.term);
-    this.#leaderRoute.update(this.#raftNode, (peer) => this.bonds.get(peer));
+    this.#leaderRoute.update(this.#raftNode, this.bonds);
     this.#tellStatus();
     this.founder.onChange();
     if (this.isOnline) this.#wasOnline = true;

@@ -1,7 +1,7 @@
 import { MosaikError, queueMicrotask } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Term } from "../../raft/index.ts";
-import type { Bond, BondFrame } from "../bonds/index.ts";
+import type { Bond, BondFrame, Bonds } from "../bonds/index.ts";
 import type { NumberedBatch } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import type { Proposer, ReadRequests } from "../requests/index.ts";
@@ -21,11 +21,11 @@ export class LeaderRoute {
     this.#reads = reads;
   }
 
-  /** Follows the leader. @param bondOf - the connection to a peer, if there is one */
-  update(raftNode: RaftNode | undefined, bondOf: (peer: PeerId) => Bond | undefined): void {
+  /** Follows the leader. */
+  update(raftNode: RaftNode | undefined, bonds: Pick<Bonds, "get">): void {
     if (raftNode?.isServing === true) return this.#change(raftNode, raftNode.term, () => this.#here(raftNode));
     const leader = raftNode?.leader;
-    const bond = leader === undefined || leader === this.#selfId ? undefined : bondOf(leader);
+    const bond = leader === undefined || leader === this.#selfId ? undefined : bonds.get(leader);
     if (bond === undefined || !bond.status.isServing || bond.status.incarnation !== raftNode?.incarnation) {
       return this.#change(undefined, 0, () => this.#nowhere());
     }

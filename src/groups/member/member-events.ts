@@ -5,6 +5,7 @@ import type { Bond, MemberStatus } from "../bonds/index.ts";
 import { isSucceeded } from "../formation/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import type { AppliedCommand } from "../replica/index.ts";
+import type { GroupMember } from "./group-member.ts";
 
 /** Rivals that are reported. */
 const RIVALS_MAX = 16;
@@ -16,13 +17,7 @@ export type Reset = Readonly<{ type: "reset"; position: number }>;
 
 export type Watch = SubscriptionQueue<AppliedCommand | Reset>;
 
-interface ObservedView {
-  readonly status: MemberStatus;
-  readonly raftNode: RaftNode | undefined;
-  readonly bonds: readonly Bond[];
-  /** The two incarnations may merge in a moment. */
-  readonly mayMerge: (bond: Bond) => boolean;
-}
+type Member = Pick<GroupMember, "raftNode" | "bonds" | "status" | "founder">;
 
 /** Tells the program what a member saw: applied commands, rivals and counters. */
 export class MemberEvents {
@@ -33,14 +28,14 @@ export class MemberEvents {
   readonly #watchers = new Set<Watch>();
   readonly #logger: Logger;
   readonly #name: string;
-  readonly #view: () => ObservedView;
+  readonly #member: Member;
   #role: string | undefined;
   #leader: PeerId | undefined;
 
-  constructor(logger: Logger, name: string, view: () => ObservedView) {
+  constructor(logger: Logger, name: string, member: Member) {
     this.#logger = logger;
     this.#name = name;
-    this.#view = view;
+    this.#member = member;
   }
 
   get isWatched(): boolean {
@@ -73,12 +68,16 @@ export class MemberEvents {
    * the log of another one is no rival of it.
    */
   get rivals(): readonly IncarnationId[] {
-    const { raftNode, bonds, status: own, mayMerge } = this.#view();
+    const { raftNode, bonds, founder } = this.#member;
+    const own = this.#member.status();
     if (raftNode?.replica.isOpen !== true) return [];
     if (isLeaderlessObserver(own) && !raftNode.seesVoter) return [];
     const isRival = (bond: Bond): boolean =>
-      bond.status.isOpen && !isSucceeded(bond.status, own) && !isSucceeded(own, bond.status) && !mayMerge(bond);
-    const witnesses = bonds.filter(({ status }) => !isLeaderlessObserver(status));
+      bond.status.isOpen &&
+      !isSucceeded(bond.status, own) &&
+      !isSucceeded(own, bond.status) &&
+      !founder.merging.isDue(bond);
+    const witnesses = bonds.all.filter(({ status }) => !isLeaderlessObserver(status));
     const incarnations = witnesses.filter(isRival).map(({ status }) => status.incarnation);
     const rivals = new Set(incarnations.filter((one) => one !== undefined && one !== raftNode.incarnation));
     return ([...rivals] as IncarnationId[]).sort().slice(0, RIVALS_MAX);
@@ -89,8 +88,10 @@ export class MemberEvents {
     const rivals = this.rivals.filter((rival) => !this.#reported.has(rival));
     for (const theirs of rivals.slice(0, RIVALS_MAX - this.#reported.size)) {
       this.#reported.add(theirs);
-      const { raftNode, bonds } = this.#view();
-      const peers = bonds.filter(({ status }) => status.incarnation === theirs).map(({ peer }) => UniqueId.short(peer));
+      const { raftNode, bonds } = this.#member;
+      const peers = bonds.all
+        .filter(({ status }) => status.incarnation === theirs)
+        .map(({ peer }) => UniqueId.short(peer));
       this.#logger.error(
         { group: this.#name, ours: raftNode?.incarnation, theirs, peers: peers.slice(0, RIVALS_MAX) },
         "rival-incarnation: this group exists twice, and both serve; set one aside with `discard`",

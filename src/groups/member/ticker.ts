@@ -1,5 +1,7 @@
-import type { Clock, Scope, SharedTimers, Timer } from "../../env/index.ts";
+import type { Scope, Timer } from "../../env/index.ts";
+import type { MemberOptions } from "../context/index.ts";
 import { TICK_MS, ticks } from "../driver/index.ts";
+import type { GroupMember } from "./group-member.ts";
 
 /** A group counts as idle after this time without an event. */
 const RESTLESS_TICKS = 1_000 / TICK_MS;
@@ -8,20 +10,9 @@ const LOOK_MS = 1_000;
 /** Groups of a node that have a turn in one tick. With more, a small machine would do nothing else. */
 const TURNS_A_TICK = 16;
 
-export interface TickerOptions {
+export interface TickerOptions extends Pick<MemberOptions, "env" | "timers" | "groupCount" | "timing"> {
   readonly scope: Scope;
-  readonly clock: Clock;
-  /** The timers that all groups of this node share. */
-  readonly timers: SharedTimers;
-  /** The number of groups on this node. */
-  readonly groupCount: () => number;
-  readonly heartbeatIntervalMs: number;
-  /** A tick may end or advance something. */
-  readonly isBusy: () => boolean;
-  /** This member leads, and a program works as long as it does. That program has to know at once when it no longer leads. */
-  readonly isWorking: () => boolean;
-  /** This member has no heartbeats yet, since it waits for others or for its store. */
-  readonly isWaiting: () => boolean;
+  readonly member: Pick<GroupMember, "raftNode" | "conditions" | "isBusy">;
   /** Receives the ticks that have passed. */
   readonly onTicks: (count: number) => void;
 }
@@ -40,12 +31,12 @@ export class Ticker {
 
   constructor(options: TickerOptions) {
     this.#o = options;
-    this.#ticksMax = ticks(options.heartbeatIntervalMs);
+    this.#ticksMax = ticks(options.timing.heartbeatIntervalMs);
   }
 
   /** The group has been idle for a second. */
   get isResting(): boolean {
-    return this.#restlessTicks === 0 && !this.#o.isBusy() && !this.#o.isWorking();
+    return this.#restlessTicks === 0 && !this.#o.member.isBusy && !this.#isWorking;
   }
 
   /** Begins to count anew. */
@@ -66,14 +57,20 @@ export class Ticker {
     this.#begin(count - left + soon, soon * TICK_MS);
   }
 
+  /** This member leads, and a program works as long as it does. That program has to know at once when it no longer leads. */
+  get #isWorking(): boolean {
+    const { raftNode, conditions } = this.#o.member;
+    return raftNode?.isLeader === true && conditions.isAwaited;
+  }
+
   /** The length of a turn in a busy group, in ticks. */
   get #shortTurn(): number {
-    if (this.#o.isWorking()) return 1;
+    if (this.#isWorking) return 1;
     return Math.max(1, Math.min(Math.ceil(this.#o.groupCount() / TURNS_A_TICK), this.#ticksMax));
   }
 
   get #nowMs(): number {
-    return this.#o.clock.monotonicUs() / 1_000;
+    return this.#o.env.clock.monotonicUs() / 1_000;
   }
 
   #begin(count: number, delayMs: number): void {
@@ -95,7 +92,9 @@ export class Ticker {
   }
 
   #rest(): void {
-    const intervalMs = this.#o.isWaiting() ? LOOK_MS * Math.ceil(this.#shortTurn / 2) : this.#ticksMax * TICK_MS;
+    // This member has no heartbeats yet, since it waits for others or for its store.
+    const isWaiting = this.#o.member.raftNode === undefined;
+    const intervalMs = isWaiting ? LOOK_MS * Math.ceil(this.#shortTurn / 2) : this.#ticksMax * TICK_MS;
     const delayMs = Math.ceil(intervalMs - (this.#nowMs % intervalMs));
     this.#begin(Math.max(1, Math.round(delayMs / TICK_MS)), delayMs);
   }

@@ -435,9 +435,7 @@ export class RaftNode {
       leader: () => this.leader,
       source: () => this.#fetcher.source,
       keepsLog: () => !this.duties.restoreGate.isPassed,
-      onApplied: (entry, position) => this.#c.probe?.onApply(this.#source, entry, position),
-      onRepair: (place) => this.#c.probe?.onRepair(this.#source, place),
-      onProgress: () => this.#c.onApplied(),
+      probeSource: this.#source,
     });
   }
 

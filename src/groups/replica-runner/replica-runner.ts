@@ -5,7 +5,7 @@ import type { IncarnationId, Storage } from "../../storage/index.ts";
 import type { Bond, BondFrame } from "../bonds/index.ts";
 import { ReplicaComparison } from "../comparison/index.ts";
 import type { MemberContext } from "../context/index.ts";
-import type { Draft, RaftDriver } from "../driver/index.ts";
+import type { Draft, MonitorSource, RaftDriver } from "../driver/index.ts";
 import { appliedIn, type CommandPlace } from "../entries/index.ts";
 import { CommandsInDoubt, FailureAgreement, FailureLog, HeldResults } from "../failed-commands/index.ts";
 import {
@@ -38,11 +38,8 @@ export interface ReplicaRunnerOptions {
   readonly source: () => PeerId | undefined;
   /** True while no snapshot may be taken. */
   readonly keepsLog?: () => boolean;
-  readonly onApplied: (entry: Entry, position: number) => void;
-  /** The replica takes the state of another member, at this position. */
-  readonly onRepair: (place: SnapshotMark) => void;
-  /** Entries were applied, or the state was replaced. */
-  readonly onProgress: () => void;
+  /** Identifies this member to the probe. */
+  readonly probeSource: MonitorSource;
 }
 
 /**
@@ -102,11 +99,11 @@ export class ReplicaRunner {
       turns: context.figures.turns,
       onApplied: (entry) => {
         this.comparison.onApplied(entry);
-        options.onApplied(entry, this.replica.position);
+        context.probe?.onApply(options.probeSource, entry, this.replica.position);
       },
       onProgress: () => {
         this.#agreement.update();
-        options.onProgress();
+        context.onApplied();
       },
       onDamage: (resume) => this.#rebuild(resume),
     });
@@ -141,7 +138,7 @@ export class ReplicaRunner {
   }
 
   #makeRepair(options: ReplicaRunnerOptions): StateRepair {
-    const { env, scope, runtime, bonds } = options.context;
+    const { env, scope, runtime, bonds, probe } = options.context;
     return new StateRepair({
       ...options,
       env,
@@ -151,7 +148,7 @@ export class ReplicaRunner {
       replica: this.replica,
       applier: this.#applier,
       replace: (place, state, storedFrom) => {
-        options.onRepair(place);
+        probe?.onRepair(options.probeSource, place);
         this.onRestored(place, state);
         this.#storedFrom = storedFrom;
       },
@@ -161,19 +158,20 @@ export class ReplicaRunner {
 
   /** Results wait behind failed commands that the log does not name yet. */
   #eventsFor(heldResults: HeldResults): ReplicaEvents {
-    const { replicaEvents: events } = this.#o.context;
+    const { proposer, replicaEvents: events } = this.#o.context;
     return {
       ...events,
       onBatch: (batch) => {
         if (batch.failed !== undefined) this.#agreement.onFailed(batch);
         this.comparison.onBatch(batch);
         // Nearly all batches come this way, so it makes no function for each.
-        if (heldResults.isEmpty && batch.failed === undefined) events.onBatch(batch);
-        else heldResults.tell(() => events.onBatch(this.#withThrown(batch)));
+        if (heldResults.isEmpty && batch.failed === undefined) proposer.onBatch(batch);
+        else heldResults.tell(() => proposer.onBatch(this.#withThrown(batch)));
       },
+      isAwaited: (session, number) => proposer.isAwaited(session, number),
       onCommand: (command) => heldResults.tell(() => events.onCommand?.(command)),
-      onSession: (key, session) => heldResults.tell(() => events.onSession(key, session)),
-      onSessionEnd: (session, last) => heldResults.tell(() => events.onSessionEnd(session, last)),
+      onSession: (key, session) => heldResults.tell(() => proposer.onSession(key, session)),
+      onSessionEnd: (session, last) => heldResults.tell(() => proposer.onSessionEnd(session, last)),
     };
   }
 
