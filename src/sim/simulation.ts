@@ -5,9 +5,9 @@ import {
   type Group,
   type GroupCode,
   type OpenOptions,
+  type PendingRestores,
   type RoleOptions,
   THIS_CODE,
-  type WaitingBackups,
 } from "../groups/index.ts";
 import { Identity, type PeerId, type UniqueId } from "../identity/index.ts";
 import type { NetworkOptions } from "../network/index.ts";
@@ -239,7 +239,7 @@ function machineOf({ machine }: JoinedGroup["options"]): AnyMachine {
 /** The backups that an operator has put beside a node's stores. */
 export interface BackupDisk {
   /** Returns them as one process of the node sees them. */
-  backupsOf(env: Env): WaitingBackups;
+  backupsOf(env: Env): PendingRestores;
   crash(): void;
 }
 
