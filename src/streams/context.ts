@@ -2,7 +2,7 @@ import type { PeerDirectory } from "../discovery/index.ts";
 import type { Env, Logger } from "../env/index.ts";
 import type { Endpoint } from "../transport/index.ts";
 import type { Link } from "../wire/index.ts";
-import type { ConsumerDialLimit } from "./consumer-dial-limit.ts";
+import type { ConnectionCap } from "./connection-cap.ts";
 import type { ConsumerHello } from "./messages.ts";
 
 /** Shared by all producers and consumers of a network on this node, except for `counters`. */
@@ -13,7 +13,7 @@ export interface StreamContext {
   readonly directory: PeerDirectory;
   /** Those of the stream that this producer or consumer belongs to. */
   readonly counters: StreamCounters;
-  readonly dialLimit: ConsumerDialLimit;
+  readonly dialLimit: ConnectionCap;
   /** Reports an error that neither a function of the user nor a peer caused. */
   readonly onBug: (cause: unknown) => void;
   /** Links to a producer on this node, as `Endpoint.dial` does for other nodes. @throws LinkRefused */

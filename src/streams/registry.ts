@@ -2,8 +2,8 @@ import { badOption, LIMITS, type MosaikError, mosaikError, Scope } from "../env/
 import { hash, UniqueId } from "../identity/index.ts";
 import { LinkRefused, type ProtocolHandler } from "../transport/index.ts";
 import { CLOSE, encodeMessagePack } from "../wire/index.ts";
+import { ConnectionCap } from "./connection-cap.ts";
 import { LocalConsumer } from "./consumer.ts";
-import { ConsumerDialLimit } from "./consumer-dial-limit.ts";
 import type { StreamContext, StreamCounters, StreamLink } from "./context.ts";
 import { type EncodedValue, runtimeOf, type StreamRuntime } from "./define.ts";
 import { ConsumerHandle, ProducerHandle } from "./handles.ts";
@@ -68,7 +68,7 @@ export class StreamRegistry implements Streams {
     this.#scope = new Scope(shared.env, shared.onBug);
     this.#context = {
       ...shared,
-      dialLimit: new ConsumerDialLimit(shared.env.clock, (id) =>
+      dialLimit: new ConnectionCap(shared.env.clock, (id) =>
         shared.logger.warn({ peer: UniqueId.short(id) }, PRODUCER_FULL),
       ),
       dialLocal: (opening) => this.#dialLocal(opening),

@@ -74,7 +74,7 @@ export interface Endpoint {
    * Opens a link to a peer. It resolves when the peer has answered with its hello. The caller must call `link.start` in
    * the same turn in which it receives the link.
    *
-   * A limited number of dials run at the same time (`DialTurns`). Once a dial has its turn, it tries the next address
+   * A limited number of dials run at the same time (`DialLimiter`). Once a dial has its turn, it tries the next address
    * after 250 ms while the first attempt continues. Each address has `LIMITS.handshakeTimeoutMs`.
    *
    * `payload` and `sections` of our hello are called when the connection is open, since they may need `exportKey`. The

@@ -20,7 +20,7 @@ import {
 } from "../wire/index.ts";
 import { raceAddresses } from "./address-race.ts";
 import { provesIdAt } from "./dial-back.ts";
-import { type DialRequest, DialTurns } from "./dial-turns.ts";
+import { DialLimiter, type DialRequest } from "./dial-limiter.ts";
 import { withDeadline } from "./dialing.ts";
 import { type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
 import { LinkSecrets } from "./link-secrets.ts";
@@ -118,7 +118,7 @@ class LinkEndpoint implements CountingEndpoint {
    */
   readonly #reached = new Map<PeerId, Address>();
   readonly #handshakes = new OpenWaits();
-  readonly #turns: DialTurns;
+  readonly #turns: DialLimiter;
   readonly #carriers: Carriers;
   readonly #carriedHandshakes = new CarriedHandshakes();
   readonly #secrets: LinkSecrets;
@@ -138,7 +138,7 @@ class LinkEndpoint implements CountingEndpoint {
       linksOf: (peer) => this.#linksByPeer.get(peer) ?? [],
       cut: (peer, code, reason) => this.cut(peer, () => ({ code, reason })),
     });
-    this.#turns = new DialTurns(options.env);
+    this.#turns = new DialLimiter(options.env);
     this.#carriers = new Carriers({
       env: options.env,
       isCarried: (protocol) => this.#carriedFeatureOf(protocol) !== 0,

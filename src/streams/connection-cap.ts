@@ -36,7 +36,7 @@ interface PeerDials {
  * busy processor too many dials at once all time out, and each failure doubles the wait for the next try. So the limit
  * rises while dials are quick, and falls when they are slow or fail.
  */
-export class ConsumerDialLimit {
+export class ConnectionCap {
   readonly #clock: Env["clock"];
   readonly #lines = new Map<PeerId, PeerDials>();
   readonly #onFull: (id: PeerId) => void;

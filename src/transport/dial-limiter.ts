@@ -29,7 +29,7 @@ export interface DialRequest {
  * would time out and begin again. Dials that the peer makes too get at most a quarter of the places, since most of them
  * are no longer needed when their turn comes.
  */
-export class DialTurns {
+export class DialLimiter {
   readonly #env: Env;
   readonly #first: Lane;
   readonly #second: Lane;

@@ -1,18 +1,18 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { type Env, LIMITS, VirtualWorld } from "../env/index.ts";
-import { DialTurns } from "./dial-turns.ts";
+import { DialLimiter } from "./dial-limiter.ts";
 
 /** Dials that run until the test ends them. */
 class Bench {
   readonly begun: string[] = [];
   readonly #env: Env;
-  readonly #turns: DialTurns;
+  readonly #turns: DialLimiter;
   readonly #ends = new Map<string, () => void>();
 
   constructor(env: Env) {
     this.#env = env;
-    this.#turns = new DialTurns(env);
+    this.#turns = new DialLimiter(env);
   }
 
   pass(ms: number): Promise<void> {

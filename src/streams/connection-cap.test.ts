@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { hash, type PeerId } from "../identity/index.ts";
 import { DialError } from "../transport/index.ts";
 import { CLOSE, type HelloSections, type Link, type LinkClose } from "../wire/index.ts";
-import { ConsumerDialLimit } from "./consumer-dial-limit.ts";
+import { ConnectionCap } from "./connection-cap.ts";
 
 const [ONE, OTHER] = [hash("one") as PeerId, hash("other") as PeerId];
 
@@ -12,7 +12,7 @@ function dialling(sections: HelloSections = new Map([[16, Uint8Array.of(2)]])) {
   const full: PeerId[] = [];
   const time = { us: 0 };
   const clock = { monotonicUs: () => time.us, wallMs: () => 0 };
-  const turns = new ConsumerDialLimit(clock, (id) => full.push(id));
+  const turns = new ConnectionCap(clock, (id) => full.push(id));
   const begun: { readonly name: number; end(isFailure?: boolean): void; close(): void }[] = [];
   const dial = async (id: PeerId, name: number, signal = new AbortController().signal): Promise<number> => {
     const link = await turns.run(id, signal, () => {
