@@ -10,9 +10,7 @@ const [ONE, OTHER] = [hash("one") as PeerId, hash("other") as PeerId];
 /** Starts dials that last until the test ends them, and then links that last until the test closes them. */
 function dialling(sections: HelloSections = new Map([[16, Uint8Array.of(2)]])) {
   const full: PeerId[] = [];
-  const time = { us: 0 };
-  const clock = { monotonicUs: () => time.us, wallMs: () => 0 };
-  const turns = new ConnectionCap(clock, (id) => full.push(id));
+  const turns = new ConnectionCap((id) => full.push(id));
   const begun: { readonly name: number; end(isFailure?: boolean): void; close(): void }[] = [];
   const dial = async (id: PeerId, name: number, signal = new AbortController().signal): Promise<number> => {
     const link = await turns.run(id, signal, () => {
@@ -30,7 +28,7 @@ function dialling(sections: HelloSections = new Map([[16, Uint8Array.of(2)]])) {
     });
     return link.name;
   };
-  return { begun, dial, full, time };
+  return { begun, dial, full };
 }
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
@@ -38,8 +36,10 @@ describe("the turns of dials", () => {
   it("come in order; each end gives the place to the next one, and no other peer waits for them", async () => {
     const { begun, dial } = dialling();
     const dials = Array.from({ length: 200 }, (_, name) => dial(ONE, name));
-    equal(begun.length, 16);
+    await turn();
+    equal(begun.length, 64);
     const other = dial(OTHER, 1_000);
+    await turn();
     begun.pop()?.end();
     equal(await other, 1_000);
     const failed = rejects(dials[3] as Promise<number>, /no link/);
@@ -54,46 +54,27 @@ describe("the turns of dials", () => {
     );
   });
 
-  it("are more where dials are quick, at most 64, and few where they are slow or run out of time", async () => {
-    const { begun, dial, time } = dialling();
-    const dials = Array.from({ length: 400 }, (_, name) => dial(ONE, name));
-    let ended = 0;
-    const end = async (count: number, isFailure = false): Promise<number> => {
-      for (const last = ended + count; ended < last; ended++) {
-        begun[ended]?.end(isFailure);
-        await dials[ended]?.catch(() => {});
-      }
-      return begun.length - ended;
-    };
-    equal(await end(100), 64);
-    time.us += 2_000_000;
-    // The dials that were under way count as slow, and the next ones as quick.
-    equal(await end(40), 24);
-    equal(await end(3, true), 21);
-    equal(await end(21, true), 2);
-    equal(await end(10), 12);
-  });
-
   it("are given up by whoever aborts, also while he waits, and the place is free again", async () => {
     const { begun, dial } = dialling();
     const reason = new Error("enough");
-    for (let i = 0; i < 16; i++) void dial(ONE, i);
+    for (let i = 0; i < 64; i++) void dial(ONE, i);
     const controller = new AbortController();
-    const givenUp = rejects(dial(ONE, 16, controller.signal), reason);
-    const next = dial(ONE, 17);
+    const givenUp = rejects(dial(ONE, 64, controller.signal), reason);
+    const next = dial(ONE, 65);
     controller.abort(reason);
     await givenUp;
-    await rejects(dial(ONE, 18, controller.signal), reason);
+    await rejects(dial(ONE, 66, controller.signal), reason);
     begun[0]?.end();
     await turn();
-    equal(begun.length, 17);
-    begun[16]?.end();
-    equal(await next, 17);
+    equal(begun.length, 65);
+    begun[64]?.end();
+    equal(await next, 65);
   });
 
   it("leave a 0.1.0 peer connections for other uses, and continue when links to it close", async () => {
     const { begun, dial, full } = dialling(new Map());
     const dials = Array.from({ length: 700 }, (_, name) => dial(ONE, name));
+    await turn();
     for (let i = 0; i < begun.length; i++) {
       begun[i]?.end();
       await dials[i];
@@ -108,6 +89,7 @@ describe("the turns of dials", () => {
   it("have no such end for other peers", async () => {
     const { begun, dial, full } = dialling();
     const dials = Array.from({ length: 1_024 }, (_, name) => dial(ONE, name));
+    await turn();
     for (let i = 0; i < begun.length; i++) {
       begun[i]?.end();
       await dials[i];

@@ -252,13 +252,13 @@ export class LocalConsumer {
   }
 
   async #dial({ id, controller }: ProducerLink): Promise<StreamLink> {
-    const { endpoint, directory, dialLocal, dialLimit: dialTurns } = this.#context;
+    const { endpoint, directory, dialLocal, connectionCap } = this.#context;
     const { stream, runtime, criteria } = this.#o;
     const opening = { stream, codec: runtime.codec.name, criteria: criteria?.bytes, criteriaForm: criteria?.form ?? 1 };
     if (id === directory.selfId) return dialLocal(opening);
     const { signal } = controller;
     const { payload, sections } = encodeConsumerHello(opening);
-    const link = await dialTurns.run(id, signal, () => {
+    const link = await connectionCap.run(id, signal, () => {
       const addresses = directory.get(id)?.addresses ?? [];
       const hello = { payload: () => payload, sections: () => sections };
       return endpoint.dial({ id, addresses }, STREAM_PROTOCOL, { signal, ...hello });

@@ -13,7 +13,7 @@ export interface StreamContext {
   readonly directory: PeerDirectory;
   /** Those of the stream that this producer or consumer belongs to. */
   readonly counters: StreamCounters;
-  readonly dialLimit: ConnectionCap;
+  readonly connectionCap: ConnectionCap;
   /** Reports an error that neither a function of the user nor a peer caused. */
   readonly onBug: (cause: unknown) => void;
   /** Links to a producer on this node, as `Endpoint.dial` does for other nodes. @throws LinkRefused */

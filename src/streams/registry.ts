@@ -68,9 +68,7 @@ export class StreamRegistry implements Streams {
     this.#scope = new Scope(shared.env, shared.onBug);
     this.#context = {
       ...shared,
-      dialLimit: new ConnectionCap(shared.env.clock, (id) =>
-        shared.logger.warn({ peer: UniqueId.short(id) }, PRODUCER_FULL),
-      ),
+      connectionCap: new ConnectionCap((id) => shared.logger.warn({ peer: UniqueId.short(id) }, PRODUCER_FULL)),
       dialLocal: (opening) => this.#dialLocal(opening),
     };
     shared.endpoint.handle(STREAM_PROTOCOL, this.#protocol());

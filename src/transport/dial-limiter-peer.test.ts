@@ -1,7 +1,15 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { test } from "node:test";
-import { type Env, VirtualWorld } from "../env/index.ts";
-import { DialWindows } from "./adaptive-dial-limit.ts";
+import { type Env, LIMITS, VirtualWorld } from "../env/index.ts";
+import { DialLimiter } from "./dial-limiter.ts";
+import { DialError } from "./types.ts";
+
+interface DialOptions {
+  readonly signal?: AbortSignal;
+  readonly isAnswered?: boolean;
+  readonly protocol?: string;
+  readonly failure?: Error;
+}
 
 /** Dials that take a given time. */
 class Bench {
@@ -9,27 +17,27 @@ class Bench {
   mostRunning = 0;
   done = 0;
   readonly #env: Env;
-  readonly #windows: DialWindows;
+  readonly #limiter: DialLimiter;
 
   constructor(env: Env) {
     this.#env = env;
-    this.#windows = new DialWindows(env);
+    this.#limiter = new DialLimiter(env);
   }
 
   pass(ms: number): Promise<void> {
     return new Promise((resolve) => void this.#env.after(ms, resolve));
   }
 
-  async dial(peer: string, lastsMs: () => number, options: { signal?: AbortSignal; isAnswered?: boolean } = {}) {
-    const { signal = new AbortController().signal, isAnswered = true } = options;
-    const place = await this.#windows.enter(peer, signal);
-    place.begin();
-    if (isAnswered) place.onAnswer();
-    this.mostRunning = Math.max(this.mostRunning, ++this.running);
-    await this.pass(lastsMs());
-    this.running--;
-    this.done++;
-    place.end(true);
+  dial(peer: string, lastsMs: () => number, options: DialOptions = {}): Promise<void> {
+    const { signal = new AbortController().signal, isAnswered = true, protocol = "stream/1", failure } = options;
+    return this.#limiter.run({ peer, protocol, signal }, async (onAnswer) => {
+      if (isAnswered) onAnswer();
+      this.mostRunning = Math.max(this.mostRunning, ++this.running);
+      await this.pass(lastsMs());
+      this.running--;
+      this.done++;
+      if (failure !== undefined) throw failure;
+    });
   }
 }
 
@@ -96,5 +104,35 @@ test(
     await bench.pass(300);
     equal(bench.done, 4);
     await Promise.all([...silent, ...answered]);
+  }),
+);
+
+for (const [what, lastsMs, failure, expected] of [
+  ["slow handshakes lower the limit of a peer", 3_500, undefined, 1],
+  ["broken handshakes lower the limit of a peer", 10, new DialError("handshake-failed", "reset"), 1],
+  ["refusals do not lower the limit of a peer", 10, new Error("refused"), LIMITS.dialsAtOnceMin],
+] as const) {
+  test(
+    `${what}, and quick handshakes raise it`,
+    inVirtualTime(async (bench) => {
+      const options = failure === undefined ? {} : { failure };
+      const bad = Array.from({ length: 20 }, () => bench.dial("ada", () => lastsMs, options).catch(() => {}));
+      const quick = Array.from({ length: 100 }, () => bench.dial("ada", () => 10));
+      await Promise.all(bad);
+      await bench.pass(1);
+      equal(Math.min(bench.running, LIMITS.dialsAtOnceMin), expected);
+      await Promise.all(quick);
+      equal(bench.mostRunning > 12, true);
+    }),
+  );
+}
+
+test(
+  "many dials of one protocol do not delay another protocol of the same peer",
+  inVirtualTime(async (bench) => {
+    const streams = Array.from({ length: 64 }, () => bench.dial("ada", () => 2_500));
+    await bench.dial("ada", () => 10, { protocol: "group/1" });
+    equal(bench.done, 5);
+    await Promise.all(streams);
   }),
 );

@@ -21,7 +21,7 @@ class Bench {
 
   dial(peer: string, options: { isSecond?: boolean; isAnswered?: boolean; signal?: AbortSignal } = {}): Promise<void> {
     const { isSecond, isAnswered = true, signal = new AbortController().signal } = options;
-    return this.#turns.run({ peer, isSecond, signal }, (onAnswer) => {
+    return this.#turns.run({ peer, protocol: "test/1", isSecond, signal }, (onAnswer) => {
       this.begun.push(peer);
       if (isAnswered) onAnswer();
       return new Promise((resolve) => this.#ends.set(peer, resolve));

@@ -1,28 +1,54 @@
-import { type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
-import { DialWindows } from "./adaptive-dial-limit.ts";
-import { FairQueue } from "./fair-queue.ts";
+import { type Env, LIMITS, type Timer } from "../env/index.ts";
+import { DialSlots } from "./dial-slots.ts";
+import { DialError, type Protocol } from "./types.ts";
 
-/** A dial that no peer answers gives its turn back after this time. It costs no processor time while it waits. */
+/** A dial that no peer answers frees both its slots after this time, because it costs no CPU while it waits. */
 const SILENT_MS = 250;
-/**
- * A dial that a peer answered gives its turn back after this time. Such a slow handshake means that one end is busy or
- * frozen.
- */
+/** An answered dial frees its slot of the node after this time. Such a slow handshake means that one end is busy or frozen. */
 const SLOW_MS = 1_000;
 /** At most one in this many running dials may be a second dial (`DialRequest.isSecond`). */
-const SECOND_LANE_SHARE = 4;
+const SECOND_SHARE = 4;
+const PEER_LIMIT_FIRST = 4;
+/**
+ * A handshake below this time raises the limit of its peer. It is less than half of the time limit of a dial. On a host
+ * that is stopped nine tenths of the time, a single handshake takes half a second.
+ */
+const QUICK_MS = 2_000;
+/** A handshake above this time halves the limit of its peer. */
+const LATE_MS = 3_000;
 
 /** A dial that waits for its turn. */
 export interface DialRequest {
   /** The peer's id, or its addresses. Peers take turns, so many dials to one peer do not delay the others. */
   readonly peer: string;
+  /** The protocols of one peer take turns too, so that its streams do not delay its groups. */
+  readonly protocol: Protocol;
   /** True if the peer dials us too. Our dial matters only if the peer cannot reach us. */
   readonly isSecond?: boolean | undefined;
   readonly signal: AbortSignal;
 }
 
+/** The limit for one peer. It is forgotten when no dial holds or waits for a slot. */
+class PeerLimit {
+  readonly slots = new DialSlots((taken) => taken < this.#limit);
+  #limit = PEER_LIMIT_FIRST;
+  #halvedUs = 0;
+
+  /** Adapts the limit to a handshake that has ended. */
+  adapt(answeredUs: number, nowUs: number, hasFailed: boolean): void {
+    const tookMs = (nowUs - answeredUs) / 1_000;
+    if (hasFailed || tookMs > LATE_MS) {
+      // A handshake that began before the limit was halved must not halve it again.
+      if (answeredUs < this.#halvedUs) return;
+      this.#limit = Math.max(1, this.#limit / 2);
+      this.#halvedUs = nowUs;
+    } else if (tookMs < QUICK_MS) this.#limit += 1 / 2;
+  }
+}
+
 /**
- * Limits how many dials run at the same time. The limit grows while dials are quick and shrinks while they are slow.
+ * Limits how many dials run at the same time. A dial takes a slot of its peer, and then a slot of the node. Both limits
+ * grow while handshakes are quick, and shrink while they are slow.
  *
  * A member of a hundred groups needs hundreds of links when it starts, and each handshake costs both ends some
  * milliseconds of processor time. If all handshakes began at once on a machine with a tenth of a processor, all of them
@@ -31,14 +57,18 @@ export interface DialRequest {
  */
 export class DialLimiter {
   readonly #env: Env;
-  readonly #first: Lane;
-  readonly #second: Lane;
-  #width: number = LIMITS.dialsAtOnceMin;
+  readonly #peers = new Map<string, PeerLimit>();
+  readonly #first = new DialSlots(() => this.#hasRoom);
+  // One second dial may always run. Otherwise a dial that only we can make could starve behind silent peers.
+  readonly #second = new DialSlots((taken) => taken === 0 || (this.#hasRoom && taken < this.#limit / SECOND_SHARE));
+  #limit: number = LIMITS.dialsAtOnceMin;
 
   constructor(env: Env) {
     this.#env = env;
-    this.#first = new Lane(env);
-    this.#second = new Lane(env);
+  }
+
+  get #hasRoom(): boolean {
+    return this.#first.taken + this.#second.taken < this.#limit;
   }
 
   /**
@@ -47,120 +77,84 @@ export class DialLimiter {
    * @param dial - must call `onAnswer` when a peer has accepted the connection
    * @throws what `dial` throws; the reason of the signal
    */
-  async run<T>({ peer, isSecond, signal }: DialRequest, dial: (onAnswer: () => void) => Promise<T>): Promise<T> {
-    const lane = isSecond === true ? this.#second : this.#first;
+  async run<T>(request: DialRequest, dial: (onAnswer: () => void) => Promise<T>): Promise<T> {
+    const { peer, protocol, isSecond = false, signal } = request;
     signal.throwIfAborted();
-    const place = await lane.windows.enter(peer, signal);
+    const key = `${isSecond} ${peer}`;
+    const peerLimit = this.#peers.get(key) ?? new PeerLimit();
+    this.#peers.set(key, peerLimit);
+    await peerLimit.slots.take(signal, protocol);
+    const freePeer = once(() => {
+      peerLimit.slots.release();
+      if (peerLimit.slots.taken === 0) this.#peers.delete(key);
+    });
     try {
-      signal.throwIfAborted();
-      const turn = this.#hasRoom(lane) ? this.#begin(lane) : await this.#wait(lane, peer, signal);
-      place.begin();
-      return await inTurn(turn, () =>
-        dial(() => {
-          place.onAnswer();
-          turn.onAnswer();
-        }),
-      );
+      const slots = isSecond ? this.#second : this.#first;
+      await slots.take(signal, peer);
+      const freeNode = once((change: number) => {
+        this.#limit = Math.min(LIMITS.dialsAtOnceMax, Math.max(LIMITS.dialsAtOnceMin, this.#limit + change));
+        slots.release([this.#first, this.#second]);
+      });
+      return await this.#watch(dial, { signal, peerLimit, freePeer, freeNode });
     } finally {
-      place.end(!signal.aborted);
+      freePeer();
     }
   }
 
-  #hasRoom(lane: Lane): boolean {
-    // One second dial may always run. Otherwise a dial that only we can make would wait for ever behind silent peers.
-    if (lane === this.#second && lane.running === 0) return true;
-    const isFull = this.#first.running + this.#second.running >= this.#width;
-    return !isFull && (lane === this.#first || lane.running < this.#width / SECOND_LANE_SHARE);
-  }
-
-  #wait(lane: Lane, peer: string, signal: AbortSignal): Promise<Turn> {
-    return new Promise((resolve, reject) => {
-      const leave = lane.waiting.add(peer, () => {
-        endListening();
-        resolve(this.#begin(lane));
+  /** Runs a dial that has both slots. Frees them early if it is silent or slow, and adapts the limits to its speed. */
+  async #watch<T>(dial: (onAnswer: () => void) => Promise<T>, turn: Turn): Promise<T> {
+    const { signal, peerLimit, freePeer, freeNode } = turn;
+    const env = this.#env;
+    let timer: Timer | undefined;
+    let answeredUs: number | undefined;
+    let [isOver, hasFailed] = [false, false];
+    const after = (delayMs: number, callback: () => void): void => {
+      timer?.cancel();
+      timer = env.after(delayMs, () => {
+        // The second timer fires after pending input was read. On a busy machine the answer may have arrived already.
+        timer = env.after(0, callback);
       });
-      const endListening = whenAborted(signal, (reason) => {
-        leave();
-        reject(reason);
+    };
+    after(SILENT_MS, () => {
+      freeNode(0);
+      freePeer();
+    });
+    try {
+      const result = await dial(() => {
+        answeredUs ??= env.clock.monotonicUs();
+        // The dial of a shared carrier goes on after this one was aborted.
+        if (!isOver) after(SLOW_MS, () => freeNode(-1));
       });
-    });
-  }
-
-  #begin(lane: Lane): Turn {
-    lane.running++;
-    return new Turn(this.#env, (pace) => {
-      lane.running--;
-      if (pace === "quick") this.#width = Math.min(LIMITS.dialsAtOnceMax, this.#width + 1);
-      if (pace === "slow") this.#width = Math.max(LIMITS.dialsAtOnceMin, this.#width - 1);
-      for (const next of [this.#first, this.#second]) {
-        while (!next.waiting.isEmpty && this.#hasRoom(next)) next.waiting.take()?.();
-      }
-    });
-  }
-}
-
-async function inTurn<T>(turn: Turn, dial: () => Promise<T>): Promise<T> {
-  try {
-    const result = await dial();
-    turn.onDone();
-    return result;
-  } finally {
-    turn.end();
+      // A dial that needed no connection says nothing about the speed of handshakes.
+      if (answeredUs !== undefined) freeNode(1);
+      return result;
+    } catch (cause) {
+      // A refusal is no sign of load, but a broken handshake is: a peer resets those beyond its own limit.
+      hasFailed = cause instanceof DialError;
+      throw cause;
+    } finally {
+      isOver = true;
+      timer?.cancel();
+      freeNode(0);
+      if (answeredUs !== undefined && !signal.aborted) peerLimit.adapt(answeredUs, env.clock.monotonicUs(), hasFailed);
+    }
   }
 }
 
-class Lane {
-  readonly windows: DialWindows;
-  /** Dials that wait, by peer. */
-  readonly waiting = new FairQueue<() => void>();
-  running = 0;
-
-  constructor(env: Env) {
-    this.windows = new DialWindows(env);
-  }
+/** The slots of a running dial. Only the first call of each function has an effect. */
+interface Turn {
+  readonly signal: AbortSignal;
+  readonly peerLimit: PeerLimit;
+  readonly freePeer: () => void;
+  /** @param change - is added to the limit of the node */
+  readonly freeNode: (change: number) => void;
 }
 
-/** The place of one running dial. It is free again when the dial ends or takes too long. */
-class Turn {
-  readonly #env: Env;
-  readonly #onEnd: (pace: "quick" | "slow" | "failed") => void;
-  #timer: Timer;
-  #isOver = false;
-  #isAnswered = false;
-
-  constructor(env: Env, onEnd: (pace: "quick" | "slow" | "failed") => void) {
-    this.#env = env;
-    this.#onEnd = onEnd;
-    this.#timer = this.#after(SILENT_MS, "failed");
-  }
-
-  onAnswer(): void {
-    if (this.#isOver) return;
-    this.#isAnswered = true;
-    this.#timer.cancel();
-    this.#timer = this.#after(SLOW_MS, "slow");
-  }
-
-  /** Called when the dial succeeded. If it needed no connection, it says nothing about the speed of handshakes. */
-  onDone(): void {
-    this.#end(this.#isAnswered ? "quick" : "failed");
-  }
-
-  end(): void {
-    this.#end("failed");
-  }
-
-  #after(delayMs: number, pace: "slow" | "failed"): Timer {
-    return this.#env.after(delayMs, () => {
-      // The second timer fires after pending input was read. On a busy machine the answer may have arrived already.
-      this.#timer = this.#env.after(0, () => this.#end(pace));
-    });
-  }
-
-  #end(pace: "quick" | "slow" | "failed"): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    this.#timer.cancel();
-    this.#onEnd(pace);
-  }
+function once<Args extends unknown[]>(callback: (...args: Args) => void): (...args: Args) => void {
+  let wasCalled = false;
+  return (...args) => {
+    if (wasCalled) return;
+    wasCalled = true;
+    callback(...args);
+  };
 }

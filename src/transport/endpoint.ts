@@ -118,7 +118,7 @@ class LinkEndpoint implements CountingEndpoint {
    */
   readonly #reached = new Map<PeerId, Address>();
   readonly #handshakes = new OpenWaits();
-  readonly #turns: DialLimiter;
+  readonly #limiter: DialLimiter;
   readonly #carriers: Carriers;
   readonly #carriedHandshakes = new CarriedHandshakes();
   readonly #secrets: LinkSecrets;
@@ -138,7 +138,7 @@ class LinkEndpoint implements CountingEndpoint {
       linksOf: (peer) => this.#linksByPeer.get(peer) ?? [],
       cut: (peer, code, reason) => this.cut(peer, () => ({ code, reason })),
     });
-    this.#turns = new DialLimiter(options.env);
+    this.#limiter = new DialLimiter(options.env);
     this.#carriers = new Carriers({
       env: options.env,
       isCarried: (protocol) => this.#carriedFeatureOf(protocol) !== 0,
@@ -264,7 +264,7 @@ class LinkEndpoint implements CountingEndpoint {
       if (link.remoteId === id && link.isInitiator && link.remoteAddress === address) return Promise.resolve(true);
     }
     return this.#handshakes.run(options.signal, (signal) =>
-      this.#turns.run({ peer: id, isSecond: true, signal }, (onAnswer) =>
+      this.#limiter.run({ peer: id, protocol, isSecond: true, signal }, (onAnswer) =>
         provesIdAt(this.#options, { id, address, protocol, signal, onAnswer }),
       ),
     );
@@ -313,7 +313,7 @@ class LinkEndpoint implements CountingEndpoint {
     if (id === undefined || options.isCarried !== true) return this.#dialOwn(peer, protocol, options);
     const hasCarrier = (): boolean => this.#carriers.find(id) !== undefined || this.#carriers.isDialling(id);
     if (!this.#takesCarried(id, protocol) || !hasCarrier()) {
-      const link = await this.#turns.run(turnOf(peer, options), async (onAnswer) => {
+      const link = await this.#limiter.run(turnOf(peer, protocol, options), async (onAnswer) => {
         // Another link may have shown that the peer allows it while this dial waited for its turn.
         if (!this.#takesCarried(id, protocol)) return this.#dialFastest(peer, protocol, { ...options, onAnswer });
         if (!hasCarrier()) await orAborted(this.#reachCarrier(peer, id, onAnswer), options.signal);
@@ -334,7 +334,7 @@ class LinkEndpoint implements CountingEndpoint {
   }
 
   #dialOwn(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
-    return this.#turns.run(turnOf(peer, options), (onAnswer) =>
+    return this.#limiter.run(turnOf(peer, protocol, options), (onAnswer) =>
       this.#dialFastest(peer, protocol, { ...options, onAnswer }),
     );
   }
@@ -633,8 +633,8 @@ function withTrafficOf(before: Traffic, link: Link): Traffic {
 
 const noop = (): void => {};
 
-function turnOf({ id, addresses }: PeerAddress, { isSecond, signal }: DialOptions): DialRequest {
-  return { peer: id ?? addresses.join(), isSecond, signal };
+function turnOf({ id, addresses }: PeerAddress, protocol: Protocol, { isSecond, signal }: DialOptions): DialRequest {
+  return { peer: id ?? addresses.join(), protocol, isSecond, signal };
 }
 
 function endpointClosed(): DialError {

@@ -11,6 +11,7 @@
  */
 export { formatAddress, type HostAndPort, parseAddress, parsePeerAddress } from "./address.ts";
 export type { TransportLimits } from "./admission.ts";
+export { DialSlots } from "./dial-slots.ts";
 export { type CountingEndpoint, createEndpoint, type EndpointOptions } from "./endpoint.ts";
 export { type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
 export { MemoryNetwork, type MemoryTransportOptions } from "./memory/network.ts";

@@ -1,5 +1,5 @@
-import { type Env, whenAborted } from "../../env/index.ts";
-import type { Address, PeerAddress } from "../../transport/index.ts";
+import type { Env } from "../../env/index.ts";
+import { type Address, DialSlots, type PeerAddress } from "../../transport/index.ts";
 
 /** The number of dials between nodes of this process that may be under way at once. */
 const DIALS_MAX = 16;
@@ -16,8 +16,7 @@ const DIALS_MAX = 16;
  */
 export class DialGate {
   readonly #addresses = new Map<Address, number>();
-  readonly #waiting = new Set<() => void>();
-  #underWay = 0;
+  readonly #slots = new DialSlots((taken) => taken < DIALS_MAX);
 
   /** Notes that a node of this process listens at these addresses. The returned function takes that back. */
   open(addresses: readonly Address[]): () => void {
@@ -34,39 +33,12 @@ export class DialGate {
   /** Dials when its turn comes. Rejects with the signal's reason if that aborts before. */
   async run<T>({ addresses }: PeerAddress, signal: AbortSignal, dial: () => Promise<T>): Promise<T> {
     if (!addresses.every((address) => this.#addresses.has(address))) return dial();
-    if (this.#underWay >= DIALS_MAX) await this.#turn(signal);
-    else this.#underWay += 1;
+    await this.#slots.take(signal);
     try {
       return await dial();
     } finally {
-      this.#release();
+      this.#slots.release();
     }
-  }
-
-  /** Resolves when another dial has ended and leaves its place to this one. */
-  #turn(signal: AbortSignal): Promise<void> {
-    return new Promise((resolve, reject) => {
-      if (signal.aborted) return reject(signal.reason);
-      const begin = (): void => {
-        endListening();
-        resolve();
-      };
-      this.#waiting.add(begin);
-      const endListening = whenAborted(signal, (reason) => {
-        this.#waiting.delete(begin);
-        reject(reason);
-      });
-    });
-  }
-
-  #release(): void {
-    const [next] = this.#waiting;
-    if (next === undefined) {
-      this.#underWay -= 1;
-      return;
-    }
-    this.#waiting.delete(next);
-    next();
   }
 }
 
