@@ -17,7 +17,8 @@ export interface Backoff {
  */
 export function backoffMs(failures: number, backoff: Backoff, random?: Pick<Random, "below">): number {
   const { firstMs, firstMinMs = firstMs / 2, maxMs } = backoff;
-  const factor = 2 ** Math.max(0, Math.min(failures - 1, Math.ceil(Math.log2(maxMs / firstMs))));
+  let factor = 1;
+  for (let count = 1; count < failures && firstMs * factor < maxMs; count++) factor *= 2;
   const longestMs = Math.min(firstMs * factor, maxMs);
   if (random === undefined) return longestMs;
   const shortestMs = Math.ceil(Math.min(firstMinMs * factor, Math.max(firstMinMs, maxMs / 2)));
