@@ -1,4 +1,4 @@
-import type { WriteAnswer } from "./write.ts";
+import type { WriteAnswer } from "./command.ts";
 
 /** What a call gave: its answer, or why it was refused. `isLost`: the answer was too long to be kept. */
 export type CallOutcome = { readonly position: number } & (

@@ -1,5 +1,5 @@
 import { Answers } from "./answers.ts";
-import type { Write } from "./write.ts";
+import type { Write } from "./command.ts";
 
 /** A client that holds nothing is forgotten after this time, if nothing was heard of it. All members have to agree, so it never changes. */
 const FORGET_AFTER_MS = 600_000;

@@ -2,10 +2,7 @@ import { mosaikError } from "../../env/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import type { Key } from "../keys.ts";
 import type { Clients } from "./clients.ts";
-
-/** What a collection is. The numbers are sent and stored. */
-export const KIND = { map: 1, set: 2, cell: 3, once: 4, list: 5, ranking: 6, locks: 7 } as const;
-export type Kind = (typeof KIND)[keyof typeof KIND];
+import { KIND, type Kind } from "./kind-codes.ts";
 
 /** For messages: what `define…` made. */
 export const KIND_TEXT: Readonly<Record<Kind, string>> = {

@@ -3,9 +3,9 @@ import { encoded, Replicas } from "../../../test/collections/replicas.ts";
 import { peer } from "../../../test/groups/kit.ts";
 import fc from "../../../test/property.ts";
 import { SEEDS } from "../../../test/seeds.ts";
-import { KIND } from "./collection.ts";
+import type { Operation } from "./command.ts";
 import { expire, forgetClient, setBound } from "./duties.ts";
-import type { Operation } from "./operation.ts";
+import { KIND } from "./kind-codes.ts";
 
 const MAP = { kind: KIND.map, collection: "map" } as const;
 const LOCKS = { kind: KIND.locks, collection: "locks" } as const;

@@ -1,9 +1,10 @@
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
-import { KIND, KIND_TEXT, type Kind } from "./collection.ts";
-import { type Operation, operationType } from "./operation.ts";
-import type { Write } from "./write.ts";
+import { KIND_TEXT } from "./collection.ts";
+import type { Operation, Write } from "./command.ts";
+import { KIND, type Kind } from "./kind-codes.ts";
+import { operationType } from "./operation.ts";
 
 // What the members do for the group itself. Such operations wait for nobody.
 

@@ -2,10 +2,10 @@ import { equal, ok, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { encoded, Replicas } from "../../../test/collections/replicas.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
-import { KIND } from "./collection.ts";
+import type { Operation } from "./command.ts";
 import { setBound } from "./duties.ts";
+import { KIND } from "./kind-codes.ts";
 import { OPERATION_TYPES } from "./machine.ts";
-import type { Operation } from "./operation.ts";
 import { captureState, restoreState } from "./snapshot.ts";
 
 const [ADA, DAN] = [UniqueId.from("ada") as PeerId, UniqueId.from("dan") as PeerId];

@@ -1,8 +1,8 @@
 import type { Key } from "../keys.ts";
-import { KIND } from "./collection.ts";
+import type { Operation } from "./command.ts";
+import { KIND } from "./kind-codes.ts";
 import { LayeredStore } from "./layered-store.ts";
 import { addedBytesMax, collectionBytes } from "./memory.ts";
-import type { Operation } from "./operation.ts";
 import type { Store } from "./store.ts";
 import type { OperationTypes } from "./write.ts";
 

@@ -7,11 +7,13 @@
  * Each kind of collection has a file with its data and one with its operations. To add a kind: `kinds.ts` makes it, `machine.ts` lists its operations.
  */
 export type { CallOutcome } from "./answers.ts";
-export { assertKind, type Collection, KIND, KIND_TEXT, type Kind } from "./collection.ts";
+export { assertKind, type Collection, KIND_TEXT } from "./collection.ts";
+export type { LeaseNote, Note, Operation, Write, WriteAnswer } from "./command.ts";
 export { EXPIRED_KEYS_MAX, expire, forgetClient, isUpkeep, isUrgent, setBound, stayInLine } from "./duties.ts";
 export { textOfKey } from "./key-map.ts";
 export { KeyedCollection, type StoredEntry } from "./keyed.ts";
 export type { Add, Clear, Delete, Put, Touch } from "./keyed-operations.ts";
+export { KIND, type Kind } from "./kind-codes.ts";
 export { LayeredStore } from "./layered-store.ts";
 export { type EndKey, givesLease } from "./leased-key-operations.ts";
 export { dueMsOf, expiresAtOf, LIFETIME_MS_MAX, type LifetimeChange } from "./lifetimes.ts";
@@ -21,7 +23,7 @@ export type { Push, Splice, TakeItem } from "./list-operations.ts";
 export type { Acquire, Release } from "./lock-operations.ts";
 export { type LockClaim, LockCollection, type SeenLock } from "./locks.ts";
 export { type CollectionsMachine, collectionsMachine, OPERATION_TYPES, OPERATIONS } from "./machine.ts";
-export { type Operation, operationType } from "./operation.ts";
+export { operationType } from "./operation.ts";
 export { OwnKeys } from "./own-keys.ts";
 export { type RankedItem, RankingCollection } from "./ranking.ts";
 export type { Rank, RankedAnswer, Rerank, TakeRanked, Unrank, UnrankRange } from "./ranking-operations.ts";
@@ -30,4 +32,4 @@ export type { Schedule } from "./schedule.ts";
 export { captureState } from "./snapshot.ts";
 export { CollectionsState } from "./state.ts";
 export { type ItemChange, type Refusal, Store } from "./store.ts";
-export { type LeaseNote, type Note, OperationTypes, type Write, type WriteAnswer } from "./write.ts";
+export { OperationTypes } from "./write.ts";

@@ -2,11 +2,12 @@ import { LIMITS } from "../../env/index.ts";
 import { decodeMessagePack, encodeMessagePackText } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import { bytesOf } from "../values.ts";
-import { KIND } from "./collection.ts";
+import type { Operation } from "./command.ts";
 import type { KeyedCollection, StoredEntry } from "./keyed.ts";
+import { KIND } from "./kind-codes.ts";
 import { type LifetimeChange, readLifetimeChange, writeLifetimeChange } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
-import { type Operation, operationType } from "./operation.ts";
+import { operationType } from "./operation.ts";
 import { refuse, type Store } from "./store.ts";
 
 /** Writes a value. Of a set, the answer tells whether the key is new. */

@@ -1,5 +1,6 @@
-import { type Collection, KIND, type Kind } from "./collection.ts";
+import type { Collection } from "./collection.ts";
 import { KeyedCollection } from "./keyed.ts";
+import { KIND, type Kind } from "./kind-codes.ts";
 import { ListCollection } from "./list.ts";
 import { LockCollection } from "./locks.ts";
 import { RankingCollection } from "./ranking.ts";

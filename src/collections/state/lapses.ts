@@ -1,26 +1,12 @@
 import { LIMITS } from "../../env/index.ts";
 import { type ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 import { type Key, keySize, readKey, writeKey } from "../keys.ts";
-import type { Kind } from "./collection.ts";
+import type { Operation } from "./command.ts";
 import { KeyMap } from "./key-map.ts";
 import type { KeyedCollection, StoredEntry } from "./keyed.ts";
 import type { Touch } from "./keyed-operations.ts";
-import { type ClientLease, readLifetime, writeLifetime } from "./lifetimes.ts";
-import type { Operation } from "./operation.ts";
-
-/** Everything that is needed to write a leased key again. */
-export interface LeasedKey {
-  readonly collection: string;
-  readonly kind: Kind;
-  readonly key: Key;
-  readonly value: string;
-  readonly lease: ClientLease;
-}
-
-/** A leased key that expired at `position` because the group did not hear from its owner. */
-export interface Lapse extends LeasedKey {
-  readonly position: number;
-}
+import type { Kind } from "./kind-codes.ts";
+import { type Lapse, readLifetime, writeLifetime } from "./lifetimes.ts";
 
 /** Beyond either amount of memory the older half is forgotten. All members have to agree, so they never change. */
 const BYTES_MAX = 2 * 1_048_576;

@@ -1,7 +1,7 @@
 import type { Key } from "../keys.ts";
 import { newClient } from "./clients.ts";
 import type { Collection } from "./collection.ts";
-import type { Lapse } from "./lapses.ts";
+import type { Lapse } from "./lifetimes.ts";
 import { Store } from "./store.ts";
 
 /** Changes on top of a state, which must stay as it is meanwhile. `bytes` is what they add. Locks cannot be changed here. */

@@ -1,11 +1,12 @@
 import { LIMITS } from "../../env/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
-import { KIND } from "./collection.ts";
+import type { Operation } from "./command.ts";
 import { KeyedCollection } from "./keyed.ts";
 import { type Put, putEntry, removeEntry } from "./keyed-operations.ts";
+import { KIND } from "./kind-codes.ts";
 import { LIFETIME_MS_MAX } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
-import { type Operation, operationType } from "./operation.ts";
+import { operationType } from "./operation.ts";
 
 // What a process does for its keys that live as long as it does. The program's own writes are in `keyed-operations.ts`.
 

@@ -1,5 +1,7 @@
 import { type ByteReader, type ByteWriter, DecodeError } from "../../wire/index.ts";
+import type { Key } from "../keys.ts";
 import type { Clients } from "./clients.ts";
+import type { Kind } from "./kind-codes.ts";
 
 /** A time by the wall clock, in ms since 1970. Since version 2. */
 export interface WallDeadline {
@@ -15,6 +17,20 @@ export interface ClientLease {
   readonly leaseMs: number;
   /** The client's claim to the lock under which the entry got this lifetime. 0 for several locks, which matches no claim. Since version 2. */
   readonly claim?: number;
+}
+
+/** Everything that is needed to write a leased key again. */
+export interface LeasedKey {
+  readonly collection: string;
+  readonly kind: Kind;
+  readonly key: Key;
+  readonly value: string;
+  readonly lease: ClientLease;
+}
+
+/** A leased key that expired at `position` because the group did not hear from its owner. */
+export interface Lapse extends LeasedKey {
+  readonly position: number;
 }
 
 /** What a write says of the lifetime. Undefined: for ever. `kept`: as before. */

@@ -1,9 +1,10 @@
 import { LIMITS } from "../../env/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
-import { KIND } from "./collection.ts";
+import type { Operation } from "./command.ts";
+import { KIND } from "./kind-codes.ts";
 import type { ListCollection, ListItem } from "./list.ts";
 import { itemBytes } from "./memory.ts";
-import { type Operation, operationType } from "./operation.ts";
+import { operationType } from "./operation.ts";
 import type { Store } from "./store.ts";
 
 /**

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { decoded, encoded, Replicas } from "../../../test/collections/replicas.ts";
 import fc from "../../../test/property.ts";
 import { SEEDS } from "../../../test/seeds.ts";
-import { KIND } from "./collection.ts";
+import { KIND } from "./kind-codes.ts";
 import type { Splice, TakeItem } from "./list-operations.ts";
 import { collectionBytes, itemBytes } from "./memory.ts";
 

@@ -1,6 +1,7 @@
 import { LIMITS } from "../../env/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
-import { type Collection, KIND } from "./collection.ts";
+import type { Collection } from "./collection.ts";
+import { KIND } from "./kind-codes.ts";
 import { itemBytes } from "./memory.ts";
 import { Sequence } from "./sequence.ts";
 

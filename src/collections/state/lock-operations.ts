@@ -1,11 +1,12 @@
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
-import { KIND } from "./collection.ts";
+import type { Operation } from "./command.ts";
+import { KIND } from "./kind-codes.ts";
 import { LIFETIME_MS_MAX } from "./lifetimes.ts";
 import { LockCollection } from "./locks.ts";
 import { claimBytes, collectionBytes, lockBytes } from "./memory.ts";
-import { type Operation, operationType } from "./operation.ts";
+import { operationType } from "./operation.ts";
 import type { Store } from "./store.ts";
 
 // Locks have lines of their own. So these operations are duties: a transaction that waits for its turn cannot hold them up. Silent holders are left to

@@ -3,10 +3,9 @@ import { test } from "node:test";
 import { Replicas } from "../../../test/collections/replicas.ts";
 import { peer } from "../../../test/groups/kit.ts";
 import { LIMITS } from "../../env/index.ts";
-import { KIND } from "./collection.ts";
+import type { Operation, WriteAnswer } from "./command.ts";
+import { KIND } from "./kind-codes.ts";
 import type { LockCollection } from "./locks.ts";
-import type { Operation } from "./operation.ts";
-import type { WriteAnswer } from "./write.ts";
 
 const LEASE_MS = 5_000;
 const NAMES = ["nobody", "ada", "bob", "cyd"];

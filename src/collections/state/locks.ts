@@ -3,8 +3,9 @@ import type { PeerId } from "../../identity/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import type { Clients } from "./clients.ts";
-import { type Collection, KIND } from "./collection.ts";
+import type { Collection } from "./collection.ts";
 import { KeyMap } from "./key-map.ts";
+import { KIND } from "./kind-codes.ts";
 import { claimBytes, lockBytes } from "./memory.ts";
 import type { Store } from "./store.ts";
 

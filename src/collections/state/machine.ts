@@ -5,6 +5,7 @@ import {
   type StateMachine,
   type StateMachineDefinition,
 } from "../../groups/index.ts";
+import type { Write, WriteAnswer } from "./command.ts";
 import { DUTIES } from "./duties.ts";
 import { KEYED_OPERATIONS } from "./keyed-operations.ts";
 import { LEASED_KEY_OPERATIONS } from "./leased-key-operations.ts";
@@ -15,7 +16,7 @@ import { RANKING_OPERATIONS } from "./ranking-operations.ts";
 import type { Room } from "./room.ts";
 import { captureState, dropClaims, hasDeadlines, restoreState, StateBuilder } from "./snapshot.ts";
 import { CollectionsState } from "./state.ts";
-import { OperationTypes, type Write, type WriteAnswer, writeCodec } from "./write.ts";
+import { OperationTypes, writeCodec } from "./write.ts";
 
 const NAME = "mosaik/collections";
 /** 1: mosaik 0.2.0. 2: mosaik 0.3.0. Whatever `apply` does differently in a later version depends on `Store.version`. */

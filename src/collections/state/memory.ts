@@ -1,6 +1,6 @@
 import { type Key, keySize } from "../keys.ts";
-import { KIND, type Kind } from "./collection.ts";
-import type { Operation } from "./operation.ts";
+import type { Operation } from "./command.ts";
+import { KIND, type Kind } from "./kind-codes.ts";
 
 // What counts toward `maxBytes`. All members must count alike, so a figure changes only with the version of the state machine. Those of version 2 were
 // measured on Node 20, and test/collections/memory.long.test.ts compares them with the heap.

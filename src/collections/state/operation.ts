@@ -1,16 +1,8 @@
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import type { Key } from "../keys.ts";
-import type { Kind } from "./collection.ts";
+import type { Operation, WriteAnswer } from "./command.ts";
+import type { Kind } from "./kind-codes.ts";
 import type { Store } from "./store.ts";
-import type { WriteAnswer } from "./write.ts";
-
-/** One step of a command: what to do to which collection. */
-export interface Operation {
-  /** The number of its type, as it is sent. */
-  readonly code: number;
-  readonly collection: string;
-  readonly kind: Kind;
-}
 
 /** What the group knows of one type of operation. */
 export interface OperationType<O extends Operation = Operation> {

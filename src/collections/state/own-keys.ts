@@ -1,12 +1,12 @@
 import type { Key } from "../keys.ts";
 import { ShortestTime } from "../shortest-time.ts";
-import { KIND } from "./collection.ts";
+import type { Operation } from "./command.ts";
 import { textOfKey } from "./key-map.ts";
 import { KeyedCollection, type StoredEntry } from "./keyed.ts";
-import { type Lapses, type LeasedKey, TOUCH } from "./lapses.ts";
+import { KIND } from "./kind-codes.ts";
+import { type Lapses, TOUCH } from "./lapses.ts";
 import type { EndKey, PutAgain } from "./leased-key-operations.ts";
-import type { ClientLease, Lifetime } from "./lifetimes.ts";
-import type { Operation } from "./operation.ts";
+import type { ClientLease, LeasedKey, Lifetime } from "./lifetimes.ts";
 import type { Store } from "./store.ts";
 
 type OwnedState = Store & { readonly ownKeys: OwnKeys | undefined; readonly lapses: Lapses };

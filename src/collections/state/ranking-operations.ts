@@ -1,9 +1,10 @@
 import { LIMITS } from "../../env/index.ts";
 import { type ByteReader, DecodeError } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
-import { KIND } from "./collection.ts";
+import type { Operation } from "./command.ts";
+import { KIND } from "./kind-codes.ts";
 import { rankedBytes } from "./memory.ts";
-import { type Operation, operationType } from "./operation.ts";
+import { operationType } from "./operation.ts";
 import { type RankedItem, type RankingCollection, readPriority } from "./ranking.ts";
 import type { Store } from "./store.ts";
 

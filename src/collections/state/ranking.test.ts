@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { decoded, encoded, Replicas } from "../../../test/collections/replicas.ts";
 import fc from "../../../test/property.ts";
 import type { Key } from "../keys.ts";
-import { KIND } from "./collection.ts";
+import { KIND } from "./kind-codes.ts";
 import type { RankingCollection } from "./ranking.ts";
 import type { Rank, RankedAnswer, Rerank, TakeRanked, Unrank, UnrankRange } from "./ranking-operations.ts";
 

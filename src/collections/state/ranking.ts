@@ -1,8 +1,9 @@
 import { LIMITS } from "../../env/index.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
-import { type Collection, KIND } from "./collection.ts";
+import type { Collection } from "./collection.ts";
 import { KeyMap } from "./key-map.ts";
+import { KIND } from "./kind-codes.ts";
 import { type ItemMap, LayeredMap } from "./layered-map.ts";
 import { rankedBytes } from "./memory.ts";
 import { Sequence } from "./sequence.ts";

@@ -5,8 +5,9 @@ import { ByteReader, ByteWriter, DecodeError, decodeMessagePack, encodeMessagePa
 import { type Key, readKey, writeKey } from "../keys.ts";
 import type { Answers, KeptOutcome } from "./answers.ts";
 import type { Client } from "./clients.ts";
-import { type Collection, KIND_TEXT, type Kind } from "./collection.ts";
+import { type Collection, KIND_TEXT } from "./collection.ts";
 import { KeyedCollection } from "./keyed.ts";
+import type { Kind } from "./kind-codes.ts";
 import { captureLapses, readLapses } from "./lapses.ts";
 import type { PlaceInLine } from "./line.ts";
 import { hasRoom, noRoom, type Room } from "./room.ts";

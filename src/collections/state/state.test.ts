@@ -2,9 +2,9 @@ import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { Replicas } from "../../../test/collections/replicas.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
-import { KIND } from "./collection.ts";
+import type { Operation } from "./command.ts";
 import { setBound, stayInLine } from "./duties.ts";
-import type { Operation } from "./operation.ts";
+import { KIND } from "./kind-codes.ts";
 
 const remove = (collection: string, key: string): Operation =>
   ({ code: 2, kind: KIND.map, collection, key }) as Operation;

@@ -3,21 +3,22 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
 import { keptOutcome } from "./answers.ts";
 import { type Client, Clients } from "./clients.ts";
-import type { Collection, Kind } from "./collection.ts";
+import type { Collection } from "./collection.ts";
+import type { Note, Operation, Write, WriteAnswer } from "./command.ts";
 import { fits } from "./growth.ts";
 import { KeyedCollection, type StoredEntry } from "./keyed.ts";
 import { checkSums, removeIfDue } from "./keyed-operations.ts";
-import { type Lapse, Lapses } from "./lapses.ts";
-import type { Lifetime } from "./lifetimes.ts";
+import type { Kind } from "./kind-codes.ts";
+import { Lapses } from "./lapses.ts";
+import type { Lapse, Lifetime } from "./lifetimes.ts";
 import { Line, type Needs } from "./line.ts";
 import { LockCollection } from "./locks.ts";
 import { collectionBytes } from "./memory.ts";
-import type { Operation } from "./operation.ts";
 import type { OwnKeys } from "./own-keys.ts";
 import { Schedule } from "./schedule.ts";
 import { type ItemChange, refuse, Store } from "./store.ts";
 import type { Timed } from "./timed-queue.ts";
-import type { Note, OperationTypes, Write, WriteAnswer } from "./write.ts";
+import type { OperationTypes } from "./write.ts";
 
 /**
  * All that a group of collections holds. Each member has a copy, and applies the same commands to it.

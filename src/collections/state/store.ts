@@ -2,10 +2,10 @@ import { Rejection } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
 import { type Client, type Clients, newClient } from "./clients.ts";
-import type { Collection, Kind } from "./collection.ts";
+import type { Collection } from "./collection.ts";
+import type { Kind } from "./kind-codes.ts";
 import { newCollection } from "./kinds.ts";
-import type { Lapse } from "./lapses.ts";
-import { dueMsOf, expiresAtOf, type Lifetime, type LifetimeChange } from "./lifetimes.ts";
+import { dueMsOf, expiresAtOf, type Lapse, type Lifetime, type LifetimeChange } from "./lifetimes.ts";
 import { collectionBytes } from "./memory.ts";
 
 /** What happened to an item, for those who watch. */
