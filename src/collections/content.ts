@@ -1,16 +1,7 @@
 import { type Env, tryWithin } from "../env/index.ts";
-import type { PeerId } from "../identity/index.ts";
 import type { Key } from "./keys.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";
-import { KIND_NAMES } from "./overview.ts";
-import {
-  type CollectionsState,
-  KeyedCollection,
-  KIND,
-  ListCollection,
-  LockCollection,
-  RankingCollection,
-} from "./state/index.ts";
+import { type CollectionsState, type ContentItem, KINDS } from "./state/index.ts";
 
 /** What a collection holds, for a reader that does not know its definition. */
 export interface Content {
@@ -24,18 +15,6 @@ export interface Content {
   readonly size: number;
   /** They never change. */
   readonly items: readonly ContentItem[];
-}
-
-export interface ContentItem {
-  /** Undefined for items of a list, and for single values. */
-  readonly key: Key | undefined;
-  readonly position: number;
-  /** The encoded value, with one character for each byte. Undefined for sets and locks, which have none. */
-  readonly value?: string;
-  readonly priority?: number;
-  /** Of a lock: who holds it, and how many calls wait. */
-  readonly holders?: readonly PeerId[];
-  readonly waiting?: number;
 }
 
 export interface ContentRequest {
@@ -76,65 +55,22 @@ const NOTHING: Content = { kind: undefined, position: 0, size: 0, items: [] };
 function contentOf(state: CollectionsState, name: string, key: string | undefined, itemsMax = ITEMS_MAX): Content {
   const collection = state.find(name);
   if (collection === undefined) return NOTHING;
-  const kind = KIND_NAMES[collection.kind];
+  const kind = KINDS[collection.kind].name;
   if (key === undefined) {
     const items: ContentItem[] = [];
-    for (const item of itemsIn(collection)) {
+    for (const item of collection.content()) {
       if (items.length === itemsMax) break;
       items.push(item);
     }
     return { kind, position: collection.changedAt, size: collection.size, items };
   }
-  const [item] = keysOf(key).flatMap((one) => itemAt(collection, one) ?? []);
+  const [item] = keysOf(key).flatMap((one) => collection.contentAt(one) ?? []);
   return {
     kind,
     position: item?.position ?? 0,
     size: item === undefined ? 0 : 1,
     items: item === undefined ? [] : [item],
   };
-}
-
-type Found = NonNullable<ReturnType<CollectionsState["find"]>>;
-
-function* itemsIn(collection: Found): Generator<ContentItem, void, void> {
-  if (collection instanceof KeyedCollection) {
-    for (const { key, value, position } of collection.entries.values())
-      yield keyedItem(collection, key, value, position);
-  } else if (collection instanceof ListCollection) {
-    for (const { value, position } of collection.sequence.from(0)) yield { key: undefined, value, position };
-  } else if (collection instanceof RankingCollection) {
-    for (const { key, value, priority, position } of collection.range(
-      Number.NEGATIVE_INFINITY,
-      Number.POSITIVE_INFINITY,
-    )) {
-      yield { key, value, priority, position };
-    }
-  } else if (collection instanceof LockCollection) {
-    for (const lock of collection.all) yield lockItem(lock);
-  }
-}
-
-function itemAt(collection: Found, key: Key): ContentItem | undefined {
-  if (collection instanceof KeyedCollection) {
-    const entry =
-      collection.kind === KIND.map || collection.kind === KIND.set ? collection.entries.get(key) : undefined;
-    return entry && keyedItem(collection, key, entry.value, entry.position);
-  }
-  if (collection instanceof RankingCollection) {
-    const item = collection.get(key);
-    return item && { key, value: item.value, priority: item.priority, position: item.position };
-  }
-  const lock = collection instanceof LockCollection ? collection.get(key) : undefined;
-  return lock && lockItem(lock);
-}
-
-function keyedItem({ kind }: KeyedCollection, key: Key, value: string, position: number): ContentItem {
-  if (kind === KIND.set) return { key, position };
-  return { key: kind === KIND.map ? key : undefined, value, position };
-}
-
-function lockItem({ key, changedAt, holders, waiters }: NonNullable<ReturnType<LockCollection["get"]>>): ContentItem {
-  return { key, position: changedAt, holders: Array.from(holders.values(), ({ peer }) => peer), waiting: waiters.size };
 }
 
 function keysOf(text: string): readonly Key[] {

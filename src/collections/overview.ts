@@ -1,12 +1,5 @@
 import type { PeerId } from "../identity/index.ts";
-import {
-  type Collection,
-  type CollectionsState,
-  KIND,
-  type Kind,
-  LockCollection,
-  type SeenLock,
-} from "./state/index.ts";
+import { type Collection, type CollectionsState, KINDS, LockCollection, type SeenLock } from "./state/index.ts";
 
 /** The collections of a group in numbers, without keys and values. Plain JSON. */
 export interface CollectionsOverview {
@@ -27,7 +20,7 @@ export interface CollectionsOverview {
 
 export interface CollectionNumbers {
   readonly name: string;
-  /** `map`, `set`, `cell`, `once`, `list`, `priority-queue` or `locks`. */
+  /** The kind of collection, such as `map`, `priority-queue` or `locks`. */
   readonly kind: string;
   /** Of locks: those that somebody holds. */
   readonly entries: number;
@@ -45,16 +38,6 @@ export interface LockNumbers {
   /** Calls that wait for it. */
   readonly waiting: number;
 }
-
-export const KIND_NAMES: Readonly<Record<Kind, string>> = {
-  [KIND.map]: "map",
-  [KIND.set]: "set",
-  [KIND.cell]: "cell",
-  [KIND.once]: "once",
-  [KIND.list]: "list",
-  [KIND.ranking]: "priority-queue",
-  [KIND.locks]: "locks",
-};
 
 /** @param listedMax - the collections that are listed, and the locks */
 export function overviewOf(
@@ -76,7 +59,7 @@ export function overviewOf(
     bytes: state.bytes,
     bytesMax,
     count: state.count,
-    listed: largest.first.map(({ name, kind, size }) => ({ name, kind: KIND_NAMES[kind], entries: size })),
+    listed: largest.first.map(({ name, kind, size }) => ({ name, kind: KINDS[kind].name, entries: size })),
     lockCount,
     locks: locks.first,
     waiting: state.lockWaiters,

@@ -14,7 +14,7 @@ const reportedProblem = object({
 export type CollectionReport = ReturnType<typeof collectionReport>;
 const collectionReport = object({
   name: text,
-  /** `map`, `set`, `cell`, `once`, `list`, `priority-queue` or `locks`. */
+  /** The kind of collection, such as `map`, `priority-queue` or `locks`. */
   kind: text,
   entries: number,
 });

@@ -30,7 +30,7 @@ function readItem(sent: unknown) {
 
 /** Checks an answer that came from a node. @throws DecodeError */
 export const readCollection = object({
-  /** `map`, `set`, `cell`, `once`, `list`, `priority-queue` or `locks`. Undefined: there is no such collection, or it is empty. */
+  /** The kind of collection, such as `map`, `priority-queue` or `locks`. Undefined: there is no such collection, or it is empty. */
   kind: optional(text),
   /** Of one key: where it was last written. Otherwise the position of the last change. 0: there is none. */
   position: number,

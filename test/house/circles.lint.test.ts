@@ -3,8 +3,10 @@ import { posix } from "node:path";
 import { test } from "node:test";
 import { importsOf, isTest, parse, readSources, type Source } from "./source.ts";
 
-/** Rooms (folders of `src/`) whose own folders import each other in one direction only. */
-const ROOMS = ["discovery", "env", "groups", "streams", "transport", "wire"].map((room) => `src/${room}`);
+/** Folders of `src/` whose files and subfolders import each other in one direction only. */
+const ROOMS = ["collections/state", "discovery", "env", "groups", "streams", "transport", "wire"].map(
+  (room) => `src/${room}`,
+);
 
 /**
  * Finds folders of `room`, and files right in it, that import each other in a circle. Imports of types count, since they show what a reader has to

@@ -1,6 +1,6 @@
 import { type MosaikError, mosaikError } from "../../env/index.ts";
 import { Rejection } from "../../groups/index.ts";
-import { KIND_TEXT, type Kind, type Refusal } from "../state/index.ts";
+import { KINDS, type Kind, type Refusal } from "../state/index.ts";
 
 /** Why a command had no effect. */
 export interface Refused {
@@ -22,7 +22,7 @@ export function refusalError({ reason, data }: Refused, name: string, rejected: 
       return mosaikError("group-full", text, { ...init, details: { bytesMax: data as number } });
     }
     case "kind": {
-      const text = `a collection that this call writes is ${KIND_TEXT[data as Kind]} in this group`;
+      const text = `a collection that this call writes is ${KINDS[data as Kind]?.text} in this group`;
       return mosaikError("definition-conflict", text, { details: { name } });
     }
     case "lease-lost": {

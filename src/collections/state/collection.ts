@@ -1,26 +1,29 @@
-import { mosaikError } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import type { Key } from "../keys.ts";
 import type { Clients } from "./clients.ts";
-import { KIND, type Kind } from "./kind-codes.ts";
+import type { Kind } from "./kind-codes.ts";
 
-/** For messages: what `define…` made. */
-export const KIND_TEXT: Readonly<Record<Kind, string>> = {
-  [KIND.map]: "a map",
-  [KIND.set]: "a set",
-  [KIND.cell]: "a cell",
-  [KIND.once]: "a value that is set once",
-  [KIND.list]: "a list",
-  [KIND.ranking]: "a priority queue",
-  [KIND.locks]: "a set of locks",
-};
+/** What a store needs to know about a kind of collection. `kinds.ts` has one for each kind. */
+export interface CollectionFactory {
+  /** Creates an empty collection. */
+  create(name: string, kind: Kind): Collection;
+  /** The memory of an empty collection, without its name. Like all figures in `memory.ts`, it changes only with the state machine's version. */
+  readonly emptyBytes: number;
+  /** An upper bound of the memory of one item, without its key and value. */
+  readonly itemBytesMax: number;
+}
 
-/** @throws `definition-conflict` for a collection of another kind */
-export function assertKind(collection: Collection | undefined, kind: Kind): void {
-  if (collection === undefined || collection.kind === kind) return;
-  const { name } = collection;
-  const text = `\`${name}\` is ${KIND_TEXT[collection.kind]} in this group, and no ${KIND_TEXT[kind].replace(/^an? /, "")}`;
-  throw mosaikError("definition-conflict", text, { details: { name } });
+export interface ContentItem {
+  /** Undefined for items of a list, and for single values. */
+  readonly key: Key | undefined;
+  readonly position: number;
+  /** The encoded value, with one character for each byte. Undefined for sets and locks, which have none. */
+  readonly value?: string;
+  readonly priority?: number;
+  /** Of a lock: who holds it, and how many calls wait. */
+  readonly holders?: readonly PeerId[];
+  readonly waiting?: number;
 }
 
 /**
@@ -53,4 +56,7 @@ export interface Collection {
   readItem(reader: ByteReader, onTimed: (key: Key, subject: object) => void): object;
   /** The memory of one of `items()`, as this version of the state machine counts it. */
   bytesOf(item: object, version: number): number;
+  /** The items in order, for a reader without the definition, such as the CLI. */
+  content(): Iterable<ContentItem>;
+  contentAt(key: Key): ContentItem | undefined;
 }

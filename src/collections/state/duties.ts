@@ -1,7 +1,6 @@
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
-import { KIND_TEXT } from "./collection.ts";
 import type { Operation, Write } from "./command.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
 import { operationType } from "./operation.ts";
@@ -33,7 +32,7 @@ export interface Stay extends Operation {
   readonly waitMs: number;
 }
 
-const ALL_KINDS = Object.keys(KIND_TEXT).map(Number) as Kind[];
+const ALL_KINDS = Object.values(KIND);
 const COMMON = { collection: "", kind: KIND.map } as const;
 
 export const expire = (collection: string, kind: Kind, key: Key): Expire => ({ code: 60, collection, kind, key });

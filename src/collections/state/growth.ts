@@ -1,6 +1,7 @@
 import type { Key } from "../keys.ts";
 import type { Operation } from "./command.ts";
 import { KIND } from "./kind-codes.ts";
+import { KINDS } from "./kinds.ts";
 import { LayeredStore } from "./layered-store.ts";
 import { addedBytesMax, collectionBytes } from "./memory.ts";
 import type { Store } from "./store.ts";
@@ -25,8 +26,8 @@ function growthMax(types: OperationTypes, operations: readonly Operation[]): num
   for (const operation of operations) {
     if (types.of(operation).growthOf === undefined) continue;
     const { collection, kind } = operation;
-    if (collection !== previous?.collection) bytes += collectionBytes(collection, kind, 2);
-    bytes += addedBytesMax(operation);
+    if (collection !== previous?.collection) bytes += collectionBytes(collection, KINDS[kind], 2);
+    bytes += addedBytesMax(operation, KINDS[kind]);
     previous = operation;
   }
   return bytes;

@@ -4,16 +4,17 @@
  * A command (`Write`) has notes of what its caller had read, and operations. `CollectionsState.apply` removes what is due at the keys in question, sends the
  * caller to the line if another call has the turn (`Line`), compares the notes, checks the room, and then does all operations.
  *
- * Each kind of collection has a file with its data and one with its operations. To add a kind: `kinds.ts` makes it, `machine.ts` lists its operations.
+ * Each kind of collection has a file with its data and one with its operations. `kinds.ts` is the registry of all kinds.
  */
 export type { CallOutcome } from "./answers.ts";
-export { assertKind, type Collection, KIND_TEXT } from "./collection.ts";
+export type { Collection, ContentItem } from "./collection.ts";
 export type { LeaseNote, Note, Operation, Write, WriteAnswer } from "./command.ts";
 export { EXPIRED_KEYS_MAX, expire, forgetClient, isUpkeep, isUrgent, setBound, stayInLine } from "./duties.ts";
 export { textOfKey } from "./key-map.ts";
 export { KeyedCollection, type StoredEntry } from "./keyed.ts";
 export type { Add, Clear, Delete, Put, Touch } from "./keyed-operations.ts";
 export { KIND, type Kind } from "./kind-codes.ts";
+export { assertKind, KINDS } from "./kinds.ts";
 export { LayeredStore } from "./layered-store.ts";
 export { type EndKey, givesLease } from "./leased-key-operations.ts";
 export { dueMsOf, expiresAtOf, LIFETIME_MS_MAX, type LifetimeChange } from "./lifetimes.ts";

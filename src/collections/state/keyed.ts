@@ -2,9 +2,9 @@ import { LIMITS } from "../../env/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import type { Clients } from "./clients.ts";
-import type { Collection } from "./collection.ts";
+import type { Collection, ContentItem } from "./collection.ts";
 import { KeyMap } from "./key-map.ts";
-import type { Kind } from "./kind-codes.ts";
+import { KIND, type Kind } from "./kind-codes.ts";
 import { type ItemMap, LayeredMap } from "./layered-map.ts";
 import { dueMsOf, expiresAtOf, type Lifetime, readLifetime, writeLifetime } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
@@ -101,5 +101,19 @@ export class KeyedCollection implements Collection {
 
   bytesOf(entry: StoredEntry, version: number): number {
     return entryBytes(entry, version);
+  }
+
+  *content(): Generator<ContentItem, void, void> {
+    for (const entry of this.entries.values()) yield this.#contentOf(entry);
+  }
+
+  contentAt(key: Key): ContentItem | undefined {
+    const entry = this.kind === KIND.map || this.kind === KIND.set ? this.entries.get(key) : undefined;
+    return entry && this.#contentOf(entry);
+  }
+
+  #contentOf({ key, value, position }: StoredEntry): ContentItem {
+    if (this.kind === KIND.set) return { key, position };
+    return { key: this.kind === KIND.map ? key : undefined, value, position };
   }
 }

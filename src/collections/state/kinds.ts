@@ -1,23 +1,69 @@
-import type { Collection } from "./collection.ts";
+import { mosaikError } from "../../env/index.ts";
+import type { Collection, CollectionFactory } from "./collection.ts";
 import { KeyedCollection } from "./keyed.ts";
+import { KEYED_OPERATIONS } from "./keyed-operations.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
+import { LEASED_KEY_OPERATIONS } from "./leased-key-operations.ts";
 import { ListCollection } from "./list.ts";
+import { LIST_OPERATIONS } from "./list-operations.ts";
+import { LOCK_OPERATIONS } from "./lock-operations.ts";
 import { LockCollection } from "./locks.ts";
+import { CLAIM_BYTES, ENTRY_BYTES, LOCK_BYTES } from "./memory.ts";
+import type { OperationType } from "./operation.ts";
 import { RankingCollection } from "./ranking.ts";
+import { RANKING_OPERATIONS } from "./ranking-operations.ts";
 
-/** An empty collection. */
-export function newCollection(name: string, kind: Kind): Collection {
-  switch (kind) {
-    case KIND.map:
-    case KIND.set:
-    case KIND.cell:
-    case KIND.once:
-      return new KeyedCollection(name, kind);
-    case KIND.list:
-      return new ListCollection(name);
-    case KIND.locks:
-      return new LockCollection(name);
-    case KIND.ranking:
-      return new RankingCollection(name);
-  }
+export interface KindType extends CollectionFactory {
+  /** Its name in status reports and in the CLI. */
+  readonly name: string;
+  /** Its name in error messages, with an article. */
+  readonly text: string;
+  readonly operations: readonly OperationType[];
+}
+
+const ENTRIES = {
+  create: (name: string, kind: Kind) => new KeyedCollection(name, kind),
+  operations: [...KEYED_OPERATIONS, ...LEASED_KEY_OPERATIONS],
+  emptyBytes: 260,
+  itemBytesMax: ENTRY_BYTES,
+};
+
+/** The registry of collection kinds. docs/internals/collections.md explains how to add one. */
+export const KINDS: Readonly<Record<Kind, KindType>> = {
+  [KIND.map]: { ...ENTRIES, name: "map", text: "a map" },
+  [KIND.set]: { ...ENTRIES, name: "set", text: "a set" },
+  [KIND.cell]: { ...ENTRIES, name: "cell", text: "a cell" },
+  [KIND.once]: { ...ENTRIES, name: "once", text: "a value that is set once" },
+  [KIND.list]: {
+    name: "list",
+    text: "a list",
+    create: (name) => new ListCollection(name),
+    operations: LIST_OPERATIONS,
+    emptyBytes: 600,
+    itemBytesMax: ENTRY_BYTES,
+  },
+  [KIND.ranking]: {
+    name: "priority-queue",
+    text: "a priority queue",
+    create: (name) => new RankingCollection(name),
+    operations: RANKING_OPERATIONS,
+    emptyBytes: 760,
+    itemBytesMax: ENTRY_BYTES,
+  },
+  [KIND.locks]: {
+    name: "locks",
+    text: "a set of locks",
+    create: (name) => new LockCollection(name),
+    operations: LOCK_OPERATIONS,
+    emptyBytes: 300,
+    itemBytesMax: CLAIM_BYTES + LOCK_BYTES,
+  },
+};
+
+/** @throws `definition-conflict` for a collection of another kind */
+export function assertKind(collection: Collection | undefined, kind: Kind): void {
+  if (collection === undefined || collection.kind === kind) return;
+  const { name } = collection;
+  const text = `\`${name}\` is ${KINDS[collection.kind].text} in this group, and no ${KINDS[kind].text.replace(/^an? /, "")}`;
+  throw mosaikError("definition-conflict", text, { details: { name } });
 }

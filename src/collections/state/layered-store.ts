@@ -7,6 +7,7 @@ import { Store } from "./store.ts";
 /** Changes on top of a state, which must stay as it is meanwhile. `bytes` is what they add. Locks cannot be changed here. */
 export class LayeredStore extends Store {
   readonly clients;
+  readonly kinds;
   readonly #base: Store;
   /** Collections that were emptied here. */
   readonly #dropped = new Set<string>();
@@ -15,6 +16,7 @@ export class LayeredStore extends Store {
     super();
     this.#base = base;
     this.clients = base.clients;
+    this.kinds = base.kinds;
     this.client = newClient(client, base.timeMs);
     this.timeMs = base.timeMs;
     this.version = base.version;

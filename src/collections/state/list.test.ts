@@ -4,6 +4,7 @@ import { decoded, encoded, Replicas } from "../../../test/collections/replicas.t
 import fc from "../../../test/property.ts";
 import { SEEDS } from "../../../test/seeds.ts";
 import { KIND } from "./kind-codes.ts";
+import { KINDS } from "./kinds.ts";
 import type { Splice, TakeItem } from "./list-operations.ts";
 import { collectionBytes, itemBytes } from "./memory.ts";
 
@@ -56,7 +57,7 @@ test("a list does what an array does, also after snapshots", () => {
 test("a full group takes no more values, unless old ones go for them", () => {
   const replicas = new Replicas();
   const peer = "00".repeat(32);
-  const bytesMax = collectionBytes("list", KIND.list, 2) + 10 * itemBytes(encoded("value"));
+  const bytesMax = collectionBytes("list", KINDS[KIND.list], 2) + 10 * itemBytes(encoded("value"));
   replicas.write([{ code: 62, kind: KIND.map, collection: "", peer, bytesMax } as never]);
   equal(replicas.write(Array(10).fill(replicas.push("list", "value"))), 10);
   equal(replicas.write([replicas.push("list", "value")]), "refused: full");

@@ -1,6 +1,6 @@
 import { LIMITS } from "../../env/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
-import type { Collection } from "./collection.ts";
+import type { Collection, ContentItem } from "./collection.ts";
 import { KIND } from "./kind-codes.ts";
 import { itemBytes } from "./memory.ts";
 import { Sequence } from "./sequence.ts";
@@ -80,4 +80,10 @@ export class ListCollection implements Collection {
   bytesOf(item: ListFacts | ListItem): number {
     return "value" in item ? itemBytes(item.value) : 0;
   }
+
+  *content(): Generator<ContentItem, void, void> {
+    for (const { value, position } of this.sequence.from(0)) yield { key: undefined, value, position };
+  }
+
+  contentAt(): undefined {}
 }

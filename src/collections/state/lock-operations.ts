@@ -56,7 +56,8 @@ const acquire = operationType<Acquire>({
     const { version } = store;
     const locks = locksIn(store, collection);
     const ofLock = locks?.get(key) === undefined ? lockBytes(version) : 0;
-    return claimBytes(key, version) + ofLock + (locks === undefined ? collectionBytes(collection, kind, version) : 0);
+    const ofCollection = locks === undefined ? collectionBytes(collection, store.kinds[kind], version) : 0;
+    return claimBytes(key, version) + ofLock + ofCollection;
   },
   apply(store, { collection: name, kind, key, number, mayWait, ...terms }) {
     const { client } = store;

@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import type { Clients } from "./clients.ts";
-import type { Collection } from "./collection.ts";
+import type { Collection, ContentItem } from "./collection.ts";
 import { KeyMap } from "./key-map.ts";
 import { KIND } from "./kind-codes.ts";
 import { claimBytes, lockBytes } from "./memory.ts";
@@ -181,6 +181,15 @@ export class LockCollection implements Collection {
     return lockBytes(version) + (holders.length + waiters.length) * claimBytes(key, version);
   }
 
+  *content(): Generator<ContentItem, void, void> {
+    for (const lock of this.all) yield contentOf(lock);
+  }
+
+  contentAt(key: Key): ContentItem | undefined {
+    const lock = this.get(key);
+    return lock && contentOf(lock);
+  }
+
   /** Grants the lock to those who have waited longest. Whoever would be due at once is passed over. */
   #grant(store: Store, lock: Lock): void {
     let permits: number | undefined;
@@ -226,6 +235,10 @@ function permitsOf({ version }: Store, { holders }: Lock): number {
 
 function itemOf({ key, changedAt, holders, waiters }: Lock): LockItem {
   return { key, changedAt, holders: [...holders.values()], waiters: [...waiters.values()] };
+}
+
+function contentOf({ key, changedAt, holders, waiters }: SeenLock): ContentItem {
+  return { key, position: changedAt, holders: Array.from(holders.values(), ({ peer }) => peer), waiting: waiters.size };
 }
 
 function newLock(key: Key): Lock {

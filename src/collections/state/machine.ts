@@ -7,12 +7,8 @@ import {
 } from "../../groups/index.ts";
 import type { Write, WriteAnswer } from "./command.ts";
 import { DUTIES } from "./duties.ts";
-import { KEYED_OPERATIONS } from "./keyed-operations.ts";
-import { LEASED_KEY_OPERATIONS } from "./leased-key-operations.ts";
-import { LIST_OPERATIONS } from "./list-operations.ts";
-import { LOCK_OPERATIONS } from "./lock-operations.ts";
+import { KINDS } from "./kinds.ts";
 import type { OperationType } from "./operation.ts";
-import { RANKING_OPERATIONS } from "./ranking-operations.ts";
 import type { Room } from "./room.ts";
 import { captureState, dropClaims, hasDeadlines, restoreState, StateBuilder } from "./snapshot.ts";
 import { CollectionsState } from "./state.ts";
@@ -23,11 +19,7 @@ const NAME = "mosaik/collections";
 const VERSION = 2;
 /** All operations that this build knows. */
 export const OPERATIONS: readonly OperationType[] = [
-  ...KEYED_OPERATIONS,
-  ...LIST_OPERATIONS,
-  ...RANKING_OPERATIONS,
-  ...LOCK_OPERATIONS,
-  ...LEASED_KEY_OPERATIONS,
+  ...new Set(Object.values(KINDS).flatMap(({ operations }) => operations)),
   ...DUTIES,
 ];
 export const OPERATION_TYPES = new OperationTypes(OPERATIONS);

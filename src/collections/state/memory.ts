@@ -1,25 +1,16 @@
 import { type Key, keySize } from "../keys.ts";
+import type { CollectionFactory } from "./collection.ts";
 import type { Operation } from "./command.ts";
-import { KIND, type Kind } from "./kind-codes.ts";
 
 // What counts toward `maxBytes`. All members must count alike, so a figure changes only with the version of the state machine. Those of version 2 were
 // measured on Node 20, and test/collections/memory.long.test.ts compares them with the heap.
 
 /** An entry costs the same with and without a lifetime, so that `touch` never needs room. */
-const ENTRY_BYTES = 180;
+export const ENTRY_BYTES = 180;
 const ITEM_BYTES = 60;
 const RANKED_BYTES = 160;
-const CLAIM_BYTES = 300;
-const LOCK_BYTES = 560;
-const COLLECTION_BYTES: Readonly<Record<Kind, number>> = {
-  [KIND.map]: 260,
-  [KIND.set]: 260,
-  [KIND.cell]: 260,
-  [KIND.once]: 260,
-  [KIND.list]: 600,
-  [KIND.ranking]: 760,
-  [KIND.locks]: 300,
-};
+export const CLAIM_BYTES = 300;
+export const LOCK_BYTES = 560;
 const VERSION_1 = { entryBytes: 120, lifetimeBytes: 130 } as const;
 
 interface Sized {
@@ -51,14 +42,14 @@ export function lockBytes(version: number): number {
 }
 
 /** A collection without its items. */
-export function collectionBytes(name: string, kind: Kind, version: number): number {
-  return version >= 2 ? COLLECTION_BYTES[kind] + textBytes(name) : 0;
+export function collectionBytes(name: string, { emptyBytes }: CollectionFactory, version: number): number {
+  return version >= 2 ? emptyBytes + textBytes(name) : 0;
 }
 
 /** An upper bound of what an operation adds to its collection in version 2, whatever the state. */
-export function addedBytesMax(operation: Operation): number {
-  const { kind, key, value, values } = operation as Operation & Partial<Sized> & { values?: readonly string[] };
-  let bytes = kind === KIND.locks ? CLAIM_BYTES + LOCK_BYTES : ENTRY_BYTES;
+export function addedBytesMax(operation: Operation, { itemBytesMax }: CollectionFactory): number {
+  const { key, value, values } = operation as Operation & Partial<Sized> & { values?: readonly string[] };
+  let bytes = itemBytesMax;
   if (key !== undefined) bytes += typeof key === "string" ? 2 * key.length : keyBytes(key, 2);
   // An increment has no value, and stores a number.
   bytes += value?.length ?? 9;

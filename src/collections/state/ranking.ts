@@ -1,7 +1,7 @@
 import { LIMITS } from "../../env/index.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
-import type { Collection } from "./collection.ts";
+import type { Collection, ContentItem } from "./collection.ts";
 import { KeyMap } from "./key-map.ts";
 import { KIND } from "./kind-codes.ts";
 import { type ItemMap, LayeredMap } from "./layered-map.ts";
@@ -129,6 +129,15 @@ export class RankingCollection implements Collection {
 
   bytesOf(item: RankedItem, version: number): number {
     return rankedBytes(item, version);
+  }
+
+  *content(): Generator<ContentItem, void, void> {
+    for (const { key, value, priority, position } of this.#sequence) yield { key, value, priority, position };
+  }
+
+  contentAt(key: Key): ContentItem | undefined {
+    const item = this.get(key);
+    return item && { key, value: item.value, priority: item.priority, position: item.position };
   }
 }
 

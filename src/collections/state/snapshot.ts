@@ -5,9 +5,10 @@ import { ByteReader, ByteWriter, DecodeError, decodeMessagePack, encodeMessagePa
 import { type Key, readKey, writeKey } from "../keys.ts";
 import type { Answers, KeptOutcome } from "./answers.ts";
 import type { Client } from "./clients.ts";
-import { type Collection, KIND_TEXT } from "./collection.ts";
+import type { Collection } from "./collection.ts";
 import { KeyedCollection } from "./keyed.ts";
 import type { Kind } from "./kind-codes.ts";
+import { KINDS } from "./kinds.ts";
 import { captureLapses, readLapses } from "./lapses.ts";
 import type { PlaceInLine } from "./line.ts";
 import { hasRoom, noRoom, type Room } from "./room.ts";
@@ -152,7 +153,7 @@ function* encodeItems(
 
 function readItems(reader: ByteReader, state: CollectionsState): void {
   const kind = reader.u8() as Kind;
-  if (!(kind in KIND_TEXT)) throw new DecodeError("a collection of an unknown kind");
+  if (!(kind in KINDS)) throw new DecodeError("a collection of an unknown kind");
   const name = reader.text(LIMITS.nameBytesMax);
   const collection = state.open(name, kind);
   collection.changedAt = reader.varint();

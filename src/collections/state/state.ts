@@ -9,6 +9,7 @@ import { fits } from "./growth.ts";
 import { KeyedCollection, type StoredEntry } from "./keyed.ts";
 import { checkSums, removeIfDue } from "./keyed-operations.ts";
 import type { Kind } from "./kind-codes.ts";
+import { KINDS } from "./kinds.ts";
 import { Lapses } from "./lapses.ts";
 import type { Lapse, Lifetime } from "./lifetimes.ts";
 import { Line, type Needs } from "./line.ts";
@@ -27,6 +28,7 @@ import type { OperationTypes } from "./write.ts";
  */
 export class CollectionsState extends Store {
   readonly clients = new Clients();
+  readonly kinds = KINDS;
   readonly line = new Line();
   readonly lapses = new Lapses();
   readonly schedule = new Schedule((item) => this.#dueOf(item));
@@ -266,7 +268,7 @@ export class CollectionsState extends Store {
     this.version = version;
     this.bytes = 0;
     for (const collection of this.all) {
-      this.bytes += collectionBytes(collection.name, collection.kind, version);
+      this.bytes += collectionBytes(collection.name, KINDS[collection.kind], version);
       for (const item of collection.items()) this.bytes += collection.bytesOf(item, version);
     }
   }

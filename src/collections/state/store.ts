@@ -2,9 +2,8 @@ import { Rejection } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
 import { type Client, type Clients, newClient } from "./clients.ts";
-import type { Collection } from "./collection.ts";
+import type { Collection, CollectionFactory } from "./collection.ts";
 import type { Kind } from "./kind-codes.ts";
-import { newCollection } from "./kinds.ts";
 import { dueMsOf, expiresAtOf, type Lapse, type Lifetime, type LifetimeChange } from "./lifetimes.ts";
 import { collectionBytes } from "./memory.ts";
 
@@ -54,6 +53,8 @@ export function refuse(reason: Refusal, data?: unknown): never {
 export abstract class Store {
   readonly #collections = new Map<string, Collection>();
   abstract readonly clients: Clients;
+  /** The registry. This file cannot import it, because its operations depend on `Store`. */
+  abstract readonly kinds: Readonly<Record<Kind, CollectionFactory>>;
   /** The memory that the collections take, as `version` counts it. It depends only on their contents, so it is equal on all members. */
   bytes = 0;
   /** Calls that wait for a lock. */
@@ -90,9 +91,9 @@ export abstract class Store {
   open(name: string, kind: Kind): Collection {
     const known = this.find(name);
     if (known !== undefined) return known;
-    const made = newCollection(name, kind);
+    const made = this.kinds[kind].create(name, kind);
     this.put(made);
-    this.bytes += collectionBytes(name, kind, this.version);
+    this.bytes += collectionBytes(name, this.kinds[kind], this.version);
     return made;
   }
 
@@ -105,7 +106,7 @@ export abstract class Store {
     const known = this.#collections.get(name);
     if (known === undefined) return;
     this.#collections.delete(name);
-    this.bytes -= collectionBytes(name, known.kind, this.version);
+    this.bytes -= collectionBytes(name, this.kinds[known.kind], this.version);
   }
 
   isDue(lifetime: Lifetime | undefined): boolean {

@@ -1,0 +1,23 @@
+/** The public names of collections. The package exports everything that is listed here. */
+export { type Cell, defineCell, defineOnce, type Once } from "../cell.ts";
+export type { Collections } from "../collections.ts";
+export type { CollectionDefinition } from "../definition.ts";
+export type { CollectionGroup } from "../group.ts";
+export type { Key } from "../keys.ts";
+export type { Lease } from "../lease.ts";
+export { defineList, type ListChange, type ReplicatedList } from "../list.ts";
+export { defineLocks, type Locks } from "../locks.ts";
+export { defineMap, type MapChange, type MapEntry, type ReplicatedMap } from "../map.ts";
+export type {
+  KeyOptions,
+  LeaseOptions,
+  Lifetime,
+  ValueOptions,
+  WatchOptions,
+  WriteOptions,
+  Written,
+} from "../options.ts";
+export { definePriorityQueue, type PriorityQueue, type Range, type Ranked } from "../priority-queue.ts";
+export type { ReadsOf } from "../read-only.ts";
+export { defineSet, type ReplicatedSet, type SetChange } from "../set.ts";
+export type { On, WritesOf } from "../transaction.ts";
