@@ -4,6 +4,7 @@ import { Entries } from "./entries.ts";
 import type { MapEntry } from "./map.ts";
 import type { Access } from "./member/access.ts";
 import type { LeaseOptions, Lifetime, ValueOptions, WriteOptions, Written } from "./options.ts";
+import { writeMethods } from "./read-only.ts";
 import { KIND } from "./state/index.ts";
 import { Values } from "./values.ts";
 
@@ -42,6 +43,7 @@ export function defineCell<V, In = V>(
   const parts = { name, kind: KIND.cell, values };
   return defineCollection(name, {
     kind: KIND.cell,
+    writes: CELL_WRITES,
     ignored: unknownIn(options, ["schema", "codec"]),
     view: (access) => new CellView(access, new Entries(access, parts), values),
   });
@@ -56,10 +58,14 @@ export function defineOnce<V, In = V>(
   const parts = { name, kind: KIND.once, values };
   return defineCollection(name, {
     kind: KIND.once,
+    writes: ONCE_WRITES,
     ignored: unknownIn(options, ["schema", "codec"]),
     view: (access) => new OnceView(access, new Entries(access, parts), values),
   });
 }
+
+const CELL_WRITES = writeMethods<Cell<unknown>>({ set: true, delete: true, update: true });
+const ONCE_WRITES = writeMethods<Once<unknown>>({ set: true });
 
 /** The key of the only entry. */
 const ONLY = 0;

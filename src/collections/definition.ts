@@ -1,6 +1,6 @@
 import { badOption, checkFields, checkName, type Options } from "../env/index.ts";
 import type { Access } from "./member/access.ts";
-import { readsOf } from "./read-only.ts";
+import { readsOf, type WriteMethods } from "./read-only.ts";
 import type { Kind } from "./state/index.ts";
 
 /** What a `define…` function returns: the name of a collection, and how to read and write it. */
@@ -12,6 +12,7 @@ export interface CollectionDefinition<Collection> {
 
 interface Parts<Collection> {
   readonly kind: Kind;
+  readonly writes: WriteMethods<keyof NoInfer<Collection>>;
   /** Unknown options of the definition. They are logged when it is opened, because only a node has a logger. */
   readonly ignored?: readonly string[];
   /** Makes a view of the collection in one group, or in a transaction. */
@@ -34,7 +35,7 @@ export function unknownIn(options: object, known: readonly string[]): readonly s
 }
 
 /** What made a view, so that a transaction can make one of its own. */
-const ORIGINS = new WeakMap<object, { readonly parts: Parts<object>; readonly owner: object }>();
+const ORIGINS = new WeakMap<object, { readonly parts: Pick<Parts<object>, "view">; readonly owner: object }>();
 
 /**
  * Opens a collection.
@@ -57,7 +58,7 @@ export function openCollection<C>(
   for (const option of parts.ignored ?? []) access.logIgnored(`define…("${definition.name}")`, option);
   const view = parts.view(access);
   ORIGINS.set(view, { parts, owner: access.owner });
-  return options?.readOnly === true ? (readsOf(view) as C) : view;
+  return options?.readOnly === true ? (readsOf(view, parts.writes?.names) as C) : view;
 }
 
 /** The same collection with another access. @throws `bad-option` for a value that is no collection */

@@ -4,6 +4,7 @@ import { type CollectionDefinition, defineCollection, unknownIn } from "./defini
 import { ListChanges } from "./list-changes.ts";
 import type { Access } from "./member/access.ts";
 import type { LeaseOptions, ValueOptions, WriteOptions, Written } from "./options.ts";
+import { writeMethods } from "./read-only.ts";
 import { sendMany } from "./send-many.ts";
 import {
   KIND,
@@ -100,10 +101,19 @@ export function defineList<V, In = V>(
   const parts = { name, values, lengthMax: maxLength ?? 0 };
   return defineCollection(name, {
     kind: KIND.list,
+    writes: WRITES,
     ignored: unknownIn(options, ["schema", "codec", "maxLength"]),
     view: (access) => new ListView(access, parts),
   });
 }
+
+const WRITES = writeMethods<ReplicatedList<unknown>>({
+  push: true,
+  pushMany: true,
+  pop: true,
+  shift: true,
+  splice: true,
+});
 
 const METHOD = {
   push: { name: "push", takes: LEASED, spelling: DEADLINE },

@@ -8,6 +8,7 @@ import type { Lease } from "./lease.ts";
 import type { Access } from "./member/access.ts";
 import type { HeldLease, LockRequest } from "./member/claim.ts";
 import { type KeyOptions, leaseMsOf } from "./options.ts";
+import { writeMethods } from "./read-only.ts";
 import { KIND, type LockCollection } from "./state/index.ts";
 import { checkOptions, type Method, ownedBy } from "./writes.ts";
 
@@ -54,10 +55,13 @@ export function defineLocks<K extends Key = string>(
   }
   return defineCollection(name, {
     kind: KIND.locks,
+    writes: WRITES,
     ignored: unknownIn(options, ["keys", "permits"]),
     view: (access) => new LocksView<K>(access, name, permits, keys),
   });
 }
+
+const WRITES = writeMethods<Locks<Key>>({ acquire: true, tryAcquire: true, run: true });
 
 const WAIT = ["signal", "leaseMs"];
 const CALL = ["signal", "timeoutMs", "leaseMs"];

@@ -12,6 +12,7 @@ import type {
   WriteOptions,
   Written,
 } from "./options.ts";
+import { writeMethods } from "./read-only.ts";
 import { KIND } from "./state/index.ts";
 import { Values } from "./values.ts";
 
@@ -90,10 +91,21 @@ export function defineMap<K extends Key = string, V = unknown, In = V>(
   const parts = { name, kind: KIND.map, keys: options.keys, values };
   return defineCollection(name, {
     kind: KIND.map,
+    writes: WRITES,
     ignored: unknownIn(options, ["keys", "schema", "codec"]),
-    view: (access) => new MapView(access, new Entries(access, parts), values),
+    view: (access): ReplicatedMap<K, V, In> => new MapView(access, new Entries(access, parts), values),
   });
 }
+
+const WRITES = writeMethods<ReplicatedMap<Key, unknown>>({
+  set: true,
+  setMany: true,
+  delete: true,
+  clear: true,
+  update: true,
+  increment: true,
+  touch: true,
+});
 
 class MapView<K extends Key, V, In> implements ReplicatedMap<K, V, In> {
   readonly #access: Access;

@@ -5,6 +5,7 @@ import { type CollectionDefinition, defineCollection, unknownIn } from "./defini
 import { type Key, parseKey } from "./keys.ts";
 import type { Access } from "./member/access.ts";
 import type { KeyOptions, LeaseOptions, ValueOptions, WriteOptions, Written } from "./options.ts";
+import { writeMethods } from "./read-only.ts";
 import {
   KIND,
   type Operation,
@@ -77,10 +78,20 @@ export function definePriorityQueue<K extends Key = string, V = unknown, In = V>
   const parts = { name, keys, values, sizeMax: capacity ?? 0 };
   return defineCollection(name, {
     kind: KIND.ranking,
+    writes: WRITES,
     ignored: unknownIn(options, ["keys", "schema", "codec", "capacity"]),
     view: (access) => new PriorityQueueView(access, parts),
   });
 }
+
+const WRITES = writeMethods<PriorityQueue<Key, unknown>>({
+  set: true,
+  update: true,
+  delete: true,
+  deleteRange: true,
+  takeMin: true,
+  takeMax: true,
+});
 
 const METHOD = {
   set: { name: "set", takes: CONDITIONAL, spelling: CONDITIONAL },

@@ -11,17 +11,28 @@ type Write = (...input: any) => Written<any>;
 /** What writes to locks gives no `Written`. */
 type TakesLock = "acquire" | "tryAcquire" | "run";
 
-const WRITES = new Set(
+/** The names that a read-only view blocks. `Members` ties them to the interface that they were checked against. */
+export interface WriteMethods<Members> {
+  readonly names: readonly string[];
+  readonly "~members"?: (member: Members) => Members;
+}
+
+/** Compiles only if `methods` has exactly the members that `ReadsOf` removes. `C` must not be generic, or the compiler cannot tell which those are. */
+export function writeMethods<C>(methods: Record<Exclude<keyof C, keyof ReadsOf<C>>, true>): WriteMethods<keyof C> {
+  return { names: Object.keys(methods) };
+}
+
+/** A definition from a copy of mosaik 0.2.0 does not list its write methods. This list never changes. */
+const WRITES_OF_0_2 =
   "set setMany delete clear update increment touch add addMany push pushMany pop shift splice deleteRange takeMin takeMax acquire tryAcquire run".split(
     " ",
-  ),
-);
+  );
 
 /** The same collection without its writes. */
-export function readsOf<C extends object>(collection: C): ReadsOf<C> {
+export function readsOf<C extends object>(collection: C, writes: readonly string[] = WRITES_OF_0_2): ReadsOf<C> {
   return new Proxy(collection, {
     get(target, name) {
-      if (typeof name === "string" && WRITES.has(name) && name in target) {
+      if (typeof name === "string" && writes.includes(name) && name in target) {
         return () => {
           throw wrongCall(name, "the collection was opened with `readOnly`");
         };

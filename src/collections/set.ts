@@ -3,6 +3,7 @@ import { type CollectionDefinition, defineCollection, unknownIn } from "./defini
 import { Entries } from "./entries.ts";
 import type { Key } from "./keys.ts";
 import type { KeyOptions, LeaseOptions, Lifetime, WatchOptions, WriteOptions, Written } from "./options.ts";
+import { writeMethods } from "./read-only.ts";
 import { KIND } from "./state/index.ts";
 import { Values } from "./values.ts";
 
@@ -39,10 +40,13 @@ export function defineSet<K extends Key = string>(
   };
   return defineCollection(name, {
     kind: KIND.set,
+    writes: WRITES,
     ignored: unknownIn(options, ["keys"]),
     view: (access) => new SetView(new Entries(access, parts)),
   });
 }
+
+const WRITES = writeMethods<ReplicatedSet<Key>>({ add: true, addMany: true, delete: true, clear: true });
 
 class SetView<K extends Key> implements ReplicatedSet<K> {
   readonly #entries: Entries<K, null, null>;
