@@ -14,15 +14,20 @@ import {
 } from "./options.ts";
 import { sendMany } from "./send-many.ts";
 import {
+  type Add,
+  addToKey,
+  clearKeys,
+  deleteKey,
   expiresAtOf,
   type KeyedCollection,
   KIND,
   type Kind,
   type LifetimeChange,
   type Note,
-  type Operation,
   type Put,
+  putKey,
   type StoredEntry,
+  touchKey,
 } from "./state/index.ts";
 import type { Values } from "./values.ts";
 import {
@@ -112,7 +117,7 @@ export class Entries<K extends Key, V, In> {
 
   delete(key: K, options: WriteOptions): Written {
     return write(this.#access, METHOD.delete, options, () => ({
-      operation: this.#operation(2, { key: this.#checked(key) }),
+      operation: deleteKey(this.#parts.kind, this.#parts.name, this.#checked(key)),
       resultOf: asBoolean,
       otherwise: OR_FALSE,
     }));
@@ -120,14 +125,14 @@ export class Entries<K extends Key, V, In> {
 
   clear(options: LeaseOptions): Written<void> {
     return write(this.#access, METHOD.clear, options, () => ({
-      operation: this.#operation(3, {}),
+      operation: clearKeys(this.#parts.kind, this.#parts.name),
       resultOf: () => undefined,
     }));
   }
 
   touch(key: K, options: WriteOptions & Lifetime): Written {
     return write(this.#access, METHOD.touch, options, () => ({
-      operation: this.#operation(5, { key: this.#checked(key), lifetime: lifetimeOf(options) }),
+      operation: touchKey(this.#parts.kind, this.#parts.name, this.#checked(key), lifetimeOf(options)),
       resultOf: asBoolean,
       otherwise: OR_FALSE,
     }));
@@ -136,7 +141,13 @@ export class Entries<K extends Key, V, In> {
   /** @throws `bad-option` if the program encodes the numbers itself, since the group could not add to them */
   add(key: K, by: number, options: WriteOptions & Lifetime): Written<number> {
     const build = () => ({
-      operation: this.#operation(4, { by: this.#addend(by), key: this.#checked(key), lifetime: lifetimeOf(options) }),
+      operation: addToKey(
+        this.#parts.kind,
+        this.#parts.name,
+        this.#addend(by),
+        this.#checked(key),
+        lifetimeOf(options),
+      ),
       resultOf: asNumber,
       otherwise: OR_NAN,
     });
@@ -154,7 +165,7 @@ export class Entries<K extends Key, V, In> {
    * @returns a request that fails if the schema rejects that sum. The replica may be stale, so the group first confirms the entry
    */
   #refusedSum({ operations, notes = [] }: Request<number>): Request<number> | undefined {
-    const { collection, key, by } = operations[0] as Operation & { readonly key: Key; readonly by: number };
+    const { collection, key, by } = operations[0] as Add;
     const found = this.#access.peek(collection);
     if (found !== undefined && found.kind !== this.#parts.kind) return undefined;
     const entry = (found as KeyedCollection | undefined)?.entries.get(key);
@@ -179,7 +190,7 @@ export class Entries<K extends Key, V, In> {
         const result = checkNotPromise("next", next(entry && this.#parts.values.decode(entry.value))) as R;
         const operation =
           result === undefined
-            ? this.#operation(2, { key: checked })
+            ? deleteKey(this.#parts.kind, this.#parts.name, checked)
             : this.#put(checked, result as Exclude<R, undefined>, lifetime);
         return { operations: [operation], notes, resultOf: () => result, values: [result] };
       });
@@ -263,12 +274,7 @@ export class Entries<K extends Key, V, In> {
 
   #put(key: Key, value: In, lifetime: LifetimeChange): Put {
     const { name: collection, kind, values } = this.#parts;
-    return { code: 1, kind, collection, key, value: values.encode(value), lifetime };
-  }
-
-  #operation(code: number, fields: object): Operation {
-    const { name: collection, kind } = this.#parts;
-    return { code, kind, collection, ...fields };
+    return putKey(kind, collection, key, values.encode(value), lifetime);
   }
 
   #checked(key: K): Key {

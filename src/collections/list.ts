@@ -9,10 +9,10 @@ import { sendMany } from "./send-many.ts";
 import {
   KIND,
   type ListCollection,
-  type Operation,
   type Push,
-  type Splice,
-  type TakeItem,
+  pushItem,
+  spliceItems,
+  takeItem,
   type WriteAnswer,
 } from "./state/index.ts";
 import { Values } from "./values.ts";
@@ -195,14 +195,14 @@ class ListView<V, In> implements ReplicatedList<V, In> {
     options: WriteOptions = {},
   ): Written<readonly V[] | false> {
     return write(this.#access, METHOD.splice, options, () => {
-      const { values: codec, lengthMax } = this.#parts;
-      const operation = this.#operation<Splice>({
-        code: 12,
+      const { name, values: codec, lengthMax } = this.#parts;
+      const operation = spliceItems(
+        name,
         lengthMax,
-        start: wholeIndex("start", start),
-        deleteCount: Math.max(0, wholeIndex("deleteCount", deleteCount)),
-        values: values.map((value) => codec.encode(value)),
-      });
+        wholeIndex("start", start),
+        Math.max(0, wholeIndex("deleteCount", deleteCount)),
+        values.map((value) => codec.encode(value)),
+      );
       return {
         operation,
         isTake: operation.deleteCount > 0,
@@ -227,12 +227,12 @@ class ListView<V, In> implements ReplicatedList<V, In> {
   }
 
   #push(value: In): Push {
-    const { lengthMax, values } = this.#parts;
-    return this.#operation<Push>({ code: 10, lengthMax, value: values.encode(value) });
+    const { name, lengthMax, values } = this.#parts;
+    return pushItem(name, lengthMax, values.encode(value));
   }
 
   #take(isFirst: boolean, options: LeaseOptions): Written<V | undefined> {
-    const operation = this.#operation<TakeItem>({ code: 11, isFirst });
+    const operation = takeItem(this.#parts.name, isFirst);
     const resultOf = (answer: WriteAnswer): V | undefined =>
       answer === undefined ? undefined : this.#parts.values.decode(answer as string);
     return write(this.#access, isFirst ? METHOD.shift : METHOD.pop, options, () => ({
@@ -240,10 +240,6 @@ class ListView<V, In> implements ReplicatedList<V, In> {
       resultOf,
       isTake: true,
     }));
-  }
-
-  #operation<O extends Operation>(fields: Omit<O, "kind" | "collection">): O {
-    return { ...fields, kind: KIND.list, collection: this.#parts.name } as unknown as O;
   }
 }
 

@@ -8,15 +8,14 @@ import type { KeyOptions, LeaseOptions, ValueOptions, WriteOptions, Written } fr
 import { writeMethods } from "./read-only.ts";
 import {
   KIND,
-  type Operation,
-  type Rank,
   type RankedAnswer,
   type RankedItem,
   type RankingCollection,
-  type Rerank,
-  type TakeRanked,
-  type Unrank,
-  type UnrankRange,
+  rankKey,
+  rerankKey,
+  takeRanked,
+  unrankKey,
+  unrankKeys,
   type WriteAnswer,
 } from "./state/index.ts";
 import { Values } from "./values.ts";
@@ -154,11 +153,10 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
       if (typeof item !== "object" || item === null) {
         throw badOption("item", `must have \`key\`, \`priority\` and \`value\`, and is ${kindOf(item)}`);
       }
-      const { sizeMax, values } = this.#parts;
+      const { name, sizeMax, values } = this.#parts;
       const key = this.#checked(item.key);
-      const fields = { key, value: values.encode(item.value), priority: priorityOf(item.priority), sizeMax };
       return {
-        operation: this.#operation<Rank>({ code: 20, ...fields }),
+        operation: rankKey(name, key, values.encode(item.value), priorityOf(item.priority), sizeMax),
         values: [item],
         resultOf: (answer): Ranked<K, V> | undefined | false => this.#answered(answer),
         otherwise: OR_FALSE,
@@ -172,24 +170,24 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
       checkFields(change, "change", ["priority", "value"]);
       const value = change.value === undefined ? undefined : this.#parts.values.encode(change.value as In);
       const priority = change.priority === undefined ? undefined : priorityOf(change.priority);
-      const operation = this.#operation<Rerank>({ code: 21, key: checked, value, priority });
+      const operation = rerankKey(this.#parts.name, checked, value, priority);
       return { operation, resultOf: asBoolean, otherwise: OR_FALSE };
     });
   }
 
   delete(key: K, options: WriteOptions = {}): Written {
     return write(this.#access, METHOD.delete, options, () => ({
-      operation: this.#operation<Unrank>({ code: 22, key: this.#checked(key) }),
+      operation: unrankKey(this.#parts.name, this.#checked(key)),
       resultOf: asBoolean,
       otherwise: OR_FALSE,
     }));
   }
 
   deleteRange(range: Range, options: LeaseOptions = {}): Written<number> {
-    return write(this.#access, METHOD.deleteRange, options, () => ({
-      operation: this.#operation<UnrankRange>({ code: 23, ...boundsOf(range, ["from", "below"]) }),
-      resultOf: asNumber,
-    }));
+    return write(this.#access, METHOD.deleteRange, options, () => {
+      const { from, below } = boundsOf(range, ["from", "below"]);
+      return { operation: unrankKeys(this.#parts.name, from, below), resultOf: asNumber };
+    });
   }
 
   takeMin(options: LeaseOptions = {}): Written<Ranked<K, V> | undefined> {
@@ -202,7 +200,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
 
   #take(isLowest: boolean, options: LeaseOptions): Written<Ranked<K, V> | undefined> {
     return write(this.#access, isLowest ? METHOD.takeMin : METHOD.takeMax, options, () => ({
-      operation: this.#operation<TakeRanked>({ code: 24, isLowest }),
+      operation: takeRanked(this.#parts.name, isLowest),
       resultOf: (answer) => this.#answered(answer),
       isTake: true,
     }));
@@ -229,10 +227,6 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
     if (answer === undefined) return undefined;
     const [key, value, priority] = answer as RankedAnswer;
     return { key: key as K, value: this.#parts.values.decode(value), priority };
-  }
-
-  #operation<O extends Operation>(fields: Omit<O, "kind" | "collection">): O {
-    return { ...fields, kind: KIND.ranking, collection: this.#parts.name } as unknown as O;
   }
 
   #checked(key: K): Key {

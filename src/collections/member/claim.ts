@@ -2,7 +2,7 @@ import { bindMethods, type MosaikError, mosaikError } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
 import { type Lease, registerLease } from "../lease.ts";
-import { type Acquire, KIND, type LeaseNote, type Release } from "../state/index.ts";
+import { type Acquire, acquireLock, type LeaseNote, type Release, releaseLock } from "../state/index.ts";
 
 /** Which lock a program wants. */
 export interface LockRequest {
@@ -63,8 +63,7 @@ export class Claim {
 
   /** @param mayWait - the claim gets a place in line if others hold the lock */
   acquisition(peer: PeerId, mayWait: boolean): Acquire {
-    const { request, number } = this;
-    return { ...request, code: 30, kind: KIND.locks, number, peer, mayWait };
+    return acquireLock(this.request, this.number, peer, mayWait);
   }
 
   /** Makes a command count only while the claim holds the lock. */
@@ -75,7 +74,7 @@ export class Claim {
 
   get release(): Release {
     const { collection, key } = this.request;
-    return { code: 31, kind: KIND.locks, collection, key, number: this.number };
+    return releaseLock(collection, key, this.number);
   }
 
   /** The error of a lease that ended by itself. @param cause - what the program's work threw */

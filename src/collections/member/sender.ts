@@ -13,6 +13,7 @@ import {
   type CollectionsMachine,
   type CollectionsState,
   type EndKey,
+  endKey,
   givesLease,
   type LeaseNote,
   type Note,
@@ -282,9 +283,7 @@ export class Sender {
   #command(attempt: Attempt, call: number, first: number, isRepeated: boolean, waitMs: number): Write {
     const { notes = NO_NOTES, operations, failure } = attempt;
     if (operations.some(givesLease)) {
-      const ends = operations
-        .filter(givesLease)
-        .map(({ collection, kind, key }): EndKey => ({ code: 32, collection, kind, key }));
+      const ends = operations.filter(givesLease).map(({ collection, kind, key }) => endKey(kind, collection, key));
       this.leasedKeyEnds.set(call, ends);
     }
     return {

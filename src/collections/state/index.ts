@@ -12,22 +12,45 @@ export type { LeaseNote, Note, Operation, Write, WriteAnswer } from "./command.t
 export { EXPIRED_KEYS_MAX, expire, forgetClient, isUpkeep, isUrgent, setBound, stayInLine } from "./duties.ts";
 export { textOfKey } from "./key-map.ts";
 export { KeyedCollection, type StoredEntry } from "./keyed.ts";
-export type { Add, Clear, Delete, Put, Touch } from "./keyed-operations.ts";
+export {
+  type Add,
+  addToKey,
+  type Clear,
+  clearKeys,
+  type Delete,
+  deleteKey,
+  type Put,
+  putKey,
+  type Touch,
+  touchKey,
+} from "./keyed-operations.ts";
 export { KIND, type Kind } from "./kind-codes.ts";
 export { assertKind, KINDS } from "./kinds.ts";
 export { LayeredStore } from "./layered-store.ts";
-export { type EndKey, givesLease } from "./leased-key-operations.ts";
+export { type EndKey, endKey, givesLease } from "./leased-key-operations.ts";
 export { dueMsOf, expiresAtOf, LIFETIME_MS_MAX, type LifetimeChange } from "./lifetimes.ts";
 export { type Needs, SILENT_MS } from "./line.ts";
 export { ListCollection, type ListItem } from "./list.ts";
-export type { Push, Splice, TakeItem } from "./list-operations.ts";
-export type { Acquire, Release } from "./lock-operations.ts";
+export { type Push, pushItem, type Splice, spliceItems, type TakeItem, takeItem } from "./list-operations.ts";
+export { type Acquire, acquireLock, type Release, releaseLock } from "./lock-operations.ts";
 export { type LockClaim, LockCollection, type SeenLock } from "./locks.ts";
 export { type CollectionsMachine, collectionsMachine, OPERATION_TYPES, OPERATIONS } from "./machine.ts";
 export { operationType } from "./operation.ts";
 export { OwnKeys } from "./own-keys.ts";
 export { type RankedItem, RankingCollection } from "./ranking.ts";
-export type { Rank, RankedAnswer, Rerank, TakeRanked, Unrank, UnrankRange } from "./ranking-operations.ts";
+export {
+  type Rank,
+  type RankedAnswer,
+  type Rerank,
+  rankKey,
+  rerankKey,
+  type TakeRanked,
+  takeRanked,
+  type Unrank,
+  type UnrankRange,
+  unrankKey,
+  unrankKeys,
+} from "./ranking-operations.ts";
 export { hasRoom, noRoom, type Room } from "./room.ts";
 export type { Schedule } from "./schedule.ts";
 export { captureState } from "./snapshot.ts";

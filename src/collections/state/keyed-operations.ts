@@ -4,7 +4,7 @@ import { type Key, readKey, writeKey } from "../keys.ts";
 import { bytesOf } from "../values.ts";
 import type { Operation } from "./command.ts";
 import type { KeyedCollection, StoredEntry } from "./keyed.ts";
-import { KIND } from "./kind-codes.ts";
+import { KIND, type Kind } from "./kind-codes.ts";
 import { type LifetimeChange, readLifetimeChange, writeLifetimeChange } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
 import { operationType } from "./operation.ts";
@@ -38,6 +38,22 @@ export interface Touch extends Operation {
   readonly code: 5;
   readonly key: Key;
   readonly lifetime: LifetimeChange;
+}
+
+export function putKey(kind: Kind, collection: string, key: Key, value: string, lifetime: LifetimeChange): Put {
+  return { code: 1, kind, collection, key, value, lifetime };
+}
+export function deleteKey(kind: Kind, collection: string, key: Key): Delete {
+  return { code: 2, kind, collection, key };
+}
+export function clearKeys(kind: Kind, collection: string): Clear {
+  return { code: 3, kind, collection };
+}
+export function addToKey(kind: Kind, collection: string, by: number, key: Key, lifetime: LifetimeChange): Add {
+  return { code: 4, kind, collection, by, key, lifetime };
+}
+export function touchKey(kind: Kind, collection: string, key: Key, lifetime: LifetimeChange): Touch {
+  return { code: 5, kind, collection, key, lifetime };
 }
 
 const COMMAND = "write";

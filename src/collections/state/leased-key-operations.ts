@@ -3,7 +3,7 @@ import { type Key, readKey, writeKey } from "../keys.ts";
 import type { Operation } from "./command.ts";
 import { KeyedCollection } from "./keyed.ts";
 import { type Put, putEntry, removeEntry } from "./keyed-operations.ts";
-import { KIND } from "./kind-codes.ts";
+import { KIND, type Kind } from "./kind-codes.ts";
 import { LIFETIME_MS_MAX } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
 import { operationType } from "./operation.ts";
@@ -21,6 +21,10 @@ export interface PutAgain extends Operation {
   readonly key: Key;
   readonly leaseMs: number;
   readonly value: string;
+}
+
+export function endKey(kind: Kind, collection: string, key: Key): EndKey {
+  return { code: 32, kind, collection, key };
 }
 
 const KINDS = [KIND.map, KIND.set, KIND.cell];

@@ -33,6 +33,22 @@ export interface Splice extends Operation, Bounded {
   readonly values: readonly string[];
 }
 
+export function pushItem(collection: string, lengthMax: number, value: string): Push {
+  return { code: 10, kind: KIND.list, collection, lengthMax, value };
+}
+export function takeItem(collection: string, isFirst: boolean): TakeItem {
+  return { code: 11, kind: KIND.list, collection, isFirst };
+}
+export function spliceItems(
+  collection: string,
+  lengthMax: number,
+  start: number,
+  deleteCount: number,
+  values: readonly string[],
+): Splice {
+  return { code: 12, kind: KIND.list, collection, lengthMax, start, deleteCount, values };
+}
+
 const COMMAND = "write";
 
 const push = operationType<Push>({

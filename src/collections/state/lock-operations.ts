@@ -30,6 +30,18 @@ export interface Release extends Operation {
   readonly number: number;
 }
 
+export function acquireLock(
+  { collection, key, leaseMs, permits }: Pick<Acquire, "collection" | "key" | "leaseMs" | "permits">,
+  number: number,
+  peer: PeerId,
+  mayWait: boolean,
+): Acquire {
+  return { code: 30, kind: KIND.locks, collection, key, number, peer, leaseMs, permits, mayWait };
+}
+export function releaseLock(collection: string, key: Key, number: number): Release {
+  return { code: 31, kind: KIND.locks, collection, key, number };
+}
+
 const KINDS = [KIND.locks];
 
 const acquire = operationType<Acquire>({

@@ -5,7 +5,7 @@ import { textOfKey } from "./key-map.ts";
 import { KeyedCollection, type StoredEntry } from "./keyed.ts";
 import { KIND } from "./kind-codes.ts";
 import { type Lapses, TOUCH } from "./lapses.ts";
-import type { EndKey, PutAgain } from "./leased-key-operations.ts";
+import { type EndKey, endKey, type PutAgain } from "./leased-key-operations.ts";
 import type { ClientLease, LeasedKey, Lifetime } from "./lifetimes.ts";
 import type { Store } from "./store.ts";
 
@@ -82,7 +82,7 @@ export class OwnKeys {
   /** Operations that delete all keys. A write-once value has no such operation, so it stays until its lease expires. */
   *ends(state: Store): Generator<EndKey> {
     for (const { collection, kind, key } of this.#all(state))
-      if (kind !== KIND.once) yield { code: 32, collection, kind, key };
+      if (kind !== KIND.once) yield endKey(kind, collection, key);
   }
 
   /** Called when an entry got this lifetime. */

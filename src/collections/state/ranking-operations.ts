@@ -46,6 +46,27 @@ export interface TakeRanked extends Operation {
   readonly isLowest: boolean;
 }
 
+export function rankKey(collection: string, key: Key, value: string, priority: number, sizeMax: number): Rank {
+  return { code: 20, kind: KIND.ranking, collection, key, value, priority, sizeMax };
+}
+export function rerankKey(
+  collection: string,
+  key: Key,
+  value: string | undefined,
+  priority: number | undefined,
+): Rerank {
+  return { code: 21, kind: KIND.ranking, collection, key, value, priority };
+}
+export function unrankKey(collection: string, key: Key): Unrank {
+  return { code: 22, kind: KIND.ranking, collection, key };
+}
+export function unrankKeys(collection: string, from: number, below: number): UnrankRange {
+  return { code: 23, kind: KIND.ranking, collection, from, below };
+}
+export function takeRanked(collection: string, isLowest: boolean): TakeRanked {
+  return { code: 24, kind: KIND.ranking, collection, isLowest };
+}
+
 const COMMON = { command: "write", kinds: [KIND.ranking] };
 
 const rank = operationType<Rank>({
