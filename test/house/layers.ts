@@ -66,8 +66,8 @@ function judge(source: Source, own: string, layer: number, one: Import): readonl
   if (other.endsWith(".ts") || target.endsWith("/index.ts")) return [];
   // The simulator's index has only what users get. Our own runs use the classes below it.
   if (own.startsWith("test/") && (other === "sim" || other.startsWith("test/"))) return [];
-  // Conformance suites are not part of the code that they test, and only `testing` loads them.
-  if (own === "testing" && target.endsWith("/conformance.ts")) return [];
+  // `STORAGE_CONFORMANCE` is not part of the code that it tests, and only `testing` loads it.
+  if (own === "testing" && target === "src/storage/conformance.ts") return [];
   return bad(`\`${other}\` may be imported through an index.ts only, not \`${one.from}\``);
 }
 

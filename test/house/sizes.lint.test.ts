@@ -5,9 +5,9 @@ import { type Finding, finding, isTest, parse, readSources, type Source, show, w
 
 const FUNCTION_LINES_MAX = 70;
 
-/** Finds functions that are too long to be read at once. Tests and conformance suites may be longer, since they are lists of cases. */
+/** Finds functions that are too long to be read at once. Tests and the transport suite may be longer, since they are lists of cases. */
 function sizeFindings(source: Source): readonly Finding[] {
-  if (isTest(source.path) || /\/conformance(-[a-z]+)?\.ts$/.test(source.path)) return [];
+  if (isTest(source.path) || source.path === "test/transport/conformance.ts") return [];
   const { tree } = source;
   const findings: Finding[] = [];
   walk(tree, (node) => {

@@ -105,8 +105,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // The page of `mosaik ui`, which a browser runs, and its server.
   { path: /^src\/cli\/ui\/page\//, names: names("fetch") },
   { path: /^src\/cli\/ui\/page-server\.ts$/, names: names("node:http") },
-  // Conformance suites for implementations of an interface. Only a test runner runs them.
-  { path: /\/conformance(-[a-z]+)?\.ts$/, names: names("node:test node:assert node:assert/strict") },
+  // `STORAGE_CONFORMANCE`, which only a test runner runs.
+  { path: /^src\/storage\/conformance(-replacement)?\.ts$/, names: names("node:assert/strict") },
   // Stories are scenarios with assertions.
   { path: /^test\/stories\//, names: names("node:assert/strict") },
 ];
