@@ -74,7 +74,7 @@ export const MEMBERSHIP_FAULTS = [
  * - `move`: machines that got another address while their member ran, and whose new address others learned
  * - `new-address`: machines that had another address after a restart
  */
-export const REACH_FAULTS = ["late-name", "silent-name", "self-dial", "dead-address", "move", "new-address"] as const;
+const REACH_FAULTS = ["late-name", "silent-name", "self-dial", "dead-address", "move", "new-address"] as const;
 
 /**
  * Actions of operators and their scripts. An action counts when the group works again.
@@ -120,7 +120,7 @@ const APPLICATION_FAULTS = [
  * - `deploy`: all releases of the machine came to the nodes, one after the other
  * - `drift`: differences between replicas that were found
  */
-export const FAULT_KINDS = [
+const FAULT_KINDS = [
   ...WORLD_FAULTS,
   "disk-full",
   ...MEMBERSHIP_FAULTS,

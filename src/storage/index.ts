@@ -25,7 +25,7 @@ export {
   type SocketFolder,
   socketFolder,
 } from "./file/index.ts";
-export { drawStoreId, MemoryStorage, memoryStorageFactory } from "./memory.ts";
+export { MemoryStorage, memoryStorageFactory } from "./memory.ts";
 export {
   type CrashEffect,
   type NodeDisk,

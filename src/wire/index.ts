@@ -23,8 +23,8 @@
  * such as -0, a `Set` or a long array. Writers and readers accept only form 1, unless the caller allows form 2. Each
  * value is written in the lowest possible form:
  *
- * - Within a message: if all readers accept form 2, set `writer.valueForm = 2` and write with `inlineMessagePack` or
- *   `writeNamed`. Then `writer.valueFormSeen` is the form that was needed. The reader sets `reader.valueForm = 2` for
+ * - Within a message: if all readers accept form 2, set `writer.valueForm = 2` and write with `inlineMessagePack`.
+ *   Then `writer.valueFormSeen` is the form that was needed. The reader sets `reader.valueForm = 2` for
  *   messages that may hold form 2.
  * - Standalone: `encodeMessagePack(value, 2)` returns `{ bytes, form }`, and `decodeMessagePack(bytes, 2)` returns the
  *   value.
@@ -95,4 +95,3 @@ export {
 export type { ValueForm } from "./value-forms.ts";
 export { kindOf, type ValueKind } from "./value-kinds.ts";
 export { readNamed } from "./value-reader.ts";
-export { writeNamed } from "./value-writer.ts";

@@ -8,7 +8,6 @@ import { ByteReader, DecodeError } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import { decodeMessagePack, encodeMessagePack, inlineMessagePack, messagePack } from "./codec.ts";
 import { readNamed } from "./value-reader.ts";
-import { writeNamed } from "./value-writer.ts";
 
 const text = fc.oneof(
   fc.string({ unit: "binary" }),
@@ -129,7 +128,7 @@ describe("form 2 of values", () => {
     inlineMessagePack.write(writer, -0);
     equal(writer.valueFormSeen, 2);
     writer.valueFormSeen = 1;
-    writeNamed(writer, "add", { amount: 1 });
+    inlineMessagePack.write(writer, ["add", { amount: 1 }]);
     equal(writer.valueFormSeen, 1);
     throws(() => inlineMessagePack.write(writer, [-0, () => 1]), { code: "not-encodable" });
     equal(writer.valueFormSeen, 1);

@@ -46,25 +46,6 @@ export function writeValue(writer: ByteWriter, value: unknown, name = "value"): 
   }
 }
 
-/**
- * Appends `[name]`, or `[name, input]` if `input` is not undefined. `readNamed` reads it.
- *
- * @throws as `writeValue`. The message calls the value `input`
- */
-export function writeNamed(writer: ByteWriter, name: string, input: unknown): void {
-  const { length, valueFormSeen } = writer;
-  const parts = takeIdle();
-  try {
-    parts.begin(writer).named(name, input);
-  } catch (cause) {
-    writer.truncate(length).valueFormSeen = valueFormSeen;
-    throw refusalOf(cause, input, "input");
-  } finally {
-    parts.end();
-    idle = parts;
-  }
-}
-
 /** Checks out the shared writer, because a getter in the value may write another value in the meantime. */
 function takeIdle(): ValueWriter {
   const parts = idle ?? new ValueWriter(NO_BYTES);
@@ -81,14 +62,6 @@ function refusalOf(cause: unknown, value: unknown, name: string): unknown {
 }
 
 class ValueWriter extends ValueBudget<ByteWriter> {
-  named(name: string, input: unknown): void {
-    const count = input === undefined ? 1 : 2;
-    this.countItems(count, 0, MEMORY.array + count * MEMORY.place);
-    this.#length(ARRAY, count);
-    this.#text(name);
-    if (count === 2) this.value(input, 1);
-  }
-
   value(value: unknown, depth: number): void {
     switch (typeof value) {
       case "string":

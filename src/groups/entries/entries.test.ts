@@ -38,7 +38,6 @@ import {
   encodeSession,
   encodeSessionEnd,
   encodeVersion,
-  isKnownKind,
   votersOf,
 } from "./entries.ts";
 import { memberId } from "./member-id.ts";
@@ -164,7 +163,5 @@ describe("entries", () => {
     }
     const more = [...voters, memberId(peer("bob"), store("bob"))];
     deepEqual(votersOf({ index: 2, term: 1, kind: ENTRY_CONFIGURATION, data: encodeConfiguration(more) }), more);
-    equal([0, 1, 2, 3, 4, 5, 6, 7].every(isKnownKind), true);
-    equal([8, 255].some(isKnownKind), false);
   });
 });

@@ -186,11 +186,6 @@ export function timeOf({ kind, data }: Entry): number {
   return reader.varint(TIME_MS_MAX);
 }
 
-/** True for a kind that this version knows. */
-export function isKnownKind(kind: number): boolean {
-  return kind >= 0 && kind <= ENTRY_VERSION;
-}
-
 function writeVoters(voters: readonly MemberId[]): void {
   writer.varint(voters.length);
   for (const voter of voters) writer.id(peerOf(voter)).id(storeOf(voter));

@@ -53,6 +53,5 @@ export type {
   Query,
   QueryOf,
   QueryResult,
-  Results,
 } from "./types.ts";
 export { UnknownCommand, unknownCommandOf } from "./unknown-name.ts";

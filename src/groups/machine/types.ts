@@ -98,7 +98,6 @@ export type CommandOf<M extends AnyMachine> =
 /** The type of a command's result. */
 export type CommandResult<M extends AnyMachine, X> =
   M extends StateMachineDefinition<infer _C, infer _Q, infer R, infer _A> ? R : Result<M["commands"], X>;
-export type Results<Handlers, X> = { -readonly [I in keyof X]: Result<Handlers, X[I]> };
 /** The types of the results of `executeMany`, in order. */
 export type CommandResults<M extends AnyMachine, X> = { -readonly [I in keyof X]: CommandResult<M, X[I]> };
 /** The type of a machine's queries, in the form of `CommandOf`. */

@@ -28,15 +28,6 @@ export function* encodeSessions(table: SessionTable): Generator<Uint8Array, void
   yield writer.finish();
 }
 
-/** Runs `readSessions` to its end. @internal */
-export function decodeSessions(bytes: Uint8Array): SessionTable {
-  const walk = readSessions(bytes);
-  for (;;) {
-    const step = walk.next();
-    if (step.done === true) return step.value;
-  }
-}
-
 /**
  * Reads the joined pieces of `encodeSessions`. Each step reads a few records, since a full table takes some 50 ms.
  *

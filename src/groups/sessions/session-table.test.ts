@@ -1,5 +1,6 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { decodeSessions } from "../../../test/groups/decode-sessions.ts";
 import { batchOf } from "../../../test/groups/fixtures.ts";
 import { decodesOrRefuses, mutationsOf, peer } from "../../../test/groups/kit.ts";
 import fc from "../../../test/property.ts";
@@ -17,7 +18,7 @@ import {
   encodeSessionEnd,
 } from "../entries/entries.ts";
 import { AppendedSessions } from "../leading/appended-sessions.ts";
-import { decodeSessions, encodeSessions } from "./session-codec.ts";
+import { encodeSessions } from "./session-codec.ts";
 import { SessionTable } from "./session-table.ts";
 
 const key = (name: string): string => Buffer.from(name.padEnd(16)).toString("hex");

@@ -7,5 +7,5 @@ export { audienceOf, JWT_CLASS } from "./claims.ts";
 export { issueJwt, jwtTicket } from "./issue.ts";
 export type { JwtKey } from "./keys.ts";
 export type { GetJson } from "./openid.ts";
-export { type DecodedJwt, decodeJwt } from "./token.ts";
+export { decodeJwt } from "./token.ts";
 export { jwtValidator, jwtValidatorWith } from "./validator.ts";
