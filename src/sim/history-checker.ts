@@ -81,29 +81,12 @@ export class HistoryChecker {
     const method = value.bind(target) as (...args: unknown[]) => Promise<{ position: number; result: unknown }>;
     const quiet = <T>(call: Promise<T>, options: unknown) =>
       allowUnhandledIn(target, call, options as Wait | undefined);
-    if (property === "execute") {
-      return (...args: unknown[]) =>
-        quiet(
-          this.#note(
-            "command",
-            undefined,
-            () => method(...args),
-            (result) => [result],
-          ),
-          args[1],
-        );
-    }
-    if (property === "executeMany") {
-      return (...args: unknown[]) =>
-        quiet(
-          this.#note(
-            "command",
-            undefined,
-            () => method(...args),
-            (results) => results as readonly unknown[],
-          ),
-          args[1],
-        );
+    if (property === "execute" || property === "executeMany") {
+      const resultsOf = (result: unknown) => (property === "execute" ? [result] : (result as readonly unknown[]));
+      return (...args: unknown[]) => {
+        const noted = this.#note("command", undefined, () => method(...args), resultsOf);
+        return quiet(noted, args[1]);
+      };
     }
     if (property !== "query") return method;
     return (query: unknown, options: { consistency?: unknown } = {}) => {
