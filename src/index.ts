@@ -1,9 +1,9 @@
 /**
- * mosaik: coordination as a library.
+ * mosaik: Raft-based coordination for Node.js, as a library.
  *
- * `Network.create` makes this process a peer of a network. `network.discovery` finds other peers. `network.groups.join`
- * makes the process a member of a group, whose state machine (`defineMachine`) is replicated by Raft. `network.streams`
- * sends events between peers. `mosaik/sim` runs the same code on virtual time.
+ * `Network.create` starts a node in this process, and `network.discovery` finds its peers. `network.collections` has
+ * replicated maps, lists and locks, and `network.groups` replicates your own state machine (`defineMachine`).
+ * `network.streams` sends events between peers. `mosaik/sim` runs the same code on virtual time.
  */
 export * from "./collections/api/index.ts";
 export type {

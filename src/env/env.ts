@@ -1,6 +1,6 @@
-/** Reads time, in whole numbers. */
+/** A clock. All times are integers. */
 export interface Clock {
-  /** Milliseconds since 1970 (UTC), by the system clock, which may jump. For times that other machines and people read. */
+  /** Unix time in milliseconds, from the system clock, which may jump. For times that people or other hosts read. */
   wallMs(): number;
   /** Microseconds since an arbitrary start. Never goes back. For durations and deadlines. */
   monotonicUs(): number;
@@ -21,8 +21,8 @@ export interface Timer {
 }
 
 /**
- * The only way to time, timers, randomness and other threads: `realEnv` in production, `VirtualWorld` in the simulator.
- * A test refuses any other use.
+ * The only access to time, timers, randomness and other threads: `realEnv` in production, `VirtualWorld` in the
+ * simulator. A lint test rejects any other access.
  */
 export interface Env {
   readonly clock: Clock;
@@ -30,8 +30,8 @@ export interface Env {
   /** The simulated world that the node belongs to, the same object for all its nodes. Undefined in a real process. */
   readonly world?: object;
   /**
-   * Calls `callback` once, in a turn of its own, after at least `delayMs`, which may be months. `Infinity` never ends.
-   * 0 runs it after the input that is waiting now.
+   * Calls `callback` once, in a separate event-loop tick, after at least `delayMs`, which may be months. `Infinity` never
+   * fires, and 0 fires after pending I/O.
    */
   after(delayMs: number, callback: () => void): Timer;
   /**

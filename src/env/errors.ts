@@ -2,13 +2,13 @@ import { types } from "node:util";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 
 /**
- * The state of this member. `joining`: it was never online. `online`: a leader serves, and this member has caught up
- * with it. `no-quorum`: there is no leader, and no majority of the voters in sight. `offline`: there is no leader for
- * another reason, such as an election. `closed`: it has ended.
+ * The state of this member. `joining`: it has not been online yet. `online`: the group has a leader, and this member
+ * has caught up with it. `no-quorum`: there is no leader, and a majority of the voters is unreachable. `offline`: there
+ * is no leader for another reason, such as an election. `closed`: the member has stopped.
  */
 export type GroupState = "joining" | "online" | "offline" | "no-quorum" | "closed";
 
-/** Names a command that was sent, for `outcomeOf`. It is a string, so that it can be stored. */
+/** Identifies a sent command, for `outcomeOf`. It is a string, so you can store it. */
 export type Receipt = string & { readonly "~receipt": true };
 
 /**
@@ -18,14 +18,14 @@ export type Receipt = string & { readonly "~receipt": true };
 export type Rejected<More = object> = Readonly<{ rejected: readonly unknown[]; applied?: number } & More>;
 
 /**
- * Why `recover` did not begin the group anew.
+ * Why `recover` did not re-create the group.
  *
- * - The group may still exist, so only `force` goes on: a `leader` answered; or a `majority` of the voters, which may
- *   elect one; or a member with a `newer-log`; or a member that has `recovered` the group from here already; or no
- *   bootstrap source answered in time, or a member did not (`no-answer`).
- * - This member can never do it: it is an `observer`, has no store of an open group (`no-log`), or has a machine
- *   without `snapshot` (`no-snapshot`).
- * - It cannot do it now: another attempt is `under-way`, the log or the store `changed` meanwhile, or it is `leaving`.
+ * - The group may still exist, so you need `force` to continue: a `leader` responded; a `majority` of the voters
+ *   responded and may elect one; a member has a `newer-log`; a member has already `recovered` the group from this
+ *   state; or a member, or every bootstrap source, did not respond in time (`no-answer`).
+ * - This member can never recover the group: it is an `observer`, it has no store of an open group (`no-log`), or its
+ *   state machine has no `snapshot` (`no-snapshot`).
+ * - It cannot right now: another attempt is running (`under-way`), the log or store `changed`, or it is `leaving`.
  */
 export type RecoverRefusal =
   | "leader"
@@ -41,22 +41,22 @@ export type RecoverRefusal =
   | "leaving";
 
 /**
- * Why `removeVoter` removed nobody.
+ * Why `removeVoter` did not remove the voter.
  *
- * - Only a lost voter can be removed. This one `answers`, or was `heard-lately`: a voter counts as lost once no node
- *   finds it, or after `removeDeadAfterMs`. If it answers and is `needed`, the others would be no majority without it.
- * - There is nothing to remove: the peer is `no-voter`, or the `last-voter` of the group.
- * - The leader runs an `earlier-version`, which cannot do it. Hand over to this node first.
+ * - Only a lost voter can be removed, meaning that no node can find it or `removeDeadAfterMs` has passed. This one still
+ *   responds (`answers`), did so recently (`heard-lately`), or responds and is `needed` for a quorum.
+ * - There is nothing to remove: the peer is not a voter (`no-voter`), or is the group's `last-voter`.
+ * - The leader runs an `earlier-version` that cannot remove voters. Transfer leadership to this node first.
  */
 export type RemoveRefusal = "answers" | "heard-lately" | "needed" | "no-voter" | "last-voter" | "earlier-version";
 
 /**
- * Why a state was not exported or imported.
+ * Why an export or import failed.
  *
- * - Export: there is no state yet (`no-state`), the machine has no `snapshot` (`no-snapshot`), or the log `changed`
- *   faster than it could be read.
- * - Import: the group exists already (`group-exists`), the source threw (`source-failed`), the bytes are incomplete or
- *   `damaged`, or they belong to an `other-machine`, or to a `newer-version` of the machine or of this library.
+ * - Export: there is no state yet (`no-state`), the state machine has no `snapshot` (`no-snapshot`), or the log
+ *   `changed` faster than it could be read.
+ * - Import: the group already exists (`group-exists`), the source threw (`source-failed`), the data is incomplete or
+ *   `damaged`, or it is from a different state machine (`other-machine`) or a `newer-version` of it or of mosaik.
  */
 export type SnapshotRefusal =
   | "no-state"
@@ -69,32 +69,32 @@ export type SnapshotRefusal =
   | "newer-version";
 
 /**
- * Every code of `MosaikError`, with its details. `docs/reference/errors.md` is made from these comments. `@outcome` is
- * `error.outcome`; without it the call could have no effect.
+ * Every `MosaikError` code and its details. `docs/reference/errors.md` is generated from these comments. `@outcome` is
+ * the value of `error.outcome`, and is omitted if the call cannot have had an effect.
  */
 export interface ErrorDetails {
   /**
-   * The network, group, producer, consumer or subscription was closed before the call, or while the call waited. If the
-   * `closed` promise of a network or group gives this code, the library met a bug, which is the `cause`.
+   * The network, group, producer, consumer or subscription was closed before or during the call. If the `closed`
+   * promise of a network or group resolves with this code, mosaik hit a bug, which is in `cause`.
    *
    * @outcome `not-applied` for a command or a value
    */
   closed: object;
   /**
-   * This member of a group of collections was never online, so it does not know what they hold. Await `when.online()`
+   * This member has not been online yet, so it does not know the contents of the collections. Await `when.online()`
    * before the first read.
    */
   "not-ready": object;
   /**
-   * The collections of the group may take `bytesMax` bytes of memory, and the write would add to them. Deletes and writes
-   * that add nothing go on. Delete something, or raise `maxBytes` on all members. A member ends with this error if it
-   * allows less than the group holds.
+   * The group's collections are limited to `bytesMax` bytes of memory, and the write would exceed that. Deletes, and
+   * writes that add no data, still work. Delete something, or raise `maxBytes` on all members. A member stops with this
+   * error if its limit is lower than what the group already holds.
    *
    * @outcome `not-applied`
    */
   "group-full": Rejected<{ bytesMax: number }>;
   /**
-   * The lease was lost: its process was not heard for `leaseMs`. `token` is that of the lease.
+   * The lease expired because the group had no contact with its holder for `leaseMs`. `token` is the lease's token.
    *
    * @outcome `not-applied` for a write or a transaction that needed the lease
    */
@@ -107,162 +107,161 @@ export interface ErrorDetails {
    */
   "condition-failed": { readonly name: string };
   /**
-   * An option, a name, a definition or the form of a call is wrong. The message says what to write instead. It comes
-   * before anything is sent. If the `closed` promise of a group gives this code, its machine cannot make an empty
-   * state.
+   * An option, name, definition or argument is invalid, so nothing was sent. The message explains what to write
+   * instead. If a group's `closed` promise resolves with this code, its state machine failed to create an empty state.
    */
   "bad-option": { readonly option: string };
   /**
-   * The name is open on this network already: a group with another machine, storage or `require`, or a producer with
-   * another definition or other options. A module that is loaded again makes new functions with the same text; they are
-   * no conflict, except in `require` of a group.
+   * The name is already in use on this network, by a group with a different state machine, storage or `require`, or by
+   * a producer with a different definition or options. Functions with identical source text, as after a module reload,
+   * do not conflict, except in a group's `require`.
    */
   "definition-conflict": { readonly name: string };
   /**
-   * Too much waits on this node: commands on their way, their bytes, strong reads, or calls of `send`. Or too much is
-   * open on the network. Slow down and try again. The error has no stack, so that a refusal costs much less than the
-   * work.
+   * This node has too many pending commands (by count or size), linearizable reads or `send` calls, or too much is open
+   * on the network. Slow down and retry. The error has no stack trace, which keeps rejecting a call much cheaper than
+   * serving it.
    *
    * @outcome `not-applied` for a command or a value
    */
   overloaded: Rejected;
-  /** `listen` is an address beyond loopback, and the network has no secret. Give a `secret`, or `insecure: true`. */
+  /** `listen` is not a loopback address, and the network has no secret. Set `secret`, or `insecure: true`. */
   "insecure-listen": { readonly address: string };
-  /** Another socket has the port. */
+  /** The port is already in use. */
   "address-in-use": { readonly address: string };
-  /** Another process, or another network of this process, uses the data directory. */
+  /** The data directory is in use by another process, or by another network in this process. */
   "data-dir-locked": { readonly path: string };
   /**
-   * The store lacks what it acknowledged, or a newer version wrote it, so the member stops. The `cause` is the call
-   * that failed, with its file and `errno`. `Network.create` throws it if the data directory cannot be used, or if the
-   * identity in it is damaged.
+   * The member stopped because its store has lost acknowledged data or was written by a newer version. `cause` is the
+   * failed call, with its file and `errno`. `Network.create` throws this error if the data directory is unusable or the
+   * identity stored in it is corrupt.
    */
   "storage-failed": { readonly path: string };
   /**
-   * No disk has room for the command: the leader's is full, or those of too many voters, for two seconds or until the
-   * deadline. The command was never sent. `path` is this node's store, and empty if the full disk is another member's.
-   * `Network.create` throws it if there is no room for a new identity. A store throws it if the disk has no room or
-   * refuses the call; nothing of the write remains, so it can be tried again.
+   * The command was not sent because the disk of the leader, or of too many voters, stayed full for two seconds or
+   * until the deadline. `path` is this node's store, or empty if the full disk is on another member. `Network.create`
+   * throws this error if there is no space for a new identity. A store throws it if the disk is full or rejects the
+   * call. The failed write leaves nothing behind, so it is safe to retry.
    *
    * @outcome `not-applied`
    */
   "storage-full": Rejected<{ readonly path: string }>;
   /**
-   * The value does not fit its schema. `issues` are those of the schema.
+   * The value does not match its schema. `issues` lists what the schema reported.
    *
    * @outcome `not-applied`
    */
   "schema-rejected": Rejected<{ issues: readonly StandardSchemaV1.Issue[] }>;
   /**
-   * The value would not arrive as it is: it holds a function, an instance of a class, or itself, or it is too deep. The
-   * message names the place, as in `input.buyer`. Also: a member or consumer of an earlier version cannot read the
-   * value yet, or the leader cannot decode the command.
+   * The value cannot be encoded without loss: it contains a function, a class instance or a cycle, or is nested too
+   * deeply. The message has the path, such as `input.buyer`. Also thrown if a member or consumer on an older version
+   * cannot read the value, or if the leader cannot decode the command.
    *
    * @outcome `not-applied`
    */
   "not-encodable": Rejected;
   /**
-   * The encoded value has more than `bytesMax` bytes.
+   * The encoded value is larger than `bytesMax` bytes.
    *
    * @outcome `not-applied`
    */
   "too-large": Rejected<{ bytesMax: number }>;
   /**
-   * No leader took the command, or confirmed the query, before the deadline. The command was never sent, so it can be
-   * tried again.
+   * No leader accepted the command or confirmed the query before the deadline. The command was never sent, so it is
+   * safe to retry.
    *
    * @outcome `not-applied`
    */
   "group-offline": Rejected<{ state: GroupState }>;
   /**
-   * The command was sent, and its outcome was not known when the deadline passed, the signal aborted or the group
-   * closed. `outcomeOf(receipt)` finds out. If `position` is set, the command was committed at that position or before
-   * it, but the group no longer knows whether it was rejected: read the state to find out.
+   * The command was sent, but its outcome was still unknown when the deadline passed, the signal aborted or the group
+   * closed. Call `outcomeOf(receipt)` to find out. If `position` is set, the command was committed at or before that
+   * position, but the group no longer knows whether it was rejected, so read the state to find out.
    *
    * @outcome `unknown`
    */
   "outcome-unknown": Rejected<{ receipt: Receipt; position?: number }>;
   /**
-   * The command was applied, at `position` or before it. This node got the state by a snapshot, which has no results.
+   * The command was applied at or before `position`, but this node caught up from a snapshot, which has no results.
    *
    * @outcome `applied`
    */
   "result-unavailable": { readonly position: number };
   /**
-   * The machine of this member cannot go on: its `restore` threw, or the group uses a command, a version or a log
-   * format that this build lacks. The message says which build is needed, and since when. The member stores and votes,
-   * and answers nothing. The other members go on.
+   * This member's state machine has halted: its `restore` threw, or the group uses a command, version or log format
+   * that this build does not support. The message states which build is needed, and since when. The member still
+   * stores the log and votes, but serves no calls. Other members are unaffected.
    *
    * @outcome `not-applied`, or `unknown` for a command that was sent
    */
   "machine-failed": { readonly position: number; readonly command: string };
   /**
-   * The command threw an error that is no `Rejection`. That error is the `cause`. The command took a position and had
-   * no effect. Of a batch, the other commands were applied.
+   * The command threw an error other than a `Rejection`, which is in `cause`. The command used up a position but had
+   * no effect. In a batch, the other commands were still applied.
    *
    * @outcome `not-applied`, or `applied` in a batch
    */
   "command-failed": Rejected<{ readonly command: string }>;
   /**
-   * The command threw a `Rejection`, with this `reason` and `data`. It took a position. What it changed before it threw
-   * stays, so throw first. Of a batch, the other commands were applied.
+   * The command threw a `Rejection` with this `reason` and `data`, and used up a position. Changes made before the
+   * throw are not rolled back, so validate first. In a batch, the other commands were still applied.
    *
    * @outcome `not-applied`, or `applied` in a batch
    */
   "command-rejected": { readonly reason: string; readonly data: unknown };
   /**
-   * The `members` run a build whose machine lacks this command. They are voters, or members that are about to get a
-   * vote. The command can be sent once they run a newer build. `expiresAt` fails this way, with no `members`, until a
-   * group of collections has switched to version 2.
+   * The listed `members`, which are voters or about to be promoted, run a build whose state machine lacks this command.
+   * Upgrade them, then retry. `expiresAt` also fails with this error, with no `members`, until a collections group has
+   * switched to version 2.
    *
    * @outcome `not-applied`
    */
   "command-unsupported": Rejected<{ members: readonly string[] }>;
   /**
-   * The group's `require` does not give this node the role that the call needs: `write` for a command, `vote` for
-   * `recover` or an import. `reason` is what the rule says, here or at the leader.
+   * The group's `require` option does not grant this node the role that the call needs: `write` for a command, `vote`
+   * for `recover` or an import. `reason` is the rule's explanation, from this node or the leader.
    *
    * @outcome `not-applied`
    */
   "not-allowed": Rejected<{ reason: string }>;
-  /** `leave` of the only voter, while no other member is there to take over. The member stays. */
+  /** The only voter called `leave`, and no other member can take over. It remains in the group. */
   "last-voter": object;
   /**
-   * `recover` would make a second group, or lose more than it must, or is not possible here. `reason` says why: see
-   * `RecoverRefusal`. `peers` are the members that stand against it.
+   * `recover` would create a second group, would lose more data than necessary, or is not possible on this member. See
+   * `RecoverRefusal` for the values of `reason`. `peers` lists the members that prevent the recovery.
    *
    * @outcome `not-applied`
    */
   "recover-refused": { readonly reason: RecoverRefusal; readonly peers: readonly string[] };
   /**
-   * `removeVoter` removes only a voter that is lost. `reason` says what speaks against it: see `RemoveRefusal`.
-   * One that was `heard-lately` counts as lost after `waitMs`, if it stays silent.
+   * `removeVoter` only removes lost voters. See `RemoveRefusal` for the values of `reason`. With `heard-lately`, the
+   * voter counts as lost if it stays unresponsive for another `waitMs`.
    *
    * @outcome `not-applied`
    */
   "remove-refused": { readonly reason: RemoveRefusal; readonly waitMs: number };
   /**
-   * `export` has no state to give, or `join` with `from` cannot take it. `reason` says why: see `SnapshotRefusal`. The
-   * member that joined with `from` closes.
+   * `export` has no state to export, or `join` cannot import the data in `from`, in which case the member closes. See
+   * `SnapshotRefusal` for the values of `reason`.
    *
    * @outcome `not-applied`
    */
   "snapshot-refused": { readonly reason: SnapshotRefusal };
-  /** No address led to a peer of this network. The `cause` has the last reason. */
+  /** No peer of this network was reachable at any of the addresses. `cause` is the last failure. */
   "dial-failed": { readonly address: string };
 }
 
 /** A code of `MosaikError`. */
 export type ErrorCode = keyof ErrorDetails;
 /**
- * What is known of the command's effect. Only `unknown` needs thought before a retry. `undefined` if there could be no
+ * Whether the command took effect. Only `unknown` needs care before a retry. `undefined` if the call cannot have had an
  * effect.
  */
 export type Outcome = "not-applied" | "applied" | "unknown" | undefined;
 
 const BRAND = Symbol.for("mosaik.error");
 
-/** Every error of the library. Match on `code`, not on the message. */
+/** The class of all mosaik errors. Match on `code`, not on the message. */
 export class MosaikError<Code extends ErrorCode = ErrorCode> extends Error {
   declare readonly name: "MosaikError";
   readonly code: Code;
@@ -286,8 +285,8 @@ export class MosaikError<Code extends ErrorCode = ErrorCode> extends Error {
   }
 
   /**
-   * Some loaders, such as Yarn's, give `import` and `require` a copy each. An error of one is an instance of the other's
-   * class, too.
+   * Some loaders, such as Yarn's, load separate copies for `import` and `require`. This makes `instanceof` work across
+   * the copies.
    *
    * @internal
    */
@@ -309,15 +308,12 @@ export class MosaikError<Code extends ErrorCode = ErrorCode> extends Error {
     ...codes: Code[]
   ): error is { [C in Code]: MosaikError<C> }[Code] {
     if (!isBranded(error, BRAND)) return false;
-    // A program in plain JavaScript may pass the codes as one array.
+    // Plain JavaScript callers may pass the codes as one array.
     return codes.length === 0 || (codes.flat() as string[]).includes((error as unknown as MosaikError).code);
   }
 }
 
-/**
- * True if the object has the brand of one of the package's classes. A revoked proxy throws at each access, and has no
- * brand.
- */
+/** True if the object has the brand of one of our classes. False for a revoked proxy, which throws on every access. */
 export function isBranded(value: unknown, brand: symbol): boolean {
   try {
     return typeof value === "object" && value !== null && brand in value;
@@ -328,14 +324,14 @@ export function isBranded(value: unknown, brand: symbol): boolean {
 
 export interface ErrorInit<Code extends ErrorCode> {
   readonly outcome?: Outcome;
-  /** Facts that logs may show: numbers, names, codes. */
+  /** Safe to log: numbers, names, codes. */
   readonly details?: Partial<ErrorDetails[Code]>;
   /** The caller's values, which logs must not show. */
   readonly hidden?: Partial<ErrorDetails[Code]>;
   readonly cause?: unknown;
 }
 
-/** Creates an error of the registry. `message` is for people, and holds no payload and no secret. */
+/** Creates a `MosaikError`. `message` is human-readable, and must not contain payloads or secrets. */
 export function mosaikError<Code extends ErrorCode>(
   code: Code,
   message: string,
@@ -346,12 +342,12 @@ export function mosaikError<Code extends ErrorCode>(
 }
 
 /**
- * Creates an error without a stack, which costs ten times the rest. An overloaded node creates errors by the hundred
- * thousand, and refusing must cost much less than serving.
+ * Creates an error without a stack trace, which costs ten times as much as the rest. An overloaded node creates
+ * hundreds of thousands of errors, and rejecting must be much cheaper than serving.
  */
 function withoutStack<T>(make: () => T): T {
   const limit = Error.stackTraceLimit;
-  // Without effect where the program froze the built-in objects.
+  // Has no effect if the application has frozen the built-in objects.
   Reflect.set(Error, "stackTraceLimit", 0);
   try {
     return make();
@@ -360,23 +356,23 @@ function withoutStack<T>(make: () => T): T {
   }
 }
 
-/** A wrong option. The message names it. */
+/** Creates the error for an invalid option. */
 export function badOption(option: string, problem: string): MosaikError<"bad-option"> {
   return mosaikError("bad-option", `option \`${option}\` ${problem}`, { details: { option } });
 }
 
 /**
- * A call that cannot be meant as it is written.
+ * Creates the error for API misuse.
  *
- * @param message - says how to write it
+ * @param message - explains the correct usage
  */
 export function wrongCall(option: string, message: string): MosaikError<"bad-option"> {
   return mosaikError("bad-option", message, { details: { option } });
 }
 
 /**
- * Tells errors of any realm from other values. A test runner such as Jest gives each test file an `Error` of its own, and Node's modules throw those of
- * another one.
+ * Recognizes errors from any realm. Test runners such as Jest give each test file a separate `Error` class, which
+ * differs from the one that Node's modules throw.
  */
 export function isError(value: unknown): value is Error {
   return (

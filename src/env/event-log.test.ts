@@ -38,7 +38,7 @@ test("hundreds of groups that elect again and again leave each group its latest 
   }
 });
 
-test("strangers who are refused push out nothing", () => {
+test("rejected peers do not evict other events", () => {
   const events = new EventLog(clock);
   const problems = new Problems(clock, silentLogger, events);
   problems.begin("clock", "bob", "the clock of bob is off");

@@ -3,24 +3,24 @@ import { LIMITS } from "./limits.ts";
 
 /** Something that happened to a node, as names, ids and numbers. */
 export type NodeEvent =
-  /** A problem began, or is over. `code` is a `ProblemCode`, and `key` is that of the problem, such as the id of a lost voter. */
+  /** A problem started or was resolved. `code` is a `ProblemCode`, and `key` is the problem's key, such as the id of a lost voter. */
   | {
       readonly type: "began" | "over";
       readonly code: string;
       readonly key: string;
       readonly group: string | undefined;
     }
-  /** A group has another leader. */
+  /** A group's leader changed. */
   | { readonly type: "leader"; readonly group: string; readonly leader: string; readonly term: number };
 
 export type LoggedEvent = NodeEvent & {
-  /** Grows by one with each event of this run of the node. The first event has 1. */
+  /** A sequence number that starts at 1 each time the node starts. */
   readonly number: number;
-  /** By the wall clock, in ms since 1970. */
+  /** Unix time in milliseconds. */
   readonly atMs: number;
 };
 
-/** Remembers the last events of a node, for people who come later. */
+/** Keeps a node's recent events for later inspection. */
 export class EventLog {
   readonly #clock: Clock;
   /** The events of each group, the oldest first. Those without a group have the key undefined. */
@@ -46,7 +46,7 @@ export class EventLog {
     return events.sort((a, b) => a.number - b.number);
   }
 
-  /** Forgets the oldest event of the group that has most. So a busy group never pushes out the few events of a quiet one. */
+  /** Evicts the oldest event of the group with the most events, so a busy group never evicts those of a quiet one. */
   #forgetOne(): void {
     let most: LoggedEvent[] = [];
     for (const events of this.#events.values()) {

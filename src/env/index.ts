@@ -1,10 +1,9 @@
 /**
- * The world, injected.
+ * The injected environment, and utilities that every layer needs.
  *
- * Everything that would make two runs of the same program differ comes through `Env`: time, timers, randomness, work on other
- * threads. Production uses `realEnv`; the simulator replaces it with virtual time and seeded randomness, and so the very same code
- * runs in both. Beside it lie the things that every layer needs and that know nothing of networks: scopes that own timers and tasks,
- * all limits, the error registry and assertions.
+ * Every source of nondeterminism goes through `Env`: time, timers, randomness and work on other threads. Production uses `realEnv`, and
+ * the simulator substitutes virtual time and seeded randomness, so the same code runs in both. The utilities know nothing about
+ * networks: scopes that own timers and tasks, the main limits, the error registry and assertions.
  */
 
 export { AssertionError, assert } from "./assert.ts";

@@ -78,7 +78,7 @@ test("a problem that comes and goes does not fill the log, and is told in the en
   equal(lines.length, 3);
 });
 
-test("strangers cannot make the list grow without end", () => {
+test("unauthenticated peers cannot grow the list without bound", () => {
   const { problems } = bench();
   for (let i = 0; i < LIMITS.problemsMax + 10; i++) problems.begin("refused", String(i), "refused");
   equal(problems.all.length, LIMITS.problemsMax);

@@ -3,7 +3,7 @@ import type { EventLog } from "./event-log.ts";
 import { LIMITS } from "./limits.ts";
 import type { Logger } from "./logging/logger.ts";
 
-/** Everything that can be wrong with a node, or that it waits for. `docs/operating/problems.md` says what to do about each. */
+/** Everything that can be wrong with a node, or that it can wait for. See `docs/operating/problems.md` for the fixes. */
 export type ProblemCode =
   | "waiting"
   | "voter-lost"
@@ -25,21 +25,21 @@ export type ProblemCode =
   | "clock"
   | "duplicate-identity";
 
-/** An open problem of a node. `message` says in one sentence what is wrong, and what to do. */
+/** A node's current problem. `message` describes what is wrong and how to fix it. */
 export type Problem = Readonly<{
   code: ProblemCode;
-  /** The group concerned. Undefined if the problem concerns the whole node. */
+  /** The affected group. Undefined if the problem affects the whole node. */
   group?: string;
   message: string;
-  /** By the wall clock, in ms since 1970. */
+  /** When the problem started, as a Unix timestamp in milliseconds. */
   sinceMs: number;
 }>;
 
-/** A problem as visitors learn of it. */
+/** A problem as it is sent to inspection clients. */
 export type KeyedProblem = Problem & {
-  /** Tells it from other problems of the same code, such as the id of a peer. */
+  /** Distinguishes problems with the same code, for example by peer id. */
   readonly key: string;
-  /** The group has a secret of its own, so only its members may see the group's name. */
+  /** The group has a separate secret, so only its members may see its name. */
   readonly isSecret: boolean;
 };
 
@@ -59,9 +59,9 @@ export function diagnosisOf(problem: Problem): Diagnosis | undefined {
 
 export interface ProblemOptions {
   readonly diagnosis?: Diagnosis | undefined;
-  /** Further fields for the log, without secrets and payloads. */
+  /** Extra log fields. Must not contain secrets or payloads. */
   readonly fields?: object;
-  /** The problem is logged once it has lasted this long. Default: at once. */
+  /** The problem is logged once it has lasted this long. Default: immediately. */
   readonly quietMs?: number;
   /** The problem ends if `begin` is not called again within this time. Default: only `end` ends it. */
   readonly lastsMs?: number;
@@ -69,24 +69,24 @@ export interface ProblemOptions {
   readonly isLogged?: boolean;
 }
 
-/** Takes problems from all parts of a node. */
+/** Collects problems from all parts of a node. */
 export interface ProblemReporter {
   /**
-   * Begins a problem, or confirms that it persists. Cheap enough to be called at each check. Each message is logged
-   * once; if the message changes, the new one is logged a minute later at the earliest.
+   * Opens a problem, or confirms that it persists. Cheap enough to call on every check. Each message is logged once,
+   * and a changed message is logged no sooner than a minute later.
    *
-   * @param key - tells several problems of one code apart, such as a peer's id
+   * @param key - distinguishes problems with the same code, for example by peer id
    * @param message - one sentence: what is wrong, and what to do
    */
   begin(code: ProblemCode, key: string, message: string, options?: ProblemOptions): void;
-  /** Ends a problem. Without effect if there is none. */
+  /** Resolves a problem. Does nothing if it is not open. */
   end(code: ProblemCode, key: string): void;
 }
 
 /** The problems of one group. */
 export interface GroupProblems extends ProblemReporter {
   readonly all: readonly Problem[];
-  /** Removes all problems of the group without logging their end, when its member is gone. */
+  /** Drops all of the group's problems without logging them as resolved. Called when the member is gone. */
   forget(): void;
 }
 
@@ -107,19 +107,19 @@ interface OpenProblem {
   told: string | undefined;
 }
 
-/** A problem that comes and goes is logged at most once in this time. */
+/** A flapping problem is logged at most once per this interval. */
 const TOLD_EVERY_US = 60_000_000;
 
-/** The open problems of one node. Each is logged once: as a warning when it begins, as `info` when it ends. */
+/** Tracks a node's open problems. Each is logged as a warning when it starts, and at `info` when it is resolved. */
 export class Problems implements ProblemReporter {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #events: EventLog | undefined;
   readonly #open = new Map<string, OpenProblem>();
-  /** When each problem was logged last, the latest last. */
+  /** When each problem was last logged, oldest first. */
   readonly #toldUs = new Map<string, number>();
 
-  /** @param events - remembers when problems began and ended. Default: only the log tells it */
+  /** @param events - records when problems start and end. Without it, they are only logged */
   constructor(clock: Clock, logger: Logger, events?: EventLog) {
     this.#clock = clock;
     this.#logger = logger;
@@ -135,7 +135,7 @@ export class Problems implements ProblemReporter {
     });
   }
 
-  /** As `all`, for visitors. */
+  /** Like `all`, for inspection clients. */
   get keyed(): readonly KeyedProblem[] {
     this.sweep();
     return [...this.#open.values()].map(({ code, key, group, isSecret, message, sinceMs }) =>
@@ -153,7 +153,7 @@ export class Problems implements ProblemReporter {
     this.#end(idOf(undefined, code, key));
   }
 
-  /** @param isSecret - the group has a secret of its own */
+  /** @param isSecret - the group has a separate secret */
   ofGroup(group: string, isSecret = false): GroupProblems {
     const problems = this;
     return {
@@ -168,7 +168,7 @@ export class Problems implements ProblemReporter {
     };
   }
 
-  /** Called about once a second. Ends problems whose `lastsMs` is over, and logs those whose `quietMs` is over. */
+  /** Called about once per second. Expires problems after `lastsMs`, and logs them after `quietMs`. */
   sweep(): void {
     const nowUs = this.#clock.monotonicUs();
     for (const [id, problem] of [...this.#open]) {
@@ -207,7 +207,7 @@ export class Problems implements ProblemReporter {
   }
 
   #remember(type: "began" | "over", { code, key, group }: Pick<OpenProblem, "code" | "key" | "group">): void {
-    // Each start and each election is a wait, and strangers decide how often they are refused. Both would push out other events.
+    // Every start and election causes `waiting`, and unauthenticated peers can cause `refused` at will. Both would evict other events.
     if (code !== "waiting" && code !== "refused") this.#events?.add({ type, code, key, group });
   }
 

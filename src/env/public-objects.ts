@@ -2,8 +2,8 @@ import { inspect } from "node:util";
 import { wrongCall } from "./errors.ts";
 
 /**
- * Binds the methods of an object to it, so a program can hand them on: `const { execute } = group`, or
- * `process.once("SIGTERM", network.close)`. An unbound method would fail, since it cannot reach its private fields.
+ * Binds an object's methods so that applications can pass them around: `const { execute } = group`, or
+ * `process.once("SIGTERM", network.close)`. An unbound method would fail to access its private fields.
  */
 export function bindMethods(object: object): void {
   let prototype: object | null = Object.getPrototypeOf(object);
@@ -19,13 +19,13 @@ export function bindMethods(object: object): void {
 }
 
 /**
- * Makes the waits of a `when` reject if they are awaited without a call. `await group.when.online` would otherwise
- * continue at once.
+ * Makes the methods of `when` reject if they are awaited without being called. `await group.when.online` would
+ * otherwise resolve immediately.
  */
 export function requireCalls<Waits extends object>(waits: Waits): Waits {
   for (const [name, wait] of Object.entries(waits)) {
     const value = (_resolve: unknown, reject: (cause: unknown) => void): void =>
-      reject(wrongCall(name, `a wait begins when it is called: write \`await ….when.${name}()\``));
+      reject(wrongCall(name, `this method was awaited without being called: write \`await ….when.${name}()\``));
     // biome-ignore lint/suspicious/noThenProperty: `await` looks for it
     Object.defineProperty(wait, "then", { value, configurable: true });
   }

@@ -18,7 +18,7 @@ describe("a wrong option is answered with the right one", () => {
     ["port", { port: 7000 }, /`listen` has host and port/],
     ["peers", { peers: ["a:1"] }, /`bootstrap` has the addresses/],
     ["expect", { expect: 3 }, /groups\.join\(name, options\)` has it/],
-    ["colour", { colour: "red" }, /known are secret, listen/],
+    ["colour", { colour: "red" }, /valid options are secret, listen/],
     ["secret", { secret: "" }, /empty string; check for an empty environment variable/],
     ["secret", { secret: "short" }, /at least 16 characters, got 5/],
     ["secret", { secret: 1234567890123456 }, /at least 16 characters, got 1234567890123456/],
@@ -165,7 +165,7 @@ describe("what programs do with a network", () => {
     await refused(() => ready(5_000), /AbortSignal\.timeout\(5000\)/);
     await refused(() => found(3), /write `\{ minimumOf: 3 \}`/);
     await refused(() => network.discovery.dial(""), /addresses` has no address/);
-    await refused(() => network.close((() => {}) as never), /a callback would never be called/);
+    await refused(() => network.close((() => {}) as never), /callbacks are not supported/);
     equal(network.status().ready, false, "it is closed all the same");
   });
 

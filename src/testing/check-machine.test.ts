@@ -90,7 +90,7 @@ test("a command that uses Temporal.Now is found", (t) => {
     t.after(() => delete global.Temporal);
   }
   const wrong = ({ ids }: Shop): void => void ids.push(`${global.Temporal?.Now.plainDateISO("UTC")}`);
-  throws(() => run(wrong), /Temporal\.Now\.plainDateISO\(\) differs from member to member/);
+  throws(() => run(wrong), /Temporal\.Now\.plainDateISO\(\) differs between members/);
 });
 
 test("a state that a snapshot does not give back is found", () => {

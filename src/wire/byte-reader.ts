@@ -76,7 +76,7 @@ export class ByteReader {
 
   u8(): number {
     const value = this.#bytes[this.#position];
-    if (value === undefined) throw new DecodeError("the message ends early");
+    if (value === undefined) throw new DecodeError("the message is truncated");
     this.#position += 1;
     return value;
   }
@@ -101,7 +101,7 @@ export class ByteReader {
 
   bool(): boolean {
     const value = this.u8();
-    if (value > 1) throw new DecodeError("neither true nor false");
+    if (value > 1) throw new DecodeError("a boolean must be 0 or 1");
     return value === 1;
   }
 
@@ -119,7 +119,7 @@ export class ByteReader {
    */
   count(max: number, itemBytesMin = 1): number {
     const count = this.varint(max);
-    if (count * itemBytesMin > this.remaining) throw new DecodeError("more items than bytes");
+    if (count * itemBytesMin > this.remaining) throw new DecodeError("the item count exceeds the remaining bytes");
     return count;
   }
 
@@ -140,7 +140,7 @@ export class ByteReader {
   utf8(length: number): string {
     const start = this.#take(length);
     const buffer = this.#asBuffer();
-    if (!isUtf8(buffer.subarray(start, start + length))) throw new DecodeError("text that is not UTF-8");
+    if (!isUtf8(buffer.subarray(start, start + length))) throw new DecodeError("a string is not valid UTF-8");
     return buffer.toString("utf8", start, start + length);
   }
 
@@ -218,17 +218,17 @@ export class ByteReader {
 
   /** Rejects a message that has bytes after its last field. */
   end(): void {
-    if (this.remaining > 0) throw new DecodeError("bytes after the end of the message");
+    if (this.remaining > 0) throw new DecodeError("unexpected bytes after the end of the message");
   }
 
   /** Rejects a part of the message that does not end where its declared length ends. */
   endAt(position: number): void {
-    if (this.#position !== position) throw new DecodeError("a part of another length than was said");
+    if (this.#position !== position) throw new DecodeError("a section does not match its declared length");
   }
 
   #take(length: number): number {
     const start = this.#position;
-    if (length > this.#bytes.length - start) throw new DecodeError("the message ends early");
+    if (length > this.#bytes.length - start) throw new DecodeError("the message is truncated");
     this.#position = start + length;
     return start;
   }
@@ -247,6 +247,6 @@ export class ByteReader {
       if (byte === 0 || value > Number.MAX_SAFE_INTEGER) break;
       return value;
     }
-    throw new DecodeError("a number that is too long or not in its shortest form");
+    throw new DecodeError("a varint is too long or not in its shortest form");
   }
 }

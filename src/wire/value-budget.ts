@@ -151,15 +151,13 @@ export class ValueBudget<Bytes extends Forms> {
   /** Checks the next key or item. @throws RefusedValue if the keys so far collide too often */
   addKey(keys: HashFloodGuard | undefined, key: unknown): void {
     if (keys?.add(key) !== false) return;
-    throw new RefusedValue(
-      "has numbers as keys of a map, or items of a set, that were chosen to be slow to find",
-      true,
-    );
+    throw new RefusedValue("has numeric Map keys or Set items that cause too many hash collisions", true);
   }
 
   #enterDeep(depth: number): void {
-    if (depth >= LIMITS.valueDepthMax) throw new RefusedValue(`is below ${LIMITS.valueDepthMax} others, or in a cycle`);
-    this.requireForm2(`is below ${FORM_1.depthMax} others`);
+    if (depth >= LIMITS.valueDepthMax)
+      throw new RefusedValue(`is circular or nested more than ${LIMITS.valueDepthMax} levels deep`);
+    this.requireForm2(`is nested more than ${FORM_1.depthMax} levels deep`);
   }
 
   #checkMemory(): void {

@@ -117,7 +117,7 @@ describe("form 2 of values", () => {
     }
     // V8 hashes the lowest 64 bits only.
     const alike = Array.from({ length: 1_000 }, (_, at) => BigInt(at + 1) << 64n);
-    throws(() => encodeMessagePack(new Set(alike), 2), { code: "not-encodable", message: /chosen to be slow to find/ });
+    throws(() => encodeMessagePack(new Set(alike), 2), { code: "not-encodable", message: /too many hash collisions/ });
     const asSet = Uint8Array.from([0xd4, 5, 0, ...encodeMessagePack(alike, 2).bytes]);
     throws(() => decodeMessagePack(asSet, 2), DecodeError);
   });

@@ -47,7 +47,7 @@ export function describe(value: unknown): string {
   if (typeof value !== "object" || value === null) return `a ${typeof value}`;
   if (types.isPromise(value)) return "a Promise (is an `await` missing?)";
   const name: unknown = (value as { constructor?: { name?: unknown } }).constructor?.name;
-  return typeof name === "string" && name !== "" ? `an instance of ${name}` : "an object of no known class";
+  return typeof name === "string" && name !== "" ? `an instance of ${name}` : "an object of an unknown class";
 }
 
 /**

@@ -69,7 +69,7 @@ class ValueReader extends ValueBudget<ByteReader> {
   /** Reads a value that cannot be a hole. */
   item(depth: number): unknown {
     const value = this.#value(depth);
-    if (value === HOLE) throw new DecodeError("a hole outside of an array");
+    if (value === HOLE) throw new DecodeError("an array hole appears outside an array");
     return value;
   }
 
@@ -79,7 +79,7 @@ class ValueReader extends ValueBudget<ByteReader> {
     this.#enter(count, 0, MEMORY.array + count * MEMORY.place);
     // Higher tokens are long texts, marked texts, and values that are not texts.
     const name = this.bytes.peek() <= TEXT.token + TEXT.short ? this.#recentText() : this.item(1);
-    if (typeof name !== "string") throw new DecodeError("a name that is no text");
+    if (typeof name !== "string") throw new DecodeError("a name is not a string");
     return { name, input: count === 2 ? this.item(1) : undefined };
   }
 
@@ -146,7 +146,7 @@ class ValueReader extends ValueBudget<ByteReader> {
       case TOKEN.uint64:
         return this.#bigint(token);
       default:
-        throw new DecodeError(`a value of an unknown type (${token})`);
+        throw new DecodeError(`unknown value type (${token})`);
     }
   }
 
@@ -173,12 +173,12 @@ class ValueReader extends ValueBudget<ByteReader> {
   }
 
   #date(): Date {
-    if (this.bytes.u8() !== EXTENSION.date) throw new DecodeError("an unknown extension");
+    if (this.bytes.u8() !== EXTENSION.date) throw new DecodeError("unknown extension type");
     this.countMemory(MEMORY.date);
     const timeMs = this.bytes.float64();
     if (Number.isNaN(timeMs)) this.#checkNaN();
     else if (!Number.isInteger(timeMs) || Math.abs(timeMs) > DATE_MS_MAX || Object.is(timeMs, -0)) {
-      throw new DecodeError("a date out of range");
+      throw new DecodeError("a date is out of range");
     }
     return new Date(timeMs);
   }
@@ -190,7 +190,7 @@ class ValueReader extends ValueBudget<ByteReader> {
     if (type === EXTENSION.view) return this.#view(byte);
     if (type === EXTENSION.bigint && byte <= 1) return this.#longBigint(byte === 1);
     if (type === EXTENSION.undefined && byte === 1) return this.#hole();
-    if (byte !== 0) throw new DecodeError("an unknown extension");
+    if (byte !== 0) throw new DecodeError("unknown extension type");
     switch (type) {
       case EXTENSION.undefined:
         return undefined;
@@ -203,7 +203,7 @@ class ValueReader extends ValueBudget<ByteReader> {
       case EXTENSION.set:
         return this.#set(depth);
       default:
-        throw new DecodeError("an unknown extension");
+        throw new DecodeError("unknown extension type");
     }
   }
 
@@ -215,7 +215,7 @@ class ValueReader extends ValueBudget<ByteReader> {
   #map(depth: number): Map<unknown, unknown> {
     const places = this.#lengthOf(ARRAY, this.bytes.u8());
     this.#enter(places, depth, MEMORY.table + places * MEMORY.tablePlace);
-    if (places % 2 !== 0) throw new DecodeError("a map with a key and no value");
+    if (places % 2 !== 0) throw new DecodeError("a map has a key without a value");
     const keys = this.beginKeys(places / 2);
     const map = new Map<unknown, unknown>();
     for (let left = places; left > 0; left -= 2) {
@@ -243,16 +243,16 @@ class ValueReader extends ValueBudget<ByteReader> {
   #markedText(): string {
     const length = this.#lengthOf(BYTES, this.bytes.u8());
     const text = this.bytes.utf8(length);
-    if (!hasMark(text)) throw new DecodeError("a text with a mark that it does not need");
+    if (!hasMark(text)) throw new DecodeError("a string has an unnecessary extension marker");
     return text;
   }
 
   #text16(): string {
-    this.requireForm2("has half a surrogate pair");
+    this.requireForm2("has an unpaired surrogate");
     const bytes = this.#bytes(this.#lengthOf(BYTES, this.bytes.u8()));
-    if (bytes.length % 2 !== 0) throw new DecodeError("half a character");
+    if (bytes.length % 2 !== 0) throw new DecodeError("a UTF-16 string has an odd number of bytes");
     const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf16le");
-    if (isWellFormed(text)) throw new DecodeError("a text with a mark that it does not need");
+    if (isWellFormed(text)) throw new DecodeError("a string has an unnecessary extension marker");
     return text;
   }
 
@@ -266,11 +266,11 @@ class ValueReader extends ValueBudget<ByteReader> {
   }
 
   #view(kind: number): View {
-    this.requireForm2("has a buffer or a view of one");
+    this.requireForm2("has an ArrayBuffer, a typed array or a DataView");
     const length = this.#lengthOf(BYTES, this.bytes.u8());
     this.countMemory(MEMORY.bytes + length);
     const view = viewOfBytes(kind, this.bytes.fixed(length).slice());
-    if (view === undefined) throw new DecodeError("a buffer of an unknown kind, length or form");
+    if (view === undefined) throw new DecodeError("a buffer has an invalid type, length or encoding");
     return view;
   }
 
@@ -302,7 +302,7 @@ class ValueReader extends ValueBudget<ByteReader> {
 
   #key(): string {
     const key = this.bytes.peek() === TOKEN.fixext1 ? this.#markedKey() : this.#recentText();
-    if (key === "__proto__") throw new DecodeError("a key `__proto__`");
+    if (key === "__proto__") throw new DecodeError("the key `__proto__` is not allowed");
     return key;
   }
 
@@ -310,10 +310,10 @@ class ValueReader extends ValueBudget<ByteReader> {
     this.requireForm2("has an unusual field name");
     this.bytes.u8();
     const type = this.bytes.u8();
-    if (this.bytes.u8() !== 0) throw new DecodeError("an unknown extension");
+    if (this.bytes.u8() !== 0) throw new DecodeError("unknown extension type");
     if (type === EXTENSION.text) return this.#markedText();
     if (type === EXTENSION.text16) return this.#text16();
-    throw new DecodeError("a key that is no text");
+    throw new DecodeError("a key is not a string");
   }
 
   #recentText(): string {
@@ -328,7 +328,7 @@ class ValueReader extends ValueBudget<ByteReader> {
 
   /** Counts an array, record, map or set, whose items have at least one byte each. */
   #enter(items: number, depth: number, memory: number): void {
-    if (items > this.bytes.remaining) throw new DecodeError("more items than bytes");
+    if (items > this.bytes.remaining) throw new DecodeError("the item count exceeds the remaining bytes");
     this.countItems(items, depth, memory);
   }
 
@@ -341,7 +341,7 @@ class ValueReader extends ValueBudget<ByteReader> {
     const ascii = length <= SHORT_TEXT_LENGTH ? this.bytes.ascii(length) : undefined;
     if (ascii !== undefined) return ascii;
     const text = this.bytes.utf8(length);
-    if (hasMark(text)) throw new DecodeError("a byte order mark without its mark");
+    if (hasMark(text)) throw new DecodeError("a string starts with a byte order mark but has no extension marker");
     return text;
   }
 
@@ -351,7 +351,7 @@ class ValueReader extends ValueBudget<ByteReader> {
     if (read === in1 && in1 !== 0) return within(this.bytes.u8(), short + 1, 0xff);
     if (read === in2) return within(this.bytes.u16(), in1 === 0 ? short + 1 : 0x100, 0xffff);
     if (read === in4) return within(this.bytes.u32(), 0x10000, 0xffffffff);
-    throw new DecodeError(`something else where ${what} must be`);
+    throw new DecodeError(`expected ${what}, got a different type`);
   }
 }
 
@@ -362,7 +362,7 @@ function within(value: number, min: number, max: number): number {
 }
 
 function notOnlyForm(what: string): DecodeError {
-  return new DecodeError(`${what} that is not in its only form`);
+  return new DecodeError(`${what} is not canonically encoded`);
 }
 
 function hasMark(text: string): boolean {

@@ -185,8 +185,8 @@ class ValueWriter extends ValueBudget<ByteWriter> {
   }
 
   #key(key: string): void {
-    if (key === "__proto__") throw new RefusedValue("is a field that would pass for a prototype");
-    if (key.charCodeAt(0) === BYTE_ORDER_MARK) this.requireForm2("has a name that begins with a byte order mark");
+    if (key === "__proto__") throw new RefusedValue("is not allowed because it could overwrite the prototype");
+    if (key.charCodeAt(0) === BYTE_ORDER_MARK) this.requireForm2("has a name that starts with a byte order mark");
     this.#text(key);
   }
 
@@ -297,7 +297,7 @@ class ValueWriter extends ValueBudget<ByteWriter> {
   }
 
   #text16(text: string): void {
-    this.requireForm2("has half a surrogate pair");
+    this.requireForm2("has an unpaired surrogate");
     this.#marker(EXTENSION.text16);
     this.#bytes(Buffer.from(text, "utf16le"));
   }

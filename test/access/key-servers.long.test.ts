@@ -198,6 +198,6 @@ describe("in a pod", () => {
 
 it("wrong options of `kubernetesTicket` throw at once", () => {
   throws(() => kubernetesTicket({ expiresInMs: 60_000 }), isBadOption(/from 600000/));
-  throws(() => kubernetesTicket({ audience: "shop" } as never), isBadOption(/`audience` is not known/));
+  throws(() => kubernetesTicket({ audience: "shop" } as never), isBadOption(/`audience` is unknown/));
   throws(() => kubernetesTicket(PEER.id as never), isBadOption(/call it: `kubernetesTicket\(\)`/));
 });

@@ -60,13 +60,13 @@ scenario(
       fields: [() => loose["execute"]?.("add", { by: 1 }), /write `execute\(\{ add: \.\.\. \}\)`/],
       items: [() => loose["query"]?.("value", []), /write `query\(\{ value: \.\.\. \}\)`/],
       action: [() => loose["execute"]?.({ type: "add", payload: 1 }), /write `execute\(\{ add: input \}\)`/],
-      promise: [() => loose["execute"]?.(Promise.resolve({ add: 1 })), /is a promise, which needs an `await`/],
+      promise: [() => loose["execute"]?.(Promise.resolve({ add: 1 })), /is a promise \(is an `await` missing\?\)/],
       callback: [() => loose["execute"]?.({ add: 1 }, () => {}), /write `await group\.execute\(\.\.\.\)`/],
       deadline: [() => loose["feed"]?.({ add: 1 }, 5_000), /is given as `\{ timeoutMs: 5000 \}`/],
       weak: [() => loose["query"]?.("value", "weak"), /write `\{ consistency: "weak" \}`/],
       uncalled: [() => loose.when["online"], /write `await ….when\.online\(\)`/],
       limit: [() => loose.when["offline"]?.(5_000), /`\{ signal: AbortSignal\.timeout\(5000\) \}`/],
-      event: [() => loose.when["offline"]?.(() => {}), /a callback would never be called/],
+      event: [() => loose.when["offline"]?.(() => {}), /callbacks are not supported/],
       to: [() => loose["transferLeadership"]?.({ signal }), /options come second/],
       lost: [() => loose["removeVoter"]?.(), /write `removeVoter\(peer\)`/],
       command: [() => loose["execute"]?.({ ad: 1 }), /^`counter` has no command `ad`; did you mean `add`\?/],
@@ -79,7 +79,7 @@ scenario(
       two: [() => loose["execute"]?.({ add: 1, set: 2 }), /has 2: `executeMany\(\[\.\.\.\]\)` takes several/],
       misspelt: [() => loose["execute"]?.({ add: 1 }, { timeout: 100 }), /did you mean `timeoutMs`/],
       signal: [() => loose["execute"]?.({ add: 1 }, signal), /write `\{ signal \}`/],
-      controller: [() => loose["feed"]?.({ add: 1 }, { signal: new AbortController() }), /give its `signal`/],
+      controller: [() => loose["feed"]?.({ add: 1 }, { signal: new AbortController() }), /pass its `signal`/],
       many: [() => loose["executeMany"]?.({ add: 1 }), /write `executeMany\(\[\.\.\.\]\)`/],
       feedMany: [() => loose["feedMany"]?.(new Set([{ add: 1 }])), /needs an array, and got an object/],
       consistency: [
@@ -96,12 +96,12 @@ scenario(
       reaches: [() => loose.when["reaches"]?.({ position: 9 }), /as `execute` gives it, and is an object/],
       leaderIs: [() => loose.when["leaderIs"]?.("ada"), /64 hex digits/],
       recover: [() => loose["recover"]?.(), /`acceptDataLoss` must be true/],
-      leave: [() => loose["leave"]?.({ signal: 5 }), /must be an AbortSignal, and is 5/],
+      leave: [() => loose["leave"]?.({ signal: 5 }), /must be an AbortSignal, got 5/],
     };
     for (const [call, message] of Object.values(calls)) {
       await rejects(async () => call(), { code: "bad-option", message });
     }
-    throws(() => loose["watch"]?.(() => {}), /a callback would never be called: .* by `for await`/);
+    throws(() => loose["watch"]?.(() => {}), /callbacks are not supported: .* `for await`/);
     throws(() => loose["add"]?.(1), /`add` is a command: write `group\.execute\(\{ add: \.\.\. \}\)`/);
     throws(() => loose["value"]?.(), /`value` is a query: write `group\.query/);
     equal(group?.position, 0);

@@ -27,7 +27,7 @@ const MISTAKES: readonly (readonly [string, (scene: Scene) => unknown, ErrorCode
     "a misspelt schema",
     () => define("x", { shema: z.string() }),
     "bad-option",
-    /`shema` is not known; did you mean `schema`/,
+    /`shema` is unknown; did you mean `schema`/,
   ],
   [
     "an async `matches`",
@@ -85,7 +85,7 @@ const MISTAKES: readonly (readonly [string, (scene: Scene) => unknown, ErrorCode
     "a controller as signal",
     ({ producer }) => producer.send(1, { signal: controller }),
     "bad-option",
-    /give its `signal`/,
+    /pass its `signal`/,
   ],
   [
     "a time limit by number",

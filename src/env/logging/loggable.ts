@@ -6,7 +6,7 @@ const ITEMS_MAX = 32;
 const LEVELS_MAX = 4;
 const CAUSES_MAX = 8;
 const TOLD_FIELDS_MAX = 8;
-/** Fields of Node's errors that are logged beside the message. Other fields may hold the program's data, so they are left out. */
+/** Fields of Node's errors that are logged with the message. Other fields are omitted because they may contain application data. */
 const FACTS = ["code", "errno", "syscall", "path", "dest", "hostname", "address", "port"];
 /** Fields of a `MosaikError` that are logged. Payloads in `details` are not enumerable, so they are left out. */
 const OWN_FACTS = ["code", "outcome", "details"];
@@ -25,7 +25,7 @@ export function loggableFields(fields: object): object {
       entries.map(([key, value]) => [key, key === "cause" ? thrown(value, 1) : plain(value, 1)]),
     );
   } catch {
-    return { problem: "the fields of this line cannot be read" };
+    return { problem: "the fields of this log line cannot be read" };
   }
 }
 
@@ -52,7 +52,7 @@ function plain(value: unknown, level: number): unknown {
   return Object.fromEntries(entries.map(([key, item]) => [key, plain(item, level + 1)]));
 }
 
-/** Makes a loggable value of what a `catch` received, which may be anything. */
+/** Converts any caught value to a loggable one. */
 function thrown(value: unknown, level: number): unknown {
   if (typeof value !== "object" || value === null) return plain(value, level);
   if (level > CAUSES_MAX) return "[more causes]";
@@ -64,15 +64,15 @@ function thrown(value: unknown, level: number): unknown {
 }
 
 /**
- * Describes an object that was thrown though it is no error. Its fields are named without their values, since a program
- * may throw its own data.
+ * Describes a thrown object that is not an `Error`. Lists its fields without their values, which may be application
+ * data.
  */
 function describe(value: object): Error {
   const fields = Array.isArray(value) || ArrayBuffer.isView(value) ? [] : Object.keys(value).slice(0, TOLD_FIELDS_MAX);
   const what =
     fields.length === 0 ? "an object" : `an object with ${fields.map((name) => `\`${name.slice(0, 64)}\``).join(", ")}`;
   const said = textOf(value, "message");
-  const error = new Error(`${said === undefined ? "" : `${said}: `}${what} was thrown, which is no Error`);
+  const error = new Error(`${said === undefined ? "" : `${said}: `}${what} was thrown, which is not an Error`);
   // The stack would show frames of this file only.
   error.stack = `${error.name}: ${error.message}`;
   const code = read(value, "code");
@@ -96,7 +96,7 @@ function copyOf(error: Error, level: number): Error {
   // Node's AggregateError holds one error for each address that refused a connection, and its own message is empty.
   const errors = read(error, "errors");
   const some = Array.isArray(errors) ? errors.slice(0, TOLD_FIELDS_MAX) : undefined;
-  // Each error may hold as many others, so each step counts for half of the depth that is allowed.
+  // Each error may contain just as many others, so each step uses half of the allowed depth.
   add(
     "errors",
     some?.map((one) => thrown(one, level + CAUSES_MAX / 2)),
@@ -109,7 +109,7 @@ function copyOf(error: Error, level: number): Error {
     try {
       return inspect(copy, { ...options, depth: null, customInspect: false });
     } catch {
-      return copy.stack; // something else that its class has threw
+      return copy.stack; // another member of its class threw
     }
   });
   return copy;
@@ -120,7 +120,7 @@ function textOf(value: object, key: string): string | undefined {
   return typeof text === "string" ? bounded(text) : undefined;
 }
 
-/** Returns undefined if a getter of the program throws. */
+/** Returns undefined if an application getter throws. */
 function read(value: object, key: string): unknown {
   try {
     return Reflect.get(value, key);

@@ -147,7 +147,7 @@ describe("a logger that fails", () => {
     ],
   ];
   for (const [what, logger] of failing) {
-    it(`harms nobody when it ${what}, and its line goes elsewhere`, async () => {
+    it(`does no harm when it ${what}, and the line goes to the fallback`, async () => {
       const { logger: fallback, lines } = recorded();
       guardedLogger(logger, fallback).warn({ peer: "p" }, "a link was refused");
       await new Promise(setImmediate);
@@ -166,7 +166,7 @@ describe("a logger that fails", () => {
     );
   });
 
-  it("is asked anew for each line, since some replace their functions", () => {
+  it("is looked up for each line, because some loggers replace their methods", () => {
     const { logger, lines } = recorded();
     const changing = { ...silentLogger };
     const guarded = guardedLogger(changing, silentLogger);
@@ -200,7 +200,7 @@ describe("the logger of stderr", () => {
     match(line.cause, /outer.*inner.*EACCES/s);
   });
 
-  it("does not end the process when nobody reads stderr any more", async () => {
+  it("does not crash the process when the reader of stderr is gone", async () => {
     const child = run(
       `setTimeout(() => { for (let i = 0; i < 3; i++) logger.error({}, "unheard"); setTimeout(() => console.log("alive"), 50); }, 50)`,
     );

@@ -28,8 +28,8 @@ function lineOf(level: string, fields: object, message: string): string {
 let writing = 0;
 
 /**
- * The reader of stderr may be gone (`service 2>&1 | head`). The write then emits an error, which would end the process
- * if nobody listened.
+ * The reader of stderr may be gone (`service 2>&1 | head`). The write then emits an error, which would crash the
+ * process without a listener.
  */
 function writeLine(line: string): void {
   const { stderr } = process;

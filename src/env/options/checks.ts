@@ -5,18 +5,18 @@ import { nearestName } from "./spelling.ts";
 
 /** Checks a name that peers exchange: a non-empty, well-formed string of at most `bytesMax` bytes. */
 export function checkName(option: string, name: unknown, bytesMax: number = LIMITS.nameBytesMax): void {
-  if (typeof name !== "string") throw badOption(option, `must be a string, and is ${kindOf(name)}`);
+  if (typeof name !== "string") throw badOption(option, `must be a string, got ${kindOf(name)}`);
   if (name.length === 0) throw badOption(option, "must not be empty");
   if (Buffer.from(name).toString() !== name) throw badOption(option, "must be well-formed Unicode");
   const bytes = Buffer.byteLength(name);
-  if (bytes > bytesMax) throw badOption(option, `has ${bytes} bytes, and at most ${bytesMax} are allowed`);
+  if (bytes > bytesMax) throw badOption(option, `must be at most ${bytesMax} bytes, got ${bytes}`);
 }
 
 /**
- * Checks that an options object has known fields only. An unknown field is misspelt, or belongs to another call.
+ * Checks that an options object has only known fields. An unknown field is misspelled or belongs to a different call.
  *
  * @param known - the fields that this call reads
- * @param elsewhere - fields of other calls, each with a text that says where it belongs
+ * @param elsewhere - fields of other calls, each with a hint about where it belongs
  */
 export function checkFields(
   value: unknown,
@@ -25,25 +25,24 @@ export function checkFields(
   elsewhere: Readonly<Record<string, string>> = {},
 ): asserts value is object {
   if (typeof value !== "object" || value === null || Array.isArray(value) || types.isPromise(value)) {
-    throw badOption(option, `must be an object, and is ${kindOf(value)}`);
+    throw badOption(option, `must be an object, got ${kindOf(value)}`);
   }
   for (const field of Object.keys(value)) {
-    if (!known.includes(field)) throw badOption(field, `is not known; ${adviceOn(field, known, elsewhere)}`);
+    if (!known.includes(field)) throw badOption(field, `is unknown; ${adviceOn(field, known, elsewhere)}`);
   }
 }
 
 /**
- * As `checkFields`, for options that released versions never checked. Programs hand one object to several calls, so
- * only a field that looks like a misspelt known one is refused.
+ * Like `checkFields`, for options that released versions never checked. Applications pass one object to several calls,
+ * so only fields that look like a misspelling of a known one are rejected.
  */
 export function checkSpelling(value: unknown, option: string, known: readonly string[]): void {
-  if (typeof value !== "object" || value === null)
-    throw badOption(option, `must be an object, and is ${kindOf(value)}`);
+  if (typeof value !== "object" || value === null) throw badOption(option, `must be an object, got ${kindOf(value)}`);
   for (const field of Object.keys(value)) {
     if (known.includes(field)) continue;
     const meant = nearestName(field, known);
     if (meant !== undefined && !(meant in value)) {
-      throw badOption(`${option}.${field}`, `is not known; did you mean \`${meant}\`?`);
+      throw badOption(`${option}.${field}`, `is unknown; did you mean \`${meant}\`?`);
     }
   }
 }
@@ -51,54 +50,51 @@ export function checkSpelling(value: unknown, option: string, known: readonly st
 function adviceOn(field: string, known: readonly string[], elsewhere: Readonly<Record<string, string>>): string {
   if (Object.hasOwn(elsewhere, field)) return `${elsewhere[field]}`;
   const meant = nearestName(field, known);
-  return meant === undefined ? `known are ${known.join(", ")}` : `did you mean \`${meant}\`?`;
+  return meant === undefined ? `valid options are ${known.join(", ")}` : `did you mean \`${meant}\`?`;
 }
 
-/**
- * Converts a text of digits to a number, since environment variables and manifests hold texts. Other values are
- * returned unchanged.
- */
+/** Converts a string of digits, as from an environment variable, to a number. Returns other values unchanged. */
 export function parseNumber(value: unknown): unknown {
   return typeof value === "string" && /^\s*\d+(\.\d+)?\s*$/.test(value) ? Number(value) : value;
 }
 
-/** Describes a wrong value for an error message. The content of a string is left out, since it may be a secret. */
+/** Describes an invalid value for an error message. Omits the content of strings, which may be secrets. */
 export function kindOf(value: unknown): string {
   if (value === undefined || value === null || typeof value === "number" || typeof value === "boolean")
     return `${value}`;
   if (value === "") return "an empty string";
   if (Array.isArray(value)) return "an array";
-  if (types.isPromise(value)) return "a promise, which needs an `await`";
+  if (types.isPromise(value)) return "a promise (is an `await` missing?)";
   return typeof value === "object" ? "an object" : `a ${typeof value}`;
 }
 
 /** Checks that a value is a synchronous function. Async functions and generators are recognized without a call. */
 export function checkSynchronous(option: string, value: unknown): void {
-  if (typeof value !== "function") throw badOption(option, `must be a function, and is ${kindOf(value)}`);
+  if (typeof value !== "function") throw badOption(option, `must be a function, got ${kindOf(value)}`);
   const kind = Object.prototype.toString.call(value);
   if (kind !== "[object Function]") {
-    const mend = kind === "[object AsyncFunction]" ? ": leave out `async`, and wait for things before the call" : "";
-    throw badOption(option, `must be synchronous, and is ${kind.slice(8, -1)}${mend}`);
+    const mend = kind === "[object AsyncFunction]" ? ": remove `async`, and do asynchronous work before the call" : "";
+    throw badOption(option, `must be synchronous, got ${kind.slice(8, -1)}${mend}`);
   }
-  // `class() {}` is also how a method named `class` begins.
+  // The source of a method named `class` also starts with `class`.
   if (/^class\b(?!\s*\()/.test(Function.prototype.toString.call(value))) {
-    throw badOption(option, "must be a function, and is a class: write `() => new ...()`");
+    throw badOption(option, "must be a function, got a class: write `() => new ...()`");
   }
 }
 
 /**
- * Returns what a command or query returned, and throws if that is a promise, since replicas cannot wait for one.
+ * Returns the result of a command or query. Throws if it is a promise, because replicas cannot await it.
  *
  * @param name - the command or query, for the message
  */
 export function checkNotPromise(option: string, result: unknown, name?: string): unknown {
   if (typeof result !== "object" || result === null || !("then" in result)) return result;
   if (typeof result.then !== "function") return result;
-  // A rejection of this promise must not end the process as an unhandled one: the error below says what is wrong.
+  // Avoid an unhandled rejection. The error below reports the real mistake.
   Promise.resolve(result).catch(() => {});
   const whole = name === undefined ? option : `${option}.${name}`;
   throw badOption(
     whole,
-    "returned a promise, and must be synchronous: wait for things before the call, and hand them over as its input",
+    "must be synchronous, but returned a promise: do asynchronous work before the call, and pass the result as input",
   );
 }

@@ -64,7 +64,7 @@ function replaceClocks(replace: Replace): void {
   const now = (globalThis as { Temporal?: { Now: object } }).Temporal?.Now ?? {};
   for (const name of Object.getOwnPropertyNames(now)) {
     const value = (): never => {
-      throw new Error(`Temporal.Now.${name}() differs from member to member: use context.timeMs`);
+      throw new Error(`Temporal.Now.${name}() differs between members: use context.timeMs`);
     };
     replace(now, name, { value });
   }

@@ -6,8 +6,8 @@ import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:tim
 import type { Env } from "../env.ts";
 import { SystemTimer, type TimerFunctions } from "./system-timer.ts";
 
-// Test suites mock timers and clocks for their own code, and a network in the background must go on. So these functions
-// are taken when this module loads, and from Node's modules, since the global ones may be mocked already.
+// Test suites mock timers and clocks, but a network in the background must keep running. These functions are therefore
+// captured at load time, and from Node's modules, because the globals may already be mocked.
 const system: TimerFunctions = {
   setTimeout,
   clearTimeout,
@@ -20,7 +20,7 @@ const wallMs = Date.now;
 /**
  * Formats a time for people: `2026-12-23 05:24 UTC`.
  *
- * @param ms - since 1970
+ * @param ms - Unix time
  */
 export function utcText(ms: number): string {
   return `${new Date(ms).toISOString().slice(0, 16).replace("T", " ")} UTC`;
@@ -31,7 +31,7 @@ export function hostName(): string {
   return hostname();
 }
 
-/** The memory of this process that the operating system has to provide. */
+/** This process's resident memory. */
 export function memoryBytes(): number {
   return memoryUsage.rss();
 }

@@ -5,14 +5,14 @@ import { realEnv } from "./real-env.ts";
 /** The clock and the timers of code that belongs to no node, such as a ticket validator. */
 export type RunningEnv = Pick<Env, "clock" | "after">;
 
-// Taken when this module loads, for the reason that `real-env.ts` gives.
+// Captured at load time: see `real-env.ts`.
 const system = { setTimeout, clearTimeout };
 let simulated: Env | undefined;
 let real: RunningEnv | undefined;
 
 /**
- * Returns the time of the code that runs now. In a simulation it is that of the node whose event runs, so a caller keeps the result across an `await`.
- * In a real process its timers last 24 days at most, and keep no process alive, since no node closes them.
+ * Returns the clock and timers of the running code. In a simulation they belong to the node whose event is running, so keep the result across an `await`.
+ * In a real process, the timers last at most 24 days and do not keep the process alive, because no node cancels them.
  */
 export function runningEnv(): RunningEnv {
   if (simulated !== undefined) return simulated;

@@ -10,7 +10,7 @@ export interface TimerFunctions<Timeout = NodeJS.Timeout, Immediate = NodeJS.Imm
   monotonicMs(): number;
 }
 
-/** Node's longest delay, 31 bits of milliseconds. A timer with a longer one fires at once. */
+/** Node's longest delay, 31 bits of milliseconds. A longer timer fires immediately. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** A timer of any length, `Infinity` included. A delay that is too long for Node is waited for in stages. */

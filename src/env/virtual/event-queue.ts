@@ -1,4 +1,4 @@
-/** Something that is due at some time. */
+/** A scheduled event. */
 export interface TimedEvent {
   readonly timeUs: number;
   /** Breaks ties: of two events at one time the one scheduled first runs first. */

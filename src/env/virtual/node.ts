@@ -31,7 +31,7 @@ export interface NodeHost {
   submit(job: NodeJob): void;
 }
 
-/** One node of a simulated world. It survives crashes: each restart begins a new process with a new `env`. */
+/** One node of a simulated world. It survives crashes: each restart creates a new process with a new `env`. */
 export class VirtualNode {
   readonly name: string;
   readonly #host: NodeHost;
@@ -90,7 +90,7 @@ export class VirtualNode {
     return this.#env;
   }
 
-  /** Stops the process as SIGSTOP does: clocks go on, timers and input wait until `resume`. */
+  /** Pauses the process like SIGSTOP: clocks keep running, while timers and input wait until `resume`. */
   pause(): void {
     this.#isPaused = true;
   }
@@ -100,7 +100,7 @@ export class VirtualNode {
     this.#isPaused = false;
     const held = this.#held.splice(0);
     for (const event of held) {
-      // The original event is looked at again when its turn comes, since it may be cancelled until then.
+      // The original event is checked again when it is due, because it may be cancelled in the meantime.
       if (event.run !== undefined) this.#host.schedule(0, this, event.label, () => event.run?.());
     }
   }

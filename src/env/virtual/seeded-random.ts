@@ -84,7 +84,7 @@ export class SeededRandom implements Random {
 /**
  * The seed in `MOSAIK_SEED`, which asks to run that one seed again. Undefined if the variable is not set.
  *
- * @throws `bad-option` if it is no whole number
+ * @throws `bad-option` if it is not an integer
  */
 export function replaySeed(): number | undefined {
   const text = process.env["MOSAIK_SEED"];

@@ -3,7 +3,7 @@ import cryptoModule from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
 import { clearTimeout, setTimeout } from "node:timers";
 
-/** A simulation, as the tripwire reports to it while one of its events runs. */
+/** The tripwire detects simulated code that uses the real clock, I/O or randomness, and reports it to the running simulation. */
 export interface TripwireTarget {
   /** The simulated code used the real world. Called in that place, so a stack taken here names the caller. */
   onLeak(what: string): void;
@@ -11,13 +11,12 @@ export interface TripwireTarget {
   onUncaught(cause: unknown): void;
 }
 
-/** The simulation whose code runs now. There is at most one, since JavaScript has one thread and windows do not nest. */
+/** The running simulation. There is at most one, because JavaScript is single-threaded and windows do not nest. */
 let active: TripwireTarget | undefined;
 let users = 0;
 let hook: AsyncHook | undefined;
 /**
- * Jobs of `node:crypto` that began in this window. `checkCryptoJobs` tells the synchronous ones from those on the
- * thread pool.
+ * `node:crypto` jobs started in this window. `checkCryptoJobs` separates synchronous jobs from thread-pool jobs.
  */
 let cryptoJobs: { readonly type: string; readonly resource: object }[] = [];
 
@@ -26,12 +25,12 @@ let cryptoJobs: { readonly type: string; readonly resource: object }[] = [];
  * each caller that waits for the end of a stream; it only binds a callback to its context.
  */
 const HARMLESS = new Set(["PROMISE", "TickObject", "Microtask", "STREAM_END_OF_STREAM"]);
-/** `node:crypto` creates these for synchronous calls too, whose result depends on their arguments alone. */
+/** `node:crypto` also creates these for synchronous calls, whose results depend only on their arguments. */
 const CRYPTO_JOBS = new Set(["SIGNREQUEST", "HASHREQUEST", "DERIVEBITSREQUEST"]);
 
 const RANDOM_SOURCES = ["randomBytes", "randomFill", "randomFillSync", "randomInt", "randomUUID", "randomUUIDv7"];
 
-/** Begins a window: all code that runs until `leaveWindow` belongs to this simulation. */
+/** Opens a window: all code that runs until `leaveWindow` belongs to this simulation. */
 export function enterWindow(watched: TripwireTarget): void {
   active = watched;
 }
@@ -140,7 +139,7 @@ function watch(name: string): (original: Callable) => unknown {
     };
 }
 
-/** As `watch`, but a timer created inside a simulation is never armed, since it would fire in the middle of another one. */
+/** Like `watch`, but a timer created inside a simulation is never armed, because it would fire during a different one. */
 function watchTimer(name: string): (original: Callable) => unknown {
   return (original) =>
     function (this: unknown, ...args: unknown[]): unknown {
@@ -185,7 +184,7 @@ const POISONS: readonly Poison[] = [
   poison(process, "uptime", watch("process.uptime")),
   poison(process.hrtime, "bigint", watch("process.hrtime.bigint")),
   poison(globalThis.Math, "random", watch("Math.random")),
-  // The last bits of their results differ between machines and versions of V8.
+  // The last bits of their results differ between hosts and V8 versions.
   poison(globalThis.Math, "log", watch("Math.log")),
   poison(globalThis.Math, "exp", watch("Math.exp")),
   poison(globalThis.Math, "pow", watch("Math.pow")),

@@ -74,7 +74,7 @@ test("async iteration, events, abort signals, scopes and node streams work on vi
   deepEqual(read, [10_000, 20_000, 30_000, "bytes"]);
 });
 
-test("nothing left to happen is `stalled`, and so is no end in sight", async () => {
+test("a run is `stalled` if no events are left, or if it never ends", async () => {
   const stalls = { name: "SimulationError", verdict: "stalled" };
   await rejects(
     new VirtualWorld({ seed: 1 }).run(() => new Promise(() => {})),
@@ -316,7 +316,7 @@ test("what is a function of its arguments is no leak, nor is anything outside a 
 });
 
 test("an unhandled throw in a tick ends the run", async () => {
-  // In a process of its own, since the test runner listens for such things too.
+  // In a separate process, because the test runner also listens for these events.
   const { spawnSync } = await import("node:child_process");
   const code = `
     const { VirtualWorld } = await import(${JSON.stringify(new URL("./world.ts", import.meta.url).href)});

@@ -15,14 +15,14 @@ import {
 } from "./tripwire.ts";
 
 const MILLION = 1_000_000;
-/** Macrotasks that are requested at once, since a round through the event loop costs more than an event. */
+/** Macrotasks requested per batch, because an event-loop iteration costs more than an event. */
 const TURNS_PER_BATCH = 64;
 
-/** The error of a simulation that ended without a result of its story. */
+/** Thrown when a simulation ends before its scenario has finished. */
 export class SimulationError extends Error {
   override readonly name = "SimulationError";
   /**
-   * `stalled`: no event is left, or the limit of events or time is reached. `leak`: the story used the real clock,
+   * `stalled`: no events are left, or the event or time limit was reached. `leak`: the scenario used the real clock,
    * network, disk or randomness.
    */
   readonly verdict: "stalled" | "leak";
@@ -34,7 +34,7 @@ export class SimulationError extends Error {
 
 export interface VirtualWorldOptions {
   readonly seed: number;
-  /** The run fails as `stalled` after this many events, since it is probably a livelock. Default 20 million. */
+  /** The run fails as `stalled` after this many events, which suggests a livelock. Default: 20 million. */
   readonly eventsMax?: number | undefined;
   /** The run fails as `stalled` after this much virtual time. Default one hour. */
   readonly virtualMsMax?: number | undefined;
@@ -46,9 +46,8 @@ export interface VirtualWorldOptions {
  * A simulated world: virtual time in whole microseconds, seeded randomness, and any number of nodes that can be paused
  * and crashed.
  *
- * Each event runs in a macrotask of its own, so all its microtasks and ticks are done before the next event begins.
- * Time moves from event to event only. Several worlds may run interleaved in one process, and each has the same history
- * as alone.
+ * Each event runs in a separate macrotask, so all its microtasks and ticks finish before the next event starts. Time
+ * only advances between events. Several worlds may run interleaved in one process without affecting each other.
  */
 export class VirtualWorld implements TripwireTarget, NodeHost {
   readonly random: SeededRandom;
@@ -212,7 +211,7 @@ export class VirtualWorld implements TripwireTarget, NodeHost {
   #isTooLong(): boolean {
     const { eventsMax = 20 * MILLION, virtualMsMax = 3_600_000 } = this.#options;
     if (this.#events <= eventsMax && this.#nowUs <= virtualMsMax * 1000) return false;
-    this.fail(new SimulationError("stalled", `no end in sight after ${this.#events} events, ${this.#nowUs / 1000} ms`));
+    this.fail(new SimulationError("stalled", `still running after ${this.#events} events, ${this.#nowUs / 1000} ms`));
     return true;
   }
 

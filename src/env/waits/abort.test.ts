@@ -73,7 +73,7 @@ describe("whenAborted", () => {
     whenAborted(undefined, () => {})();
   });
 
-  it("tells nobody who comes after the abort, be it while others are told", () => {
+  it("ignores callbacks added after the abort, even while others are being called", () => {
     const controller = new AbortController();
     let isTold = false;
     whenAborted(controller.signal, () => {

@@ -28,7 +28,7 @@ class AbortListener {
       try {
         callback(this.#signal.reason);
       } catch (cause) {
-        // A callback that throws is a bug. The other callbacks are called nevertheless.
+        // A callback that throws is a bug, but the other callbacks still run.
         queueMicrotask(() => {
           throw cause;
         });
@@ -46,11 +46,10 @@ class AbortListener {
 const LISTENERS = new WeakMap<AbortSignal, AbortListener>();
 
 /**
- * Calls `callback` once when the signal aborts. Callbacks run in the order of these calls, and must not throw. A signal
- * that has aborted already calls nothing.
+ * Calls `callback` once when the signal aborts, but not if it has already aborted. Callbacks run in registration order
+ * and must not throw.
  *
- * Each signal gets one event listener, however many callers wait with it: Node takes more than ten for a leak, and
- * warns.
+ * Each signal gets a single event listener, because Node warns about a leak above ten.
  *
  * @param signal - undefined never aborts
  * @returns a function that removes the callback; idempotent
@@ -66,7 +65,7 @@ export function whenAborted(signal: AbortSignal | undefined, callback: (reason: 
 }
 
 /**
- * As `whenAborted`, for the first of several signals.
+ * Like `whenAborted`, for the first of several signals.
  *
  * `AbortSignal.any` would leak: in Node 20 and 22 a signal keeps each signal derived from it for as long as it lives.
  */

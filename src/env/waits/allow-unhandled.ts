@@ -1,11 +1,11 @@
 import { MosaikError } from "../errors.ts";
 
 /**
- * Returns the same outcome, but a rejection that `isQuiet` accepts does not count as unhandled. Node ends a process for
- * an unhandled rejection, and a program may not look at the result of a call that ended because it closed the group.
- * Callers that await the promise still get the error.
+ * Mirrors a promise, except that rejections accepted by `isQuiet` do not count as unhandled. An unhandled rejection
+ * crashes the process, and an application may ignore a call that failed because it closed the group. Callers that await
+ * the promise still get the error.
  *
- * A call that succeeds costs only one promise more, since small commands come by the hundred thousand.
+ * A successful call costs only one extra promise, because this is on the hot path.
  */
 export function allowUnhandled<T>(
   work: Promise<T>,

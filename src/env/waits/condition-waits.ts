@@ -8,8 +8,8 @@ interface Wait {
 }
 
 /**
- * Waits for conditions over changing state. Each condition is tested at once, and after each `notify`. Every wait ends:
- * by its condition, its signal, or `close`.
+ * Waits for conditions on changing state. Each condition is tested immediately and after each `notify`. A wait ends
+ * when its condition holds, its signal aborts, or `close` is called.
  */
 export class ConditionWaits {
   readonly #waits = new Set<Wait>();

@@ -1,8 +1,8 @@
 import { isError, type MosaikError } from "../errors.ts";
 
 /**
- * Explains the timeout of a wait: sets what was missing as the `cause` of the error, unless it has one. The error
- * itself must stay the reason of the signal, since programs compare it.
+ * Explains why a wait timed out by setting the error's `cause`, unless it has one. The error itself must remain the
+ * signal's reason, because applications compare the two.
  *
  * @param error - the error that the wait rejects with
  * @param why - returns undefined if nothing was wrong

@@ -14,8 +14,7 @@ export class OpenWaits {
   async run<T>(outer: AbortSignal | undefined, wait: (signal: AbortSignal) => Promise<T>): Promise<T> {
     outer?.throwIfAborted();
     if (this.#end !== undefined) throw this.#end.reason;
-    // Each wait has a controller of its own, since adding a listener to a shared signal takes longer with each one it
-    // has.
+    // One controller per wait, because adding a listener to a shared signal gets slower with each listener.
     const controller = new AbortController();
     const endListening = whenAborted(outer, (reason) => controller.abort(reason));
     this.#controllers.add(controller);

@@ -35,7 +35,7 @@ describe("a scope", () => {
       deepEqual(failures, []);
     }));
 
-  it("may have as many tasks that listen as there are, and nobody warns of a leak", async () => {
+  it("allows any number of listening tasks without a leak warning", async () => {
     const warnings: Error[] = [];
     const note = (warning: Error): void => void warnings.push(warning);
     process.on("warning", note);
@@ -118,7 +118,7 @@ describe("a scope", () => {
       await rejects(scope.sleep(1), { message: "closing" });
     }));
 
-  it("a sleep may take months, or for ever; what is no time is refused", () =>
+  it("a sleep may last months or forever, and an invalid delay is rejected", () =>
     withScope(async (scope, _failures, sleep) => {
       const over: number[] = [];
       const sleeps = [2 ** 31, 2 ** 50, Number.POSITIVE_INFINITY].map((ms) =>

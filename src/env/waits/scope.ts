@@ -20,7 +20,7 @@ export class Scope {
   constructor(env: Env, onFailure: (cause: unknown) => void) {
     this.#env = env;
     this.#onFailure = onFailure;
-    // Each task may add a listener. Node would take more than ten for a leak, and warn.
+    // Each task may add a listener, and Node warns about a leak above ten.
     setMaxListeners(0, this.#controller.signal);
   }
 
@@ -34,7 +34,7 @@ export class Scope {
   }
 
   /**
-   * As `Env.after`, but never calls back once the scope is closed.
+   * Like `Env.after`, but never calls back once the scope is closed.
    *
    * @param timers - default: those of the scope's own `Env`
    */
@@ -110,7 +110,7 @@ export class Scope {
   /**
    * Resolves after `ms`, which may be months.
    *
-   * @throws `bad-option` if `ms` is no number; the reason of `signal`, or that of the scope's close
+   * @throws `bad-option` if `ms` is not a number; the abort reason of `signal` or of the scope
    */
   sleep(ms: number, signal?: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -145,16 +145,16 @@ export class Scope {
 }
 
 /**
- * Checks a delay that a program gives: any number of milliseconds. `Infinity` never ends, and a negative delay is over
- * at once, as that of a time in the past.
+ * Validates a delay in milliseconds from the application. `Infinity` never elapses, and a negative delay elapses
+ * immediately.
  *
- * @throws `bad-option` if it is no number
+ * @throws `bad-option` if it is not a number
  */
 export function checkDelay(option: string, ms: unknown): number {
-  // A program in plain JavaScript may pass a text of digits from an environment variable.
+  // Plain JavaScript callers may pass a string of digits from an environment variable.
   const delayMs = typeof ms === "string" && ms.trim() !== "" ? Number(ms) : ms;
   if (typeof delayMs !== "number" || Number.isNaN(delayMs)) {
-    throw badOption(option, "must be a number of milliseconds; `Infinity` never passes");
+    throw badOption(option, "must be a number of milliseconds, or `Infinity` to wait forever");
   }
   return delayMs;
 }

@@ -6,8 +6,8 @@ interface Due {
 }
 
 /**
- * Timers that several groups share. All callbacks that are due in the same millisecond run in one turn of the event
- * loop, so their messages to one peer leave in one write.
+ * Timers shared by several groups. All callbacks due in the same millisecond run in one event-loop tick, so their
+ * messages to a peer go out in one write.
  */
 export class SharedTimers implements Pick<Env, "after"> {
   readonly #env: Env;
@@ -17,7 +17,7 @@ export class SharedTimers implements Pick<Env, "after"> {
     this.#env = env;
   }
 
-  /** As `Env.after`. The callback must not throw, since those after it would not run. */
+  /** Like `Env.after`. The callback must not throw, because later ones would not run. */
   after(delayMs: number, callback: () => void): Timer {
     const atMs = Math.floor(this.#env.clock.monotonicUs() / 1_000 + delayMs);
     const due = this.#due.get(atMs) ?? this.#begin(atMs, delayMs);

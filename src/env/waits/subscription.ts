@@ -2,8 +2,8 @@ import { assert } from "../assert.ts";
 import { whenAborted } from "./abort.ts";
 
 /**
- * A stream of events for one reader. It collects events from the moment it is returned, not from the first `next()`, in
- * a bounded queue. It ends on `break`, on `close`, and when its source closes.
+ * A stream of events for one reader. It buffers events in a bounded queue from the moment it is created, not from the
+ * first `next()`. It ends on `break`, on `close`, or when its source closes.
  */
 export interface Subscription<T> extends AsyncIterable<T>, AsyncDisposable {
   close(): Promise<void>;
@@ -14,7 +14,7 @@ interface Waiter<T> {
   readonly reject: (reason: unknown) => void;
 }
 
-/** Where the events of a subscription wait for their reader. */
+/** Buffers a subscription's events for its reader. */
 export interface EventBuffer<T> {
   /** The next event. Undefined if there is none. What it throws ends the subscription, and is passed to the reader. */
   take(): { readonly event: T } | undefined;
@@ -29,10 +29,10 @@ export interface SubscriptionEnds<T> {
 }
 
 /**
- * The source's side of a `Subscription`, whose events are in a buffer of the source. The source never waits.
+ * The source's side of a `Subscription`, backed by a buffer that the source owns. The source never blocks.
  *
- * After an orderly end the reader still gets the waiting events; an abort drops them. Readers of one subscription share
- * its events.
+ * After a graceful end the reader still gets the buffered events, whereas an abort drops them. Multiple readers of one
+ * subscription share its events.
  */
 export class BufferedSubscription<T> implements Subscription<T> {
   readonly #buffer: EventBuffer<T>;

@@ -32,7 +32,7 @@ describe("withTimeout", () => {
 });
 
 describe("tryWithin", () => {
-  it("resolves with undefined on a timeout, even if the task throws an error of its own", async () => {
+  it("resolves with undefined on a timeout, even if the task throws a different error", async () => {
     const timers = manualTimers();
     const result = tryWithin(timers, { timeoutMs: 50 }, (signal) => hang(signal).catch(() => Promise.reject("own")));
     timers.fire();

@@ -4,7 +4,7 @@ const SETTLED = Promise.resolve();
 // Test suites mock `process.nextTick` for their own code.
 const systemNextTick = nextTick;
 
-/** As the global function, which a test suite may have mocked. */
+/** Like the global function, which a test suite may have mocked. */
 export function queueMicrotask(task: () => void): void {
   SETTLED.then(task).catch(throwUncaught);
 }
@@ -17,10 +17,10 @@ function throwUncaught(cause: unknown): void {
 }
 
 /**
- * Runs `task` at the end of this turn of the event loop: after all microtasks, including those that microtasks queue,
- * and before the next timer or I/O. Messages that a program sends in one turn therefore leave together.
+ * Runs `task` at the end of this event-loop tick: after all microtasks, including nested ones, and before the next
+ * timer or I/O. Messages that an application sends in one tick therefore go out together.
  *
- * It belongs to no `Env`, since it comes at the same place in every run.
+ * It is not part of `Env`, because its timing is deterministic.
  */
 export function atEndOfTurn(task: () => void): void {
   // A tick queued outside of a microtask would run before all microtasks.
