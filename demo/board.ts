@@ -1,9 +1,9 @@
 import type { View } from "./protocol.ts";
 
-/** How many acknowledgements a bar of the throughput chart stands for: those of so many milliseconds. */
+/** The time span of one bar in the throughput chart. */
 export const SLICE_MS = 100;
 
-/** One process, as it is shown. */
+/** One process, as displayed. */
 export interface Row {
   readonly name: string;
   readonly state: "starting" | "alive" | "killed";
@@ -17,14 +17,14 @@ export interface BoardEvent {
   readonly tone: "plain" | "good" | "bad";
 }
 
-/** What the verdict says, as far as it is shown. */
+/** The displayed part of the verdict. */
 export interface Outcome {
   readonly lost: number;
   readonly duplicated: number;
   readonly isGood: boolean;
 }
 
-/** All that the live view shows. Plain data: drawing it is the business of `dashboard.ts`. */
+/** The data behind the live view, which `dashboard.ts` renders. */
 export interface Board {
   readonly elapsedMs: number;
   readonly rows: readonly Row[];

@@ -5,13 +5,13 @@ import type { News, Order } from "./protocol.ts";
 const STEP_TIMEOUT_MS = 30_000;
 const NODE = program("demo/node.ts");
 
-/** One process, and what the director knows of it. */
+/** One demo process, as seen by the parent process (the director). */
 export interface Actor {
   readonly name: string;
   readonly process: ChildProcess;
   peer: string;
   address: string;
-  /** Its commands 1 to this may have been sent. */
+  /** The highest command number that it may have sent. */
   upTo: number;
   readonly acknowledged: Set<number>;
   isExpectedToEnd: boolean;
@@ -20,7 +20,7 @@ export interface Actor {
 type Listener = (actor: Actor, news: News) => void;
 type Of<Type extends News["type"]> = Extract<News, { type: Type }>;
 
-/** The processes of the demo: started, told what to do, listened to, and killed. */
+/** Starts, controls and kills the demo's processes. */
 export class Cast {
   readonly actors: Actor[] = [];
   /** What the processes wrote to their standard error. */
@@ -35,14 +35,14 @@ export class Cast {
     this.#listeners.add(onNews);
   }
 
-  /** Resolves once they all listen. */
+  /** Resolves once all of them are listening. */
   async start(...names: readonly string[]): Promise<readonly Actor[]> {
     const started = names.map((name) => this.#spawn(name));
     await this.heard("listening", started);
     return started;
   }
 
-  /** Tells these, and resolves once each has said `answer` after that, with what they said. */
+  /** Sends a message to these processes, and resolves with their replies of type `answer`. */
   ask<Type extends News["type"]>(
     actors: readonly Actor[],
     order: Order,
@@ -57,7 +57,7 @@ export class Cast {
     for (const actor of actors) actor.process.send(order);
   }
 
-  /** Resolves once each of these has said it, in their order. */
+  /** Resolves with one such message from each of these processes, in their order. */
   heard<Type extends News["type"]>(
     type: Type,
     actors: readonly Actor[],
@@ -71,7 +71,7 @@ export class Cast {
     });
   }
 
-  /** Resolves after so many more acknowledgements, from whomever. */
+  /** Resolves after this many more acknowledgements from any process. */
   acknowledgements(count: number): Promise<void> {
     let left = count;
     return this.#until(`${count} acknowledgements`, (_, news) => {
@@ -80,7 +80,7 @@ export class Cast {
     }).then(() => undefined);
   }
 
-  /** As a crash does: no goodbye, nothing flushed. */
+  /** Simulates a crash: no graceful shutdown, nothing flushed. */
   kill(actor: Actor): void {
     actor.isExpectedToEnd = true;
     actor.process.kill("SIGKILL");
@@ -107,7 +107,7 @@ export class Cast {
     child.on("message", (news: News) => this.#onNews(actor, news));
     child.on("exit", (code, signal) => {
       if (actor.isExpectedToEnd) return;
-      this.#failure ??= new Error(`${name} ended by itself, with ${signal ?? code}`);
+      this.#failure ??= new Error(`${name} exited unexpectedly with ${signal ?? code}`);
       for (const fail of [...this.#waits]) fail(this.#failure);
     });
     this.actors.push(actor);

@@ -1,7 +1,7 @@
 import type { Board, BoardEvent, Row } from "./board.ts";
 import { SLICE_MS } from "./board.ts";
 
-/** What there is room for, and whether colours are wanted. */
+/** The available space, and whether to use colors. */
 export interface Paper {
   readonly columns: number;
   readonly rows: number;
@@ -13,12 +13,12 @@ const STYLES = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, cyan: 36 } as 
 type Span = readonly [text: string, style?: keyof typeof STYLES];
 
 const BARS = ["▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"] as const;
-/** The rate that is shown as a number is that of the last second. */
+/** The displayed rate covers the last second. */
 const RATE_SLICES = 1_000 / SLICE_MS;
 /** Lines besides members and events. */
 const FIXED_LINES = 7;
 
-/** The whole view, line by line. No line is wider than the paper, and there are fewer lines than it has. */
+/** Renders the whole view as lines that fit the `Paper`, with at least one row to spare. */
 export function drawBoard(board: Board, paper: Paper): readonly string[] {
   const room = Math.max(1, paper.rows - 1 - FIXED_LINES - board.rows.length);
   const lines: readonly (readonly Span[])[] = [
@@ -54,7 +54,7 @@ function roleStyle(role: string): keyof typeof STYLES {
 }
 
 function drawThroughput(slices: readonly number[], width: number): readonly Span[] {
-  // The slice that has only begun would look like a fall.
+  // The current, incomplete slice would look like a drop.
   const complete = slices.slice(0, -1);
   const shown = complete.slice(-Math.max(0, width));
   const last = complete.slice(-RATE_SLICES);
@@ -65,7 +65,7 @@ function drawThroughput(slices: readonly number[], width: number): readonly Span
   ];
 }
 
-/** One bar for each number, as high as it is in relation to the highest; a blank for none at all. */
+/** One bar per number, scaled to the highest. Zero is blank. */
 export function sparkline(numbers: readonly number[]): string {
   const most = Math.max(1, ...numbers);
   return numbers.map((one) => (one === 0 ? " " : BARS[Math.ceil((one / most) * BARS.length) - 1])).join("");
@@ -84,7 +84,7 @@ function drawEvent({ atMs, text, tone }: BoardEvent): readonly Span[] {
   return [[`  ${seconds(atMs).padStart(7)}  `, "dim"], style === undefined ? [text] : [text, style]];
 }
 
-/** Cut off where the paper ends. Every character that we write is one column wide. */
+/** Truncates to the available width. Every character that we write is one column wide. */
 function paint(spans: readonly Span[], { columns, hasColor }: Paper): string {
   let left = columns;
   let line = "";

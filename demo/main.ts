@@ -1,12 +1,12 @@
 /**
- * The demo: three processes become a cluster, lose their leader to `kill -9` under load, go on, and take in a fourth in its place. At the end
- * every acknowledged command is looked for on every member: each must be there, once.
+ * The failover demo. Three processes form a cluster, lose their leader to `kill -9` under load, recover, and replace it with a fourth process.
+ * Finally, the demo checks that every member applied every acknowledged command exactly once.
  *
  *   npm run demo [-- --json] [-- --delete-one]
  *
- * At a terminal it is drawn in place; elsewhere it prints a line for each thing that happens; `--json` prints JSON lines alone. `--delete-one`
- * removes one acknowledged id from what a member reports, to show that the verdict would see it. Exit codes: 0 nothing lost or doubled, 1
- * something was, 2 a wrong option, 3 the demo itself failed.
+ * A terminal gets a live view, anything else gets one line per event, and `--json` prints only JSON lines. `--delete-one` removes one
+ * acknowledged id from a member's report, to prove that the check would notice. Exit codes: 0 nothing lost or duplicated, 1 something was,
+ * 2 invalid option, 3 the demo itself failed.
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,7 +18,7 @@ import { LiveShow, lineShow, type Show } from "./show.ts";
 import { isGood, judge, type Verdict } from "./verdict.ts";
 
 const CONCURRENCY = 16;
-/** Acknowledged before the kill, and after the replacement votes. */
+/** Commands to acknowledge before the kill, and again after the replacement becomes a voter. */
 const COMMANDS = 2_000;
 /** People at a terminal want to see it run for a moment. */
 const LIVE_PAUSE_MS = 1_200;
@@ -53,9 +53,9 @@ async function play(): Promise<Times> {
   // Three processes listen on loopback. They share a secret, and know nothing else of each other.
   const founders = await start("ada", "bob", "cyd");
   const [ada] = founders as [Actor, Actor, Actor];
-  show.say("ada, bob and cyd listen, each with a key of its own", { type: "listening", peers: idsOf(founders) });
+  show.say("ada, bob and cyd are listening, each with its own key", { type: "listening", peers: idsOf(founders) });
 
-  // They find each other through ada's address, found the group, and elect a leader.
+  // They discover each other through ada's address, form the group, and elect a leader.
   const joinedMs = performance.now();
   cast.tell([ada], { type: "join", bootstrap: [] });
   cast.tell(founders.slice(1), { type: "join", bootstrap: [ada.address] });
@@ -63,7 +63,7 @@ async function play(): Promise<Times> {
   const formationMs = sinceMs(joinedMs);
   const leader = actorOf(leaderId);
   const formed = { type: "formed", formationMs, leader: leaderId };
-  show.say(`the group is formed in ${seconds(formationMs)}, and ${leader.name} leads`, formed, "good");
+  show.say(`the group formed in ${seconds(formationMs)}; ${leader.name} is the leader`, formed, "good");
 
   // Each runs commands as fast as they are acknowledged. Under that load the leader is killed.
   cast.tell(founders, { type: "load", concurrency: CONCURRENCY });
@@ -75,14 +75,14 @@ async function play(): Promise<Times> {
   cast.tell(survivors, { type: "leader-killed" });
   show.set(leader.name, { state: "killed" });
   const killed = { type: "killed", leader: leaderId };
-  show.say(`kill -9 of ${leader.name}, after ${count(acknowledged())} acknowledged commands`, killed, "bad");
+  show.say(`killed ${leader.name} (kill -9) after ${count(acknowledged())} acknowledged commands`, killed, "bad");
   const [{ leader: nextId }] = await firstAfterKill;
   const failoverMs = sinceMs(killedMs);
   const recovered = { type: "recovered", failoverMs, leader: nextId };
-  show.say(`${actorOf(nextId).name} leads; commands go on after ${seconds(failoverMs)}`, recovered, "good");
+  show.say(`${actorOf(nextId).name} is the new leader; writes resumed after ${seconds(failoverMs)}`, recovered, "good");
   await pause();
 
-  // A process that nobody has heard of takes the dead one's place.
+  // A brand-new process replaces the dead one.
   const replacementMs = await replace(leader, survivors, nextId);
   await Promise.all([cast.acknowledgements(COMMANDS), pause()]);
   return { formationMs, failoverMs, replacementMs };
@@ -93,24 +93,24 @@ function start(...names: readonly string[]): Promise<readonly Actor[]> {
   return cast.start(...names);
 }
 
-/** Gives the time from the newcomer's `join` to its vote. */
+/** Returns the time from the new process's `join` until it becomes a voter. */
 async function replace(dead: Actor, survivors: readonly Actor[], leaderId: string): Promise<number> {
   const [dan] = (await start("dan")) as [Actor];
   const joinedMs = performance.now();
   const votes = cast.heard("view", [dan], ({ role, voters }) => role === "voter" && !voters.includes(dead.peer));
   const join = { type: "join", bootstrap: survivors.map(({ address }) => address) } as const;
   const caughtUp = cast.ask([dan], join, "online").then(() => {
-    show.say(`dan joins, and has caught up after ${seconds(sinceMs(joinedMs))}`, { type: "joined", peer: dan.peer });
+    show.say(`dan joined and caught up in ${seconds(sinceMs(joinedMs))}`, { type: "joined", peer: dan.peer });
     cast.tell([dan], { type: "load", concurrency: CONCURRENCY });
   });
   await Promise.all([caughtUp, votes]);
   const replacementMs = sinceMs(joinedMs);
   const replaced = { type: "replaced", replacementMs, peer: dan.peer, leader: leaderId };
-  show.say(`dan votes in ${dead.name}'s place, after ${seconds(replacementMs)}`, replaced, "good");
+  show.say(`dan replaced ${dead.name} as a voter after ${seconds(replacementMs)}`, replaced, "good");
   return replacementMs;
 }
 
-/** The load ends, each living member says what it holds, and that is compared with what was acknowledged to anybody. */
+/** Stops the load, and compares the state of each surviving member with all acknowledged commands. */
 async function conclude(times: Times): Promise<Verdict> {
   const living = cast.actors.filter((actor) => !actor.isExpectedToEnd);
   await cast.ask(living, { type: "stop-load" }, "load-stopped");
@@ -125,8 +125,8 @@ async function conclude(times: Times): Promise<Verdict> {
 
   const tally = `${count(verdict.acknowledged)} acknowledged: ${lost} lost, ${duplicated} duplicated`;
   const fields = { type: "verdict", isGood: isGood(verdict), foreign, areEqual };
-  if (isGood(verdict)) show.say(`${tally}; ${namesOf(living)} are equal`, fields, "good");
-  else show.say(`NOT GOOD: ${tally}; ${foreign} that nobody sent; equal: ${areEqual}`, fields, "bad");
+  if (isGood(verdict)) show.say(`${tally}; ${namesOf(living)} have identical state`, fields, "good");
+  else show.say(`FAILED: ${tally}; ${foreign} applied but never sent; identical state: ${areEqual}`, fields, "bad");
   show.end();
   console.log(JSON.stringify({ acknowledged: verdict.acknowledged, lost, duplicated, unknownApplied, ...times }));
   return verdict;
@@ -145,7 +145,7 @@ function showNews(to: Show, { name }: Actor, news: News): void {
 
 function actorOf(peer: string): Actor {
   const actor = cast.actors.find((one) => one.peer === peer);
-  if (actor === undefined) throw new Error(`${peer} is none of ours`);
+  if (actor === undefined) throw new Error(`${peer} is not one of the demo's processes`);
   return actor;
 }
 

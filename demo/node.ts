@@ -1,10 +1,10 @@
-/** One process of the demo: a peer, a member of one group, and a client that runs commands as fast as they are acknowledged. */
+/** One demo process: a node, a member of one group, and a client that sends commands as fast as they are acknowledged. */
 import { type Group, MosaikError, Network } from "../src/index.ts";
 import { idOf, Ledger, type News, type Order } from "./protocol.ts";
 
 const VIEW_EVERY_MS = 100;
 const RESERVED_AT_ONCE = 256;
-/** Between two commands of one client, so that the machine has time for the newcomer, too. */
+/** The pause between a client's commands, which leaves CPU time for the new process. */
 const THINK_MS = 5;
 
 const [name = ""] = process.argv.slice(2);
@@ -20,9 +20,9 @@ let acknowledged: number[] = [];
 let killedAfter = Number.POSITIVE_INFINITY;
 
 process.on("message", (order: Order) => void obey(order));
-// Ctrl-C reaches all processes of a terminal: it is for the director, who ends us.
+// Ctrl-C reaches every process in the terminal. Leave it to the director, which stops us.
 process.on("SIGINT", () => {});
-// A demo whose director is gone has nobody to show anything to.
+// Exit if the director is gone.
 process.on("disconnect", () => process.exit(1));
 tell({ type: "listening", peer: network.peerId, address: network.status().addresses[0] ?? "" });
 
@@ -58,7 +58,7 @@ async function join(bootstrap: readonly string[]): Promise<void> {
   group = network.groups.join("ledger", {
     machine: Ledger,
     expect: 3,
-    // A demo has no patience: one that is silent for a second may be replaced by one that is there for half a second.
+    // Short timeouts for the demo: a voter that is unresponsive for a second may be replaced by a member that has been up for half a second.
     tuning: { removeDeadAfterMs: 1_000, promoteAfterMs: 500 },
   });
   setInterval(tellView, VIEW_EVERY_MS, group).unref();
@@ -86,7 +86,7 @@ async function runCommands(): Promise<void> {
   }
 }
 
-/** An id that the ledger may hold is one that the director has heard of. */
+/** Every id in the ledger must have been reported to the director first. */
 async function takeNumber(): Promise<number> {
   const number = ++next;
   if (number > reserved) {

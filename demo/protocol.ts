@@ -1,6 +1,6 @@
 import { defineMachine } from "../src/index.ts";
 
-/** Counts how often each id was applied: an id that counts twice was applied twice. */
+/** Counts how often each id was applied, to detect duplicates. */
 export const Ledger = defineMachine("demo-ledger", {
   state: () => ({ counts: {} as Record<string, number>, total: 0 }),
   commands: {
@@ -16,12 +16,12 @@ export const Ledger = defineMachine("demo-ledger", {
   },
 });
 
-/** Each command has an id of its own: whose it is, and its number there. */
+/** A unique command id: the sender and its sequence number. */
 export function idOf(name: string, number: number): string {
   return `${name}-${number}`;
 }
 
-/** What the director tells a process. */
+/** Messages from the director to a process. */
 export type Order =
   | { readonly type: "join"; readonly bootstrap: readonly string[] }
   | { readonly type: "load"; readonly concurrency: number }
@@ -31,14 +31,14 @@ export type Order =
   | { readonly type: "report" }
   | { readonly type: "close" };
 
-/** What a process tells the director. */
+/** Messages from a process to the director. */
 export type News =
   | { readonly type: "listening"; readonly peer: string; readonly address: string }
   | { readonly type: "online"; readonly leader: string }
   /** Commands up to this number may be sent from now on. */
   | { readonly type: "reserved"; readonly upTo: number }
   | { readonly type: "acknowledged"; readonly numbers: readonly number[] }
-  /** A command that began after the kill was acknowledged. */
+  /** A command that was sent after the kill was acknowledged. */
   | { readonly type: "first-after-kill"; readonly leader: string }
   /** How the group looks from here, several times a second. */
   | ({ readonly type: "view" } & View)

@@ -48,17 +48,17 @@ export class ShopNode {
     const child = spawn(process.execPath, [...MAIN.options, MAIN.path], { env, stdio: ["ignore", "pipe", "inherit"] });
     const lines = createInterface({ input: child.stdout });
     const [url] = (await Promise.race([once(lines, "line"), once(child, "exit").then(() => [])])) as [string?];
-    if (url === undefined) throw new Error(`${name} ended before it listened`);
+    if (url === undefined) throw new Error(`${name} exited before it started listening`);
     return new ShopNode(name, child, url);
   }
 
-  /** @throws the node is gone, or says nothing */
+  /** @throws if the node is down or does not respond */
   async ask(method: string, path: string, cookie = ""): Promise<Response> {
     const signal = AbortSignal.timeout(ANSWER_MS_MAX);
     return fetch(`${this.#url}${path}`, { method, headers: { cookie }, signal });
   }
 
-  /** @throws the answer is an error */
+  /** @throws on an error response */
   async read<T>(path: string): Promise<T> {
     const response = await this.ask("GET", path);
     if (!response.ok) throw new Error(`${this.name}${path}: ${response.status} ${await response.text()}`);
@@ -84,7 +84,7 @@ export class ShopNode {
     throw new Error(`${this.name} is not ready`);
   }
 
-  /** As a crash does: no goodbye, nothing flushed. */
+  /** Simulates a crash: no graceful shutdown, nothing flushed. */
   kill(): void {
     this.isAlive = false;
     this.#process.kill("SIGKILL");

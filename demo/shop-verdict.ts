@@ -1,4 +1,4 @@
-/** What one node says that the shop has. */
+/** The shop's stock and orders, as reported by one node. */
 export interface Books {
   readonly stock: Readonly<Record<string, number>>;
   readonly orders: Readonly<Record<string, { readonly item: string; readonly count: number; readonly state: string }>>;
@@ -6,18 +6,18 @@ export interface Books {
 
 export interface ShopVerdict {
   readonly acknowledged: number;
-  /** Orders whose last acknowledged state is not what some node has. */
+  /** Orders whose state on some node differs from the last acknowledged one. */
   readonly lost: number;
-  /** Orders that nobody sent. */
+  /** Orders that were never sent. */
   readonly foreign: number;
-  /** Pieces that some node has too many, in stock and in orders together. */
+  /** Surplus items on some node, counting stock and orders together. */
   readonly stockMade: number;
-  /** Pieces that some node has too few, or has sold without having them. */
+  /** Items that are missing or oversold on some node. */
   readonly stockLost: number;
 }
 
 /**
- * Compares the books of each living node with what was supplied, and with what customers were told.
+ * Compares each surviving node's books with the supplied stock and the acknowledged orders.
  *
  * @param acknowledged - the last acknowledged state of each order
  * @param sent - the ids of all orders that were sent

@@ -1,10 +1,10 @@
 /**
- * The demo of `examples/shop`: three of its processes take orders over HTTP, and the leader is killed under load. At the end the books of each
- * living node are checked: all that was supplied is in stock or in an order, and each order is in the state that its customer was told.
+ * The demo of `examples/shop`. Three processes take orders over HTTP, and the leader is killed under load. Finally, the demo checks on each
+ * surviving node that every supplied item is in stock or in an order, and that every order is in its last acknowledged state.
  *
  *   npm run demo -- --shop [--json] [--delete-one]
  *
- * `--delete-one` takes one piece out of the stock that a node reports, to show that the verdict would see it. Exit codes as for the main demo.
+ * `--delete-one` removes one item from a node's reported stock, to prove that the check would notice. Exit codes are those of the main demo.
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -51,11 +51,11 @@ async function play(): Promise<ShopVerdict> {
   const startedMs = performance.now();
   await start();
   const formationMs = Math.round(performance.now() - startedMs);
-  show.say(`three shops are open after ${seconds(formationMs)}`, { type: "formed", formationMs }, "good");
+  show.say(`three shop nodes were ready after ${seconds(formationMs)}`, { type: "formed", formationMs }, "good");
 
   for (const [item, pieces] of Object.entries(SUPPLIED)) {
     const { ok } = await nodes[0]!.ask("POST", `/stock/${item}?add=${pieces}`);
-    if (!ok) throw new Error(`no ${item} were supplied`);
+    if (!ok) throw new Error(`failed to restock ${item}`);
   }
   const customers = nodes.flatMap((node) =>
     Array.from({ length: CUSTOMERS_PER_NODE }, (_, at) => shopAt(node, `${node.name}-${at}`)),
@@ -69,7 +69,7 @@ async function play(): Promise<ShopVerdict> {
   return conclude(formationMs);
 }
 
-/** The others begin from the address of the first one. */
+/** The others bootstrap from the first node's address. */
 async function start(): Promise<void> {
   const secret = randomBytes(24).toString("base64url");
   for (const name of ["ada", "bob", "cyd"]) show.set(name, { state: "starting" });
@@ -95,7 +95,7 @@ async function killLeader(): Promise<void> {
   leader.kill();
   show.set(leader.name, { state: "killed" });
   const fields = { type: "killed", leader: leader.name };
-  show.say(`kill -9 of ${leader.name}, which leads, after ${count(acknowledged.size)} orders`, fields, "bad");
+  show.say(`killed the leader, ${leader.name} (kill -9), after ${count(acknowledged.size)} orders`, fields, "bad");
 }
 
 async function findLeader(): Promise<ShopNode> {
@@ -128,16 +128,16 @@ async function shopAt(home: ShopNode, customer: string): Promise<void> {
     }
     if (killedMs !== undefined && begunMs > killedMs && failoverMs === undefined) {
       failoverMs = Math.round(performance.now() - killedMs);
-      show.say(`orders go on after ${seconds(failoverMs)}`, { type: "recovered", failoverMs }, "good");
+      show.say(`orders resumed after ${seconds(failoverMs)}`, { type: "recovered", failoverMs }, "good");
     }
   }
 }
 
-/** Asks until a node answers, first the customer's own. All requests may be repeated. */
+/** Retries until a node responds, starting with the customer's node. All requests are idempotent. */
 async function request(home: ShopNode, method: string, path: string, cookie?: string): Promise<Response> {
   for (;;) {
     const node = home.isAlive ? home : nodes.find(({ isAlive }) => isAlive);
-    if (node === undefined) throw new Error("all shops are closed");
+    if (node === undefined) throw new Error("all shop nodes are down");
     const response = await node.ask(method, path, cookie).catch(() => undefined);
     await response?.arrayBuffer().catch(() => undefined);
     if (response !== undefined && response.status < 500) {
@@ -164,8 +164,8 @@ async function conclude(formationMs: number): Promise<ShopVerdict> {
   const isGood = isShopGood(verdict);
   const { lost, stockMade, stockLost } = verdict;
   show.conclude({ lost, duplicated: stockMade, isGood });
-  const text = `${count(verdict.acknowledged)} orders: ${lost} lost; stock: ${stockMade} made, ${stockLost} lost`;
-  show.say(isGood ? text : `NOT GOOD: ${text}`, { type: "verdict", isGood, ...verdict }, isGood ? "good" : "bad");
+  const text = `${count(verdict.acknowledged)} orders: ${lost} lost; stock: ${stockMade} duplicated, ${stockLost} lost`;
+  show.say(isGood ? text : `FAILED: ${text}`, { type: "verdict", isGood, ...verdict }, isGood ? "good" : "bad");
   show.end();
   console.log(JSON.stringify({ ...verdict, formationMs, failoverMs }));
   return verdict;

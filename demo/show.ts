@@ -2,19 +2,19 @@ import type { WriteStream } from "node:tty";
 import { type Board, type BoardEvent, type Outcome, type Row, SLICE_MS } from "./board.ts";
 import { drawBoard } from "./dashboard.ts";
 
-/** What the audience gets to see: JSON lines, plain lines, or a view that is drawn anew in place. */
+/** The demo's output: JSON lines, plain lines, or a live view that is redrawn in place. */
 export interface Show {
-  /** Something that people want to know of. `fields` is the same for programs. */
+  /** Reports an event. `fields` is its machine-readable form. */
   say(text: string, fields: object, tone?: BoardEvent["tone"]): void;
   /** How a process is doing. */
   set(name: string, change: Partial<Omit<Row, "name">>): void;
   acknowledged(name: string, numbers: number): void;
   conclude(outcome: Outcome): void;
-  /** The terminal is as it was. Idempotent. */
+  /** Restores the terminal. Idempotent. */
   end(): void;
 }
 
-/** For programs, for pipes, and for terminals that can do no more. */
+/** Line-based output for scripts, pipes and dumb terminals. */
 export function lineShow(isJson: boolean): Show {
   return {
     say: (text, fields) => console.log(isJson ? JSON.stringify(fields) : text),
@@ -35,7 +35,7 @@ const CLEAR_LINE_END = "\x1b[K";
 const CLEAR_BELOW = "\x1b[J";
 const CLEAR_ALL = "\x1b[2J\x1b[H";
 
-/** For people at a terminal. It keeps its place on the screen, and the last picture stays. */
+/** The live view for terminals. It redraws in place, and the last frame stays on screen. */
 export class LiveShow implements Show {
   readonly #terminal: Terminal;
   readonly #hasColor: boolean;
@@ -45,7 +45,7 @@ export class LiveShow implements Show {
   readonly #events: BoardEvent[] = [];
   readonly #timer: NodeJS.Timeout;
   readonly #onResize = (): void => {
-    // Lines that were broken anew are not where we left them.
+    // Rewrapped lines are no longer where we left them.
     this.#terminal.write(CLEAR_ALL);
     this.#drawnLines = 0;
     this.#draw();
@@ -101,9 +101,9 @@ export class LiveShow implements Show {
     };
   }
 
-  /** One write for each picture, so that nobody sees half of one. */
+  /** Writes each frame in one call, to avoid tearing. */
   #draw(): void {
-    // Some terminals say that they have no size at all.
+    // Some terminals report a size of zero.
     const columns = this.#terminal.columns || 80;
     const rows = this.#terminal.rows || 24;
     const lines = drawBoard(this.#board(), { columns, rows, hasColor: this.#hasColor });
@@ -112,7 +112,7 @@ export class LiveShow implements Show {
     this.#drawnLines = lines.length;
   }
 
-  /** Slices in which nothing was acknowledged count, too. Gives the present one. */
+  /** Adds empty slices for periods without acknowledgements. Returns the current slice. */
   #fillSlices(): number {
     const slice = Math.floor(this.#elapsedMs() / SLICE_MS);
     while (this.#slices.length <= slice) this.#slices.push(0);

@@ -16,9 +16,9 @@ export interface Verdict {
   readonly duplicated: number;
   /** Not acknowledged, and applied all the same: allowed, once. */
   readonly unknownApplied: number;
-  /** Ids on some member that nobody sent. */
+  /** Ids on some member that were never sent. */
   readonly foreign: number;
-  /** Do all members hold the same? */
+  /** True if all members have the same state. */
   readonly areEqual: boolean;
 }
 
