@@ -1,4 +1,4 @@
-/** Measures what admission costs: the check of one ticket beside `jose` and beside its signature alone, and new links with `require` beside links without. */
+/** Measures the cost of admission: validating one ticket, compared with `jose` and a bare signature check, and opening links with and without `require`. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** A new reader gets all commands of a group by log. The peer sends as many messages over one raw connection. */
+/** Measures how fast a new learner catches up from the log. The baseline sends the same number of messages over one raw connection. */
 import { makeCluster, rolesOf } from "./cluster.ts";
 import { type Case, measure, type Plan, type Row, WrongResult } from "./harness.ts";
 import type { Hosts } from "./hosts.ts";
@@ -35,7 +35,7 @@ export async function* catchUp(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
     target: { ours: 1_000 },
     ours: async () => {
       const { ms, puts } = await reader.call<{ ms: number; puts: number }>("catchUp", cluster.address, position);
-      if (puts !== count) throw new WrongResult(`of ${count} commands the reader has ${puts}`);
+      if (puts !== count) throw new WrongResult(`the learner has ${puts} of ${count} commands`);
       return ms;
     },
     peer: async () => {

@@ -25,7 +25,7 @@ export interface MemberKind {
 
 const COUNTER: MemberKind = { module: "member", part: "Member" };
 
-/** Makes a group in a network of its own. All nodes know the address of the first one, and each expects all members. */
+/** Creates a group in a separate network. All nodes know the address of the first one, and each expects all members. */
 export async function makeCluster(places: readonly Host[], kindOf = (_: number) => COUNTER): Promise<Cluster> {
   const secret = randomBytes(24).toString("base64url");
   const make = (host: Host, number: number): Promise<Part> => {

@@ -1,4 +1,4 @@
-/** Collections, compared with the servers that services use for the same: Redis, Redlock and etcd. */
+/** Compares collections with the usual alternatives: Redis, Redlock and etcd. */
 import { type Case, type Plan, type Row, warmUpMs } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { type KeyedSide, keyedGroup, persistenceOf, type Role, startPeers } from "./keyed-sides.ts";

@@ -1,7 +1,4 @@
-/**
- * Many nodes in one process that know one address. Measures the time until all know all others, and the processor time that they need while nothing
- * happens.
- */
+/** Starts many nodes in one process from one bootstrap address. Measures the time to full discovery, and idle CPU time. */
 import { randomBytes } from "node:crypto";
 import { type Case, measure, type Plan, type Row, WrongResult } from "./harness.ts";
 import type { Host, Hosts, Part } from "./hosts.ts";

@@ -1,6 +1,4 @@
-/**
- * Three processes that sync before they acknowledge, compared with etcd and with the raw round trip. Measures writes of 256 bytes, and strong reads.
- */
+/** Measures durable 256-byte writes and linearizable reads on three processes, compared with etcd and a raw round trip. */
 import { type Case, type Plan, type Row, type Target, warmUpMs } from "./harness.ts";
 import type { Hosts } from "./hosts.ts";
 import { RAW_TLS, rawPingPong } from "./peers.ts";

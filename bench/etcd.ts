@@ -1,6 +1,6 @@
 /**
- * Three etcd processes and a client, as a peer. They come from the Debian package `etcd-server` and the npm package `etcd3`. Neither is a dependency
- * of this package. A missing one is unpacked into a folder of its own, for this checkout, and nothing is installed.
+ * The etcd baseline: three servers from the Debian package `etcd-server`, and the npm client `etcd3`. Neither is a dependency of this package. If
+ * one is missing, it is unpacked into a separate folder for this checkout rather than installed.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,7 +19,7 @@ export interface Etcd {
   /** The name, with the versions of server and client. */
   readonly name: string;
   readonly client: Part;
-  /** Makes a client with the operations of collections, in a process of its own. */
+  /** Starts a client for the collection operations in a separate process. */
   keys(): Promise<Part>;
   stop(): Promise<void>;
 }

@@ -1,5 +1,5 @@
 /**
- * Measures the time from the end of the leader until another member has a write acknowledged. The peer is a raw client that turns to a second server.
+ * Measures the time from losing the leader until another member's write is acknowledged. The baseline is a raw client that switches to a second server.
  */
 import { makeCluster, nowUs, rolesOf } from "./cluster.ts";
 import { type Case, measure, type Plan, type Row } from "./harness.ts";
@@ -25,7 +25,7 @@ const FAULTS: readonly Fault[] = [
   { name: "freeze", metric: "leader freezes", targetMs: 2_500, strike: signal("SIGSTOP") },
 ];
 
-/** Each node has a process of its own, since a signal hits a whole process. */
+/** Each node runs in a separate process, because a signal affects the whole process. */
 export async function* failover(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   for (const { name, metric, targetMs, strike } of FAULTS) {
     if (plan.only !== undefined && plan.only !== name) continue;

@@ -1,4 +1,4 @@
-/** Measures the time until a new group takes commands. The peer opens as many raw connections as the members need. */
+/** Measures the time until a new group accepts commands. The baseline opens as many raw connections as the members need. */
 import { closeCluster, makeCluster, nowUs } from "./cluster.ts";
 import { type Case, measure, type Plan, type Row } from "./harness.ts";
 import type { Host, Hosts } from "./hosts.ts";

@@ -1,7 +1,4 @@
-/**
- * A group of three in memory. The peer is a group of another build, or the raw round trip, which is the least time that a write at a majority can
- * take.
- */
+/** Measures an in-memory group of three. The baseline is a different build, or a raw round trip, which is the lower bound for a quorum write. */
 import { type Cluster, closeCluster, makeCluster, rolesOf } from "./cluster.ts";
 import {
   type Case,

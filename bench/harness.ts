@@ -1,8 +1,8 @@
-/** The frame of each bench: both sides are measured in turn, and their medians give one row for each case. No I/O. */
+/** The benchmark harness. It measures mosaik and a baseline (the "peer") alternately, and reports their medians as one row per case. No I/O. */
 import type { Hosts } from "./hosts.ts";
 
 export type Better = "higher" | "lower";
-/** Each node has a process of its own, or all are in one. */
+/** One process per node, or all nodes in one process. */
 export type Layout = "processes" | "one-process";
 
 /** Another build of this package, measured as the peer. */
@@ -37,7 +37,7 @@ export interface Case {
   readonly better: Better;
   readonly peerName: string;
   readonly layout: Layout;
-  /** The target in docs/internals/bench.md. Undefined if there is none. */
+  /** The goal for this case, set by the benchmark that defines it. Undefined if there is none. */
   readonly target: Target | undefined;
   ours(): Promise<number>;
   peer(): Promise<number>;
@@ -155,7 +155,7 @@ export function rounded(value: number): number {
 const HEADS = ["case", "metric", "layout", "ours", "peer", "unit", "ratio", "target", ""] as const;
 const NUMBERS = new Set<(typeof HEADS)[number]>(["ours", "peer", "ratio", "target"]);
 
-/** A table for people. The last column says whether the target is met. */
+/** Formats a human-readable table. The last column shows whether the target was met. */
 export function table(rows: readonly Row[]): string {
   const lines = rows.map((row) => [
     row.case,

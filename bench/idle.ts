@@ -1,4 +1,4 @@
-/** Three nodes in one process that share many groups. Measures the time until the groups have formed, and their cost while nothing happens. */
+/** Three nodes in one process share many groups. Measures how long the groups take to form, and their idle cost. */
 import { randomBytes } from "node:crypto";
 import { type Case, measure, type Plan, type Row } from "./harness.ts";
 import type { Host, Hosts, Part } from "./hosts.ts";

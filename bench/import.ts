@@ -1,4 +1,4 @@
-/** Measures the processor time of `import "mosaik"`, and of a first network, in processes that do nothing else. */
+/** Measures the CPU time of `import "mosaik"` and of creating the first network, in otherwise idle processes. */
 import { type Case, measure, type Plan, type Row } from "./harness.ts";
 import type { Hosts } from "./hosts.ts";
 

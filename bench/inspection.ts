@@ -1,4 +1,4 @@
-/** Measures what it costs to look at a network from outside: the time of `mosaik status`, and the processor time of a node for each question. */
+/** Measures the cost of inspecting a network: the duration of `mosaik status`, and a node's CPU time per request. */
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";

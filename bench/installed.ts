@@ -1,4 +1,4 @@
-/** Programs that only benches need. A missing one is unpacked for this checkout, and nothing is installed. */
+/** Finds programs that only the benchmarks need. Missing ones are unpacked for this checkout rather than installed. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -38,7 +38,8 @@ export function debianProgram(
     for (const archive of archives) isDone("dpkg-deb", ["-x", archive, "."], folder);
   }
   const program = unpacked();
-  if (program === undefined) throw new MissingPeer(`${file[1]} is not here, and Debian's ${names[0]} cannot be had`);
+  if (program === undefined)
+    throw new MissingPeer(`${file[1]} was not found, and the Debian package ${names[0]} is unavailable`);
   return program;
 }
 
@@ -62,7 +63,7 @@ export function npmPackage(name: string, version: string): string {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, "package.json"), '{ "private": true }\n');
   const args = ["install", `${name}@${version}`, "--ignore-scripts", "--no-audit", "--no-fund", "--no-package-lock"];
-  if (!isDone("npm", args, folder)) throw new MissingPeer(`the npm package ${name} cannot be had`);
+  if (!isDone("npm", args, folder)) throw new MissingPeer(`the npm package ${name} is unavailable`);
   return folder;
 }
 

@@ -1,4 +1,4 @@
-/** The sides of the bench of collections: groups of ours, and servers. All of them do the operations of `nodes/keyed.mjs`. */
+/** The systems that the collections benchmark compares: mosaik groups and servers. All implement the operations in `nodes/keyed.mjs`. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

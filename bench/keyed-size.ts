@@ -1,4 +1,4 @@
-/** What an entry of a map costs: memory, and time to a member that joins or restarts. */
+/** Measures the cost of a map entry: memory, and the time it adds to a join or restart. */
 import { type Case, measure, type Plan, type Row, rowOf, WrongResult } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { type KeyedGroup, keyedGroup } from "./keyed-sides.ts";
@@ -133,6 +133,6 @@ function growthOf({ metric }: Start, [few = [], many = []]: readonly (readonly n
 }
 
 function checked({ ms, entries }: { readonly ms: number; readonly entries: number }, expected: number): number {
-  if (entries !== expected) throw new WrongResult(`of ${expected} entries the member has ${entries}`);
+  if (entries !== expected) throw new WrongResult(`the member has ${entries} of ${expected} entries`);
   return ms;
 }

@@ -1,11 +1,11 @@
 /**
- * Compares figures of this package with a peer that is measured in the same run.
+ * Runs a benchmark, which compares mosaik with a baseline (the "peer") measured in the same run.
  *
  *     npm run bench -- NAME [--json] [--quick] [--case CASE] [--layout processes|one-process] [--peer PEER] [--against FOLDER] [--repeats N]
  *                           [--starts N] [--dist FOLDER] [--profile FOLDER]
  *
- * NAME: see BENCHES. Exit codes: 0 success; 1 a wrong result; 2 wrong usage, or a peer that is not available; 3 the harness failed. The output says
- * whether a target is met, but the exit code does not, since machines differ.
+ * NAME: see BENCHES. Exit codes: 0 success; 1 wrong result; 2 invalid usage or unavailable peer; 3 the harness failed. A missed target shows in the
+ * output but not in the exit code, because hosts differ.
  */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -91,7 +91,7 @@ function options() {
   if (layouts.length === 0) throw new TypeError(`no such layout: ${values.layout}`);
   const { peer, quick: isQuick } = values;
   if (peer !== undefined && !bench.peers.includes(peer)) {
-    throw new MissingPeer(`the peer ${peer} cannot be had here; there are ${bench.peers.join(", ")}`);
+    throw new MissingPeer(`the peer ${peer} is unavailable; choose from: ${bench.peers.join(", ")}`);
   }
   const repeats = values.repeats === undefined ? (isQuick ? 1 : REPEATS) : countOf("--repeats", values.repeats);
   const starts = countOf("--starts", values.starts);
@@ -105,16 +105,15 @@ function options() {
 
 function countOf(option: string, text: string): number {
   const count = Number(text);
-  if (!Number.isInteger(count) || count < 1) throw new TypeError(`${option} takes a count, not ${text}`);
+  if (!Number.isInteger(count) || count < 1) throw new TypeError(`${option} must be a positive integer, got ${text}`);
   return count;
 }
 
 /** @param folder - a checkout that was built, an unpacked package, or its `dist` */
 function buildIn(folder: string, { takesBuild }: Bench): OtherBuild {
-  if (takesBuild !== true) throw new MissingPeer("this bench takes no other build as its peer");
+  if (takesBuild !== true) throw new MissingPeer("this benchmark cannot be compared with another build");
   const dist = [join(folder, "dist"), folder].find((path) => existsSync(join(path, "index.js")));
-  if (dist === undefined)
-    throw new MissingPeer(`${resolve(folder)} holds no built package: run \`npm run build\` there`);
+  if (dist === undefined) throw new MissingPeer(`${resolve(folder)} contains no build: run \`npm run build\` there`);
   return { name: `the build in ${folder}`, hosts: new Hosts({ dist: resolve(dist), profileFolder: undefined }) };
 }
 
@@ -159,11 +158,11 @@ async function run(): Promise<number> {
   if (isJson) {
     for (const row of rows) console.log(JSON.stringify(row));
   } else {
-    // Each peer has a table of its own.
+    // One table per peer.
     for (const peerName of new Set(rows.map((row) => row.peerName))) {
       const beside = rows.filter((row) => row.peerName === peerName);
       console.log(
-        `${table(beside)}\nratio: above 1 ours is better; peer: ${peerName}; medians of ${plan.repeats}${starts > 1 ? `, and of ${starts} starts` : ""}`,
+        `${table(beside)}\nratio: above 1 means mosaik is better; peer: ${peerName}; medians of ${plan.repeats}${starts > 1 ? `, and of ${starts} starts` : ""}`,
       );
     }
   }

@@ -1,5 +1,5 @@
 /**
- * A NATS server with its defaults over plain TCP, as a peer. It comes from the Debian package `nats-server`, its client from the npm package `nats`.
+ * The NATS baseline: a server with default settings over plain TCP, from the Debian package `nats-server`, and the npm client `nats`.
  */
 import { freePorts, kill } from "../test/children.ts";
 import type { Hosts, Part } from "./hosts.ts";

@@ -1,7 +1,7 @@
 import { type Layout, MissingPeer, type Plan } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 
-/** The peer of every network bench: a program that uses only `node:tls`. */
+/** The baseline of every network benchmark: a program that uses only `node:tls`. */
 export const RAW_TLS = "node:tls";
 /** Three etcd processes, with a client from npm. */
 export const ETCD = "etcd";

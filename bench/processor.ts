@@ -1,4 +1,4 @@
-/** Rows with the processor time of both sides, for runs against another build. Other work of the machine changes this time little. */
+/** Reports the CPU time of both sides when comparing two builds. Other load on the host barely affects it. */
 import { type Case, measure, type Row, rowOf } from "./harness.ts";
 import type { Hosts } from "./hosts.ts";
 

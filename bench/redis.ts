@@ -1,6 +1,6 @@
 /**
- * Redis servers, as peers. They come from the Debian package `redis-server`, their clients from the npm packages `redis` and `redlock`. A missing one is
- * unpacked for this checkout.
+ * The Redis baseline: servers from the Debian package `redis-server`, and the npm clients `redis` and `redlock`. Missing ones are unpacked for this
+ * checkout.
  */
 import type { ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -31,7 +31,7 @@ export interface Redis {
   /** The name, with the versions of server and client. */
   readonly name: string;
   readonly client: Part;
-  /** Makes another client, in a process of its own. */
+  /** Starts another client in a separate process. */
   connect(): Promise<Part>;
   /** Ends the server, starts it again with its data, and waits until it has so many keys. @returns the milliseconds of the start */
   restart(keys: number): Promise<number>;

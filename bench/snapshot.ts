@@ -1,4 +1,4 @@
-/** A new reader gets a large map as a snapshot. The peer sends as many bytes over one raw connection. */
+/** Measures how fast a new learner receives a large map as a snapshot. The baseline sends the same number of bytes over one raw connection. */
 import { closeCluster, makeCluster, rolesOf } from "./cluster.ts";
 import { type Case, measure, type Plan, type Row, WrongResult } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
@@ -113,8 +113,8 @@ async function filled(hosts: Hosts, count: number, snapshotEveryEntries: number,
 
 async function caught(reader: Part, address: string, position: number, count: number): Promise<Caught> {
   const all = await reader.call<Caught>("catchUp", address, position);
-  if (all.size !== count) throw new WrongResult(`of ${count} entries the reader has ${all.size}`);
-  if (all.fetched === 0) throw new Error("the reader caught up without a snapshot");
+  if (all.size !== count) throw new WrongResult(`the learner has ${all.size} of ${count} entries`);
+  if (all.fetched === 0) throw new Error("the learner caught up without a snapshot");
   return all;
 }
 

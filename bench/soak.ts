@@ -22,7 +22,7 @@ type WatchedMember = Watched & { readonly terms: readonly number[] };
 const MEMBERS = 3;
 const FLOODERS = 2;
 
-/** The flooders are observers in processes of their own. So the event loop of a member is held only by the work that the member does for them. */
+/** The load comes from observers in separate processes, so a member's event loop is only busy with serving them. */
 async function soakGroup(hosts: readonly Host[], durationMs: number): Promise<boolean> {
   const cluster = await makeCluster(hosts.slice(0, MEMBERS), () => ({ module: "soak", part: "Soaker" }));
   const flooders = await Promise.all(

@@ -1,4 +1,4 @@
-/** Code that the benches of durable groups share: three processes with data directories, and their peers. */
+/** Shared by the benchmarks of durable groups: three processes with data directories, and their baselines. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

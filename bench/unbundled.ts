@@ -4,12 +4,12 @@ import { fileURLToPath } from "node:url";
 import { transformSync } from "esbuild";
 
 const SOURCES = fileURLToPath(new URL("../src", import.meta.url));
-/** Beside the dependencies of the sources, which Node looks for in the folders above. */
+/** Inside the checkout, so that Node finds the dependencies in a parent folder. */
 const FOLDER = fileURLToPath(new URL("../node_modules/.cache/mosaik-bench/unbundled", import.meta.url));
 /** The name of another source in an import. */
 const IMPORTED = /(?<=(?:from|import|import\()\s*"\.{1,2}\/[^"]*)\.ts(?=")/g;
 
-/** Writes each source as a module of its own, as the package had them without a bundler. @returns the folder */
+/** Writes each source file as a separate module, as if the package had no bundler. @returns the folder */
 export function writeUnbundled(): string {
   rmSync(FOLDER, { recursive: true, force: true });
   const files = readdirSync(SOURCES, { recursive: true, encoding: "utf8" });

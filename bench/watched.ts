@@ -1,6 +1,6 @@
 const MIB = 1024 * 1024;
 
-/** The figures of a `ProcessWatch`. */
+/** The measurements of a `ProcessWatch`. */
 export interface Watched {
   /** Resident memory in bytes, sampled at regular times. */
   readonly rss: readonly number[];

@@ -46,7 +46,7 @@ if (process.argv[2] === "produce") {
     prefer: (peer) => -(peer.rttMs ?? 0),
   });
   for await (const { value: order, from, missed } of big.messages()) {
-    if (missed > 0) console.warn(`${missed} orders of ${from} were lost before ${order.id}`);
+    if (missed > 0) console.warn(`${missed} orders from ${from} were lost before ${order.id}`);
     console.log(`${order.id} from ${order.source} on ${order.at.toISOString().slice(0, 4)}`);
     await network.clock.sleep(1);
   }

@@ -1,7 +1,6 @@
 // npm run bench -- NAME [--json] [--quick]: see bench/main.ts
 //
-// Measures the built package, since TypeScript that is compiled while it runs has other figures. Builds dist/ first if it is missing or older than
-// src/.
+// Measures the built package, because TypeScript compiled on the fly performs differently. Builds dist/ first if it is missing or older than src/.
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";

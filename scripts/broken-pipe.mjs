@@ -1,4 +1,4 @@
-// Loaded before a command, so that `npm run sim | head` ends without an error once `head` has ended.
+// Preloaded so that `npm run sim | head` exits cleanly when `head` closes the pipe.
 process.stdout.on("error", (error) => {
   if (error.code !== "EPIPE") throw error;
   process.exit(process.exitCode ?? 0);

@@ -1,6 +1,6 @@
 // node scripts/build-page.mjs
 //
-// Writes dist/ui.html, the page of `mosaik ui`: one file that asks nobody else for anything. `npm run build` does this, too.
+// Writes dist/ui.html, the self-contained page that `mosaik ui` serves. `npm run build` does this too.
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

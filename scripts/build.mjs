@@ -1,8 +1,8 @@
 // npm run build [-- [--out FOLDER] [--no-check]]
 //
-// Writes dist/ (or FOLDER): each entry point as an ES module and as CommonJS, with types for both. Code that several entry points use is in files of
-// its own (`shared-*`), so a process has one copy of it. A program of `bin` is an ES module alone, which nobody imports. `ui.html` is the page of
-// `mosaik ui`.
+// Writes dist/ (or FOLDER): each entry point as an ES module and as CommonJS, with types for both. Code used by several entry points goes into
+// shared chunks (`shared-*`), so a process loads it once. `bin` programs are ES modules only, because nothing imports them. `ui.html` is the page
+// that `mosaik ui` serves.
 import { spawnSync } from "node:child_process";
 import {
   chmodSync,
@@ -37,7 +37,7 @@ const { out: DIST, skipsCheck } = parseOptions();
 
 const isPreparing = process.env.npm_lifecycle_event === "prepare";
 if (isPreparing && /\bdev\b/.test(process.env.npm_config_omit ?? "")) {
-  console.error("The package is not built, since its tools were left out (--omit=dev).");
+  console.error("The package was not built because its dev dependencies are missing (--omit=dev).");
   process.exit(0);
 }
 // A package manager that runs `prepare` has installed the tools, but may lack the files by which `ensureDependencies` knows an installation.
@@ -173,7 +173,7 @@ function modulesLoadedWith(path, chunks) {
   return new Set([...loaded].flatMap(({ moduleIds }) => moduleIds));
 }
 
-/** The paths of the modules whose code a visitor runs. A bundle of its own finds them, since an `index.ts` also leads to modules that it never uses. */
+/** The modules that an inspection client runs. A separate bundle finds them, because an `index.ts` also imports modules that the client never uses. */
 async function visitorModules() {
   const entry = join(ROOT, "src", "visitor.js");
   // A visitor takes the encoding and the renewal of tickets from modules whose other functions need `fits` and `nextVersion`.

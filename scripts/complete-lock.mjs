@@ -1,7 +1,7 @@
 // node scripts/complete-lock.mjs
 //
-// Completes package-lock.json after `npm install`. A registry that lacks packages for other platforms leaves them out of the file, and `npm ci` then
-// refuses the file on every machine. Their owners name them in optionalDependencies by exact version, so they can be put back.
+// Completes package-lock.json after `npm install`. If the registry lacks the packages for other platforms, npm omits them, and `npm ci` then rejects
+// the file on every host. Their parents list them in optionalDependencies with exact versions, so they can be restored.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./ensure-dependencies.mjs";
@@ -16,7 +16,7 @@ for (const owner of Object.values(lock.packages)) {
     if (lock.packages[key] !== undefined) continue;
     const platform = PLATFORM.exec(name)?.groups;
     if (platform === undefined || !/^\d/.test(version)) {
-      console.error(`cannot tell what ${name}@${version} is for`);
+      console.error(`cannot determine the platform of ${name}@${version}`);
       process.exit(1);
     }
     const { os, cpu, libc } = platform;

@@ -1,4 +1,4 @@
-// Installs the dependencies if they are missing or differ from package-lock.json. Needs npm, and the rights of the checkout's owner.
+// Installs the dependencies if they are missing or differ from package-lock.json. Needs npm and the permissions of the checkout's owner.
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -37,7 +37,7 @@ export function npm(args, options = {}) {
 export function ensureDependencies() {
   if (isInstalled()) return;
   console.error("Installing dependencies (npm ci) ...");
-  // No package needs its install script. The binary of esbuild is a package of its own. msgpackr, with which tests compare this package, works
+  // No package needs its install script. The esbuild binary is a separate package, and msgpackr, which tests use for comparison, works
   // without its native part.
   const { status, error } = npm(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
   if (status === 0) return;

@@ -65,7 +65,7 @@ export function parseMutation(name, text) {
     } else if (part === "new") {
       if (line !== ">>>>>>>") after.push(line);
       else {
-        if (before.length === 0) fail("an old text is empty");
+        if (before.length === 0) fail("the old text of a change is empty");
         changes.push({ file, before: before.join("\n"), after: after.join("\n") });
         [before, after, part] = [[], [], "head"];
       }
@@ -76,7 +76,7 @@ export function parseMutation(name, text) {
     else if (/^[a-z]+: /.test(line)) settings.set(line.slice(0, line.indexOf(":")), line.slice(line.indexOf(":") + 2));
     else if (line !== "" && !line.startsWith("#")) fail(`cannot read: ${line}`);
   }
-  if (part !== "head") fail("a change does not end");
+  if (part !== "head") fail("a change does not end with a closing marker");
   if (changes.length === 0) fail("nothing is changed");
   const unknown = [...settings.keys()].find((key) => !["story", "seed", "seeds"].includes(key));
   if (unknown !== undefined) fail(`there is no setting ${unknown}`);

@@ -1,4 +1,4 @@
-// Makes docs/reference/ from the comments of the public types. `npm test -- --update test/docs/reference.long.test.ts` writes the pages anew.
+// Generates docs/reference/ from the doc comments of the public types. Run `npm test -- --update test/docs/reference.long.test.ts` to regenerate it.
 //
 // A page has two parts. The text above the mark is written by hand, and the text below it is generated. The mark stays, so the upper part can be
 // edited in the page.
@@ -55,7 +55,7 @@ export function referencePages() {
 function handWritten(path) {
   const text = readFileSync(join(ROOT, path), "utf8");
   const end = text.indexOf(MARK);
-  if (end < 0) throw new Error(`${path} lacks the line that separates what is made: ${MARK}`);
+  if (end < 0) throw new Error(`${path} is missing the marker for the generated part: ${MARK}`);
   return text.slice(0, end);
 }
 
@@ -95,7 +95,7 @@ function optionsOf({ checker, exportsOf }) {
     ...(heading in NOTES ? [...wrap(NOTES[heading], ""), ""] : []),
     ...names.flatMap((name) => {
       const symbol = all.get(name);
-      if (symbol === undefined) throw new Error(`no type ${name} is public`);
+      if (symbol === undefined) throw new Error(`${name} is not a public type`);
       const [declaration] = symbol.declarations;
       const fields = fieldsOf(checker, declaration);
       const head = names.length > 1 ? [`### ${name}`, ""] : [];

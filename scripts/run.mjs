@@ -1,4 +1,4 @@
-// Runs Node with TypeScript support, from any folder, and ends with the exit code of the child.
+// Runs Node with TypeScript support from any folder, and exits with the child's exit code.
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { Compiled } from "./compile.mjs";

@@ -1,4 +1,4 @@
-// npm run test:package [-- NAME...]: tries the package in projects of their own. See test/package/main.ts.
+// npm run test:package [-- NAME...]: tests the package in fresh projects. See test/package/main.ts.
 import { runTypeScript } from "./run.mjs";
 
 runTypeScript("test/package/main.ts", process.argv.slice(2));

@@ -1,4 +1,4 @@
-// Tickets of one kind: their checks, and nodes that require them of each other.
+// Validates tickets of one kind, and runs nodes that require them from each other.
 import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, verify } from "node:crypto";
 import { join } from "node:path";
 import { importJWK, jwtVerify } from "jose";

@@ -1,4 +1,4 @@
-// Our side: many nodes of one network in this process. They know only the address of the first one.
+// Our side: many nodes of one network in this process, all bootstrapping from the first.
 import { built, countOperations, nowUs } from "./measure.mjs";
 
 const { Network } = await built("index.js");

@@ -1,4 +1,4 @@
-// A client of etcd, as its users on npm have it. Its package is no dependency of this one, so the folder of the package is an option.
+// The usual npm client for etcd. It is not a dependency of this package, so its folder is passed as an option.
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { Keyed } from "./keyed.mjs";
@@ -89,7 +89,7 @@ export class EtcdKeys extends Keyed {
 
   /**
    * Checks that each key is as it was read. The stricter levels also read all keys at one revision, which the next server may not have yet. The default one
-   * has two keys of different age conflict for ever.
+   * makes two keys with different revisions conflict forever.
    */
   #transact(work) {
     return this.#client.stm({ isolation: REPEATABLE_READS, retries: 1_000 }).transact(work);

@@ -1,4 +1,4 @@
-// A measured process. It makes parts and calls their methods, as its parent tells it over IPC. It ends with its parent.
+// A measured process. It creates objects and calls their methods on IPC requests from its parent, and exits with the parent.
 import { operationsDone } from "./measure.mjs";
 
 const parts = [];

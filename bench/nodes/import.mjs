@@ -16,7 +16,7 @@ export class Importer {
   }
 }
 
-/** The lowest processor time of several processes, since all other work of the machine adds to it. */
+/** The lowest CPU time of several processes, because other load on the host inflates it. */
 async function processorMs(then) {
   const program = `
     const before = process.cpuUsage();

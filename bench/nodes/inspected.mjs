@@ -2,7 +2,7 @@ import { built } from "./measure.mjs";
 
 const ENTRIES = 1_000;
 
-/** A node with a group of five, ten collections and a stream, for visitors to look at. */
+/** A node to inspect, with a group of five, ten collections and a stream. */
 export class Inspected {
   constructor({ bootstrap }) {
     this.bootstrap = bootstrap;

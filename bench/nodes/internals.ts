@@ -1,6 +1,6 @@
 /**
- * The modules with which transport benches measure links without the layers above. The package does not export them, so `scripts/bench.mjs` compiles
- * this file.
+ * The modules that the transport benchmarks need to measure bare links. The package does not export them, so `scripts/bench.mjs` compiles this
+ * file.
  */
 export { realEnv, silentLogger } from "../../src/env/index.ts";
 export { Identity, UniqueId } from "../../src/identity/index.ts";

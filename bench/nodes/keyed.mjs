@@ -1,4 +1,4 @@
-// What all sides of the bench of collections do with their keys. A side says only how it does one of these operations.
+// The workloads of the collections benchmark. Each compared system only implements the individual operations.
 import { medianOf, middleOf, nowUs, rateOf } from "./measure.mjs";
 
 const KEYS = 1_000;

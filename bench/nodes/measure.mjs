@@ -1,4 +1,4 @@
-// The tools with which both sides measure, so that they pay the same for it.
+// Measurement helpers shared by both sides, so that both have the same overhead.
 import { existsSync, openSync, readSync } from "node:fs";
 import { monitorEventLoopDelay, PerformanceObserver } from "node:perf_hooks";
 import { pathToFileURL } from "node:url";
@@ -32,7 +32,7 @@ export function turn() {
 export function memoryWithoutGarbage() {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc");
-  // The first one finds buffers that nobody uses, and the second one frees them.
+  // The first one finds unused buffers, and the second one frees them.
   collect();
   collect();
   return process.memoryUsage();

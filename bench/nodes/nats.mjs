@@ -1,4 +1,4 @@
-// An end of a NATS subject, as users of its npm package have it: with iterators, and a connection for each consumer.
+// A NATS publisher or subscriber, written the usual way: with iterators, and one connection per consumer.
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { Intake, medianOf, nowUs } from "./measure.mjs";

@@ -1,4 +1,4 @@
-// The peer of every network bench: only node:tls, with TLS 1.3, an Ed25519 certificate at both ends, and no resumption.
+// The baseline of every network benchmark: plain node:tls with TLS 1.3, Ed25519 certificates at both ends, and no resumption.
 import { constants } from "node:crypto";
 import { connect, createSecureContext, createServer } from "node:tls";
 import { internals, medianOf, nowUs, turn } from "./measure.mjs";

@@ -1,4 +1,4 @@
-// Clients of Redis, as their users on npm have them. The packages are no dependencies of this one, so the folders of the packages are options.
+// The usual npm clients for Redis. They are not dependencies of this package, so their folders are passed as options.
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { Keyed } from "./keyed.mjs";

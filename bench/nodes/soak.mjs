@@ -1,4 +1,4 @@
-// Our side under much more load than it can bear. Members are watched, while observers send as fast as they can and count the outcomes.
+// Our side under heavy overload. Members are monitored while observers send as fast as they can and count the outcomes.
 import { built, nowUs, ProcessWatch } from "./measure.mjs";
 
 const { defineMachine, MosaikError, Network } = await built("index.js");

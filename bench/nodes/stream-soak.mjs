@@ -1,4 +1,4 @@
-// Our side under more load than it can bear: a producer that sends as fast as it can, and consumers that read as fast as they can, or slowly.
+// Our side under overload: a producer that sends as fast as it can, and fast or slow consumers.
 import { built, ProcessWatch } from "./measure.mjs";
 
 const { defineStream, Network } = await built("index.js");

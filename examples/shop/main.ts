@@ -105,7 +105,7 @@ function answer(response: Response, order: object | undefined): void {
 function countOf(text: unknown): number {
   const count = Number(text ?? 1);
   if (Number.isSafeInteger(count) && count > 0) return count;
-  throw new RangeError(`a count must be a whole number above 0, and is ${text}`);
+  throw new RangeError(`the count must be a positive integer, got ${text}`);
 }
 
 /** Returns a signal that aborts when the client disconnects or the response is complete. */
