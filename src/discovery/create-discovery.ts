@@ -18,14 +18,14 @@ import { Directory, type PeerDirectory } from "./peer-directory.ts";
 import { RoundTrips } from "./round-trips/index.ts";
 import { type DiscoverySettings, makeSettings } from "./settings.ts";
 
-/** What `createDiscovery` needs. `Network` passes it on from its own options. */
+/** The options of `createDiscovery`. `Network` derives them from the node's options. */
 export interface DiscoveryOptions {
   readonly env: Env;
   readonly identity: Identity;
-  /** Must not listen yet, since discovery registers its protocols. */
+  /** Must not be listening yet, because discovery registers its protocols. */
   readonly endpoint: Endpoint;
   readonly network: UniqueId;
-  /** The node's name for people. Default: none. */
+  /** The node's display name. Default: none. */
   readonly name?: string;
   /** `host:port`, `<peer-id>@host:port`, and functions that return such addresses. */
   readonly bootstrap: readonly (string | BootstrapFunction)[];
@@ -33,17 +33,17 @@ export interface DiscoveryOptions {
   readonly attributes: Readonly<Record<string, string | undefined>>;
   /** Default: none. */
   readonly tickets?: readonly Ticket[];
-  /** Who may be in the network. Default: everybody who proves the secret. */
+  /** Which peers may join the network. Default: any peer that has the secret. */
   readonly require?: AdmissionRule;
   /** Whether each link has proved a secret. Default: no. */
   readonly hasSecret?: () => boolean;
   readonly logger: Logger;
   /** Default: problems appear in the log only. */
   readonly problems?: ProblemReporter;
-  /** When this run of the node began, by the wall clock. Default: now. Must grow with each restart under the same key. */
+  /** When this run of the node started, by the wall clock. Default: now. Must increase with each restart under the same key. */
   readonly startMs?: number;
   readonly settings?: Partial<DiscoverySettings>;
-  /** Called with an error that is a bug of mosaik. Default: the error is logged. */
+  /** Called with an error that indicates a bug in mosaik. Default: the error is logged. */
   readonly onFailure?: (cause: unknown) => void;
 }
 
@@ -58,21 +58,21 @@ export interface DiscoveryService {
   readonly counters: Readonly<DiscoveryCounters>;
   /** The number of open discovery links. */
   readonly neighbourCount: number;
-  /** The largest difference between the clocks of this node and of a neighbour. */
+  /** The largest difference between the clocks of this node and any neighbour. */
   readonly clockOffsetMs: number;
-  /** Replaces the tickets of this node by one signed update. @throws `bad-option`, `too-large`. The tickets are unchanged then. */
+  /** Replaces the tickets of this node in one signed update. @throws `bad-option`, `too-large`. The tickets are unchanged then. */
   changeTickets(tickets: readonly Ticket[]): void;
   readonly admission: NetworkGate;
-  /** Resolves once the validators of `require` have their keys, or have failed to get them. */
+  /** Resolves once the validators of `require` have their keys, or have failed to fetch them. */
   readonly prepared: Promise<void>;
   /**
-   * Applies `network.update`, after the endpoint has its new secrets and addresses. All rules judge all peers again. Resolves when their validators
-   * have answered, or have had their time.
+   * Applies `network.update`, after the endpoint has its new secrets and addresses. All rules check all peers again.
+   * Resolves when their validators have answered or timed out.
    */
   update(change: Options<Pick<DiscoveryOptions, "require" | "bootstrap">>): Promise<void>;
-  /** Announces the departure, closes all links, and ends all waits. Resolves within a second. Idempotent. */
+  /** Announces the departure, closes all links, and cancels all waits. Resolves within a second. Idempotent. */
   close(): Promise<void>;
-  /** The state as plain JSON, for people and tests. */
+  /** The state as plain JSON, for debugging and tests. */
   inspect(): object;
 }
 

@@ -33,19 +33,19 @@ import {
 } from "./options/index.ts";
 import type { Directory } from "./peer-directory.ts";
 
-/** A rule, and how many peers must fit it. */
+/** A rule, and how many peers must match it. */
 export type PeerCount = PeerRule & {
   /** Default: one. */
   readonly minimumOf?: number | undefined;
 };
 
 /**
- * What happened to a peer that fits the rule. `reset`: the reader was too slow, and events are lost, so it should look
- * at `peers()` again.
+ * A change to a peer that matches the rule. `reset` means that the reader was too slow and missed events; call
+ * `peers()` again.
  */
 export type PeerEvent = Readonly<{ type: "joined" | "changed" | "left"; peer: Peer }> | Readonly<{ type: "reset" }>;
 
-/** A change of this node's own entry. */
+/** A change to this node's tags and attributes. */
 export interface Advertisement {
   readonly addTags?: OneOrMore<string> | undefined;
   readonly removeTags?: OneOrMore<string> | undefined;
@@ -53,28 +53,28 @@ export interface Advertisement {
   readonly attributes?: Attributes<string | undefined> | undefined;
 }
 
-/** The peers of the network, and what this node tells them of itself. */
+/** Finds the peers in the network, and advertises this node's tags and attributes to them. */
 export interface Discovery {
   /** This node, as others see it. */
   readonly self: Peer;
-  /** The peer with this id, this node included. */
+  /** Returns the peer with this id, which may be this node. */
   get(id: PeerId): Peer | undefined;
   /**
-   * The other peers that fit the rule, sorted by id. The answer is immediate and local. So `maxRttMs` finds only peers
-   * whose round trip is known already; `events` and `when.found` measure it.
+   * Returns the other peers that match the rule, sorted by id. The lookup is local and synchronous, so `maxRttMs` only
+   * matches peers whose round-trip time is already known; `events` and `when.found` measure it.
    */
   peers(rule?: PeerRule): Peer[];
   /**
-   * An event for each peer that begins or ceases to fit the rule, or that changes, from now on. At most 1,024 events
-   * wait for a slow reader; then one `reset` takes their place. The events end when the network closes. An abort
-   * rejects with the reason of the signal, and a `where` that throws rejects with its error.
+   * Emits an event whenever a peer starts or stops matching the rule, or changes. Up to 1,024 events are buffered for a
+   * slow reader; beyond that, one `reset` replaces them. Iteration ends when the network closes. It rejects with the
+   * signal's reason on abort, and with the error if `where` throws.
    */
   events(rule?: PeerRule & Wait): Subscription<PeerEvent>;
   /**
    * Changes the tags and attributes of this node. All changes of one call reach other nodes together.
    *
-   * @throws `bad-option`, `closed`, or `too-large` if all that this node tells of itself has more than 16 KiB. Nothing
-   *   has changed then
+   * @throws `bad-option`, `closed`, or `too-large` if everything that this node advertises exceeds 16 KiB. Nothing
+   *   changes in that case
    */
   advertise(change: Advertisement): void;
   /**
@@ -84,9 +84,9 @@ export interface Discovery {
    * @throws `bad-option`, `closed`
    */
   dial(addresses: OneOrMore<string>, options?: Wait): Promise<void>;
-  /** `found` resolves with the peers that fit the rule, once there are `minimumOf` of them. */
+  /** `found` resolves with the peers that match the rule, once there are at least `minimumOf` of them. */
   readonly when: {
-    /** Resolves with the peers that fit the rule, once there are `minimumOf` of them. @throws `closed` */
+    /** Resolves with the peers that match the rule, once there are at least `minimumOf` of them. @throws `closed` */
     found(rule?: PeerCount & Wait): Promise<Peer[]>;
   };
 }
@@ -168,7 +168,7 @@ export class PublicDiscovery implements Discovery {
     this.#requireOpen();
     checkCallOptions(options, ["signal"]);
     const targets = parseAddresses(addresses, "addresses");
-    // The text is empty, such as an environment variable without a value. Resolving would look as if a peer had answered.
+    // The text is empty, for example from an empty environment variable. Resolving would look as if a peer had answered.
     if (targets.length === 0 && !Array.isArray(addresses)) throw badOption("addresses", "has no address");
     await withAnySignal([options.signal, this.#driver.signal], (signal) => this.#dialAll(targets, options, signal));
   }
@@ -182,7 +182,7 @@ export class PublicDiscovery implements Discovery {
             if (options.signal?.aborted === true) throw options.signal.reason;
             this.#requireOpen();
             if (cause instanceof DialError && cause.failure === "self") return;
-            throw mosaikError("dial-failed", `${text} does not answer: ${describeFailure(cause)}`, {
+            throw mosaikError("dial-failed", `${text} is unreachable: ${describeFailure(cause)}`, {
               details: { address: text },
             });
           },
@@ -241,14 +241,14 @@ export class PublicDiscovery implements Discovery {
     });
   }
 
-  /** @param fitting - the peers that the reader knows to meet the rule. This method updates it. */
+  /** @param fitting - the peers that the reader knows to match the rule. This method updates it. */
   #eventOf({ type, entry }: DirectoryChange, fitting: Map<PeerId, Peer>, rule: PeerRule): PeerEvent | undefined {
     const before = fitting.get(entry.id);
     const peer = type === "left" ? undefined : this.#directory.peer(entry.id);
     if (peer !== undefined && fits(peer, rule)) {
       fitting.set(entry.id, peer);
       if (before === undefined) return { type: "joined", peer };
-      // Users are not told of a new version with the same content.
+      // Users are not notified of a new version with the same content.
       return isSamePeer(before, peer) ? undefined : { type: "changed", peer };
     }
     if (before === undefined) return undefined;
@@ -256,7 +256,7 @@ export class PublicDiscovery implements Discovery {
     return { type: "left", peer: peer ?? before };
   }
 
-  /** Measures the peers with the tags of the rule, if it has `maxRttMs`. The returned function ends that. */
+  /** Measures the peers with the tags of the rule, if it has `maxRttMs`. The returned function stops measuring. */
   #measureFor({ maxRttMs, tags }: PeerRule): () => void {
     if (maxRttMs === undefined || this.#driver.isClosed) return () => {};
     const wanted = asList(tags);

@@ -25,7 +25,7 @@ story("ten nodes that name one bootstrap all know all", async (bench) => {
   for (const node of nodes) assert.equal(node.directory.isBootstrapped, true);
 });
 
-story("a network larger than a node's view: pushes reach everybody, and nobody has too many links", async (bench) => {
+story("a network larger than a node's view: pushes reach every node, and no node has too many links", async (bench) => {
   const settings = { neighboursMax: 4, linksMax: 10 };
   const nodes = await Promise.all(range(30).map((number) => bench.open(number, { bootstrap: ["n1:1"], settings })));
   await found(nodes, 29);
@@ -95,7 +95,7 @@ story("a killed node leaves for those, too, who were not its neighbours", async 
   assert.ok(bench.nowMs - begin < 15_000, `${bench.nowMs - begin} ms`);
 });
 
-story("whoever hears a false suspicion finds the peer, and drops nothing", async (bench) => {
+story("a node that receives a false suspicion finds the peer, and drops nothing", async (bench) => {
   const nodes = await Promise.all(range(12).map((number) => bench.open(number, { bootstrap: ["n1:1"] })));
   await found(nodes, 11);
   await bench.sleep(5_000);
@@ -220,7 +220,7 @@ story("a peer with a clock that is minutes ahead is refused, and people are told
   assert.ok(ada.warnings.some((text) => /clock/.test(text)) && bob.warnings.some((text) => /clock/.test(text)));
 });
 
-story("a peer whose clock is set right again announces itself anew, and is known", async (bench) => {
+story("a peer whose clock is set right again announces itself again, and is known", async (bench) => {
   const ada = await bench.open(1);
   bench.world.node("n2").jumpWallClock(600_000);
   const bob = await bench.open(2, { bootstrap: ["n1:1"] });
@@ -286,7 +286,7 @@ story("groups are told to the layers above", async (bench) => {
   await changed;
 });
 
-story("closing ends every wait, within a second even if nobody answers", async (bench) => {
+story("closing ends every wait, within a second even if no peer answers", async (bench) => {
   const nodes = await Promise.all(range(3).map((number) => bench.open(number, { bootstrap: ["n1:1"] })));
   const [ada] = nodes as [TestNode];
   await found(nodes, 2);
@@ -366,7 +366,7 @@ story("what inspect tells is plain JSON", async (bench) => {
   for (const node of nodes) assert.deepEqual(JSON.parse(JSON.stringify(node.inspect())), node.inspect());
 });
 
-story("a rule that throws is told to whoever gave it, and harms no link", async (bench) => {
+story("an error in a rule is reported to its caller, and harms no link", async (bench) => {
   const ada = await bench.open(1);
   const where = (): boolean => {
     throw new Error("my own bug");
@@ -381,7 +381,7 @@ story("a rule that throws is told to whoever gave it, and harms no link", async 
   assert.equal(ada.discovery.get(ada.id)?.id, ada.id);
 });
 
-story("a peer that asks for what nobody knows gets nothing, and nothing piles up for it", async (bench) => {
+story("a peer that asks for unknown entries gets nothing, and nothing piles up for it", async (bench) => {
   const ada = await bench.open(1);
   const bob = await bench.open(2, { bootstrap: ["n1:1"] });
   await found([ada, bob], 1);

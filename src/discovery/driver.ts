@@ -49,9 +49,9 @@ import type { AdmissionRule, BootstrapAddress, BootstrapFunction } from "./optio
 import { DialBackServer, Reachability } from "./reachability/index.ts";
 import { announceMsOf, antiEntropyMsOf, type DiscoverySettings } from "./settings.ts";
 
-/** `close` waits for its peers for this time at most. */
+/** The longest that `close` waits for peers. */
 const CLOSE_WAIT_MS = 800;
-/** The addresses of this machine are read at this interval. They change with another network, a new lease, or an interface that comes up late. */
+/** How often this host's addresses are read. They change with the network, a new lease, or an interface that comes up late. */
 const OWN_ADDRESSES_MS = 5_000;
 
 export interface DiscoveryDriverInit {
@@ -70,14 +70,14 @@ export interface DiscoveryDriverInit {
   readonly onChange: (change: DirectoryChange) => void;
   /** Called when the content of our own entry has changed. */
   readonly onSelfChange: () => void;
-  /** Called with an error that is a bug of mosaik. */
+  /** Called with an error that indicates a bug in mosaik. */
   readonly onFailure: (cause: unknown) => void;
 }
 
-/** Runs discovery: connects the catalog, gossip and dials with each other and with the endpoint, and has their timers. */
+/** Runs discovery: connects the catalog, gossip and dialling to each other and to the endpoint, and owns their timers. */
 export class DiscoveryDriver implements LinkTableOwner {
   readonly catalog: Catalog;
-  /** Has the peers of the catalog that are admitted. */
+  /** Holds the admitted peers of the catalog. */
   readonly admission: NetworkAdmission;
   readonly links: LinkTable;
   readonly bootstrap: BootstrapAddresses;
@@ -96,7 +96,7 @@ export class DiscoveryDriver implements LinkTableOwner {
   #isClosed = false;
   /** When the last neighbour was lost. Undefined while there is one, and before the first one. */
   #aloneSinceMs: number | undefined;
-  /** Addresses of this machine for which our entry has no room. They are reported once. */
+  /** Addresses of this host that do not fit in our entry. They are reported once. */
   #refusedAddresses = "";
   #closing: Promise<void> | undefined;
 
@@ -184,7 +184,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     this.#scope.every(settings.sweepMs, () => this.#sweep());
   }
 
-  /** Changes our own entry by one signed update. It leaves for all neighbours at the end of the turn. @throws `too-large` */
+  /** Changes our own entry in one signed update. It is sent to all neighbours at the end of the tick. @throws `too-large` */
   changeLocal(change: Partial<LocalContent>): void {
     const { local, onSelfChange } = this.#init;
     const before = local.entry;
@@ -194,22 +194,21 @@ export class DiscoveryDriver implements LinkTableOwner {
     if (change.tickets !== undefined) this.retryRefused();
   }
 
-  /** Dials the peers at once that have refused this node, since it has other tickets or secrets now. */
+  /** Immediately redials the peers that rejected this node, because it has new tickets or secrets. */
   retryRefused(): void {
     this.admission.forgetRefusal();
     this.dialer.retryRefused();
     this.bootstrap.retryRefused();
   }
 
-  /** As `PeerDirectory.introduce`. */
   introduce(id: PeerId): void {
     if (!this.admission.isRefusedBy(id)) this.#introductions.begin(id);
   }
 
   /**
-   * Dials a discovery link. Resolves once both sides have admitted each other. The caller must hand the link to `adopt` in that turn.
+   * Dials a discovery link. Resolves once both sides have admitted each other. The caller must pass the link to `adopt` in that tick.
    *
-   * @param isWanted - called when the dial has its turn in `DialGate`. If it returns false, the dial is given up.
+   * @param isWanted - called when the dial gets a slot in `DialGate`. If it returns false, the dial is abandoned.
    */
   async dial(address: PeerAddress, signal: AbortSignal, isWanted: () => boolean = () => true): Promise<Link> {
     const payload = (): Uint8Array => encodeDiscoveryHello(this.#now().wallMs);
@@ -226,7 +225,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     return link;
   }
 
-  /** Takes a link in the turn in which it came up, or passed the entrance. */
+  /** Takes a link in the tick in which it came up, or passed the entrance. */
   adopt(link: Link): void {
     let release = (): void => {};
     const start = (handlers: LinkHandlers): void => {
@@ -237,9 +236,9 @@ export class DiscoveryDriver implements LinkTableOwner {
     else {
       start({ onFrame: () => {}, onClose: () => {} });
       // A 0.1.0 peer treats only some codes as a rejection. After any other code, it redials immediately and never stops.
-      void link.close(isWanted ? CLOSE.protocolViolation : CLOSE.overloaded, "not welcome");
+      void link.close(isWanted ? CLOSE.protocolViolation : CLOSE.overloaded, "link rejected");
     }
-    // A dialler at the entrance waits for our entry. It judges that one while this node verifies the dialler's.
+    // A dialler at the entrance waits for our entry. It checks it while this node verifies the dialler's.
     if (!link.isInitiator && this.admission.isRequired) this.links.flushTo(link.remoteId);
     release();
   }
@@ -261,7 +260,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     return this.#closing;
   }
 
-  // ── What the links tell ──
+  // ── Link events ──
 
   onUp(neighbour: Neighbour): void {
     const { id } = neighbour;
@@ -275,8 +274,8 @@ export class DiscoveryDriver implements LinkTableOwner {
   }
 
   /**
-   * Called when this node has a neighbour again. While it had none, it silenced peers that are alive, and they silenced it. So it forgets its own
-   * judgements, and signs a new entry that overrides theirs.
+   * Called when this node has a neighbour again. While it had none, it silenced peers that are alive, and they silenced
+   * it. So it forgets those decisions, and signs a new entry that overrides theirs.
    */
   #endSolitude(): void {
     const sinceMs = this.#aloneSinceMs;
@@ -316,13 +315,13 @@ export class DiscoveryDriver implements LinkTableOwner {
     this.#init.logger.warn({ peer: from, problem: cause.message }, "a peer sent a frame that cannot be decoded");
   }
 
-  /** Closes a link after bad news that had to wait. For other frames the link itself does that. */
+  /** Closes a link whose queued news turned out to be invalid. For other frames, the link closes itself. */
   #onLateViolation(link: Link, cause: DecodeError): void {
     this.onViolation(link.remoteId, cause);
     void link.close(cause.closeCode, cause.message);
   }
 
-  /** Another node that uses our key, if one was heard of lately. */
+  /** Another node that uses our key, if one was seen recently. */
   get keyConflict(): KeyConflict | undefined {
     return this.#gossipRunner.keyConflict;
   }
@@ -354,7 +353,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     return this.#reachability.order(this.#init.endpoint.addresses.slice(0, LIMITS.addressesMax));
   }
 
-  /** Updates our entry if the addresses of this machine have changed, or their order. */
+  /** Updates our entry if the addresses of this host have changed, or their order. */
   checkOwnAddresses(): void {
     const { local, logger } = this.#init;
     const addresses = this.#ownAddresses();
@@ -362,18 +361,18 @@ export class DiscoveryDriver implements LinkTableOwner {
     if (addresses.length === before.length && addresses.every((address, i) => address === before[i])) return;
     try {
       this.changeLocal({ addresses });
-      logger.info({ addresses, before }, "the addresses of this node, or their order, have changed");
+      logger.info({ addresses, before }, "this node's addresses or their order changed");
     } catch (cause) {
       if (!MosaikError.is(cause, "too-large")) throw cause;
       if (`${addresses}` !== this.#refusedAddresses)
-        logger.warn({ addresses, cause }, "the entry of this node has no room for its new addresses: set `advertise`");
+        logger.warn({ addresses, cause }, "this node's new addresses do not fit in its catalog entry: set `advertise`");
       this.#refusedAddresses = `${addresses}`;
     }
   }
 
   /**
-   * Calls back again and again, at an interval that may grow during a wait. Then the wait grows too. A node that joins a large network begins with an
-   * empty catalog, and would otherwise take it for a small one.
+   * Calls back repeatedly. If the interval grows during a wait, the wait grows too, because a node that joins a large
+   * network starts with an empty catalog and would otherwise mistake it for a small one.
    */
   #repeat(baseMs: () => number, callback: () => void): void {
     const beganMs = this.#now().monotonicMs;
@@ -411,8 +410,8 @@ export class DiscoveryDriver implements LinkTableOwner {
   }
 
   /**
-   * Takes a link to a bootstrap address. If it only served to find out which peer answers there, and there are enough links, a random older one is
-   * closed. The new link stays, since it may be the only one between two parts of the network.
+   * Takes a link to a bootstrap address. If it only served to find out which peer answers there, and there are enough links, a
+   * random older one is closed. The new link stays, because it may be the only one between two parts of the network.
    */
   #adoptSource(link: Link, isLook: boolean): void {
     this.adopt(link);
@@ -424,7 +423,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     return new Map(this.admission.entries().flatMap(({ id, addresses }) => addresses.map((address) => [address, id])));
   }
 
-  // ── Beginning and end ──
+  // ── Startup and shutdown ──
 
   #makeExchange(): GossipRunner {
     const { env, logger, settings, local, problems } = this.#init;
@@ -451,7 +450,7 @@ export class DiscoveryDriver implements LinkTableOwner {
 
   #makeDialer(): Dialer {
     const { env, logger, settings, identity } = this.#init;
-    // A node that has slept finds the tickets of all peers ended. It dials them all the same, and they show their new ones.
+    // After sleeping, a node finds that all peers' tickets have expired. It still dials them, so that they present their new ones.
     const isWorthDial = (id: PeerId): boolean =>
       this.admission.get(id) !== undefined || (this.links.size === 0 && this.admission.hasLapsed(id));
     const entries = (): readonly PeerEntry[] =>
@@ -520,7 +519,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       judgesItself: true,
       accept: (hello, { remoteId }) => {
         decodeDiscoveryHello(hello.payload);
-        if (this.isClosed) return { refuse: CLOSE.gracefulShutdown, reason: "this peer leaves the network" };
+        if (this.isClosed) return { refuse: CLOSE.gracefulShutdown, reason: "this peer is leaving the network" };
         if (!this.#linkLimit.hasRoom) return { refuse: CLOSE.overloaded, reason: "too many discovery links" };
         const refusal = this.admission.refusalOfHello(remoteId, hello.features);
         if (refusal !== undefined) return { refuse: refusal.code, reason: refusal.reason };
@@ -538,7 +537,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     this.links.flush();
     for (const { link } of this.links.all()) link.send(FRAME.news, farewell);
     const ended = Promise.all([
-      this.links.close(CLOSE.gracefulShutdown, "this peer leaves the network"),
+      this.links.close(CLOSE.gracefulShutdown, "this peer is leaving the network"),
       this.#scope.close(),
     ]);
     const closed = await tryWithin(env, { timeoutMs: CLOSE_WAIT_MS }, (signal) => orAborted(ended, signal));
@@ -563,7 +562,7 @@ export class DiscoveryDriver implements LinkTableOwner {
   }
 }
 
-/** False also for a hello that cannot be decoded, which `adopt` refuses. */
+/** Also false for a hello that cannot be decoded, which `adopt` rejects. */
 function isJudging({ remotePayload }: Link): boolean {
   try {
     return decodeDiscoveryHello(remotePayload).isJudging;
@@ -573,7 +572,7 @@ function isJudging({ remotePayload }: Link): boolean {
   }
 }
 
-/** Whether a side has closed the link on purpose. The peer is alive then, and is not dialled again at once. */
+/** Whether a side has closed the link on purpose. The peer is alive then, and is not redialled immediately. */
 function isDeliberate(close: LinkClose): boolean {
   const reasons: readonly number[] = [CLOSE.success, CLOSE.protocolViolation, CLOSE.overloaded, CLOSE.versionMismatch];
   return close.by !== "none" && reasons.includes(close.code);

@@ -77,7 +77,7 @@ story("a neighbour says nothing and stays: an open link is a sign of life", asyn
   assert.deepEqual(seen, [[], []]);
 });
 
-story("a neighbour that never says a word holds up nobody", async (bench) => {
+story("a neighbour that never sends anything delays no other peer", async (bench) => {
   const ada = await bench.open(1, { settings: { expireAfterMs: 3_000 } });
   const silent = await Promise.all([7, 8, 9].map((number) => bench.stranger(number, ada)));
   const startMs = ada.env.clock.wallMs();
@@ -96,7 +96,7 @@ test("settings that make no sense are refused", () => {
   for (const name of Object.keys(DEFAULT_SETTINGS)) {
     for (const value of [0, -1, Number.NaN]) assert.throws(() => makeSettings({ [name]: value }), /positive/, name);
   }
-  assert.throws(() => makeSettings({ neighboursMax: 32, linksMax: 32 }), /accepts more links/);
+  assert.throws(() => makeSettings({ neighboursMax: 32, linksMax: 32 }), /`linksMax` must be greater/);
 });
 
 story(
@@ -123,7 +123,7 @@ story(
   },
 );
 
-story("what is signed for a far future is let in on no path, and nobody bids against it", async (bench) => {
+story("what is signed for a far future is never accepted, and no node bids against it", async (bench) => {
   const ada = await bench.open(1);
   const aheadMs = ada.env.clock.wallMs() + LIMITS.clockDriftMsMax + 10_000;
   const mallory = await bench.stranger(9, ada);
@@ -138,7 +138,7 @@ story("what is signed for a far future is let in on no path, and nobody bids aga
   assert.equal(mallory.isOpen, true);
 });
 
-story("a restart with a clock behind bids once for its key, and does not begin anew again and again", async (bench) => {
+story("a restart with a clock behind bids once for its key, and does not keep resetting its version", async (bench) => {
   const ada = await bench.open(1);
   const startMs = ada.env.clock.wallMs();
   const bob = await bench.open(2, { bootstrap: ["n1:1"], startMs: startMs + 40_000 });
@@ -189,7 +189,7 @@ story("two nodes with one key: both report it, and in the end one of them has it
   assert.deepEqual([...(ada.discovery.get(one.id)?.tags ?? [])], [winner], "they do not take turns for ever");
   const [loser, other] = winner === "one" ? [two, one] : [one, two];
   assert.equal((loser.inspect() as Inspected).keyConflict?.hasYielded, true);
-  assert.ok(loser.warnings.some((text) => /peers see it in our place/.test(text)));
+  assert.ok(loser.warnings.some((text) => /peers see that node instead of this one/.test(text)));
 
   // The other node leaves, so peers see the one that is left.
   await other.close();

@@ -1,22 +1,22 @@
 /**
- * Discovery: each node of a network knows all others.
+ * Discovery: lets each node of a network find all the others.
  *
- * Every peer signs an entry about itself: its addresses, tags, attributes and groups. Entries spread over persistent links between neighbours. A
- * node pushes each new entry to all its neighbours at once. Neighbours compare digests of their catalogs at each new link, and every few seconds,
- * and so find what a push missed. Thus all nodes come to hold the same catalog, and a look-up asks nobody.
+ * Every peer signs an entry about itself: its addresses, tags, attributes and groups. Entries spread over persistent links between
+ * neighbours. A node pushes each new entry to all its neighbours immediately. Neighbours compare digests of their catalogs at each new
+ * link, and every few seconds, and so find what a push missed. All nodes therefore converge on the same catalog, and lookups are local.
  *
  * Folders, each of which imports only those above it:
  *
  * - `catalog/`: signed entries, the catalog of all peers, and the digest that compares two catalogs. Pure.
- * - `options/`: what users pass and see: peers, rules that choose them, tickets, bootstrap addresses.
- * - `gossip/`: messages between neighbours, the links that carry them, and the decision what to pass on.
- * - `admission/`: which peers fit a rule, the entrance that new links pass, and the renewal of our own tickets.
+ * - `options/`: what users pass and see: peers, rules that select them, tickets, bootstrap addresses.
+ * - `gossip/`: messages between neighbours, the links that carry them, and what to forward.
+ * - `admission/`: which peers satisfy a rule, the entrance that new links pass, and the renewal of our own tickets.
  * - `dialling/`: which peers this node dials, and when.
  * - `reachability/`: whether others reach this node at its addresses.
  * - `round-trips/`: how long a round trip to a peer takes.
  *
- * `driver.ts` joins these parts and runs their timers. `peer-directory.ts` shows the catalog to the layers above, `discovery.ts` shows it to users.
- * `create-discovery.ts` creates all of them.
+ * `driver.ts` connects these parts and runs their timers. `peer-directory.ts` exposes the catalog to the layers above, `discovery.ts`
+ * exposes it to users. `create-discovery.ts` creates all of them.
  */
 
 export {

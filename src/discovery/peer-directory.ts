@@ -19,48 +19,48 @@ export interface PeerDirectory {
   inGroup(group: UniqueId): readonly PeerEntry[];
   /** The other peers that advertise this stream, by id. */
   producing(stream: UniqueId): readonly PeerEntry[];
-  /** Calls the listener after each change of another peer's entry or round trip, in the same turn. The returned function unsubscribes. */
+  /** Calls the listener after each change of another peer's entry or round trip, in the same tick. The reticked function unsubscribes. */
   onChange(listener: (change: DirectoryChange) => void): () => void;
-  /** Calls the listener after each change of the content of this node's entry, in the same turn. The returned function unsubscribes. */
+  /** Calls the listener after each change of the content of this node's entry, in the same tick. The reticked function unsubscribes. */
   onSelfChange(listener: () => void): () => void;
   /**
-   * Adds a group to this node's entry, which goes to all neighbours at the end of the turn.
+   * Adds a group to this node's entry, which goes to all neighbours at the end of the tick.
    * @throws `too-large` above `LIMITS.entryGroupsMax`, or if the whole entry is too large
    */
   advertiseGroup(group: UniqueId): void;
   withdrawGroup(group: UniqueId): void;
   /**
-   * Adds a stream to this node's entry, which goes to all neighbours at the end of the turn.
+   * Adds a stream to this node's entry, which goes to all neighbours at the end of the tick.
    * @throws `too-large` above `LIMITS.entryStreamsMax`, or if the whole entry is too large
    */
   advertiseStream(stream: UniqueId): void;
   withdrawStream(stream: UniqueId): void;
   /**
-   * Dials a peer that has turned this node away as unknown. Over the new discovery link it gets this node's entry first.
+   * Dials a peer that has rejected this node as unknown. Over the new discovery link it gets this node's entry first.
    *
-   * This may do nothing: see `Introductions.begin`. Callers ask again when they are turned away again.
+   * This may do nothing: see `Introductions.begin`. Callers ask again when they are rejected again.
    */
   introduce(id: PeerId): void;
   /**
    * Measures `Peer.rttMs` of all peers for which `wants` returns true, until the returned function is called.
    *
-   * Each peer is probed at once, and then about every 30 s. `onChange` tells the first measurement as `changed`, and each one that differs by more
-   * than a fifth and 1 ms.
+   * Each peer is probed immediately, and then about every 30 s. `onChange` reports the first measurement as `changed`,
+   * and each one that differs by more than a fifth and 1 ms.
    *
    * @param wants - called at each change of an entry; must not throw
    */
   measure(wants: (entry: PeerEntry) => boolean): () => void;
-  /** Judges peers by a rule for as long as the watch is open: again when their entries change, when their tickets end, and at `network.update`. */
+  /** Checks peers against a rule for as long as the watch is open: again when their entries change, when their tickets expire, and at `network.update`. */
   watch(options: RuleWatchOptions): RuleWatch;
-  /** Calls the listener at each `network.update`, after which rules may say something else of the same peers. The returned function unsubscribes. */
+  /** Calls the listener at each `network.update`, after which rules may reach different verdicts on the same peers. The returned function unsubscribes. */
   onRejudge(listener: () => void): () => void;
-  /** Whether a bootstrap address has answered, or none is configured, and no known peer waits for its verdict. A node founds a group alone only after that. */
+  /** Whether a bootstrap address has answered, or none is configured, and no known peer waits for its verdict. Only then may a node form a group by itself. */
   readonly isBootstrapped: boolean;
   /** The peers that answered last at the bootstrap addresses. They are in the network to which the operator wants this node to belong. */
   readonly bootstrapPeers: readonly PeerId[];
 }
 
-/** Shows the catalog, round trips and this node's entry to the layers above. */
+/** Exposes the catalog, round trips and this node's entry to the layers above. */
 export class Directory implements PeerDirectory {
   readonly selfId: PeerId;
   readonly #local: LocalEntry;
@@ -71,7 +71,7 @@ export class Directory implements PeerDirectory {
   /** The peers with a round trip, by entry. A new one is made for each version of the entry, and for each measurement. */
   readonly #peers = new WeakMap<PeerEntry, Peer>();
 
-  /** @param driver - a function, since the driver is created after the directory, to which it reports changes */
+  /** @param driver - a function, because the driver is created after the directory, to which it reports changes */
   constructor(init: {
     readonly local: LocalEntry;
     readonly roundTrips: RoundTrips;
@@ -109,7 +109,7 @@ export class Directory implements PeerDirectory {
   }
 
   onChange(listener: (change: DirectoryChange) => void): () => void {
-    // A listener that is given twice is called twice, so each gets a function of its own.
+    // A listener that is added twice is called twice, so each registration gets a separate function.
     const own = (change: DirectoryChange): void => listener(change);
     this.#listeners.add(own);
     return () => {
@@ -162,7 +162,7 @@ export class Directory implements PeerDirectory {
     for (const listener of [...this.#listeners]) if (this.#listeners.has(listener)) listener(change);
   }
 
-  /** Tells the listeners that the content of this node's entry has changed. */
+  /** Notifies the listeners that the content of this node's entry has changed. */
   tellSelf(): void {
     for (const listener of [...this.#selfListeners]) if (this.#selfListeners.has(listener)) listener();
   }
@@ -184,7 +184,7 @@ export class Directory implements PeerDirectory {
   #advertise(kind: "groups" | "streams", id: UniqueId, max: number): void {
     const ids = this.self[kind];
     if (ids.includes(id)) return;
-    if (ids.length >= max) throw mosaikError("too-large", `a peer tells of at most ${max} ${kind}`);
+    if (ids.length >= max) throw mosaikError("too-large", `a node can advertise at most ${max} ${kind}`);
     this.#driver().changeLocal({ [kind]: [...ids, id] });
   }
 

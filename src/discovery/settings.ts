@@ -2,7 +2,7 @@ import { assert } from "../env/index.ts";
 
 /** Intervals and limits of discovery. Nodes with different settings work together. */
 export interface DiscoverySettings {
-  /** The number of links that a node dials by itself. In a network that is no larger, all nodes are linked to all others. */
+  /** The number of links that a node dials proactively. In a network that is no larger, all nodes are linked to all others. */
   readonly neighboursMax: number;
   /** With more links than this, including those that others dialled, a node asks some neighbours to leave. */
   readonly linksMax: number;
@@ -29,26 +29,26 @@ export const DEFAULT_SETTINGS: DiscoverySettings = {
 };
 
 /**
- * The interval of announcements. It grows with the network from 64 to 170 peers. It must not grow further, because 0.1.0 peers forget a peer
- * that is silent for 300 s.
+ * The interval of announcements. It grows with the network from 64 to 170 peers. It must not grow further, because
+ * 0.1.0 peers forget a peer that is inactive for 300 s.
  */
 export function announceMsOf({ announceMs }: DiscoverySettings, peers: number): number {
   return Math.ceil(announceMs * Math.min(8 / 3, Math.max(1, peers / 64)));
 }
 
 /**
- * The interval of comparisons. Above 32 peers it grows by `antiEntropyMs` with each doubling of the network, since comparisons only find what the
- * push has missed.
+ * The interval of comparisons. Above 32 peers it grows by `antiEntropyMs` with each doubling of the network, because
+ * comparisons only find what the push has missed.
  */
 export function antiEntropyMsOf({ antiEntropyMs }: DiscoverySettings, peers: number): number {
   const doublings = 32 - Math.clz32(Math.max(0, peers - 1));
   return antiEntropyMs * Math.max(1, doublings - 4);
 }
 
-/** Completes settings with the defaults. Users cannot change them, so wrong ones are a bug of the caller. */
+/** Completes settings with the defaults. Users cannot change them, so invalid ones are a bug in the caller. */
 export function makeSettings(given: Partial<DiscoverySettings> = {}): DiscoverySettings {
   const settings = { ...DEFAULT_SETTINGS, ...given };
-  for (const value of Object.values(settings)) assert(value > 0, "settings of discovery are positive");
-  assert(settings.neighboursMax < settings.linksMax, "a node accepts more links than it asks for");
+  for (const value of Object.values(settings)) assert(value > 0, "discovery settings must be positive");
+  assert(settings.neighboursMax < settings.linksMax, "`linksMax` must be greater than `neighboursMax`");
   return settings;
 }

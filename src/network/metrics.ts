@@ -10,7 +10,7 @@ import type { StreamRegistry } from "../streams/index.ts";
 import type { CountingEndpoint } from "../transport/index.ts";
 import { CLOSE, type Link } from "../wire/index.ts";
 
-/** The parts of a node that it has from its start to its end. */
+/** The parts of a node that exist for its whole lifetime. */
 interface NodeParts {
   /** The name of the network. */
   readonly network: string;
@@ -21,7 +21,7 @@ interface NodeParts {
   readonly endpoint: CountingEndpoint;
   readonly discovery: DiscoveryService;
   readonly streams: StreamRegistry;
-  /** The end of this node's ticket that ends first, by the wall clock. `Infinity` if none ends. */
+  /** The earliest expiry of this node's tickets, by the wall clock. `Infinity` if none expires. */
   readonly ticketEndMs: () => number;
   /** Whether a ticket of this node should have been renewed, and was not. */
   readonly isTicketOverdue: () => boolean;
@@ -39,7 +39,7 @@ const REFUSALS: Readonly<Record<string, readonly number[]>> = {
   overloaded: [CLOSE.overloaded],
 };
 
-/** Reads the metrics of a node from its parts. */
+/** Collects the metrics of a node from its parts. */
 export class NetworkMetrics {
   readonly #registry: MetricsRegistry;
   /** The metrics of version 0.1.0, whose labels have the first digits of ids. */
@@ -59,8 +59,8 @@ export class NetworkMetrics {
   /**
    * The text for Prometheus.
    *
-   * @param groupLabel - returns the label to write for the name of a group. Default: the name. With another label the group's locks are left out, since
-   *   their names would show
+   * @param groupLabel - returns the label to write for the name of a group. Default: the name. With any other label the
+   *   group's locks are omitted, because their names would be exposed
    */
   text(groupLabel: (name: string) => string = (name) => name): string {
     const relabel = ({ group, ...others }: Labels): Labels | undefined => {
@@ -91,7 +91,7 @@ export class NetworkMetrics {
         [METRICS.groupTerm, () => member.term],
         [METRICS.groupCommitIndex, () => member.raftNode?.commit],
         [METRICS.groupAppliedIndex, () => member.raftNode?.replica.index],
-        // While a member reads its store, the position goes from 0 to where it was. That is no rate of writes.
+        // While a member reads its store, the position goes from 0 to where it was. That must not count as writes.
         [
           METRICS.groupCommandsApplied,
           () => (member.state === "joining" ? undefined : member.position - startOf(member.incarnation).position),
@@ -182,7 +182,7 @@ export class NetworkMetrics {
     ]);
   }
 
-  /** Consumers come and go, so each stream has one series, however many use it. It ends with the last producer and consumer. */
+  /** Consumers come and go, so each stream has one series, however many use it. It is removed with the last producer and consumer. */
   #addStreams(streams: StreamRegistry): void {
     type Figures = typeof streams.figuresOfEach extends ReadonlyMap<string, infer One> ? One : never;
     const figuresOfEach = this.#registry.readOnce(() => streams.figuresOfEach);
@@ -230,7 +230,7 @@ function addAll(
   return series.map(([metric, collect]) => registry.register(metric, collect, labels));
 }
 
-/** All links but those of visitors, such as `mosaik status`. */
+/** All links except those of inspection clients, such as `mosaik status`. */
 function linksOfPeers({ links }: CountingEndpoint): readonly Link[] {
   return [...links].filter(({ protocol }) => protocol !== INSPECTION_PROTOCOL);
 }

@@ -15,38 +15,38 @@ describe("a wrong option is answered with the right one", () => {
   const rows: readonly (readonly [string, object, RegExp])[] = [
     ["bootstap", { bootstap: "a:1" }, /did you mean `bootstrap`/],
     ["datadir", { datadir: "/data" }, /did you mean `dataDir`/],
-    ["port", { port: 7000 }, /`listen` has host and port/],
-    ["peers", { peers: ["a:1"] }, /`bootstrap` has the addresses/],
-    ["expect", { expect: 3 }, /groups\.join\(name, options\)` has it/],
+    ["port", { port: 7000 }, /set the host and port with `listen`/],
+    ["peers", { peers: ["a:1"] }, /pass the addresses of other nodes in `bootstrap`/],
+    ["expect", { expect: 3 }, /pass it to `network\.groups\.join\(name, options\)`/],
     ["colour", { colour: "red" }, /valid options are secret, listen/],
     ["secret", { secret: "" }, /empty string; check for an empty environment variable/],
     ["secret", { secret: "short" }, /at least 16 characters, got 5/],
     ["secret", { secret: 1234567890123456 }, /at least 16 characters, got 1234567890123456/],
     ["secret", { secret: [secret, undefined] }, /got undefined/],
-    ["listen", { listen: 7000 }, /as in `0\.0\.0\.0:7000`, and is 7000/],
-    ["listen", { listen: "7000" }, /`7000` has no host, as `127\.0\.0\.1:7000`/],
+    ["listen", { listen: 7000 }, /as in `0\.0\.0\.0:7000`, got 7000/],
+    ["listen", { listen: "7000" }, /`7000` has no host; use `127\.0\.0\.1:7000`/],
     ["listen", { listen: ":7000" }, /`:7000` has no host/],
-    ["listen", { listen: "*:7000" }, /all interfaces are `0\.0\.0\.0:7000`/],
-    ["listen", { listen: "" }, /is empty; leave it out/],
+    ["listen", { listen: "*:7000" }, /use `0\.0\.0\.0:7000` for all interfaces/],
+    ["listen", { listen: "" }, /got an empty string; omit it/],
     ["listen", { listen: "::1:7000" }, /as in `\[::1\]:7000`/],
-    ["bootstrap", { bootstrap: "orders-0" }, /`orders-0` has no port, as `orders-0:7000` has one/],
-    ["bootstrap", { bootstrap: "http://orders-0:7000/" }, /leave out `http:\/\/` and the path/],
+    ["bootstrap", { bootstrap: "orders-0" }, /`orders-0` has no port; add one, as in `orders-0:7000`/],
+    ["bootstrap", { bootstrap: "http://orders-0:7000/" }, /remove `http:\/\/` and the path/],
     ["bootstrap", { bootstrap: "a:1, orders-1" }, /`orders-1` has no port/],
-    ["bootstrap", { bootstrap: '"a:1"' }, /leave out the quotes/],
+    ["bootstrap", { bootstrap: '"a:1"' }, /remove the quotes/],
     ["bootstrap", { bootstrap: "::1:7000" }, /as in `\[::1\]:7000`/],
     ["bootstrap", { bootstrap: "a:99999" }, /not a number up to 65535/],
     ["bootstrap", { bootstrap: "ada@a:1" }, /64 hex digits/],
-    ["bootstrap", { bootstrap: { host: "a" } }, /array of strings, and is an object/],
-    ["bootstrap", { bootstrap: ["a:1", undefined] }, /one of them is undefined/],
+    ["bootstrap", { bootstrap: { host: "a" } }, /array of strings, got an object/],
+    ["bootstrap", { bootstrap: ["a:1", undefined] }, /got an array that contains undefined/],
     ["advertise", { advertise: "a" }, /`a` has no port/],
     ["nodeName", { nodeName: "two\nlines" }, /one line of at most 128 bytes/],
-    ["nodeName", { nodeName: 5 }, /must be a string, and is 5/],
-    ["dataDir", { dataDir: "" }, /is empty; leave it out to keep nothing on disk/],
+    ["nodeName", { nodeName: 5 }, /must be a string, got 5/],
+    ["dataDir", { dataDir: "" }, /got an empty string; omit it to keep everything in memory/],
     ["dataDir", { dataDir: new URL("file:///data") }, /fileURLToPath\(url\)/],
-    ["attributes", { attributes: { port: 80 } }, /`port` is 80/],
-    ["attributes", { attributes: "a=b" }, /an object of strings, and is a string/],
-    ["tags", { tags: { eu: true } }, /array of strings, and one of them is an object/],
-    ["logger", { logger: {} }, /`console` and pino have them; `false` is silence/],
+    ["attributes", { attributes: { port: 80 } }, /got 80 for `port`/],
+    ["attributes", { attributes: "a=b" }, /an object of strings, got a string/],
+    ["tags", { tags: { eu: true } }, /array of strings, got an array that contains an object/],
+    ["logger", { logger: {} }, /like `console` or pino; pass `false` to disable logging/],
     ["logger", { logger: "debug" }, /`debug`, `info`, `warn`, `error`/],
   ];
   for (const [option, options, message] of rows) {
@@ -82,7 +82,7 @@ describe("a wrong option is answered with the right one", () => {
       throws(() => check({}, name), /write `Network\.create\("shop", options\)`/);
     for (const options of ["a:1", null, [], Promise.resolve({})])
       throws(() => check(options), /`options` must be an object/);
-    throws(() => check({ listen: "0.0.0.0:1", insecure: "true" }), /`insecure: true`, which is a string here/);
+    throws(() => check({ listen: "0.0.0.0:1", insecure: "true" }), /`insecure: true` \(got a string\)/);
   });
 });
 
@@ -122,15 +122,15 @@ describe("what is allowed and seldom meant is in the log", () => {
     return heard;
   };
 
-  test("a node that nobody can reach", () => {
-    match(warnings({ bootstrap: "orders-0:7000" })[0] ?? "", /listens on loopback alone/);
+  test("a node that no other host can reach", () => {
+    match(warnings({ bootstrap: "orders-0:7000" })[0] ?? "", /listens only on loopback/);
     deepEqual(warnings({ bootstrap: "127.0.0.1:7000,localhost:1,[::1]:7" }), []);
     deepEqual(warnings({ bootstrap: "orders-0:7000", secret }), []);
     deepEqual(warnings({ bootstrap: "orders-0:7000", listen: "127.0.0.1:0" }), []);
   });
 
   test("a folder called `~`", () => {
-    match(warnings({ dataDir: "~/data" })[0] ?? "", /as it stands/);
+    match(warnings({ dataDir: "~/data" })[0] ?? "", /as a literal path/);
     deepEqual(warnings({ dataDir: "/data/~" }), []);
   });
 });

@@ -15,9 +15,9 @@ import type { Streams } from "../streams/index.ts";
 import type { Node } from "./node.ts";
 import { checkNetworkOptions, type NetworkOptions, type NetworkUpdate, warnOfOptions } from "./options.ts";
 
-/** This process as a peer of a network. `close` hands leadership over, tells the others, and ends within 10 seconds. */
+/** A node: this process as a peer in a network. `close` transfers leadership, notifies the other nodes, and finishes within 10 seconds. */
 export interface Network extends Handle {
-  /** The id of the network, made from its name. */
+  /** The id of the network, derived from its name. */
   readonly id: UniqueId;
   /** The id of this node: its public key. */
   readonly peerId: PeerId;
@@ -25,17 +25,17 @@ export interface Network extends Handle {
   readonly streams: Streams;
   readonly groups: Groups;
   readonly collections: Collections;
-  /** The time of this node. Under `mosaik/sim` it is virtual. */
+  /** This node's clock. Under `mosaik/sim` it is virtual. */
   readonly clock: { nowMs(): number; sleep(ms: number, options?: Wait): Promise<void> };
   /**
-   * `ready` resolves once all groups and streams that this node has opened are online, and no group has a vote left
-   * that this node could get. A service waits for it at its start, and a deploy between two nodes. Later the death of
-   * another member does not make this node unready.
+   * `ready` resolves once all groups and streams that this node has opened are online, and no group has an open voter
+   * slot that this node could fill. Await it at startup, and between nodes in a rolling deploy. If another member fails
+   * later, this node stays ready.
    */
   readonly when: Conditions<"ready">;
   /**
-   * The state of this node as plain JSON, for health checks and logs. `ready` is false from the moment when `close`
-   * begins, and `closing` is true.
+   * The state of this node as plain JSON, for health checks and logs. As soon as `close` is called, `ready` is false
+   * and `closing` is true.
    */
   status(): Readonly<{
     ready: boolean;
@@ -43,59 +43,56 @@ export interface Network extends Handle {
     peers: number;
     addresses: readonly string[];
     groups: readonly GroupStatus[];
-    /** Open problems of this node, the oldest first. */
+    /** This node's current problems, oldest first. */
     problems: readonly Problem[];
   }>;
-  /**
-   * The inner state of this node as plain JSON, for people who look for a cause. `version` grows when its shape
-   * changes.
-   */
+  /** The internal state of this node as plain JSON, for debugging. `version` increases when the shape changes. */
   inspect(): Readonly<{
     version: number;
-    /** `peersWithoutFirst` has the linked peers that would be cut if all secrets but the first were forgotten. */
+    /** `peersWithoutFirst` lists the connected peers that would be disconnected if all secrets but the first were removed. */
     secrets: Readonly<{ count: number; peersWithoutFirst: readonly PeerId[] }>;
     discovery: object;
     links: readonly object[];
     streams: object;
     groups: readonly object[];
   }>;
-  /** The metrics of this network, as Prometheus reads them. */
+  /** Returns this node's metrics in the Prometheus text format. */
   metrics(): string;
   /**
-   * Changes options while the node runs, one node at a time and in any order. What is not named stays. All rules of the
-   * network, its groups and its streams then judge their peers again, and peers that no longer fit are cut. So
-   * `update({})` is for a `where` or a validator that looks at a list.
+   * Changes options at run time. Update nodes one at a time, in any order. Omitted options keep their values. All rules
+   * of the network, its groups and its streams are then evaluated again, and peers that no longer match are
+   * disconnected. Call `update({})` after changing a list that a `where` or a validator reads.
    *
-   * @throws `bad-option`, `insecure-listen`, `too-large`, `closed`. Nothing has changed then
+   * @throws `bad-option`, `insecure-listen`, `too-large`, `closed`. Nothing changes in that case
    */
   update(change: NetworkUpdate): Promise<void>;
 }
 
-/** Each network of this process, for `instanceof Network`: the class of nodes is not loaded before the first one. */
+/** All networks in this process, for `instanceof Network`, because the node class is loaded lazily. */
 const networks = new WeakSet<object>();
 
-/** Shows a node to programs. */
+/** Wraps a node in its public API. */
 export function asNetwork(node: Node): Network {
   networks.add(node);
   return node;
 }
 
-/** Makes this process a peer of a network. */
+/** Starts a node in this process. */
 export const Network: {
   /**
-   * Joins a network: with a `dataDir` or an `identity` as the peer that it was before, else as a new one. Resolves once
-   * the node listens, before it has found any peer. Validators of `require` get up to 5 seconds for their keys first.
+   * Starts a node and joins a network. With a `dataDir` or an `identity` the node keeps its peer id across restarts; otherwise it is a new peer.
+   * Resolves once the node is listening, before it has found any peer. Validators in `require` first get up to 5 seconds to fetch their keys.
    *
-   * @param name - the name of the network. Nodes with the same name and the same secret are in one network
+   * @param name - the network name. Nodes with the same name and secret belong to the same network
    * @throws `bad-option`, `insecure-listen`, `address-in-use`
-   * @throws `too-large`: tags, attributes and tickets together have more than 16 KiB
-   * @throws `data-dir-locked`: another process, or another network of this process, uses the directory
-   * @throws `storage-failed`: the directory cannot be used, or the identity in it is damaged
+   * @throws `too-large`: tags, attributes and tickets together exceed 16 KiB
+   * @throws `data-dir-locked`: another process, or another network in this process, uses the directory
+   * @throws `storage-failed`: the directory cannot be used, or the identity in it is corrupt
    */
   readonly create: (name: string, options?: NetworkOptions) => Promise<Network>;
 } = class {
   constructor() {
-    throw wrongCall("Network", 'a network is not made by `new`: write `await Network.create("shop", options)`');
+    throw wrongCall("Network", 'a network cannot be created with `new`: write `await Network.create("shop", options)`');
   }
 
   static create(this: void, name: string, options: NetworkOptions = {}): Promise<Network> {
@@ -110,16 +107,16 @@ export const Network: {
 async function create(name: string, options: NetworkOptions): Promise<Network> {
   const checked = checkNetworkOptions(name, options, stderrLogger());
   warnOfOptions(options, checked);
-  // Nearly all of the library is behind this import, so a program that makes no network starts faster. The environment is imported above: it keeps
-  // Node's timers, which a test suite may have mocked since.
+  // Nearly all of the library is behind this import, so an application that creates no network starts faster. The
+  // environment is imported above: it keeps Node's timers, which a test suite may have mocked since.
   const { openNode } = await import("./node.ts");
   return asNetwork(await openNode(realEnv(), name, checked));
 }
 
-/** Makes a forgotten `await` fail with an explanation, since the promise has none of the network's fields. */
+/** Makes a forgotten `await` fail with an explanation, because the promise has none of the network's fields. */
 function tellingOfAwait(network: Promise<Network>): Promise<Network> {
   const get = (): never => {
-    throw wrongCall("Network", "the network is still a promise here: write `await Network.create(...)`");
+    throw wrongCall("Network", "the network is still a promise: write `await Network.create(...)`");
   };
   const fields = [
     "groups",

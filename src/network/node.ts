@@ -63,7 +63,7 @@ export interface World {
   readonly identity: Identity;
   readonly transport: (options: { env: Env; identity: Identity; listen: string }) => Transport;
   readonly storage: StorageFactory;
-  /** The next run of this node is the same peer. Default: true if `storage` is durable. */
+  /** Whether the node keeps its identity across restarts. Default: true if `storage` is durable. */
   readonly hasLastingIdentity?: boolean;
   /** The default for the node's name. Undefined means no name. */
   readonly hostName?: string | undefined;
@@ -73,15 +73,15 @@ export interface World {
   readonly groupCode?: GroupCode | undefined;
   /** For tests of tickets: called once with a function that replaces the node's tickets. */
   readonly onTickets?: ((change: DiscoveryService["changeTickets"]) => void) | undefined;
-  /** Stores the known voters of the node's groups. Default: they are forgotten at the end of the process. */
+  /** Stores the known voters of the node's groups. Default: they are forgotten when the process exits. */
   readonly notes?: SmallFile | undefined;
-  /** Default: the node has no disk that is measured. */
+  /** Default: no disk metrics. */
   readonly disk?: DiskFigures | undefined;
-  /** The folder with the socket for operators. Default: nobody operates the node from another process. */
+  /** The directory of the operator socket. Default: the node cannot be operated from another process. */
   readonly dataDir?: Pick<DataDirectory, "path" | "isInUse"> | undefined;
-  /** Backups that groups begin with. Default: there are none. */
+  /** Backups that groups start from. Default: none. */
   readonly backups?: PendingRestores | undefined;
-  /** The memory that the process takes. Default: visitors do not learn it. */
+  /** The memory usage of the process. Default: not reported to inspection clients. */
   readonly memoryBytes?: (() => number) | undefined;
   /** Releases all resources once the node is closed. */
   readonly close?: (() => Promise<void>) | undefined;
@@ -117,12 +117,12 @@ async function realWorld(env: Env, { dataDir, identity: seed }: CheckedOptions):
   }
 }
 
-/** Makes this process a peer of a network, with its own clock, network and disk. */
+/** Starts a node on the real clock, network and disk. */
 export async function openNode(env: Env, name: string, options: CheckedOptions): Promise<Node> {
   return startNode(name, options, await realWorld(env, options));
 }
 
-/** As `openNode`, in a given environment. That decides where data is stored, whatever `dataDir` says. */
+/** As `openNode`, in a given environment. The environment decides where data is stored, regardless of `dataDir`. */
 export async function createNode(name: string, options: NetworkOptions, world: World): Promise<Node> {
   return startNode(name, checkNetworkOptions(name, options, world.logger), world);
 }
@@ -331,7 +331,6 @@ export class Node {
     return this.#collections;
   }
 
-  /** See `Network.status`. */
   status(): {
     ready: boolean;
     closing: boolean;
@@ -386,13 +385,12 @@ export class Node {
     return this.#metrics.text();
   }
 
-  /** See `Network.update`. */
   async update(change: NetworkUpdate): Promise<void> {
     if (this.#closing !== undefined) throw mosaikError("closed", "the network is closed");
     await this.#updates.update(change);
   }
 
-  /** Hands leadership over, announces the departure, and flushes all links. */
+  /** Transfers leadership, announces the departure, and flushes all links. */
   close(wait: Wait = {}): Promise<void> {
     this.#closing ??= this.#close(undefined);
     return allowUnhandled(waitForClose(this.#closing, wait), wait.signal);
@@ -420,7 +418,7 @@ export class Node {
   #fail(cause: unknown): void {
     const error = MosaikError.is(cause)
       ? cause
-      : mosaikError("closed", "the network stopped, because of a bug", { cause });
+      : mosaikError("closed", "the network stopped because of a bug in mosaik", { cause });
     this.#closing ??= this.#close(error);
   }
 

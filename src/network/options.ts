@@ -27,78 +27,78 @@ import {
 import { ID_BYTES, type Secret, secretsOf } from "../identity/index.ts";
 import { parseAddress } from "../transport/index.ts";
 
-/** The options of `Network.create`. Each may be `undefined`, so `process.env.NAME` can be given as it is. */
+/** The options of `Network.create`. Each may be `undefined`, so `process.env.NAME` can be passed directly. */
 export type NetworkOptions = Options<{
   /**
-   * The secret of the network: at least 16 characters, the same on all nodes. It keeps strangers out. Both ends of a
-   * link prove it, and neither sends it. `mosaik secret` prints a good one: whoever this node dials can try to guess a
-   * weak one offline. Of an array, the node prefers the first and accepts all, so that a secret can be changed one node
-   * at a time.
+   * The shared secret of the network: at least 16 characters, the same on all nodes. Peers without it cannot connect.
+   * Both ends of a link prove that they know it without sending it. Generate one with `mosaik secret`, because any host
+   * that this node dials can try to guess a weak one offline. With an array, the node prefers the first and accepts
+   * all, so you can rotate the secret one node at a time.
    */
   secret: OneOrMore<string>;
   /**
-   * The address where this node listens, as `host:port`. Port 0 takes a free port. Default: a free port, on all
-   * interfaces with a `secret` or with a `require` that has `ticket`, and else on loopback.
+   * The address to listen on, as `host:port`. Port 0 picks a free port. Default: a free port, on all interfaces if
+   * `secret` or `require.ticket` is set, and otherwise on loopback.
    */
   listen: string;
-  /** Allows a `listen` beyond loopback with neither `secret` nor `require.ticket`. Without this option that is refused (`insecure-listen`). */
+  /** Allows listening beyond loopback with neither `secret` nor `require.ticket`, which otherwise fails with `insecure-listen`. */
   insecure: boolean;
   /**
-   * The address that other nodes dial, as `host:port`, if it is not `listen`. For NAT, port forwarding and the
-   * published port of a container.
+   * The address that other nodes dial, as `host:port`, if it differs from `listen`. Use it for NAT, port forwarding and
+   * the published port of a container.
    */
   advertise: OneOrMore<string>;
   /**
-   * Addresses of other nodes, as `host:port`, `<peer-id>@host:port`, or `srv:` and the full name of an SRV record. One that answers is enough: the node learns of
-   * all others there. A string may hold several, separated by commas, spaces or line ends. A function may ask your
-   * cloud or a registry; the node calls it whenever it looks up names.
+   * Addresses of other nodes, as `host:port`, `<peer-id>@host:port`, or `srv:` followed by the full name of an SRV record. One
+   * reachable address is enough to discover all other nodes. A string may contain several, separated by commas, spaces or
+   * newlines. A function can query your cloud or a registry; the node calls it whenever it resolves names.
    */
   bootstrap: OneOrMore<string | (() => OneOrMore<string> | Promise<OneOrMore<string>>)>;
   /**
-   * The folder of this node alone, made if it is missing. It holds the node's identity and its groups. Without it the
-   * node is a new peer in each run, and its groups are in memory.
+   * The directory that stores this node's identity and groups. It is created if missing, and must not be shared with
+   * another node. Without it, the node is a new peer on every start and keeps its groups in memory.
    */
   dataDir: string;
   /**
-   * The private key of this node: 32 random bytes that are the same in each run. For durable groups in a store of your
-   * own (`storage` of `join`). With a `dataDir` the node keeps a key there, so give only one of both. Only one process
-   * at a time may use an identity.
+   * This node's private key: 32 random bytes that stay the same across restarts. Use it for durable groups with custom
+   * storage (the `storage` option of `join`). It cannot be combined with `dataDir`, which stores a key itself. Only one
+   * process at a time may use an identity.
    */
   identity: Uint8Array;
   /**
-   * The node's name for people: in `status`, logs and errors, also those of other nodes. Default: the host's name,
-   * which in Kubernetes is the pod's.
+   * The node's display name in `status`, logs and errors, including those of other nodes. Default: the hostname, which
+   * in Kubernetes is the pod name.
    */
   nodeName: string;
-  /** Short words that other nodes can ask for, such as `eu` or `gpu`. In a string, commas separate several. */
+  /** Short labels by which other nodes can select this one, such as `eu` or `gpu`. A string may contain several, separated by commas. */
   tags: OneOrMore<string>;
-  /** Facts for other nodes, such as the URL of your service. At most 4 KiB. */
+  /** Metadata for other nodes, such as the URL of your service. At most 4 KiB. */
   attributes: Readonly<Record<string, string>>;
   /**
-   * Tickets that this node shows to others, whose validators judge them. At most 16, of 8 KiB each; all that a node
-   * tells of itself has at most 16 KiB. A function gets this node's id. It is called at the start, and again after two
-   * thirds of the time until its ticket `expires`.
+   * Tickets (credentials) that this node presents to other nodes' validators. At most 16, of up to 8 KiB each;
+   * everything that a node advertises is limited to 16 KiB. A function receives this node's id. It is called at
+   * startup, and again after two thirds of the time until its ticket `expires`.
    */
   tickets: OneOrMore<TicketSource>;
   /**
-   * Who may be in the network. Other peers learn only that they are refused. Give all nodes the same rule. It has no
-   * `maxRttMs`. Default: whoever has the `secret`.
+   * Which peers may join the network. Rejected peers are not told why. Use the same rule on all nodes. `maxRttMs` is
+   * not supported here. Default: any peer that has the `secret`.
    */
   require: AdmissionRule;
   /**
    * The logger, such as `console` or pino. Default: warnings and errors to stderr, and more with `MOSAIK_LOG=debug`.
-   * `false` is silence.
+   * `false` disables logging.
    */
   logger: Logger | false;
   /**
-   * Whether `mosaik status` and `mosaik get` may ask this node. Whoever has the `secret` of the network may; without a
-   * secret, only this machine. They see names, addresses, sizes and problems, and collections as a peer does. Default:
-   * true.
+   * Whether `mosaik status` and `mosaik get` may query this node. Any client with the network's `secret` may; without a
+   * secret, only clients on this host. They see names, addresses, sizes and problems, and read collections like a peer.
+   * Default: true.
    */
   inspection: boolean;
 }>;
 
-/** The options that `network.update` changes. One that is missing or `undefined` stays as it is. */
+/** The options that `network.update` changes. An option that is missing or `undefined` keeps its value. */
 export type NetworkUpdate = Pick<NetworkOptions, "secret" | "require" | "tickets" | "advertise" | "bootstrap">;
 
 /** The checked options with their defaults. */
@@ -120,13 +120,16 @@ export interface CheckedOptions {
   readonly inspection: boolean;
 }
 
-/** Options of other calls and of other products, each with a text that says what to use here. */
+/** Options of other calls and of other products, each with a hint about what to use here. */
 const ELSEWHERE: Readonly<Record<string, string>> = {
-  name: "the name comes first: `Network.create(name, options)`",
-  ...at("expect machine leadership timeoutMs maxVoters storage tuning", "`network.groups.join(name, options)` has it"),
-  ...at("lagging criteria maxQueued", "`network.streams.produce` and `consume` have it"),
-  ...at("host hostname port address bind", "`listen` has host and port, as in `0.0.0.0:7000`"),
-  ...at("peers nodes seeds servers join", "`bootstrap` has the addresses of other nodes"),
+  name: "pass the name as the first argument: `Network.create(name, options)`",
+  ...at(
+    "expect machine leadership timeoutMs maxVoters storage tuning",
+    "pass it to `network.groups.join(name, options)`",
+  ),
+  ...at("lagging criteria maxQueued", "pass it to `network.streams.produce` or `consume`"),
+  ...at("host hostname port address bind", "set the host and port with `listen`, as in `0.0.0.0:7000`"),
+  ...at("peers nodes seeds servers join", "pass the addresses of other nodes in `bootstrap`"),
 };
 const KNOWN = [
   "secret",
@@ -152,12 +155,12 @@ const KNOWN = [
  */
 export function checkNetworkOptions(name: string, options: NetworkOptions, defaultLogger: Logger): CheckedOptions {
   if (typeof name !== "string") {
-    throw badOption("name", `must be a string, and is ${kindOf(name)}: write \`Network.create("shop", options)\``);
+    throw badOption("name", `must be a string, got ${kindOf(name)}: write \`Network.create("shop", options)\``);
   }
   if (name === "" || Buffer.byteLength(name) > LIMITS.nameBytesMax) {
-    throw badOption("name", `must have 1 to ${LIMITS.nameBytesMax} bytes, and has ${Buffer.byteLength(name)}`);
+    throw badOption("name", `must be 1 to ${LIMITS.nameBytesMax} bytes long, got ${Buffer.byteLength(name)}`);
   }
-  // An unknown option is refused. If it were ignored, a typing error would show only in production.
+  // Unknown options are rejected, because an ignored typo would show up only in production.
   checkFields(options, "options", KNOWN, ELSEWHERE);
   const secrets = secretsOf(options.secret);
   const require = checkAdmissionRule("require", options.require);
@@ -188,13 +191,13 @@ export type CheckedUpdate = Options<
   Pick<CheckedOptions, "secrets" | "require" | "tickets" | "advertise" | "bootstrap">
 >;
 
-/** Checks the argument of `network.update` by itself. @throws `bad-option` */
+/** Checks the argument of `network.update` in isolation. @throws `bad-option` */
 export function checkNetworkUpdate(change: NetworkUpdate): CheckedUpdate {
   const changeable = ["secret", "require", "tickets", "advertise", "bootstrap"];
   const fixed = KNOWN.filter((name) => !changeable.includes(name)).join(" ");
   checkFields(change, "change", changeable, {
-    ...at(fixed, "it changes only with a restart"),
-    ...at("tags attributes", "`network.discovery.advertise` changes it"),
+    ...at(fixed, "changing it requires a restart"),
+    ...at("tags attributes", "change it with `network.discovery.advertise`"),
   });
   const { secret, require, tickets, advertise, bootstrap } = change;
   return {
@@ -206,13 +209,13 @@ export function checkNetworkUpdate(change: NetworkUpdate): CheckedUpdate {
   };
 }
 
-/** @throws `bad-option`; `insecure-listen` if anybody could come in from another machine */
+/** @throws `bad-option`; `insecure-listen` if any peer on another host could join */
 export function checkListen(options: Pick<CheckedOptions, "secrets" | "require" | "listen">, insecure: unknown): void {
   const { listen } = options;
   const { host } = checkAddress("listen", listen);
   if (keepsStrangersOut(options) || insecure === true || isLoopback(host)) return;
-  const given = insecure === undefined ? "" : `, which is ${kindOf(insecure)} here`;
-  const message = `\`${listen}\` is reachable from outside; give a \`secret\`, or \`insecure: true\`${given}`;
+  const given = insecure === undefined ? "" : ` (got ${kindOf(insecure)})`;
+  const message = `\`${listen}\` is reachable from other hosts; set a \`secret\`, or \`insecure: true\`${given}`;
   throw mosaikError("insecure-listen", message, { details: { address: listen } });
 }
 
@@ -233,7 +236,7 @@ function checkBootstrapItems(given: NetworkOptions["bootstrap"]): CheckedOptions
   return checkBootstrap(given).map((item) => (typeof item === "function" ? item : item.text));
 }
 
-/** Warns of options that are valid but seldom intended. */
+/** Warns about options that are valid but seldom intended. */
 export function warnOfOptions(
   { listen }: NetworkOptions,
   { secrets, require, bootstrap, dataDir, logger }: CheckedOptions,
@@ -245,11 +248,11 @@ export function warnOfOptions(
   });
   if (!keepsStrangersOut({ secrets, require }) && listen === undefined && elsewhere.length > 0) {
     const reason =
-      "without a `secret` and a `listen` this node listens on loopback alone: other machines cannot reach it";
+      "neither `secret` nor `listen` is set, so this node listens only on loopback and other hosts cannot reach it";
     logger.warn({ bootstrap: elsewhere }, reason);
   }
   if (dataDir !== undefined && /^(~\/|file:)/.test(dataDir)) {
-    logger.warn({ dataDir }, "`dataDir` is a path as it stands: neither `~` nor `file:` means anything in it");
+    logger.warn({ dataDir }, "`dataDir` is used as a literal path: `~` and `file:` are not expanded");
   }
 }
 
@@ -271,13 +274,13 @@ function checkLogger(logger: unknown, defaultLogger: Logger): Logger {
   const functions = LEVELS.map((level) => `\`${level}\``).join(", ");
   throw badOption(
     "logger",
-    `needs the functions ${functions}, as \`console\` and pino have them; \`false\` is silence`,
+    `must have the methods ${functions}, like \`console\` or pino; pass \`false\` to disable logging`,
   );
 }
 
 function checkInspection(given: unknown): boolean {
   if (given === undefined || typeof given === "boolean") return given ?? true;
-  throw badOption("inspection", `must be true or false, and is ${kindOf(given)}`);
+  throw badOption("inspection", `must be true or false, got ${kindOf(given)}`);
 }
 
 /** Removes white space that comes from a file or manifest, and converts to lower case, since host names ignore case. */
@@ -288,22 +291,25 @@ function asTyped<T>(address: T): T | string {
 function checkAddress(option: string, address: unknown): { readonly host: string } {
   if (typeof address !== "string") {
     const example = typeof address === "number" ? `, as in \`0.0.0.0:${address}\`` : "";
-    throw badOption(option, `must be \`host:port\`${example}, and is ${kindOf(address)}`);
+    throw badOption(option, `must be \`host:port\`${example}, got ${kindOf(address)}`);
   }
   const parsed = parseAddress(address);
   if (parsed === undefined) throw badOption(option, `must be \`host:port\`${adviceOnAddress(address)}`);
   return parsed;
 }
 
-/** Refuses an empty path. A service with an empty variable would otherwise keep its data in memory without notice. */
+/** Rejects an empty path. A service with an empty variable would otherwise keep its data in memory without warning. */
 function checkDataDir(path: unknown): string | undefined {
   if (path === undefined) return undefined;
   if (path instanceof URL) throw badOption("dataDir", "must be the path of a folder: write `fileURLToPath(url)`");
-  if (typeof path !== "string") throw badOption("dataDir", `must be the path of a folder, and is ${kindOf(path)}`);
+  if (typeof path !== "string") throw badOption("dataDir", `must be the path of a folder, got ${kindOf(path)}`);
   if (path.trim() === "") {
-    throw badOption("dataDir", "must be the path of a folder, and is empty; leave it out to keep nothing on disk");
+    throw badOption(
+      "dataDir",
+      "must be the path of a folder, got an empty string; omit it to keep everything in memory",
+    );
   }
-  if (path.includes("\0")) throw badOption("dataDir", "must be the path of a folder, and has a zero byte");
+  if (path.includes("\0")) throw badOption("dataDir", "must be the path of a folder, got a string with a null byte");
   return path;
 }
 
@@ -312,25 +318,28 @@ function checkIdentity(identity: unknown, dataDir: string | undefined): Uint8Arr
   if (identity === undefined) return undefined;
   if (!(identity instanceof Uint8Array)) {
     const decode = typeof identity === "string" ? ': write `Buffer.from(text, "hex")` for 64 hex digits' : "";
-    throw badOption("identity", `must be a Uint8Array of ${ID_BYTES} bytes, and is ${kindOf(identity)}${decode}`);
+    throw badOption("identity", `must be a Uint8Array of ${ID_BYTES} bytes, got ${kindOf(identity)}${decode}`);
   }
   if (identity.length !== ID_BYTES)
-    throw badOption("identity", `must have ${ID_BYTES} bytes, and has ${identity.length}`);
+    throw badOption("identity", `must be ${ID_BYTES} bytes long, got ${identity.length}`);
   if (dataDir !== undefined)
-    throw badOption("identity", "and `dataDir` exclude each other, since the folder keeps an identity: leave one out");
+    throw badOption(
+      "identity",
+      "cannot be combined with `dataDir`, which already stores an identity: remove one of them",
+    );
   return Uint8Array.from(identity);
 }
 
-/** An empty name counts as missing, since it may come from an empty environment variable. */
+/** An empty name counts as missing, because it may come from an empty environment variable. */
 function checkNodeName(given: unknown): string | undefined {
   if (given === undefined) return undefined;
-  if (typeof given !== "string") throw badOption("nodeName", `must be a string, and is ${kindOf(given)}`);
+  if (typeof given !== "string") throw badOption("nodeName", `must be a string, got ${kindOf(given)}`);
   const name = given.trim();
   if (name === "" || isNodeName(name)) return name === "" ? undefined : name;
   throw badOption("nodeName", `must be one line of at most ${LIMITS.nodeNameBytesMax} bytes`);
 }
 
-/** Splits a string at its commas. Empty parts are dropped, so an empty environment variable gives no tags. */
+/** Splits a string at its commas. Empty parts are dropped, so an empty environment variable yields no tags. */
 function splitTags(value: OneOrMore<string> | undefined): unknown {
   const texts: readonly unknown[] =
     typeof value === "string" ? value.split(",") : Array.isArray(value) ? value : value === undefined ? [] : [value];

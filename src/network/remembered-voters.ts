@@ -12,15 +12,15 @@ export interface SmallFile {
 
 /** How often the latest contacts are written. */
 const WRITE_EVERY_MS = 60_000;
-/** How often a node with peers checks whether it is alone. Alone, it dials the known voters at once, and then with back-off. */
+/** How often a node with peers checks whether it is alone. If so, it dials the known voters immediately, and then with back-off. */
 const LOOK_MS = { firstMs: 5_000, maxMs: 30_000 };
 const DIAL_MS = { firstMs: 500, maxMs: 30_000 };
 /** The number of voters to dial, those with the latest contact first. One that answers is enough to find the others. */
 const DIALLED_MAX = 16;
 
 /**
- * Remembers the voters of the node's groups across restarts. Messages to the user name them. A node without peers dials
- * them, since the addresses in `bootstrap` may be gone for ever.
+ * Remembers the voters of the node's groups across restarts. Error messages refer to them. A node without peers dials
+ * them, because the addresses in `bootstrap` may be gone permanently.
  */
 export class RememberedVoters {
   readonly voters = new KnownVoters();
@@ -51,7 +51,7 @@ export class RememberedVoters {
     if (this.voters.all.length > 0) this.#dialLater(scope, discovery, DIAL_MS, 1);
   }
 
-  /** Writes the voters, and resolves when all that are known now are written. A refusal of the disk is ignored. */
+  /** Writes the voters, and resolves when all that are known now are written. Disk errors are ignored. */
   write(): Promise<void> {
     this.#isStale = true;
     this.#writing ??= this.#writeAll().finally(() => {

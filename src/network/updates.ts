@@ -17,13 +17,13 @@ export interface NetworkUpdatesInit {
   readonly selfId: PeerId;
   readonly endpoint: CountingEndpoint;
   readonly discovery: DiscoveryService;
-  /** The options of the start, and the tickets that their sources gave. */
+  /** The startup options, and the tickets that their sources returned. */
   readonly options: CheckedOptions;
   readonly tickets: readonly Ticket[];
   readonly onFailure: (cause: unknown) => void;
 }
 
-/** Changes the options of a running node: those that `network.update` names, and its tickets before they end. */
+/** Changes the options of a running node: those that `network.update` names, and its tickets before they expire. */
 export class NetworkUpdates {
   readonly #init: NetworkUpdatesInit;
   readonly #renewal: TicketRenewal;
@@ -39,7 +39,6 @@ export class NetworkUpdates {
     this.#renewal.hold(init.options.tickets, init.tickets);
   }
 
-  /** As `TicketRenewal.endMs`. */
   get ticketEndMs(): number {
     return this.#renewal.endMs;
   }
@@ -49,10 +48,10 @@ export class NetworkUpdates {
     return asList(this.#require.ticket).length > 0;
   }
 
-  /** Updates take effect in the order of their calls. Each one does so as a whole, or not at all. */
+  /** Updates take effect in the order of their calls. Each one does so completely or not at all. */
   async update(given: NetworkUpdate): Promise<void> {
     const change = checkNetworkUpdate(given);
-    // A revocation must not wait for an issuer that an earlier update asks.
+    // A revocation must not wait for an issuer that an earlier update is calling.
     const isEmpty = Object.values(change).every((value) => value === undefined);
     if (isEmpty || (change.tickets === undefined && this.#waiting === undefined)) return this.#apply(change, []).judged;
     const applied = Promise.resolve(this.#waiting).then(async () =>
@@ -72,7 +71,7 @@ export class NetworkUpdates {
     return this.#renewal.close();
   }
 
-  /** All that can fail comes first. @returns `judged`, which resolves when the rules have had their say */
+  /** Everything that can fail comes first. @returns `judged`, which resolves when the rules have been evaluated */
   #apply(change: CheckedUpdate, tickets: readonly Ticket[]): { readonly judged: Promise<void> } {
     const { endpoint, discovery, options } = this.#init;
     if (this.#isClosed) throw mosaikError("closed", "the network is closed");

@@ -54,7 +54,7 @@ describe("the turns of dials", () => {
     );
   });
 
-  it("are given up by whoever aborts, also while he waits, and the place is free again", async () => {
+  it("are abandoned on abort, even while waiting, and the slot is freed", async () => {
     const { begun, dial } = dialling();
     const reason = new Error("enough");
     for (let i = 0; i < 64; i++) void dial(ONE, i);

@@ -20,22 +20,19 @@ class PeerConnections {
 }
 
 /**
- * Keeps the consumers of this node within what a peer accepts from one address, since a process may have a thousand of
- * them. These caps are fixed. The endpoint's `DialLimiter` adapts the pace to the load.
+ * Keeps the consumers of this node within what a peer accepts from one address, because a process may have a thousand
+ * of them. These caps are fixed. The endpoint's `DialLimiter` adapts the pace to the load.
  */
 export class ConnectionCap {
   readonly #peers = new Map<PeerId, PeerConnections>();
   readonly #onFull: (id: PeerId) => void;
 
-  /**
-   * @param onFull - called when a 0.1.0 peer has reached its limit of connections. More consumers wait until a
-   * link to it ends
-   */
+  /** @param onFull - called when a 0.1.0 peer reaches its connection limit. More consumers wait until a link closes */
   constructor(onFull: (id: PeerId) => void) {
     this.#onFull = onFull;
   }
 
-  /** Dials when it is this consumer's turn. @throws what `dial` throws, the reason of `signal` */
+  /** Dials once a slot is free. @throws what `dial` throws, the reason of `signal` */
   async run<L extends DialledLink>(id: PeerId, signal: AbortSignal, dial: () => Promise<L>): Promise<L> {
     signal.throwIfAborted();
     const peer = this.#peers.get(id) ?? new PeerConnections();

@@ -54,9 +54,7 @@ export class LocalConsumer {
   readonly #unsubscribe: readonly (() => void)[];
   #isClosed = false;
   #hasWarned = false;
-  /**
-   * How many values the schema refused in this turn. They take no room in the inbox, so they need a limit of their own.
-   */
+  /** How many values the schema rejected in this tick. They use no inbox space, so they need a separate limit. */
   #refused = 0;
   #closing: Promise<void> | undefined;
 
@@ -239,14 +237,17 @@ export class LocalConsumer {
     });
   }
 
-  /** Logs the first value that does not fit. If no value fits, the program would otherwise just wait. */
+  /** Logs the first value that does not match the schema. If none matches, the application would otherwise just wait. */
   #validated(value: unknown): Validated<unknown> {
     const { runtime } = this.#o;
     const checked = checkArrived(runtime, value);
     if (!checked.ok && !this.#hasWarned) {
       this.#hasWarned = true;
       const [issue] = checked.issues;
-      this.#context.logger.warn({ stream: runtime.name, issue: issue?.message }, "a value does not fit its schema");
+      this.#context.logger.warn(
+        { stream: runtime.name, issue: issue?.message },
+        "a received value does not match the stream's schema",
+      );
     }
     return checked;
   }
@@ -269,12 +270,12 @@ export class LocalConsumer {
 
   /** A 0.1.0 producer ignores these criteria, and would send all values. */
   #turnAway(link: StreamLink): never {
-    const close = { code: CLOSE.streamMismatch, reason: "the producer cannot read such criteria" };
+    const close = { code: CLOSE.streamMismatch, reason: "the producer cannot read these criteria" };
     link.start({ onFrame: () => {}, onClose: () => {} });
     void link.close(close.code, close.reason);
     const fields = { stream: this.#o.runtime.name, peer: UniqueId.short(link.remoteId) };
     const problem = "a producer's version of mosaik cannot read criteria with values such as NaN, -0 or a Set";
-    this.#context.logger.warn(fields, `${problem}, so a consumer gets nothing from it; upgrade the producer`);
+    this.#context.logger.warn(fields, `${problem}, so a consumer receives nothing from it; upgrade the producer`);
     throw new LinkRefused({ ...close, by: "us" });
   }
 
@@ -285,7 +286,7 @@ export class LocalConsumer {
       onFrame: (kind, payload) => this.#onFrame(source, kind, payload),
       onClose: (close) => this.#onClosed(source, close),
     });
-    if (!isWanted) void link.close(CLOSE.cancelled, "not wanted any more");
+    if (!isWanted) void link.close(CLOSE.cancelled, "no longer needed");
   }
 
   #onFrame(source: ProducerLink, kind: number, payload: Uint8Array): void {
@@ -299,11 +300,11 @@ export class LocalConsumer {
       this.#selection.onAccepted(source.id, this.#driver.nowMs);
       this.#driver.settle();
       this.onlineState.update();
-    } else if (kind < STREAM_FRAME.skippable) throw new DecodeError(`a frame of kind ${kind}`);
+    } else if (kind < STREAM_FRAME.skippable) throw new DecodeError(`unexpected frame kind ${kind}`);
   }
 
   /**
-   * Moves values from the frame of a source to the inbox, as long as there is room and the turn's limit of refused
+   * Moves values from the frame of a source to the inbox, as long as there is room and the tick's limit of rejected
    * values allows it.
    * @throws DecodeError
    */
@@ -333,7 +334,7 @@ export class LocalConsumer {
     if (decoder.hasFrame || this.#isResting) link?.pause();
   }
 
-  /** Whether the schema refused so many values in this turn that no producer is read until the next one. */
+  /** Whether the schema rejected so many values in this tick that no producer is read until the next one. */
   get #isResting(): boolean {
     return this.#refused >= LIMITS.streamRefusedBeforeRestMax;
   }
@@ -351,7 +352,7 @@ export class LocalConsumer {
   }
 
   /**
-   * Continues after the inbox was full or the turn's limit was reached. Unfinished frames come first, then their links
+   * Continues after the inbox was full or the tick's limit was reached. Unfinished frames come first, then their links
    * are read again.
    */
   #readOn(): void {
@@ -360,7 +361,7 @@ export class LocalConsumer {
         source.link?.resume();
         continue;
       }
-      // Moves the source to the end, so that the next round begins with another one.
+      // Moves the source to the end, so that the next round starts with another one.
       this.#linked.delete(source.id);
       this.#linked.set(source.id, source);
       try {

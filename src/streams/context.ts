@@ -14,7 +14,7 @@ export interface StreamContext {
   /** Those of the stream that this producer or consumer belongs to. */
   readonly counters: StreamCounters;
   readonly connectionCap: ConnectionCap;
-  /** Reports an error that neither a function of the user nor a peer caused. */
+  /** Reports an error that neither a user function nor a peer caused. */
   readonly onBug: (cause: unknown) => void;
   /** Links to a producer on this node, as `Endpoint.dial` does for other nodes. @throws LinkRefused */
   readonly dialLocal: (opening: ConsumerHello) => StreamLink;
@@ -37,9 +37,9 @@ export interface StreamCounters {
   bytesReceived: number;
   /** Values that a consumer wanted and did not get. */
   itemsDropped: number;
-  /** Received values that could not be decoded, or that the schema refused. */
+  /** Received values that could not be decoded, or that the schema rejected. */
   itemsInvalid: number;
-  /** Consumers that were admitted, and consumers that were refused or removed. */
+  /** Consumers that were admitted, and consumers that were rejected or removed. */
   consumersAccepted: number;
   consumersRejected: number;
 }

@@ -33,19 +33,19 @@ export interface StreamRuntime {
   readonly matches: ((value: unknown, criteria: unknown) => boolean) | undefined;
 }
 
-// A global symbol, since a definition may come from another copy of the package, such as that of a dependency.
+// A global symbol, because a definition may come from another copy of the package, such as that of a dependency.
 const RUNTIME = Symbol.for("mosaik.stream/1");
 
 /**
- * Describes a stream by its name and its values. Peers that use the same name mean the same stream.
+ * Defines a stream by its name and value type. Peers that use the same name share the same stream.
  *
  * @param name - at most `LIMITS.nameBytesMax` (256) bytes
- * @param options.schema - checks a value at the producer, and again at each consumer, whose program gets the output of
- * the schema. Must be synchronous
- * @param options.codec - default: MessagePack of plain data. Producer and consumer must use codecs of the same name
- * @param options.matches - runs at the producer, once for each distinct criteria of its consumers. Peers choose their
- * criteria, so these may be anything. If it throws, the value does not match, and the first error is logged. Must be
- * synchronous
+ * @param options.schema - validates a value at the producer and again at each consumer, which receives the schema's output. Must
+ *   be synchronous
+ * @param options.codec
+ * - default: MessagePack for plain data. Producer and consumer must use codecs with the same name
+ * @param options.matches - runs at the producer, once for each distinct criteria of its consumers. Criteria come from peers, so
+ *   they are untrusted. If it throws, the value does not match, and the first error is logged. Must be synchronous
  * @throws `bad-option`
  */
 export function defineStream<In = unknown, Out = In, Criteria = undefined>(
@@ -58,7 +58,7 @@ export function defineStream<In = unknown, Out = In, Criteria = undefined>(
 ): StreamDefinition<In, Out, Criteria> {
   checkName("name", name);
   if (Object(options) === options && "~standard" in options) {
-    throw badOption("options", "must be an object; a schema goes into it: `{ schema }`");
+    throw badOption("options", "must be an object; pass a schema as `{ schema }`");
   }
   checkFields(options, "options", ["schema", "codec", "matches"]);
   const { schema, codec, matches } = options;
@@ -78,7 +78,7 @@ export function defineStream<In = unknown, Out = In, Criteria = undefined>(
   return Object.freeze(definition);
 }
 
-/** @throws `bad-option` if `defineStream` did not make the definition */
+/** @throws `bad-option` if `defineStream` did not create the definition */
 export function runtimeOf(stream: StreamDefinition<never, unknown, never>): StreamRuntime {
   const runtime: unknown = typeof stream === "object" && stream !== null ? Reflect.get(stream, RUNTIME) : undefined;
   if (runtime === undefined)
@@ -87,7 +87,7 @@ export function runtimeOf(stream: StreamDefinition<never, unknown, never>): Stre
 }
 
 /**
- * Checks a value before it is sent. The producer sends the value itself, since each consumer applies the schema again.
+ * Checks a value before it is sent. The producer sends the value itself, because each consumer applies the schema again.
  *
  * @throws `schema-rejected`
  */
@@ -96,8 +96,8 @@ export function checkValue({ name, schema }: StreamRuntime, value: unknown): voi
 }
 
 /**
- * Applies the schema to a received value. If the schema throws, the value is refused, since no value of a peer may
- * break this node.
+ * Applies the schema to a received value. If the schema throws, the value is rejected, because a peer's value must
+ * never crash this node.
  */
 export function checkArrived({ schema }: StreamRuntime, value: unknown): Validated<unknown> {
   if (schema === undefined) return { ok: true, value };
@@ -141,13 +141,13 @@ export function writeValue({ name, codec }: StreamRuntime, writer: ByteWriter, v
   const bytesMax = LIMITS.streamValueBytesMax;
   if (bytes <= bytesMax) return;
   writer.truncate(start).valueFormSeen = valueFormSeen;
-  const message = `a value of stream \`${name}\` has ${bytes} bytes of at most ${bytesMax}`;
+  const message = `a value of stream \`${name}\` is too large: got ${bytes} bytes, but the limit is ${bytesMax}`;
   throw mosaikError("too-large", message, { outcome: "not-applied", details: { bytesMax }, hidden });
 }
 
 /**
- * The part of a codec's error that may be shown. The error of another codec may contain the value, which is secret;
- * ours tells only where the fault lies.
+ * The part of a codec's error that may be shown. A custom codec's error may contain the value, which is secret; ours
+ * reports only where the problem is.
  */
 function reasonOf(value: unknown, cause: unknown): string {
   if (value instanceof Promise) return ": it is a promise, so await it first";
@@ -171,7 +171,7 @@ export interface EncodedValue {
 
 /** @throws `not-encodable`, `too-large` */
 export function encodeValue(runtime: StreamRuntime, value: unknown): EncodedValue {
-  // A getter of the value may send another value meanwhile, which then needs a writer of its own.
+  // A getter of the value may send another value meanwhile, which then needs a separate writer.
   const writer = idle ?? new ByteWriter(WRITER_BYTES);
   idle = undefined;
   try {

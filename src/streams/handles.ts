@@ -25,12 +25,12 @@ function signalOf(options: Wait | undefined, more: readonly string[] = []): Abor
   if (options === undefined) return undefined;
   const known = ["signal", ...more];
   if (Object(options) !== options)
-    throw badOption("options", `must be an object with some of these: ${known.join(", ")}`);
+    throw badOption("options", `must be an object with any of these fields: ${known.join(", ")}`);
   checkCallOptions(options, known);
   return options.signal;
 }
 
-/** The producer or consumer behind a handle. It ends by itself when its network closes. */
+/** The producer or consumer behind a handle. It ends automatically when its network closes. */
 interface HandleOwner {
   readonly closed: Promise<MosaikError | undefined>;
   readonly onlineState: OnlineState;
@@ -88,8 +88,8 @@ abstract class HandleBase {
   }
 
   /**
-   * Checks the options of a call and runs it. The work begins at once, and every error becomes a rejection.
-   * @param more - names of options beside `signal`
+   * Checks the options of a call and runs it. The work starts synchronously, and every error becomes a rejection.
+   * @param more - names of options besides `signal`
    */
   protected call<T>(
     options: Wait | undefined,
@@ -118,7 +118,7 @@ abstract class HandleBase {
   }
 }
 
-/** One of several handles of a producer. After its own `close` it refuses values, even if other handles are open. */
+/** One of several handles of a producer. After its own `close` it rejects values, even if other handles are open. */
 export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   readonly #node: LocalProducer;
   readonly #functions: ProducerCallbacks;
@@ -144,7 +144,7 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   send(value: In, options?: Wait): Promise<void> {
     try {
       const waiting = this.#send(value, signalOf(options), this.#functions.keep);
-      // Most values are queued at once, and need no wait that can be aborted.
+      // Most values are queued immediately, and need no wait that can be aborted.
       return waiting === undefined ? Promise.resolve() : allowUnhandled(waiting, options?.signal);
     } catch (cause) {
       return allowUnhandled(Promise.reject(cause), options?.signal);
@@ -172,8 +172,8 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
       });
     }
     if (!(Symbol.iterator in kinds))
-      throw badOption("values", "must be iterable, as an array is; `send` takes one value");
-    // Most values are queued at once, so the loop awaits only when a turn or a queue is full.
+      throw badOption("values", "must be an iterable, such as an array; use `send` for a single value");
+    // Most values are queued immediately, so the loop awaits only when the tick's budget is spent or a queue is full.
     for (const value of values as Iterable<In>) {
       const waiting = this.#send(value, signal, borrow);
       if (waiting !== undefined) await waiting;
@@ -188,10 +188,10 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
     return mosaikError("closed", "the producer is closed", { outcome: "not-applied" });
   }
 
-  /** Returns undefined if the value was queued at once. */
+  /** Returns undefined if the value was queued immediately. */
   #send(value: In, signal: AbortSignal | undefined, hold: ProducerCallbacks["keep"]): Promise<void> | undefined {
     signal?.throwIfAborted();
-    // Only a value that waits has to be told when the handle is closed.
+    // Only a value that waits has to be notified when the handle is closed.
     if (this.trySend(value) === "queued") return undefined;
     return this.waits.run(signal, (either) => this.#node.sendLater(value, hold, either));
   }
@@ -266,7 +266,7 @@ export class ConsumerHandle<Out> extends HandleBase implements Consumer<Out> {
       },
       return: async () => {
         isDone = true;
-        // A read that still waits would take a value that nobody receives.
+        // A read that still waits would take a value that is then lost.
         inbox.endReads(owner);
         if (!keepOpen) await this.close();
         return { done: true, value: undefined };
@@ -283,7 +283,7 @@ function untilAborted<T>(values: AsyncIterable<T>, signal: AbortSignal): AsyncIt
     [Symbol.asyncIterator]: () => ({
       next: async () => {
         signal.throwIfAborted();
-        // An idle iterator may answer neither `next` nor `return`, so nobody waits for this.
+        // An idle iterator may answer neither `next` nor `return`, so this is not awaited.
         const endListening = whenAborted(signal, () => void leave().catch(() => {}));
         try {
           return await orAborted(iterator.next(), signal);

@@ -6,7 +6,7 @@ import type { StreamLink } from "./context.ts";
 export interface LocalLinkOptions {
   /** The id of this node, which is at both ends. */
   readonly peerId: PeerId;
-  /** Its timers deliver the frames, each time in a later turn. */
+  /** Its timers deliver the frames, each time in a later tick. */
   readonly scope: Scope;
   /** Reports an error of a handler that is not a `DecodeError`. */
   readonly onBug: (cause: unknown) => void;
@@ -24,8 +24,8 @@ export function localLinks(options: LocalLinkOptions): readonly [StreamLink, Str
 /**
  * One end of a link within this node.
  *
- * 1. Frames arrive in order, each once, in a later turn than they were sent in.
- * 2. `onClose` follows the last frame, once, in a later turn. Nothing follows it.
+ * 1. Frames arrive in order, each once, in a later tick than they were sent in.
+ * 2. `onClose` follows the last frame, once, in a later tick. Nothing follows it.
  */
 class LocalEnd implements StreamLink {
   other!: LocalEnd;
@@ -67,7 +67,7 @@ class LocalEnd implements StreamLink {
   }
 
   sendEncoded(frame: Uint8Array): boolean {
-    // A copy, since the receiver keeps values that point into the frame, and the sender may reuse its buffer.
+    // A copy, because the receiver keeps values that point into the frame, and the sender may reuse its buffer.
     return this.#send(splitFrame(new Uint8Array(frame)));
   }
 
@@ -119,7 +119,7 @@ class LocalEnd implements StreamLink {
   #deliver(): void {
     const handlers = this.#handlers;
     if (handlers === undefined) return;
-    // Frames that arrive meanwhile wait for the next turn, so that other work can run in between.
+    // Frames that arrive meanwhile wait for the next tick, so that other work can run in between.
     for (let left = this.#frames.length; left > 0 && !this.#isPaused; left--) {
       const frame = this.#frames.shift();
       if (frame === undefined) break;

@@ -42,7 +42,7 @@ export interface MatchingDriverOptions<Effect> {
 }
 
 /**
- * Connects a matching core to the world. It passes on the effects, asks the ticket validators, and calls `tick` in
+ * Connects a matching core to I/O and timers. It passes on the effects, asks the ticket validators, and calls `tick` in
  * time.
  */
 export class MatchingDriver<Effect extends { readonly type: string }> {
@@ -97,15 +97,12 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
   #validate({ id, candidate }: Validate): void {
     const { context, core, validators } = this.#o;
     const { env, logger } = context;
-    // Not a task of the scope, since a scope waits for its tasks, and a user's validator may never answer.
+    // Not a task of the scope, because a scope waits for its tasks, and a user's validator may never answer.
     judgeTickets(validators, candidate, { clock: env.clock, logger })
       .then((standing) => {
         if (this.#isOver) return;
         if (standing.type !== "admitted")
-          logger.debug(
-            { peer: UniqueId.short(id), reason: standing.reason },
-            "a stream did not accept a peer's tickets",
-          );
+          logger.debug({ peer: UniqueId.short(id), reason: standing.reason }, "a stream rejected a peer's tickets");
         core.onVerdict(id, candidate.version, this.#verdictOf(standing), this.nowMs);
         this.settle();
       })

@@ -45,7 +45,7 @@ describe("messages of a later version", () => {
     }
   });
 
-  it("abilities that have more to them, and sections that nobody knows here, are read as far as they are known", () => {
+  it("abilities that have more to them, and unknown sections, are read as far as they are known", () => {
     const [[number, bytes]] = [...encodeAbilities({ valueForm: 9 })] as [[number, Uint8Array]];
     const later = new Map([
       [number, Uint8Array.from([...bytes, 1, 2, 3])],

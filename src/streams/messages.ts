@@ -2,8 +2,8 @@ import { LIMITS } from "../env/index.ts";
 import type { UniqueId } from "../identity/index.ts";
 import { ByteReader, ByteWriter, DecodeError, type HelloSections, type ValueForm } from "../wire/index.ts";
 
-// docs/internals/compatibility.md tells how each message may grow. test/released/0.1.0/streams.json records what 0.1.0 sends and
-// reads.
+// docs/internals/compatibility.md describes how each message may be extended. test/released/0.1.0/streams.json records
+// what 0.1.0 sends and reads.
 
 /** The protocol of the link between a consumer and a producer. The consumer dials. */
 export const STREAM_PROTOCOL = "mosaik/stream/1";
@@ -49,7 +49,7 @@ export function decodeAbilities(sections: HelloSections): Abilities {
   const section = sections.get(SECTION.abilities);
   if (section === undefined) return { valueForm: 1 };
   const valueForm = new ByteReader(section).varint();
-  if (valueForm === 0) throw new DecodeError("forms of values begin at 1");
+  if (valueForm === 0) throw new DecodeError("the value format must be at least 1");
   return { valueForm };
 }
 
@@ -87,8 +87,8 @@ export function decodeConsumerHello(payload: Uint8Array, sections: HelloSections
   const opening = decodeHelloPayload(payload);
   const criteria = sections.get(SECTION.criteria);
   if (criteria === undefined) return opening;
-  if (opening.criteria !== undefined) throw new DecodeError("criteria that come twice");
-  if (criteria.length > LIMITS.streamCriteriaBytesMax) throw new DecodeError("criteria above their limit");
+  if (opening.criteria !== undefined) throw new DecodeError("the criteria were sent twice");
+  if (criteria.length > LIMITS.streamCriteriaBytesMax) throw new DecodeError("the criteria exceed the size limit");
   return { ...opening, criteria, criteriaForm: 2 };
 }
 
@@ -133,7 +133,7 @@ export function decodeAccept(bytes: Uint8Array): Accept {
   const reader = new ByteReader(bytes);
   const lane = Buffer.from(reader.fixed(LANE_BYTES)).toString("hex");
   const next = reader.varint();
-  if (next === 0) throw new DecodeError("sequences begin at 1");
+  if (next === 0) throw new DecodeError("the sequence number must be at least 1");
   while (reader.remaining > 0) {
     reader.varint();
     reader.bytes(reader.remaining);

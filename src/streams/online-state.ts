@@ -12,7 +12,7 @@ export interface OnlineStateOptions {
   readonly measure: () => () => void;
 }
 
-/** Tells whether a producer or consumer is online, which depends on the connected peers. Calls of `when` wait here. */
+/** Tracks whether a producer or consumer is online, which depends on the connected peers. Calls of `when` wait here. */
 export class OnlineState {
   readonly #o: OnlineStateOptions;
   readonly #waits: ConditionWaits;

@@ -60,7 +60,7 @@ export function checkProducerOptions<In>(options: ProducerOptions<In>): CheckedP
 /** Checks the options and adds the defaults. `criteria` is checked elsewhere. @throws `bad-option` */
 export function checkConsumerOptions(options: ConsumerOptions<unknown>): CheckedConsumerOptions {
   if (typeof options === "function") {
-    throw badOption("options", "must be an object; values are read by `for await (const value of consumer)`");
+    throw badOption("options", "must be an object; read values with `for await (const value of consumer)`");
   }
   checkFields(options, "options", [
     "require",

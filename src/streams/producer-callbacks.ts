@@ -20,7 +20,7 @@ export interface ProducerCallbacksOptions {
 
 /**
  * The functions that one handle of a producer applies to its values. Handles with equal options share a producer. Each
- * keeps its own functions, since a module that was loaded again has new ones.
+ * keeps its own functions, because a reloaded module has new ones.
  */
 export class ProducerCallbacks implements ValueFunctions<unknown> {
   readonly matches: ValueFunctions<unknown>["matches"];
@@ -43,7 +43,7 @@ export class ProducerCallbacks implements ValueFunctions<unknown> {
   /** Holds a value that has to wait, as it is now. @throws `not-encodable`, `too-large` */
   readonly keep = (value: unknown): WaitingValue => new KeptValue(value, this.#runtime, this);
 
-  /** Holds a value that has to wait, without a copy. It is encoded when its turn comes. */
+  /** Holds a value that has to wait, without a copy. It is encoded when it is dequeued. */
   readonly borrow = (value: unknown): WaitingValue => {
     const { matches, write, undelivered } = this;
     return { value, bytes: 0, matches, write, undelivered };
@@ -58,15 +58,15 @@ export interface WaitingValue extends ValueFunctions<unknown> {
 }
 
 /**
- * A waiting value, encoded when `send` was called. The program may fill the same object again at once, so these bytes
- * are what is sent.
+ * A waiting value, encoded when `send` was called. The application may reuse the object immediately, so these bytes are
+ * what is sent.
  */
 class KeptValue implements WaitingValue {
   readonly matches: ValueFunctions<unknown>["matches"];
   readonly undelivered: ValueFunctions<unknown>["undelivered"];
   readonly #encoded: EncodedValue;
   readonly #runtime: StreamRuntime;
-  /** The program's own object. Undefined if there is neither `matches` nor `undelivered`. */
+  /** The application's own object. Undefined if there is neither `matches` nor `undelivered`. */
   readonly #value: unknown;
 
   /** @throws `not-encodable`, `too-large` */
@@ -89,7 +89,7 @@ class KeptValue implements WaitingValue {
   };
 
   /**
-   * The value for `matches` and `undelivered`: the program's own object while it is unchanged, otherwise a decoded
+   * The value for `matches` and `undelivered`: the application's own object while it is unchanged, otherwise a decoded
    * copy. Undefined if neither function exists.
    */
   get value(): unknown {
@@ -104,7 +104,7 @@ class KeptValue implements WaitingValue {
     try {
       return readValue(this.#runtime, new ByteReader(bytes), bytes.length);
     } catch {
-      // The codec may be unable to decode, if it was written for sending alone.
+      // The codec may be unable to decode, if it was written only for sending.
       return value;
     }
   }

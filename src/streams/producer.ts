@@ -68,14 +68,14 @@ export class LocalProducer {
   readonly #unsubscribe: readonly (() => void)[];
   #nextKey = 1;
   #isServeScheduled = false;
-  /** Whether a value was refused since `#sends` was last empty. One overload causes one warning in the log. */
+  /** Whether a value was rejected since `#sends` was last empty. One overload causes one warning in the log. */
   #isRefusing = false;
   #hasWarned = false;
   #hasWarnedOfForm = false;
   /** Resolves when the producer has ended, and never rejects. */
   readonly closed: Promise<MosaikError | undefined>;
   #resolveClosed: (cause: MosaikError | undefined) => void = () => {};
-  /** `require.where` of each handle. A consumer gets the values of all handles, so it has to fit each of them. */
+  /** `require.where` of each handle. A consumer gets the values of all handles, so it has to match each of them. */
   readonly #wheres: Where[] = [];
   /** Set when the producer closes. No values are accepted after that. */
   #end: MosaikError | undefined;
@@ -93,7 +93,7 @@ export class LocalProducer {
     const validators = [...asList(require.ticket)];
     const { where, ...rest } = require;
     if (where !== undefined) this.#wheres.push(where);
-    // Compared with `true`, since an async `where` returns a promise, which must admit nobody.
+    // Compared with `true`, because an async `where` returns a promise, which must not admit the peer.
     const fitsAll = (peer: Peer): boolean => this.#wheres.every((fits) => (fits(peer) as unknown) === true);
     const rule = where === undefined ? rest : { ...rest, where: fitsAll };
     this.#admission = new ConsumerAdmission({ rule, needsTickets: validators.length > 0, maxConsumers });
@@ -156,7 +156,7 @@ export class LocalProducer {
 
   // ── Sending ──
 
-  /** Adds the `require.where` of another handle. Consumers that do not fit it are removed. */
+  /** Adds the `require.where` of another handle. Consumers that do not match it are removed. */
   restrict(where: Where): void {
     this.#wheres.push(where);
     for (const id of new Set([...this.#clients.values()].map((client) => client.id))) this.#onPeer(id);
@@ -167,7 +167,7 @@ export class LocalProducer {
     this.#wheres.splice(this.#wheres.indexOf(where), 1);
   }
 
-  /** Sends a value if that is possible at once. @throws `closed`, `schema-rejected`, `not-encodable`, `too-large` */
+  /** Sends a value if that is possible without waiting. @throws `closed`, `schema-rejected`, `not-encodable`, `too-large` */
   trySend(value: unknown, functions: ProducerCallbacks): "queued" | "full" | "offline" {
     if (this.#end !== undefined) throw this.#end;
     functions.check(value);
@@ -178,7 +178,7 @@ export class LocalProducer {
   /**
    * Sends a value that `trySend` did not take, after all that wait already. Resolves when the value is queued.
    *
-   * @param hold - keeps the value until its turn, as a copy or as it is
+   * @param hold - keeps the value until it is dequeued, as a copy or as it is
    * @throws `closed`, `overloaded`, `not-encodable`, `too-large`, the reason of `signal`
    */
   async sendLater(value: unknown, hold: (value: unknown) => WaitingValue, signal: AbortSignal): Promise<void> {
@@ -191,10 +191,10 @@ export class LocalProducer {
     const { size, bytes } = this.#sends;
     if (!this.#isRefusing) {
       const fields = { stream: this.#o.runtime.name, isOnline: this.onlineState.isOnline, waiting: size, bytes };
-      this.#context.logger.warn(fields, "a producer refuses values, since too many wait to be sent");
+      this.#context.logger.warn(fields, "a producer is rejecting values because too many are waiting to be sent");
     }
     this.#isRefusing = true;
-    const message = `${size} values (${bytes} bytes) of this producer wait to be sent; await \`send\` before the next call`;
+    const message = `${size} values (${bytes} bytes) are already waiting to be sent by this producer; await \`send\` before the next call`;
     return mosaikError("overloaded", message, { outcome: "not-applied", hidden: { rejected: [value] } });
   }
 
@@ -204,7 +204,7 @@ export class LocalProducer {
     return outcome === "taken";
   }
 
-  /** Waiting values are sent in a later turn, so that links and timers can run in between. */
+  /** Waiting values are sent in a later tick, so that links and timers can run in between. */
   #serveSoon(): void {
     if (this.#isServeScheduled) return;
     this.#isServeScheduled = true;
@@ -281,9 +281,9 @@ export class LocalProducer {
     const { name } = this.#o.runtime.codec;
     criteriaOf(opening);
     if (this.#end !== undefined) return this.#refused(CLOSE.gracefulShutdown, "the producer is closed");
-    if (opening.codec !== name) return this.#refused(CLOSE.streamMismatch, `values are of codec ${name}`);
+    if (opening.codec !== name) return this.#refused(CLOSE.streamMismatch, `the producer uses codec ${name}`);
     if (candidateOf(this.#context.directory, from) === undefined)
-      return this.#refused(CLOSE.unknownPeer, "this peer's entry is not known here");
+      return this.#refused(CLOSE.unknownPeer, "this peer's catalog entry has not arrived yet");
     return { payload: NOTHING, sections: OUR_SECTIONS };
   }
 
@@ -299,7 +299,7 @@ export class LocalProducer {
     };
     link.start({
       onFrame: (kind) => {
-        if (kind < STREAM_FRAME.skippable) throw new DecodeError(`a frame of kind ${kind} from a consumer`);
+        if (kind < STREAM_FRAME.skippable) throw new DecodeError(`unexpected frame kind ${kind} from a consumer`);
       },
       onDrain: () => this.#onDrain(client),
       onClose: () => this.#remove(client),
@@ -332,7 +332,7 @@ export class LocalProducer {
   #letIn(client: ConsumerLink): void {
     const { criteria, link, abilities } = client;
     if (criteria !== undefined) this.#warnOfCriteria(client);
-    const onLagging = (): void => this.#putOut(client, CLOSE.streamTooSlow, "reads too slowly");
+    const onLagging = (): void => this.#putOut(client, CLOSE.streamTooSlow, "the consumer reads too slowly");
     const onUnreadable = (): void => this.#warnOfForm(client);
     const readsAll = abilities.valueForm >= OUR_ABILITIES.valueForm;
     const subscriber = this.#fanout.enter(link, criteria, onLagging, readsAll ? undefined : onUnreadable);
@@ -345,7 +345,7 @@ export class LocalProducer {
     this.#onPresence();
   }
 
-  /** Tells the user that the criteria of a consumer have no effect. */
+  /** Warns the user that the criteria of a consumer have no effect. */
   #warnOfCriteria({ id }: ConsumerLink): void {
     const { name, matches } = this.#o.runtime;
     if (matches !== undefined || this.#hasWarned) return;
@@ -362,7 +362,7 @@ export class LocalProducer {
     this.#hasWarnedOfForm = true;
     const fields = { stream: this.#o.runtime.name, peer: UniqueId.short(id) };
     const problem = "a consumer's version of mosaik cannot read values such as NaN, -0 or a Set";
-    this.#context.logger.warn(fields, `${problem}, so it does not get them; upgrade the consumer`);
+    this.#context.logger.warn(fields, `${problem}, so it does not receive them; upgrade the consumer`);
   }
 
   #onDrain({ subscriber }: ConsumerLink): void {

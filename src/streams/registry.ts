@@ -49,7 +49,7 @@ interface OpenProducer {
 }
 
 const PRODUCER_FULL =
-  "a producer's version of mosaik accepts no more connections from one address, so consumers of this node wait; upgrade the producer";
+  "a producer's version of mosaik limits the connections from one address, so some of this node's consumers are waiting; upgrade the producer";
 
 /** Opens the producers and consumers of a network on this node, and passes incoming links to the producers. */
 export class StreamRegistry implements Streams {
@@ -94,7 +94,7 @@ export class StreamRegistry implements Streams {
     const produced: OpenProducer = { node, runtime, options: checked, handles: 0, closing: undefined };
     this.#produced.set(id, produced);
     try {
-      // Advertised only now, since a consumer on this node dials at once.
+      // Advertised only now, because a consumer on this node dials immediately.
       this.#context.directory.advertiseStream(id);
     } catch (cause) {
       this.#produced.delete(id);
@@ -113,7 +113,7 @@ export class StreamRegistry implements Streams {
     const criteria = options.criteria === undefined ? undefined : encodeCriteria(options.criteria);
     this.#assertOpen();
     if (this.#consumers.size >= LIMITS.consumersPerNetworkMax) {
-      const message = `a network has at most ${LIMITS.consumersPerNetworkMax} consumers`;
+      const message = `a node can have at most ${LIMITS.consumersPerNetworkMax} consumers; close the ones that you no longer need`;
       throw mosaikError("overloaded", message, { hidden: { rejected: [runtime.name] } });
     }
     const context = { ...this.#context, counters: this.#figures.begin(runtime.name) };
@@ -185,7 +185,7 @@ export class StreamRegistry implements Streams {
     await Promise.all(open.map(online));
   }
 
-  /** Plain JSON for people. */
+  /** Plain JSON for debugging. */
   inspect(): { readonly producers: readonly object[]; readonly consumers: readonly object[] } {
     return {
       producers: [...this.#produced.values()].map(({ node }) => node.inspect()),
@@ -234,7 +234,7 @@ export class StreamRegistry implements Streams {
   }
 
   #protocol(): ProtocolHandler {
-    const notFound = { refuse: CLOSE.streamNotFound, reason: "no producer of this stream here" };
+    const notFound = { refuse: CLOSE.streamNotFound, reason: "this node does not produce this stream" };
     return {
       frameBytesMax: LIMITS.streamFrameBytesMax,
       highWaterBytes: LIMITS.consumerLinkBytes,
@@ -261,7 +261,7 @@ export class StreamRegistry implements Streams {
     const node = this.#produced.get(opening.stream)?.node;
     const verdict = node?.accept(opening, directory.selfId) ?? {
       refuse: CLOSE.streamNotFound,
-      reason: "no producer of this stream here",
+      reason: "this node does not produce this stream",
     };
     if ("refuse" in verdict) throw new LinkRefused({ code: verdict.refuse, reason: verdict.reason, by: "peer" });
     const [ours, theirs] = localLinks({ peerId: directory.selfId, scope: this.#scope, onBug });
@@ -282,26 +282,29 @@ function addOpenLinks(figures: StreamCounters, { channels }: LocalProducer): num
 
 function encodeCriteria(criteria: unknown): EncodedValue {
   if (typeof criteria === "function") {
-    const message = "criteria are data; the function that compares values with them is `matches` of `defineStream`";
+    const message = "`criteria` must be data, not a function; pass the function as `matches` to `defineStream`";
     throw mosaikError("not-encodable", message, { hidden: { rejected: [criteria] } });
   }
   const encoded = encodeMessagePack(criteria, 2, "criteria");
   const { length } = encoded.bytes;
   if (length <= LIMITS.streamCriteriaBytesMax) return encoded;
-  throw badOption("criteria", `has ${length} encoded bytes of at most ${LIMITS.streamCriteriaBytesMax}`);
+  throw badOption(
+    "criteria",
+    `is too large: got ${length} encoded bytes, but the limit is ${LIMITS.streamCriteriaBytesMax}`,
+  );
 }
 
 /**
- * The handles of a producer must have equal definitions and options. Only `undelivered` may differ, since each handle
- * has its own.
+ * The handles of a producer must have equal definitions and options. Only `undelivered` may differ, because it is per
+ * handle.
  */
 function assertSame(known: OpenProducer, runtime: StreamRuntime, options: CheckedProducerOptions): void {
   const { name } = runtime;
   const another = differing(partsOf(known.runtime), partsOf(runtime));
-  if (another !== "") throw conflict(name, `another definition (${another})`);
+  if (another !== "") throw conflict(name, `a different definition (${another})`);
   const { undelivered: _, ...shared } = options;
   const other = differing(known.options, shared);
-  if (other !== "") throw conflict(name, `other options (${other})`);
+  if (other !== "") throw conflict(name, `different options (${other})`);
 }
 
 /** The parts of a definition that must be equal. */
@@ -309,22 +312,26 @@ function partsOf({ schema, matches, codec }: StreamRuntime): object {
   return { schema, matches, codec: codec.name };
 }
 
-/** The names of the fields of `two` that `one` has with another content. */
+/** The names of the fields of `two` whose content differs in `one`. */
 function differing(one: object, two: object): string {
   const names = Object.keys(two);
   return names.filter((name) => !haveSameContent(Reflect.get(one, name), Reflect.get(two, name))).join(", ");
 }
 
 function conflict(name: string, open: string): MosaikError {
-  const mend = "use the same for both, close that one first, or give this stream another name";
-  return mosaikError("definition-conflict", `a producer of \`${name}\` is open here with ${open}; ${mend}`, {
-    details: { name },
-  });
+  const mend = "use the same definition and options for both, close the open producer first, or rename this stream";
+  return mosaikError(
+    "definition-conflict",
+    `a producer of \`${name}\` is already open on this node with ${open}; ${mend}`,
+    {
+      details: { name },
+    },
+  );
 }
 
 function stillClosing(name: string): MosaikError {
   return mosaikError(
     "closed",
-    `the producer of \`${name}\` is still closing here; await its close() before opening another`,
+    `the producer of \`${name}\` is still closing; await its close() before opening another`,
   );
 }

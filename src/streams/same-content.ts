@@ -2,10 +2,10 @@ import { isDeepStrictEqual } from "node:util";
 import type { Schema } from "../wire/index.ts";
 
 /**
- * Whether two options have the same content. A module that is loaded again creates new functions and schemas, so these
- * are compared by content:
+ * Whether two options have the same content. A reloaded module creates new functions and schemas, so these are compared
+ * by content:
  *
- * - functions by their text, without the names of variables, since each bundle renames these;
+ * - functions by their text, without the names of variables, because each bundle renames these;
  * - schemas by their vendor and JSON Schema (Standard JSON Schema), or else by the text of their `validate`.
  *
  * The text of a function does not show the variables that it captures. A ticket validator decides who is admitted, so
@@ -25,7 +25,7 @@ function said(value: unknown): unknown {
   return Object.fromEntries(fields.map(([name, field]) => [name, said(field)]));
 }
 
-/** JSON Schema comes first, since a library may give all its schemas the same `validate`. */
+/** JSON Schema comes first, because a library may give all its schemas the same `validate`. */
 function saidBySchema({ "~standard": standard }: Schema<unknown>): unknown {
   const { vendor, validate } = standard;
   const converter: unknown = Reflect.get(standard, "jsonSchema");

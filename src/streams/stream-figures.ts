@@ -1,6 +1,6 @@
 import { newStreamCounters, type StreamCounters } from "./context.ts";
 
-/** Counts what the streams of a node did. Open streams are counted one by one, and closed ones together. */
+/** Counts the activity of a node's streams. Open streams are counted one by one, and closed ones together. */
 export class StreamFigures {
   readonly #closed = newStreamCounters();
   readonly #open = new Map<string, { readonly counters: StreamCounters; uses: number }>();

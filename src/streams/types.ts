@@ -3,8 +3,8 @@ import type { Conditions, Handle, Options, Wait } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 
 /**
- * What `defineStream` makes. Producers send values of type `In`, and consumers get `Out`. A schema gives both types;
- * without one, name them.
+ * The result of `defineStream`. Producers send values of type `In`, and consumers receive `Out`. Both are inferred from
+ * the schema; without one, pass them as type arguments.
  */
 export interface StreamDefinition<In, Out, Criteria> {
   readonly name: string;
@@ -12,77 +12,76 @@ export interface StreamDefinition<In, Out, Criteria> {
 }
 
 /**
- * What a producer does when the queue of a consumer is full. `disconnect`, the default, ends the link; the consumer
- * comes back, and hears how many values it missed. `drop-oldest` and `drop-newest` leave values out. With `wait` the
- * producer waits, so the slowest consumer sets the pace for all.
+ * What a producer does when a consumer's queue is full. `disconnect` (the default) closes the link; the consumer
+ * reconnects and learns how many values it missed. `drop-oldest` and `drop-newest` drop values. `wait` applies
+ * backpressure, so the slowest consumer sets the pace for all.
  */
 export type Lagging = "disconnect" | "drop-oldest" | "drop-newest" | "wait";
 
 export type ProducerOptions<In> = Options<{
   /** The consumers to serve. Default: all. */
   require: AdmissionRule;
-  /** Most consumers, by default 4,096. */
+  /** The maximum number of consumers. Default 4,096. */
   maxConsumers: number;
-  /** Most values that wait for one consumer. Its link holds about 512 KiB besides. Default 1,024. */
+  /** The maximum number of values queued per consumer. Its link buffers about 512 KiB more. Default 1,024. */
   maxQueued: number;
-  /** Most bytes that wait for one consumer. A value that is larger may wait alone. Default 8 MiB. */
+  /** The maximum number of bytes queued per consumer. A larger value is accepted if the queue is empty. Default 8 MiB. */
   maxQueuedBytes: number;
   /** What to do when a consumer's queue is full. Default `disconnect`. */
   lagging: Lagging;
-  /** How many consumers make the producer online. Until then `send` waits. Default: one. */
+  /** How many consumers must be connected for the producer to be online. Until then `send` waits. Default: one. */
   onlineWhen: PeerCount;
   /**
    * Called with each value that no consumer wanted, or that was sent while there was none. It is not called for values
-   * that a full queue lost. An error that it throws does not reach the sender.
+   * dropped from a full queue. An error that it throws does not reach the sender.
    */
   undelivered: (value: In) => void;
 }>;
 
 export type ConsumerOptions<Criteria> = Options<{
-  /** The producers to hear. Default: all. */
+  /** The producers to receive from. Default: all. */
   require: AdmissionRule;
   /**
-   * The values that this consumer wants, for the `matches` of the stream, which the producer calls. At most 4 KiB.
+   * Selects the values that this consumer wants. The producer passes it to the stream's `matches`. At most 4 KiB.
    * Default: all values.
    */
   criteria: Criteria;
-  /** Most producers to hear at once. Default: all. */
+  /** The maximum number of producers to connect to. Default: all. */
   maxProducers: number;
   /**
-   * Rates a producer. The consumer keeps those with the highest numbers, and moves when a clearly better one appears.
+   * Scores a producer. The consumer keeps those with the highest scores, and switches when a clearly better one appears.
    */
   prefer: (peer: Peer) => number;
   /**
-   * Most values that wait for the program. When the queue is full, links are not read, so the producers' queues fill.
-   * Default 1,024.
+   * The maximum number of unread values. When the queue is full, the consumer stops reading its links, so the
+   * producers' queues fill up. Default 1,024.
    */
   maxQueued: number;
   /**
-   * What to do with a value that the schema refuses: leave it out and count it, which is the default, or end the link
-   * with that producer.
+   * What to do with a value that fails the schema: skip and count it (the default), or disconnect from that producer.
    */
   onInvalid: "skip" | "disconnect";
-  /** How many producers make the consumer online. Default: none, so it is online at once. */
+  /** How many producers must be connected for the consumer to be online. Default: none, so it is online immediately. */
   onlineWhen: PeerCount;
 }>;
 
 /** The streams of this node. */
 export interface Streams {
   /**
-   * Opens a producer. A second call for the same stream gives another handle of the same producer, so definition and
-   * options have to be the same. Each handle has its own `undelivered`. A consumer has to fit the `require.where` of
-   * all handles. The `onlineWhen.where` of the first handle counts.
+   * Opens a producer. A second call for the same stream returns another handle to the same producer, so the definition
+   * and options must be the same. Each handle has a separate `undelivered`. A consumer must match the `require.where`
+   * of all handles. The `onlineWhen.where` of the first handle applies.
    *
    * @throws `bad-option`
-   * @throws `definition-conflict`: the stream is open here with another definition, or with other options
-   * @throws `too-large`: this node has 256 producers already
-   * @throws `closed`, also while a former producer of the stream is still closing
+   * @throws `definition-conflict`: the stream is already open on this node with a different definition or options
+   * @throws `too-large`: this node already has 256 producers
+   * @throws `closed`, also while a previous producer of the stream is still closing
    */
   produce<In, Out, Criteria>(stream: StreamDefinition<In, Out, Criteria>, options?: ProducerOptions<In>): Producer<In>;
   /**
-   * Opens a consumer, with links and a queue of its own.
+   * Opens a consumer. Each consumer has separate links and a separate queue.
    *
-   * @throws `bad-option`, `not-encodable` (of `criteria`), `overloaded`, `closed`
+   * @throws `bad-option`, `not-encodable` (for `criteria`), `overloaded`, `closed`
    */
   consume<In, Out, Criteria>(
     stream: StreamDefinition<In, Out, Criteria>,
@@ -90,33 +89,33 @@ export interface Streams {
   ): Consumer<Out>;
 }
 
-/** The link between one producer and one consumer, as either end sees it. All counts are of this link. */
+/** The link between one producer and one consumer, as either end sees it. All counts are per link. */
 export type Channel = Readonly<{
   peer: Peer;
-  /** Values that wait: at a producer for the link, at a consumer for the program. */
+  /** Queued values: not yet sent at a producer, not yet read at a consumer. */
   queued: number;
   /** Values that were sent or received. */
   items: number;
-  /** Their bytes, encoded. */
+  /** Their encoded size in bytes. */
   bytes: number;
   /** Values that this consumer wanted and did not get. */
   missed: number;
-  /** Values that were received, and that the schema refused. */
+  /** Received values that failed the schema. */
   invalid: number;
   uptimeMs: number;
 }>;
 
 /**
- * Waits for a state of a producer or consumer. `subscribed` resolves once so many peers fit the rule, by default one.
+ * Waits for a state of a producer or consumer. `subscribed` resolves once `minimumOf` connected peers (default: one) match the rule.
  */
 export type StreamWhen = Conditions<"online" | "offline"> & {
-  /** Resolves once so many fit (default: one). @throws `closed` */
+  /** Resolves once `minimumOf` connected peers (default: one) match the rule. @throws `closed` */
   subscribed(rule?: PeerCount & Wait): Promise<void>;
 };
 
 /**
- * A handle of a producer. When the last handle closes, the producer sends what is queued, for at most 5 seconds, and
- * ends its links. Another handle that closes only ends its own waiting calls.
+ * A handle to a producer. When the last handle closes, the producer flushes its queues for up to 5 seconds and closes
+ * its links. Closing any other handle only cancels that handle's pending calls.
  */
 export interface Producer<In> extends Handle {
   readonly isOnline: boolean;
@@ -124,46 +123,46 @@ export interface Producer<In> extends Handle {
   readonly when: StreamWhen;
   /**
    * Sends a value to all consumers that want it. Resolves when the value is queued, not when it has arrived. Waits
-   * while the producer is offline or full. The value is copied at the call, so the same object may be used again at
-   * once. A program need not await the call: errors of a close, an abort and an overload are then silent.
+   * while the producer is offline or full. The value is copied at the call, so you can reuse the object immediately. If
+   * you do not await the call, close, abort and overload errors are ignored.
    *
    * @throws `schema-rejected`, `not-encodable`, `too-large`: the value is in `details.rejected`
-   * @throws `overloaded`: 16,384 calls or 128 MiB wait
+   * @throws `overloaded`: 16,384 calls or 128 MiB are already waiting
    * @throws `closed`, or the reason of the signal: the value was not queued
    */
   send(value: In, options?: Wait): Promise<void>;
   /**
-   * Sends each value in order, as `send` does. The next value is taken from the iterable once the one before is queued.
-   * An error ends the call; the values before it are sent.
+   * Sends each value in order, as `send` does. The next value is taken from the iterable once the previous one is
+   * queued. An error ends the call, but earlier values are still sent.
    */
   sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Wait): Promise<void>;
   /**
-   * Sends a value if that is possible without waiting, and says whether it was. `full`: other calls wait, a queue has
-   * no room, or this turn of the event loop has taken as many values as one queue holds.
+   * Sends a value if that is possible without waiting, and returns the outcome. `full` means that other calls are
+   * waiting, a queue is full, or this event-loop tick has already accepted a full queue's worth of values.
    *
-   * @throws the errors of `send`
+   * @throws the same errors as `send`
    */
   trySend(value: In): "queued" | "full" | "offline";
 }
 
 /**
  * A consumer, read with `for await (const value of consumer)`. As with Node's streams, `break` closes it. Several loops
- * over one consumer share its values; for a copy each, open several consumers. `close` drops the values that were not
- * read, and ends all loops.
+ * over one consumer share its values; to give each loop every value, open several consumers. `close` drops the unread
+ * values, and ends all loops.
  */
 export interface Consumer<Out> extends Handle, AsyncIterable<Out> {
   readonly isOnline: boolean;
   readonly producers: readonly Channel[];
   readonly when: StreamWhen;
   /**
-   * Takes one value, and leaves the consumer open. An abort loses no value.
+   * Receives one value, and leaves the consumer open. An abort loses no value.
    *
    * @throws `closed`, or the reason of the signal
    */
   receive(options?: Wait): Promise<Out>;
   /**
-   * The values, each with its producer and the number of values that were missed before it. An abort rejects with the
-   * reason of the signal, and leaves the consumer open. With `keepOpen`, `break` leaves it open too.
+   * Iterates over the values, each with its producer and the number of values that were missed before it. An abort
+   * rejects with the reason of the signal, and leaves the consumer open. With `keepOpen`, `break` leaves it open too.
    */
   messages(options?: Wait & Options<{ keepOpen: boolean }>): AsyncIterable<Message<Out>>;
 }
@@ -173,12 +172,12 @@ export type Message<Out> = Readonly<{
   value: Out;
   from: PeerId;
   /**
-   * Grows by one with each value of that producer that fits the consumer's criteria. The first number means nothing.
+   * Increases by one with each value from that producer that matches the consumer's criteria. The starting number is arbitrary.
    */
   sequence: number;
   /**
-   * The number of values that this consumer missed just before this one. Values from before the producer let the
-   * consumer in do not count. Neither do those that were sent after no consumer had these criteria for a minute.
+   * The number of values that this consumer missed just before this one. Values from before the producer admitted the
+   * consumer do not count. Neither do those that were sent after a minute without any consumer for these criteria.
    */
   missed: number;
 }>;

@@ -114,7 +114,7 @@ scenario("both sides say that a node is not admitted, until it has a ticket", as
     nodes,
     "eve",
     "refused",
-    /^the node at 10\.0\.0\.1:7000 does not admit this node, and neither does its own `require` \(its ticket is for/,
+    /^the node at 10\.0\.0\.1:7000 does not admit this node, which also fails its own `require` \(its ticket is for/,
   );
   await nodes.sleep(60_000);
   equal(eve.status().problems.length, 1);
@@ -257,7 +257,7 @@ scenario("while a validator has no keys, hellos are refused with 429, and the pr
     nodes,
     "ada",
     "ticket",
-    /^the network's `require` cannot judge tickets \(the key server does not answer\): admitted peers stay/,
+    /^the network's `require` cannot validate tickets \(the key server does not answer\): admitted peers stay connected/,
   );
   await nodes.sleep(30_000);
   issuer.isAway = false;
@@ -278,7 +278,7 @@ scenario(
     const lone = cyd.groups.join("counter", { machine: Counter, expect: 1 });
     await nodes.sleep(540_000);
     deepEqual([knows(ada, bob), cyd.status().peers, lone.leader], [true, 0, undefined]);
-    await told(nodes, "ada", "ticket", /cannot judge tickets/);
+    await told(nodes, "ada", "ticket", /cannot validate tickets/);
     issuer.isAway = false;
     await meet(nodes, [ada, bob, cyd]);
     await over(nodes, "ada", "ticket", 5_000);

@@ -210,7 +210,7 @@ describe("a live network", { concurrency: 2 }, () => {
       await node(t, newcomer),
       await node(t, { ...newcomer, require: { ticket: jwtValidator({ issuer: server.origin }) } }),
     ];
-    await ada.reports(/cannot judge tickets \(http:.* cannot be reached/);
+    await ada.reports(/cannot validate tickets \(http:.* cannot be reached/);
     ada.judgeAgain();
     await ada.isUndisturbed();
     deepEqual([ada.state.peers, ...waiting.map((network) => network.status().peers)], [[bob.state.id], 0, 0]);

@@ -45,7 +45,7 @@ scenario(
       nodes,
       "bob",
       "ticket",
-      /^ticket 1 of this node ends at .* UTC, and cannot be renewed \(the issuer does not answer\): mend its issuer/,
+      /^ticket 1 of this node expires at .* UTC, and cannot be renewed \(the issuer does not answer\): check its issuer/,
     );
     ok(nodes.nowMs() < 68_000);
     await nodes.sleep(119_000 - nodes.nowMs());
@@ -72,7 +72,7 @@ scenario(
       () => new Promise<Ticket>(() => {}),
     ];
     await nodes.start("ada", { tickets: (self) => answers.shift()?.(self) ?? issuer.ticket(self) });
-    await told(nodes, "ada", "ticket", /\(its function threw\): mend/);
+    await told(nodes, "ada", "ticket", /\(its function threw\): check its issuer/);
     await over(nodes, "ada", "ticket", 40_000);
     ok(!JSON.stringify(nodes.log).includes("hunter2"));
   },
@@ -82,7 +82,12 @@ scenario("a ticket that is no function is a problem before it ends, until an upd
   const issuer = new Issuer(nodes);
   const ada = await nodes.start("ada");
   await ada.update({ tickets: issuer.ticket(ada.peerId, 60_000) });
-  await told(nodes, "ada", "ticket", /^ticket 1 of this node ends at .*, and is no function, so nothing renews it/);
+  await told(
+    nodes,
+    "ada",
+    "ticket",
+    /^ticket 1 of this node expires at .*, and cannot be renewed because it is not a function/,
+  );
   await ada.update({ tickets: issuer.ticket(ada.peerId) });
   deepEqual(ada.status().problems, []);
 });

@@ -194,7 +194,7 @@ scenario(
     await meet(nodes, [ada, bob]);
     await rejects(ada.update({ secret: NEW, tickets: () => Promise.reject(new Error("no")) }), { code: "bad-option" });
     await rejects(ada.update({ secret: "short" }), { code: "bad-option" });
-    await rejects(ada.update({ listen: "10.0.0.1:1" } as never), { message: /only with a restart/ });
+    await rejects(ada.update({ listen: "10.0.0.1:1" } as never), { message: /changing it requires a restart/ });
     await rejects(ada.update(undefined as never), { code: "bad-option" });
     const large = (fill: number): Ticket => ({ ...issuer.ticket(ada.peerId), data: new Uint8Array(8_192).fill(fill) });
     await rejects(ada.update({ secret: NEW, tickets: [large(1), large(2)] }), { code: "too-large" });

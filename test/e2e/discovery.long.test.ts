@@ -191,7 +191,10 @@ story(
       const problems = { begin, end: () => {} };
       void Promise.all([start({ bootstrap }), start({ bootstrap, advertise: [closed], problems })]);
     });
-    assert.match(await told, new RegExp(`^no neighbour reaches this node at ${closed}; set \`advertise\` here`));
+    assert.match(
+      await told,
+      new RegExp(`^no neighbour can reach this node at ${closed}; set \`advertise\` on this node`),
+    );
 
     const listen = await closedAddress();
     const ada = await start({ bootstrap, listen, advertise: [closed, listen] });

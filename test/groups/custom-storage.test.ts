@@ -207,7 +207,7 @@ describe("options of a custom store", () => {
     }
     equal(ids[0], ids[1]);
     const both = Network.create("options", { identity, dataDir: "/nonexistent", logger: false });
-    await rejects(both, isOption("identity", /leave one out/));
+    await rejects(both, isOption("identity", /remove one of them/));
     const wrong = [Buffer.alloc(31), identity.toString("hex"), 7] as unknown as Uint8Array[];
     for (const one of wrong) {
       await rejects(Network.create("options", { identity: one, logger: false }), isOption("identity", /32 bytes/));

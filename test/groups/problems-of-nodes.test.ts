@@ -26,7 +26,7 @@ scenario(
       nodes,
       "ada",
       "no-bootstrap",
-      /^bootstrap address 10\.0\.0\.3:7000 cannot be reached .*: start a node there, or mend/,
+      /^bootstrap address 10\.0\.0\.3:7000 cannot be reached .*: start a node there, or fix/,
     );
     await eve.close();
     await nodes.start("eve", { secret, identitySeed });
@@ -49,7 +49,7 @@ scenario(
       nodes,
       "ada",
       "clock",
-      /^the clock of the node at 10\.0\.0\.2 is 600 s ahead of ours.*: set both by NTP$/,
+      /^the clock of the node at 10\.0\.0\.2 is 600 s ahead of ours.*: synchronize both clocks with NTP$/,
     );
     await told(nodes, "bob", "clock", /^the clock of the node at 10\.0\.0\.1 is 600 s behind ours/);
     nodes.world.node("bob").jumpWallClock(-600_000);
@@ -97,7 +97,7 @@ scenario(
         nodes,
         name,
         "duplicate-identity",
-        /another node.* uses our key.*; give each node an `identity` or a `dataDir` of its own/,
+        /another node.* uses our key.*; give each node a separate `identity` or `dataDir`/,
       );
     }
     await copy.close();
@@ -127,7 +127,7 @@ scenario(
       nodes,
       "ada",
       "unreachable",
-      /^no neighbour reaches this node at 10\.9\.9\.9:7000; set `advertise` here/,
+      /^no neighbour can reach this node at 10\.9\.9\.9:7000; set `advertise` on this node/,
     );
     await ada.close();
     const again = await nodes.start("ada", { identitySeed });

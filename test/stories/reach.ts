@@ -55,7 +55,7 @@ story("a function that tells where others are is asked again, whatever it did be
   await sim.meets(hasProblem, { withinMs: 20_000 });
   match(
     ada.network.status().problems[0]?.message ?? "",
-    /the function in `bootstrap` leads to nobody \(.+\): mend it, or start a node where it says/,
+    /the `bootstrap` function returned no reachable address \(.+\): fix it, or start a node at an address that it returns/,
   );
   await sim.meets(() => others(ada) === 1 && others(bob) === 1, { withinMs: 45_000 });
   equal(hasProblem(), false);
@@ -148,7 +148,7 @@ story("a node that nobody reaches says so itself, until somebody reaches it", as
       .map(({ message }) => message);
   await sim.meets(() => others(ada) === 1 && others(bob) === 1, { withinMs: 10_000 });
   await sim.meets(() => hints(ada).length === 1, { withinMs: 30_000 });
-  match(hints(ada).join(), /^no neighbour reaches this node at 203\.0\.113\.1:7000; set `advertise` here/);
+  match(hints(ada).join(), /^no neighbour can reach this node at 203\.0\.113\.1:7000; set `advertise` on this node/);
   deepEqual(hints(bob), [], "he is reached");
   isOpen = true;
   await sim.meets(() => hints(ada).length === 0, { withinMs: 90_000 });

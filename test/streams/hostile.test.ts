@@ -47,7 +47,7 @@ it("a consumer leaves a producer that saw nothing of its criteria, because 0.1.0
   }));
 
 describe("values that the schema refuses", () => {
-  it("keep nobody else from their turn when they come in one frame, and what comes after it is read", () =>
+  it("do not starve other peers when they come in one frame, and what comes after it is read", () =>
     underSeeds(async (simulation) => {
       const looks = new Looks(simulation);
       const host = await simulation.addNode("host");

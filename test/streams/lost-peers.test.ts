@@ -96,7 +96,7 @@ describe("two nodes that lose each other's entry while their stream's link lives
       );
     }));
 
-  it("judge each other anew by the entry that comes back", () =>
+  it("check each other again by the entry that comes back", () =>
     underSeeds(async (simulation) => {
       const stage = await Stage.open(simulation);
       await stage.loseEachOther();

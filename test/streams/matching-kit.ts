@@ -60,7 +60,7 @@ export function ticket(text: string): Ticket {
 export const scoreOf = (peer: Peer): number => Number(peer.attributes["score"]);
 
 /**
- * Drives a `ProducerSelection` with a clock of its own. All random waits are in the middle of their range, unless `random` is
+ * Drives a `ProducerSelection` with a dedicated clock. All random waits are in the middle of their range, unless `random` is
  * given.
  */
 export class SourcesBench {
@@ -124,7 +124,7 @@ export class SourcesBench {
   }
 }
 
-/** Drives a `ConsumerAdmission` with a clock of its own. Consumers have texts as keys. */
+/** Drives a `ConsumerAdmission` with a dedicated clock. Consumers have texts as keys. */
 export class AdmissionBench {
   nowMs = 1_000;
   readonly admission: ConsumerAdmission<string>;

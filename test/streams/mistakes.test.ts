@@ -22,7 +22,7 @@ const controller = new AbortController();
 
 const MISTAKES: readonly (readonly [string, (scene: Scene) => unknown, ErrorCode, RegExp])[] = [
   ["a name that is none", () => define({ name: "orders" }), "bad-option", /`name` must be a string/],
-  ["a schema in place of options", () => define("x", z.object({})), "bad-option", /goes into it: `\{ schema \}`/],
+  ["a schema in place of options", () => define("x", z.object({})), "bad-option", /pass a schema as `\{ schema \}`/],
   [
     "a misspelt schema",
     () => define("x", { shema: z.string() }),
@@ -77,7 +77,7 @@ const MISTAKES: readonly (readonly [string, (scene: Scene) => unknown, ErrorCode
     "a function as criteria",
     ({ streams }) => streams.consume(Orders, { criteria: () => true }),
     "not-encodable",
-    /`matches` of/,
+    /`matches` to `defineStream`/,
   ],
   ["a topic before the value", ({ producer }) => producer.send("topic", 1), "bad-option", /must be an object/],
   ["a signal alone", ({ producer }) => producer.send(1, controller.signal), "bad-option", /write `\{ signal \}`/],
@@ -100,7 +100,12 @@ const MISTAKES: readonly (readonly [string, (scene: Scene) => unknown, ErrorCode
     /await it first/,
   ],
   ["a function in a value", ({ producer }) => producer.send({ a: [() => 1] }), "not-encodable", /orders.* function/],
-  ["one value to `sendMany`", ({ producer }) => producer.sendMany({ a: 1 }), "bad-option", /`send` takes one value/],
+  [
+    "one value to `sendMany`",
+    ({ producer }) => producer.sendMany({ a: 1 }),
+    "bad-option",
+    /use `send` for a single value/,
+  ],
   [
     "a misspelt `keepOpen`",
     ({ consumer }) => consumer.messages({ keepopen: true }),

@@ -15,7 +15,7 @@ test("random runs of streams keep every promise while links fail and nodes die, 
   ok(missed > 0, "some values were missed, and that was told");
 });
 
-test("hostile peers get nothing into a program that is out of order, stay no longer than they must, and keep nobody from what is promised", async () => {
+test("hostile peers get nothing into a program that is out of order, stay no longer than they must, and break no guarantee for other peers", async () => {
   let links = 0;
   let received = 0;
   for (const seed of [4, 6, 12]) {

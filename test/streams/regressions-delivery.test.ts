@@ -280,7 +280,7 @@ describe("a rule, `prefer` or `undelivered` that is an async function", () => {
         throws(() => streams.consume(Words, options), { code: "bad-option" });
     }, SEEDS));
 
-  it("admits nobody by a promise", () =>
+  it("admits no peer by returning a promise", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       const producer = a.network.streams.produce(Words, { require: { where: (() => Promise.resolve(true)) as never } });

@@ -11,7 +11,7 @@ import { SEEDS, take, Words } from "./scenario-kit.ts";
 
 describe("a gap", () => {
   for (const cutMs of [12_000, 20_000, 50_000]) {
-    it(`over a partition of ${cutMs} ms is told, whoever left whose catalog`, () =>
+    it(`over a partition of ${cutMs} ms is reported, whichever node left the other's catalog`, () =>
       simulate(async (sim) => {
         const [a, b] = [await sim.node("a"), await sim.node("b")];
         const producer = a.network.streams.produce(Words);
@@ -78,7 +78,7 @@ describe("a rule with `maxRttMs`", () => {
       await consumer.when.subscribed(near);
     }, SEEDS));
 
-  it("does not take a link from a producer that is measured anew, for a while", () => {
+  it("does not take a link from a producer that is measured again, for a while", () => {
     const own = new SourcesBench({ rule: { maxRttMs: 5 } });
     deepEqual(own.peer("ada", { rttMs: 1 }), ["connect ada"]);
     deepEqual(own.accepted("ada"), []);
@@ -120,7 +120,7 @@ describe("a peer that left the catalog while its link lives", () => {
     equal(own.admission.peer(idOf("ada")), undefined);
   });
 
-  it("is still known to the consumer, and may come back with an entry that counts anew", () => {
+  it("is still known to the consumer, and may come back with an entry whose version starts over", () => {
     const own = new SourcesBench({ rule: { tags: "good" } });
     own.peer("ada", { tags: ["good"], startMs: 9 });
     own.accepted("ada");

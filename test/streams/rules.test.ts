@@ -63,7 +63,7 @@ describe("definitions of streams", () => {
       await sim.until(() => heard(ends) === 0, { withinMs: 1_000 });
     }, SEEDS));
 
-  it("values that nobody wants are handed back", () =>
+  it("values that no consumer wants are handed back", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("a");
       const undelivered: number[] = [];

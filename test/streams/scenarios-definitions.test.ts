@@ -6,8 +6,7 @@ import { defineStream, MosaikError, type StreamDefinition } from "../../src/inde
 import { type Sim, simulate } from "../../src/sim/index.ts";
 import { inspected, SEEDS, Words } from "./scenario-kit.ts";
 
-// Scenarios of the reference's specification, by number: definitions of streams. Our definition has a name where the
-// reference has an id. Options of producers and consumers are given when these are opened.
+// Scenarios for stream definitions. A definition has a name; options are passed when a producer or consumer is opened.
 
 /**
  * Sends one value from a node to another.
@@ -30,7 +29,7 @@ async function sendOne<In, Out>(
 }
 
 describe("definitions", () => {
-  it("S4: what a codec's `decode` makes of a value is what is received", () =>
+  it("what a codec's `decode` makes of a value is what is received", () =>
     simulate(async (sim) => {
       const codec = {
         name: "text/1",
@@ -38,10 +37,10 @@ describe("definitions", () => {
         decode: (bytes: Uint8Array) => `${Buffer.from(bytes)} read`,
       };
       const Texts = defineStream<string>("texts", { codec });
-      equal((await sendOne(sim, Texts, "S4", Texts)).out, "S4 read");
+      equal((await sendOne(sim, Texts, "text", Texts)).out, "text read");
     }, SEEDS));
 
-  it("S5: both ends report what they were told, and have one id", () =>
+  it("both ends report what they were told, and have one id", () =>
     simulate(async (sim) => {
       const stream = defineStream<string>("my-stream1");
       const { out, ids, names } = await sendOne(sim, stream, "through", stream);
@@ -49,7 +48,7 @@ describe("definitions", () => {
       equal(ids[0], ids[1]);
     }, SEEDS));
 
-  it("S11: a producer is shared by its handles, and conflicts are refused", () =>
+  it("a producer is shared by its handles, and conflicts are refused", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("a");
       const one = network.streams.produce(Words, { maxConsumers: 2 });
@@ -60,9 +59,9 @@ describe("definitions", () => {
         MosaikError.is(error, "definition-conflict") &&
         error.details.name === Words.name &&
         error.message.includes(what);
-      throws(() => network.streams.produce(Words), conflict("other options (maxConsumers)"));
+      throws(() => network.streams.produce(Words), conflict("different options (maxConsumers)"));
       const other = defineStream("words", { matches: () => true });
-      throws(() => network.streams.produce(other), conflict("another definition (matches)"));
+      throws(() => network.streams.produce(other), conflict("a different definition (matches)"));
       await one.close();
       await two.send("still open");
       equal(await consumer.receive(), "still open");
@@ -70,7 +69,7 @@ describe("definitions", () => {
       network.streams.produce(Words);
     }, SEEDS));
 
-  it("a module that is loaded anew opens the same producer, and its values go through its own functions", () =>
+  it("a reloaded module opens the same producer, and its values go through its own functions", () =>
     simulate(async (sim) => {
       const load = (version: string) => {
         const log: string[] = [];
@@ -102,10 +101,10 @@ describe("definitions", () => {
         ],
       );
       const others = defineStream("reloaded", { schema: z.object({ order: z.string() }), matches: () => true });
-      throws(() => node.network.streams.produce(others), /another definition \(schema, matches\)/);
+      throws(() => node.network.streams.produce(others), /a different definition \(schema, matches\)/);
     }, SEEDS));
 
-  it("whoever reads the values of several handles fits the rules of all, though their functions say the same", () =>
+  it("a consumer of several handles matches the rules of all, though their functions say the same", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("a");
       const [eva, uma] = [await sim.node("eva"), await sim.node("uma")];
@@ -124,14 +123,14 @@ describe("definitions", () => {
       deepEqual(await Promise.all(ends.map((end) => end.receive())), ["for both", "for both"]);
     }, SEEDS));
 
-  it("S26: a plain one carries plain data of any kind", () =>
+  it("a plain one carries plain data of any kind", () =>
     simulate(async (sim) => {
       const Plain = defineStream("plain");
       const value = { text: "x", list: [1, 2.5, null], bytes: Uint8Array.of(1, 2), at: new Date(0), big: 2n ** 60n };
       deepEqual((await sendOne(sim, Plain, value, Plain)).out, value);
     }, SEEDS));
 
-  it("S27: its name is its identity: another one of the same name is the same stream, whatever its variable is called", () =>
+  it("its name is its identity: another one of the same name is the same stream, whatever its variable is called", () =>
     simulate(async (sim) => {
       const [Orders, Others] = [defineStream<string>("named"), defineStream<string>("named")];
       const { out, ids } = await sendOne(sim, Orders, "to the other", Others);
@@ -140,7 +139,7 @@ describe("definitions", () => {
       deepEqual([ids[0] === ids[1], ids.includes(other.ids[0] ?? "")], [true, false]);
     }, SEEDS));
 
-  it("S28: one with a schema, a codec and `matches` has all three", () =>
+  it("one with a schema, a codec and `matches` has all three", () =>
     simulate(async (sim) => {
       const codec = {
         name: "csv/1",
@@ -171,7 +170,7 @@ describe("definitions", () => {
       equal(consumer.producers[0]?.bytes, "tea,2".length);
     }, SEEDS));
 
-  it("S29: its id is a constant of its name and the network's", () =>
+  it("its id is a constant of its name and the network's", () =>
     simulate(async (sim) => {
       const name = "constant";
       const { out, ids } = await sendOne(sim, defineStream<number>(name), 29, defineStream<number>(name));
@@ -183,7 +182,7 @@ describe("definitions", () => {
       notEqual((await sendOne(sim, lookalike, 30, lookalike)).ids[0], expected);
     }, SEEDS));
 
-  it("S30: a consumer that was written by hand hears a producer that has more to its definition", () =>
+  it("a consumer that was written by hand hears a producer that has more to its definition", () =>
     simulate(async (sim) => {
       const schema = z.object({ name: z.string(), price: z.number() });
       const produced = defineStream("prices", { schema, matches: () => true });

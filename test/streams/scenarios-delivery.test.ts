@@ -4,12 +4,12 @@ import { type Consumer, defineStream } from "../../src/index.ts";
 import { simulate } from "../../src/sim/index.ts";
 import { countsOf, heard, isSettled, metricOf, SEEDS, take, Words, within } from "./scenario-kit.ts";
 
-// Scenarios of the reference's specification, by number: values that are sent, received and counted.
+// Scenarios: values that are sent, received and counted.
 
 const range = (from: number, count: number): number[] => Array.from({ length: count }, (_, i) => from + i);
 
 describe("delivery", () => {
-  it("S1: gives all consumers all values, in order", () =>
+  it("gives all consumers all values, in order", () =>
     simulate(async (sim) => {
       const [a, b, c] = [await sim.node("a"), await sim.node("b"), await sim.node("c")];
       const producer = a.network.streams.produce(Words);
@@ -31,7 +31,7 @@ describe("delivery", () => {
       equal(metricOf(b.network, "consumer_items_received"), 100);
     }, SEEDS));
 
-  it("S3: streams of one type and other names do not mix", () =>
+  it("streams of one type and other names do not mix", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       const streams = ["stream1234", "stream5678"].map((name) => defineStream<string>(name));
@@ -44,7 +44,7 @@ describe("delivery", () => {
       for (const { producers: channels } of consumers) deepEqual(countsOf(channels), [[1, 14]]);
     }, SEEDS));
 
-  it("S6: values are counted for each link, from when it began", () =>
+  it("values are counted for each link, from when it began", () =>
     simulate(async (sim) => {
       const [a, b, c] = [await sim.node("a"), await sim.node("b"), await sim.node("c")];
       const producer = a.network.streams.produce(Words);
@@ -67,7 +67,7 @@ describe("delivery", () => {
       );
     }, SEEDS));
 
-  it("S7: a consumer of two producers counts each, and both", () =>
+  it("a consumer of two producers counts each, and both", () =>
     simulate(async (sim) => {
       const [a, b, c] = [await sim.node("a"), await sim.node("b"), await sim.node("c")];
       const consumer = c.network.streams.consume(Words);
@@ -95,7 +95,7 @@ describe("delivery", () => {
       );
     }, SEEDS));
 
-  it("S16: `send` waits while nobody is there, and `trySend` says so", () =>
+  it("`send` waits while there is no consumer, and `trySend` says so", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       const producer = a.network.streams.produce(Words);

@@ -4,7 +4,7 @@ import type { Consumer, Producer } from "../../src/index.ts";
 import { type Sim, type SimNode, simulate } from "../../src/sim/index.ts";
 import { edgesOf, isSettled, SEEDS, take, Words, within } from "./scenario-kit.ts";
 
-// Scenarios of the reference's specification, by number: when an end is online, and the waits for that.
+// Scenarios: when an end is online, and the waits for that.
 
 const EDGE_MS = 3_000;
 
@@ -20,7 +20,7 @@ const consumerOn = async (sim: Sim, name: string, tags: string[] = []): Promise<
 };
 
 describe("a producer", () => {
-  it("S13: is online when as many consumers as it wants, with the tags that it wants, are connected", () =>
+  it("is online when as many consumers as it wants, with the tags that it wants, are connected", () =>
     simulate(async (sim) => {
       const two = await producerOn(sim, "two", 2);
       const one = await producerOn(sim, "one");
@@ -51,7 +51,7 @@ describe("a producer", () => {
       equal(tagged.consumers.length, 3);
     }, SEEDS));
 
-  it("S15: goes online and offline with its consumers, and all that wait are told", () =>
+  it("goes online and offline with its consumers, and all that wait are told", () =>
     simulate(async (sim) => {
       const producers = [await producerOn(sim, "p1", 1), await producerOn(sim, "p2", 2)];
       const nodes = [await sim.node("c1"), await sim.node("c2")];
@@ -70,7 +70,7 @@ describe("a producer", () => {
 });
 
 describe("a consumer", () => {
-  it("S22: goes online and offline with its producers, and all that wait are told", () =>
+  it("goes online and offline with its producers, and all that wait are told", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("listener");
       const consumers = [1, 2].map((minimumOf) => network.streams.consume(Words, { onlineWhen: { minimumOf } }));
@@ -88,7 +88,7 @@ describe("a consumer", () => {
       );
     }, SEEDS));
 
-  it("S23: that wants two with both tags is online while there are two", () =>
+  it("that wants two with both tags is online while there are two", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("listener");
       const consumer = network.streams.consume(Words, { onlineWhen: { minimumOf: 2, tags: ["t1", "t2"] } });
@@ -109,7 +109,7 @@ describe("a consumer", () => {
       deepEqual([consumer.isOnline, consumer.producers.length], [false, 2]);
     }, SEEDS));
 
-  it("S25: is online at once, unless told otherwise", () =>
+  it("is online at once, unless told otherwise", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("listener");
       const consumer = network.streams.consume(Words);

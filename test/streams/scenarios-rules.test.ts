@@ -5,12 +5,12 @@ import { type Sim, type SimNode, simulate } from "../../src/sim/index.ts";
 import { CLOSE } from "../../src/wire/index.ts";
 import { heard, lastCodeAt, SEEDS, tagsOf, take, Words, within } from "./scenario-kit.ts";
 
-// Scenarios of the reference's specification, by number: rules that select peers. `scenarios-tickets.test.ts` has those
+// Scenarios: rules that select peers. `scenarios-tickets.test.ts` has those
 // with tickets.
 
 const SETTLE_MS = 2_000;
 
-/** Opens one consumer for each set of tags, each on a node of its own. */
+/** Opens one consumer for each set of tags, each on a separate node. */
 async function consumersOn(sim: Sim, tags: readonly string[][]): Promise<Consumer<string>[]> {
   const consumers: Consumer<string>[] = [];
   for (const [i, own] of tags.entries()) {
@@ -36,7 +36,7 @@ const consumerOn = async (sim: Sim, name: string, options?: ConsumerOptions<unde
   (await sim.node(name)).network.streams.consume(Words, options);
 
 describe("finding each other", () => {
-  it("S2: an address is enough, also for a producer that knows nobody", () =>
+  it("an address is enough, also for a producer that knows no peer", () =>
     simulate(async (sim) => {
       const n0 = await sim.node("n0", { tags: ["tag1", "tag2", "tag3"] });
       const producer = n0.network.streams.produce(Words);
@@ -56,7 +56,7 @@ describe("finding each other", () => {
       equal(producer.consumers[0]?.peer.id, n1.network.peerId);
     }, SEEDS));
 
-  it("S2: word of a third is enough, too: a producer that was told nothing refuses with 401, is told, and serves", () =>
+  it("word of a third is enough, too: a producer that was told nothing refuses with 401, is told, and serves", () =>
     simulate(async (sim) => {
       const crowd: SimNode[] = [];
       // More nodes than one node has neighbours.
@@ -77,7 +77,7 @@ describe("finding each other", () => {
 });
 
 describe("a producer's rule", () => {
-  it("S8: lets those in that have all its tags", () =>
+  it("lets those in that have all its tags", () =>
     simulate(async (sim) => {
       const producer = await producerOn(sim, "p", { require: { tags: ["tag1", "tag2"] } });
       const consumers = await consumersOn(sim, [["tag1", "tag2"], ["tag1"], ["tag3"]]);
@@ -87,7 +87,7 @@ describe("a producer's rule", () => {
       deepEqual(tagsOf(producer.consumers), ["tag1 tag2"]);
     }, SEEDS));
 
-  it("S9: concerns that producer alone", () =>
+  it("concerns that producer alone", () =>
     simulate(async (sim) => {
       const strict = await producerOn(sim, "p0", { require: { tags: "tag2" } });
       const open = await producerOn(sim, "p1");
@@ -102,7 +102,7 @@ describe("a producer's rule", () => {
       deepEqual(consumers.map(heard), [2, 1]);
     }, SEEDS));
 
-  it("S12: with three places serves three of seven; when one goes, one that was refused comes", () =>
+  it("with three places serves three of seven; when one goes, one that was refused comes", () =>
     simulate(async (sim) => {
       const producer = await producerOn(sim, "p", { maxConsumers: 3 });
       const nodes: SimNode[] = [];
@@ -128,7 +128,7 @@ describe("a producer's rule", () => {
       deepEqual(await take(consumers[joiner] as Consumer<string>, 1), ["for the new one too"]);
     }, SEEDS));
 
-  it("S14: lets those in that are near enough, and nobody that is too far", () =>
+  it("lets those in that are near enough, and none that is too far", () =>
     simulate(async (sim) => {
       const near = await producerOn(sim, "near", { require: { maxRttMs: 5_000 } });
       const far = await producerOn(sim, "far", { require: { maxRttMs: 0.000_001 } });
@@ -140,7 +140,7 @@ describe("a producer's rule", () => {
       ok((near.consumers[0]?.peer.rttMs ?? 0) > 0);
     }, SEEDS));
 
-  it("S31: of the producer alone keeps strangers out, whatever the consumers' side says", () =>
+  it("of only the producer keeps other peers out, whatever the consumers' side says", () =>
     simulate(async (sim) => {
       const producer = await producerOn(sim, "p", { require: { tags: "trusted" } });
       const consumers = await consumersOn(sim, [["trusted"], ["untrusted"]]);
@@ -151,7 +151,7 @@ describe("a producer's rule", () => {
 });
 
 describe("a consumer's rule", () => {
-  it("S17: chooses those that have all its tags", () =>
+  it("chooses those that have all its tags", () =>
     simulate(async (sim) => {
       const consumer = await consumerOn(sim, "c", { require: { tags: ["tag1", "tag2"] } });
       await producersOn(sim, [["tag1", "tag2"], ["tag1"], ["tag3"]]);
@@ -160,7 +160,7 @@ describe("a consumer's rule", () => {
       deepEqual(tagsOf(consumer.producers), ["tag1 tag2"]);
     }, SEEDS));
 
-  it("S18: concerns that consumer alone", () =>
+  it("concerns that consumer alone", () =>
     simulate(async (sim) => {
       const strict = await consumerOn(sim, "c1", { require: { tags: "tag2" } });
       const open = await consumerOn(sim, "c2");
@@ -174,7 +174,7 @@ describe("a consumer's rule", () => {
       deepEqual(tagsOf(open.producers), ["tag1 tag2", "tag4 tag5"]);
     }, SEEDS));
 
-  it("S20: follows a tag from one peer to another", () =>
+  it("follows a tag from one peer to another", () =>
     simulate(async (sim) => {
       const consumer = await consumerOn(sim, "c", { require: { tags: "leader" }, onlineWhen: { minimumOf: 1 } });
       const [n1, n2] = (await producersOn(sim, [["leader"], []])) as [SimNode, SimNode];
@@ -193,7 +193,7 @@ describe("a consumer's rule", () => {
       await within(3_000, sim, consumer.when.subscribed({ minimumOf: 2 }));
     }, SEEDS));
 
-  it("S21: hears those that are near enough, and nobody that is too far", () =>
+  it("hears those that are near enough, and none that is too far", () =>
     simulate(async (sim) => {
       const producer = await producerOn(sim, "p");
       const { network } = await sim.node("c");
@@ -206,7 +206,7 @@ describe("a consumer's rule", () => {
       ok((near.producers[0]?.peer.rttMs ?? 0) > 0);
     }, SEEDS));
 
-  it("S24: takes a peer out that loses its tag, while its link is alive", () =>
+  it("takes a peer out that loses its tag, while its link is alive", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("c");
       const strict = network.streams.consume(Words, { require: { tags: "trusted" }, onlineWhen: { minimumOf: 2 } });
@@ -221,7 +221,7 @@ describe("a consumer's rule", () => {
       ok(open.producers.every(({ uptimeMs }) => uptimeMs >= 1_000));
     }, SEEDS));
 
-  it("S32: of the consumer alone leaves strangers unheard, whatever the producers' side says", () =>
+  it("of only the consumer ignores other peers, whatever the producers' side says", () =>
     simulate(async (sim) => {
       const consumer = await consumerOn(sim, "c", { require: { tags: "trusted" } });
       const nodes = await producersOn(sim, [["trusted"], ["untrusted"]]);

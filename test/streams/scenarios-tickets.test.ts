@@ -4,7 +4,7 @@ import type { Consumer, Producer } from "../../src/index.ts";
 import { heard, tagsOf, underSeeds, Words } from "./scenario-kit.ts";
 import { EXPIRED, guest, issuedBy, type Token } from "./tickets-kit.ts";
 
-// Scenarios of the reference's specification, by number: tickets that select peers. `tickets.test.ts` tests how they
+// Scenarios: tickets that select peers. `tickets.test.ts` tests how they
 // are renewed.
 
 const ticket = issuedBy("us");
@@ -16,7 +16,7 @@ const GUESTS: readonly [string, readonly Token[]][] = [
 ];
 
 describe("a producer that wants tickets", () => {
-  it("S10: serves those that show a good one: ours, theirs, and not over", () =>
+  it("serves those that show a good one: ours, theirs, and not over", () =>
     underSeeds(async (simulation) => {
       const host = await simulation.addNode("host");
       const producer = host.network.streams.produce(Words, { require: { ticket } });
@@ -36,7 +36,7 @@ describe("a producer that wants tickets", () => {
       equal(await consumers[0]?.receive(), "for those with tickets");
     }));
 
-  it("S34: shows none itself, and is heard by those that ask for none", () =>
+  it("shows none itself, and is heard by those that ask for none", () =>
     underSeeds(async (simulation) => {
       const host = await simulation.addNode("host");
       const producer = host.network.streams.produce(Words, { require: { ticket } });
@@ -48,7 +48,7 @@ describe("a producer that wants tickets", () => {
       deepEqual([tagsOf(producer.consumers), heard(none)], [["valid"], 0]);
     }));
 
-  it("S36: of two issuers serves those that show both", () =>
+  it("of two issuers serves those that show both", () =>
     underSeeds(async (simulation) => {
       const host = await simulation.addNode("host");
       const producer = host.network.streams.produce(Words, { require: { ticket: [issuedBy("A"), issuedBy("B")] } });
@@ -65,7 +65,7 @@ describe("a producer that wants tickets", () => {
 });
 
 describe("a consumer that wants tickets", () => {
-  it("S19: hears those that show a good one", () =>
+  it("hears those that show a good one", () =>
     underSeeds(async (simulation) => {
       const consumer = (await simulation.addNode("host")).network.streams.consume(Words, { require: { ticket } });
       const producers: Producer<string>[] = [];
@@ -82,7 +82,7 @@ describe("a consumer that wants tickets", () => {
       );
     }));
 
-  it("S35: shows none itself, and is served by those that ask for none", () =>
+  it("shows none itself, and is served by those that ask for none", () =>
     underSeeds(async (simulation) => {
       const consumer = (await simulation.addNode("host")).network.streams.consume(Words, { require: { ticket } });
       const valid = (await guest(simulation, "valid", [OURS])).network.streams.produce(Words);
@@ -95,7 +95,7 @@ describe("a consumer that wants tickets", () => {
 });
 
 describe("both ends", () => {
-  it("S33: that want tickets of each other connect where both show a good one", () =>
+  it("that want tickets of each other connect where both show a good one", () =>
     underSeeds(async (simulation) => {
       const host = await guest(simulation, "host", [OURS]);
       const options = { require: { ticket } };

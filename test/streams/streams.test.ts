@@ -59,7 +59,7 @@ describe("a stream", () => {
       deepEqual(await take(near, 4), ["before", "lost", "lost too", "after"]);
     }, SEEDS));
 
-  it("connects within one node at once, whoever opens first", () =>
+  it("connects within one node immediately, whichever end opens first", () =>
     simulate(async (sim) => {
       const { network } = await sim.node("a");
       const consumer = network.streams.consume(Words);
@@ -67,7 +67,7 @@ describe("a stream", () => {
       await sim.until(() => producer.isOnline && consumer.producers.length === 1, { withinMs: 100 });
     }, SEEDS));
 
-  it("hands each consumer values of its own, also within one node", () =>
+  it("hands each consumer separate copies, even within one node", () =>
     simulate(async (sim) => {
       const [a, b] = [await sim.node("a"), await sim.node("b")];
       const stream = defineStream<Uint8Array>("pages");

@@ -56,7 +56,7 @@ describe("an object that a program fills again without awaiting `send`", () => {
     }, SEEDS));
 });
 
-it("a value that cannot be sent is refused at the call, also while nobody listens", () =>
+it("a value that cannot be sent is rejected at the call, even without consumers", () =>
   simulate(async (sim) => {
     const { network } = await sim.node("a");
     const producer = network.streams.produce(defineStream("anything"));
@@ -83,7 +83,7 @@ it("values that wait are bounded in bytes, whatever their number", () =>
   ));
 
 describe("a promise that a program does not look at", () => {
-  it("rejects quietly when its handle closes, or its signal aborts; whoever awaits it hears the reason", async () => {
+  it("rejects quietly when its handle closes, or its signal aborts; a caller that awaits it gets the reason", async () => {
     const unhandled: unknown[] = [];
     const note = (cause: unknown): number => unhandled.push(cause);
     process.on("unhandledRejection", note);

@@ -19,7 +19,7 @@ import {
 } from "./scenario-kit.ts";
 import { guest, issuedBy } from "./tickets-kit.ts";
 
-// Tests that we do not share weak points of the reference (docs/internals/streams.md), by number. These are about
+// Tests the potential weak points W1 to W11, which docs/internals/streams.md defines. These are about
 // delivery; `weak-points-matching.test.ts` has those about matching.
 
 /** More values than queues and links can hold together. */
@@ -95,7 +95,7 @@ describe("W1, an unbounded queue: a consumer that does not read", () => {
 });
 
 describe("W2, conditions that poll", () => {
-  it("W2: a wait hears of a link that is let in, though nobody's entry changed", () =>
+  it("W2: a wait hears of a link that is let in, though no entry changed", () =>
     underSeeds(async (simulation) => {
       const host = await simulation.addNode("host");
       let open: () => void = () => {};

@@ -8,7 +8,7 @@ import { CLOSE, messagePack } from "../../src/wire/index.ts";
 import { hostileProducer } from "./hostile-kit.ts";
 import { heard, inspected, lastCodeAt, metricOf, SEEDS, underSeeds, Words } from "./scenario-kit.ts";
 
-// Tests that we do not share weak points of the reference (docs/internals/streams.md), by number. These are about
+// Tests the potential weak points W1 to W11, which docs/internals/streams.md defines. These are about
 // matching; `weak-points-delivery.test.ts` has those about delivery, and `tickets.test.ts` has the renewal of tickets.
 
 const refusalsOf = ({ network }: SimNode): number => metricOf(network, "producer_consumers_rejected");
@@ -89,7 +89,7 @@ describe("W8, probes that pile up", () => {
       );
     }, SEEDS));
 
-  it("W8: there is one for each peer, however many ask and whatever changes meanwhile, and none when nobody asks any more", () =>
+  it("W8: there is one for each peer, however many ask and whatever changes meanwhile, and none once no caller asks", () =>
     simulate(async (sim) => {
       const [a, b, c] = [await sim.node("a"), await sim.node("b"), await sim.node("c")];
       for (const { network } of [a, c]) network.streams.produce(Words);

@@ -8,40 +8,40 @@ import { bareCredentials, type Credentials, isThenable, type Standing } from "./
 
 /** Frames that may come before a peer's own entry. A peer that does not wait for us sends a digest first. */
 const EARLY = { framesMax: 8, bytesMax: 64 * 1024 };
-/** A peer that is sent away gets this long to read the reason. */
+/** How long a rejected peer gets to read the reason. */
 const FAREWELL_MS = 500;
 
 export interface EntranceInit {
   readonly scope: Scope;
   readonly network: UniqueId;
   readonly decide: (shown: Credentials, withinMs: number) => Standing | Promise<Standing>;
-  /** Judges tickets that came without an entry. An admission lets the exchange go on, and no more. */
+  /** Validates tickets that arrived without an entry. Admission only lets the exchange continue. */
   readonly decideBare: (shown: Credentials, withinMs: number) => Standing | Promise<Standing>;
-  /** Called when the peer's bare tickets are accepted. This node shows more of itself then. */
+  /** Called when the peer's bare tickets are accepted. This node then reveals more about itself. */
   readonly onBareAccepted: (link: Link) => void;
-  /** Called before a peer is sent away. */
+  /** Called before a peer is rejected. */
   readonly onRefused: (link: Link, reason: string) => void;
 }
 
 /** A link whose peer is not admitted yet, or has not admitted us yet. */
 interface Entrant {
   readonly link: Link;
-  /** Copies of the frames that came so far. */
+  /** Copies of the frames received so far. */
   readonly frames: { readonly kind: number; readonly payload: Uint8Array }[];
-  /** Sends a silent peer away. It begins anew with each question. */
+  /** Rejects an unresponsive peer. Restarts with each check. */
   timer: Timer;
   hasShownTickets: boolean;
   readonly onPassed: () => void;
   readonly onFailed: (close: LinkClose) => void;
-  /** Gets all further events, once the link has passed. */
+  /** Receives all further events, once the link has passed. */
   handlers: LinkHandlers | undefined;
-  /** The end of a link that has passed and has no handlers yet. */
+  /** Set if the link closed after it passed but before it had handlers. */
   earlyClose: LinkClose | undefined;
 }
 
 /**
- * Holds a new discovery link until its peer has shown its entry, and the rule has admitted it. The link is no neighbour
- * meanwhile. After that the frames that came so far are handed on, as if they arrived now.
+ * Holds a new discovery link until its peer has sent its entry and the rule has admitted it. Until then the peer is not
+ * a neighbour. Afterwards, the buffered frames are delivered as if they had just arrived.
  */
 export class Entrance {
   readonly #init: EntranceInit;
@@ -54,7 +54,7 @@ export class Entrance {
   }
 
   /**
-   * Takes a link in the turn in which it came up. Resolves when it has passed: the caller must then `start` it in the same turn.
+   * Holds a link; call it in the tick in which the link came up. Resolves when the link has passed, and the caller must then `start` it in the same tick.
    *
    * @throws LinkRefused
    */
@@ -77,7 +77,7 @@ export class Entrance {
         onDrain: () => entrant.handlers?.onDrain?.(),
         onClose: (close) => (entrant.handlers ? entrant.handlers.onClose(close) : this.#onClose(entrant, close)),
       });
-      // Strangers that stay silent must not keep members out, so the oldest link of a dialler gives way.
+      // Idle unauthenticated peers must not lock members out, so the oldest incoming link is dropped.
       const oldest =
         this.#waiting.size < LIMITS.entrantsMax
           ? undefined
@@ -87,7 +87,7 @@ export class Entrance {
     });
   }
 
-  /** Starts a link, held or not. Returns a function that hands the held frames on, to be called once the link is a neighbour. */
+  /** Starts a link, held or not. Returns a function that delivers the buffered frames; call it once the link is a neighbour. */
   start(link: Link, handlers: LinkHandlers): () => void {
     const entrant = this.#passed.get(link);
     if (entrant === undefined) {
@@ -120,7 +120,7 @@ export class Entrance {
     if (shown === undefined) {
       const bytes = frames.reduce((sum, frame) => sum + frame.payload.length, 0);
       if (frames.length > EARLY.framesMax || bytes > EARLY.bytesMax)
-        throw new DecodeError("too much before the own entry");
+        throw new DecodeError("the peer sent too much data before its own entry");
       return;
     }
     this.#judge(entrant, this.#init.decide, shown, () => this.#pass(entrant));
@@ -129,7 +129,7 @@ export class Entrance {
   /** @throws DecodeError */
   #onTickets(entrant: Entrant, payload: Uint8Array): void {
     const { link } = entrant;
-    if (entrant.hasShownTickets) throw new DecodeError("tickets for a second time");
+    if (entrant.hasShownTickets) throw new DecodeError("the peer sent its tickets twice");
     entrant.hasShownTickets = true;
     this.#judge(entrant, this.#init.decideBare, bareCredentials(link.remoteId, decodeTickets(payload)), () => {
       this.#init.onBareAccepted(link);
@@ -137,7 +137,7 @@ export class Entrance {
     });
   }
 
-  /** TLS has proved that the entry comes from its peer. So only the catalog verifies the signature, after the admission. @throws DecodeError */
+  /** TLS has proved that the entry comes from its peer, so only the catalog verifies the signature, after admission. @throws DecodeError */
   #ownEntryIn({ remoteId }: Link, payload: Uint8Array): Credentials | undefined {
     const { network } = this.#init;
     for (const news of decodeNews(payload, network)) {
@@ -147,7 +147,7 @@ export class Entrance {
     return undefined;
   }
 
-  /** Pauses the link, and sends its peer away unless it is admitted. */
+  /** Pauses the link, and rejects its peer unless it is admitted. */
   #judge(entrant: Entrant, decide: EntranceInit["decide"], shown: Credentials, onAdmitted: () => void): void {
     const { link } = entrant;
     const onVerdict = (standing: Standing): void => {
@@ -182,9 +182,9 @@ export class Entrance {
   }
 }
 
-/** How a discovery link is closed for a peer that is not admitted. The reason tells a stranger nothing about the rule. */
+/** How a discovery link is closed for a peer that is not admitted. The reason reveals nothing about the rule. */
 export function refusalFor(features: number, type: "refused" | "undecided"): Pick<LinkClose, "code" | "reason"> {
-  const reason = type === "refused" ? "this peer is not admitted" : "this peer is not admitted yet: come again";
+  const reason = type === "refused" ? "this peer is not admitted" : "this peer is not admitted yet; try again later";
   // After any other code, a 0.1.0 peer redials immediately and never stops.
   if (!knowsAdmission(features)) return { code: CLOSE.overloaded, reason };
   return { code: type === "refused" ? CLOSE.notAdmitted : CLOSE.undecided, reason };

@@ -1,10 +1,10 @@
 /**
- * Admission: which peers fit a rule.
+ * Admission: decides which peers satisfy a rule.
  *
- * `verdict.ts` calls ticket validators and combines their answers, for networks, groups and streams alike.
- * `judge` asks a rule about a peer once. `Standings` keeps the answers of one rule up to date. `NetworkAdmission` applies the network's `require`: new
- * links wait at its `Entrance`, and the endpoint asks it for all other protocols. `RuleWatches` serves the rules of groups. `TicketRenewal` keeps
- * this node's own tickets valid. `docs/internals/admission.md` has the reasons.
+ * `verdict.ts` calls ticket validators and combines their answers, for networks, groups and streams alike. `judge` checks a peer
+ * against a rule once. `Standings` keeps the verdicts of one rule up to date. `NetworkAdmission` applies the network's `require`:
+ * new links wait at its `Entrance`, and the endpoint asks it for all other protocols. `RuleWatches` serves the rules of groups.
+ * `TicketRenewal` keeps this node's own tickets valid. `docs/internals/admission.md` explains the design.
  */
 export { NetworkAdmission, type NetworkGate } from "./network-admission.ts";
 export { type RuleWatch, RuleWatches, type RuleWatchOptions } from "./rule-watches.ts";

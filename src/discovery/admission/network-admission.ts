@@ -10,18 +10,18 @@ import { Standings } from "./standings.ts";
 import { ADMITTED, bareCredentials, type Credentials, judge, type Standing } from "./verdict.ts";
 
 /**
- * After a peer has sent this node away, only discovery dials it for this time. Streams and groups take a refusal for an entry that is on its way,
- * and would dial and introduce this node many times a second.
+ * After a peer rejects this node, only discovery dials it for this long. Streams and groups assume that a rejection
+ * means our entry has not arrived yet, so they would dial and introduce this node many times a second.
  */
 const LEFT_ALONE_MS: Readonly<Record<number, number>> = { [CLOSE.notAdmitted]: 5_000, [CLOSE.undecided]: 1_000 };
 
 /** The network's `require`, as other parts of a node see it. */
 export interface NetworkGate extends Gate {
-  /** Undefined if there is no rule, or if the peer has shown nothing. */
+  /** Undefined if there is no rule, or if the peer has presented no credentials. */
   standingOf(id: PeerId): Standing | undefined;
-  /** Judges a peer by what it shows on a link of its own. Resolves within `LIMITS.judgeMsMax`. All its links are cut when its admission ends. */
+  /** Checks the credentials that a peer presents on its link. Resolves within `LIMITS.judgeMsMax`. All its links close when its admission ends. */
   decide(shown: Credentials): Standing | Promise<Standing>;
-  /** Peers of the catalog that are not admitted. Other members have passed their entries on, or they were admitted before. */
+  /** Peers of the catalog that are not admitted. Other members forwarded their entries, or they were admitted before. */
   readonly hidden: readonly PeerEntry[];
 }
 
@@ -41,23 +41,23 @@ export interface NetworkAdmissionInit {
 }
 
 /**
- * Decides who is in the network.
+ * Decides which peers are in the network.
  *
- * The catalog holds every entry that an admitted neighbour has passed on, so that catalogs converge while rules differ. The rest of the node sees
- * only the admitted peers, through `get` and `entries`. Only those have links.
+ * The catalog holds every entry that an admitted neighbour has forwarded, so that catalogs converge even if rules
+ * differ. The rest of the node sees only the admitted peers, through `get` and `entries`. Only those have links.
  */
 export class NetworkAdmission implements NetworkGate {
   readonly entrance: Entrance;
   readonly #init: NetworkAdmissionInit;
   readonly #standings: Standings;
-  /** The verdicts on tickets that came without an entry. They admit nobody. */
+  /** The verdicts on tickets that came without an entry. They never admit a peer. */
   readonly #bareStandings: Standings;
   readonly #refusals: RefusedPeers;
   /** The peers of the catalog that are not admitted. */
   readonly #hidden = new Set<PeerId>();
-  /** The peers that have sent this node away, each with the end of its `LEFT_ALONE_MS`. */
+  /** The peers that have rejected this node, each with the end of its `LEFT_ALONE_MS`. */
   readonly #refusersUntilUs = new Map<PeerId, number>();
-  /** The peer whose new entry is being judged. `onCatalog` tells its change. */
+  /** The peer whose new entry is being checked. `onCatalog` reports its change. */
   #changing: PeerId | undefined;
 
   constructor(init: NetworkAdmissionInit) {
@@ -82,7 +82,7 @@ export class NetworkAdmission implements NetworkGate {
     this.entrance = new Entrance({
       ...init,
       network: catalog.network,
-      // A hidden peer may show a newer entry. The standing of a listed peer stays about the listed one.
+      // A hidden peer may present a newer entry. The standing of a listed peer still refers to the listed entry.
       decide: (shown, withinMs) => this.#decide(this.get(shown.id) ?? shown, withinMs),
       decideBare: (shown, withinMs) => this.#bareStandings.decide(shown, withinMs),
       onBareAccepted: (link) =>
@@ -96,7 +96,7 @@ export class NetworkAdmission implements NetworkGate {
     return isRestrictive(this.#standings.rule);
   }
 
-  /** Resolves once each validator has its keys, or has failed to get them. */
+  /** Resolves once each validator has its keys, or has failed to fetch them. */
   get prepared(): Promise<void> {
     return this.#standings.prepared;
   }
@@ -109,13 +109,13 @@ export class NetworkAdmission implements NetworkGate {
     return (this.#refusersUntilUs.get(id) ?? 0) > this.#init.env.clock.monotonicUs();
   }
 
-  /** Called when a discovery link that this node has dialled is refused, in the hello or after it. */
+  /** Called when a discovery link that this node has dialled is rejected, in the hello or after it. */
   noteRefusal(id: PeerId, close: LinkClose): void {
     const aloneMs = close.by === "peer" ? LEFT_ALONE_MS[close.code] : undefined;
     if (aloneMs !== undefined) this.#refusersUntilUs.set(id, this.#init.env.clock.monotonicUs() + aloneMs * 1_000);
   }
 
-  /** Forgets that a peer has sent this node away. @param id - default: all peers */
+  /** Forgets that a peer has rejected this node. @param id - default: all peers */
   forgetRefusal(id?: PeerId): void {
     if (id === undefined) this.#refusersUntilUs.clear();
     else this.#refusersUntilUs.delete(id);
@@ -126,7 +126,7 @@ export class NetworkAdmission implements NetworkGate {
   }
 
   decide(shown: Credentials): Standing | Promise<Standing> {
-    // A peer of the catalog that comes as a visitor is judged by its entry all the same.
+    // A known peer that connects as an inspection client is still checked by its entry.
     return this.#decide(this.#init.catalog.get(shown.id) ?? shown);
   }
 
@@ -158,7 +158,7 @@ export class NetworkAdmission implements NetworkGate {
     return this.#hidden.size === 0 ? all : all.filter(({ id }) => !this.#hidden.has(id));
   }
 
-  /** True if the peer's tickets ran out. It may have newer ones, so it is worth a dial. */
+  /** True if the peer's tickets have expired. It may have newer ones, so it is worth dialling. */
   hasLapsed(id: PeerId): boolean {
     return this.#standings.hasLapsed(id);
   }
@@ -191,14 +191,14 @@ export class NetworkAdmission implements NetworkGate {
     if (isAdmitted) this.#refusals.onLinked(id);
     else this.#cut(id, standing.type);
     if (entry === undefined || id === this.#changing || wasListed === isAdmitted) return;
-    // The peer was admitted for something else than the entry that would be listed. Its next entry decides.
+    // The peer was admitted with credentials that differ from the entry that would be listed. Its next entry decides.
     if (isAdmitted && !this.#standings.isAbout(entry)) return;
-    if (!isAdmitted) logger.info({ reason: standing.reason }, `${describePeer(id, entry)} is not admitted any more`);
+    if (!isAdmitted) logger.info({ reason: standing.reason }, `${describePeer(id, entry)} is no longer admitted`);
     this.#list(entry, wasListed, true);
   }
 
   #cut(id: PeerId, type: "refused" | "undecided"): void {
-    // Other protocols take this code for a reason to introduce themselves, and so come to the entrance.
+    // On this code, other protocols introduce themselves, which brings them to the entrance.
     const unknown = { code: CLOSE.unknownPeer, reason: "this peer is not admitted" };
     this.#init.endpoint.cut(id, ({ protocol, features }) =>
       protocol === DISCOVERY_PROTOCOL ? refusalFor(features, type) : unknown,
@@ -208,18 +208,18 @@ export class NetworkAdmission implements NetworkGate {
   // ── Links ──
 
   /**
-   * The refusal of a hello, while a validator has no keys. A 0.1.0 peer takes a hello for the answer of its bootstrap address, and would found
-   * a group of its own if it were sent away after it.
+   * Rejects a hello while a validator has no keys. A 0.1.0 peer treats a hello as the answer from its bootstrap
+   * address, and would form a separate group if it were rejected afterwards.
    */
   refusalOfHello(id: PeerId, features: number): Pick<LinkClose, "code" | "reason"> | undefined {
     return this.#standings.isReady || this.admits(id) ? undefined : refusalFor(features, "undecided");
   }
 
   /**
-   * Takes a link that this node has dialled, in the turn in which it came up. Resolves once both sides have admitted each other.
+   * Takes a link that this node has dialled, in the tick in which it came up. Resolves once both sides have admitted each other.
    *
-   * @param isJudging - the acceptor says nothing until it has judged us
-   * @throws LinkRefused, also after an abort
+   * @param isJudging - the acceptor sends nothing until it has checked us
+   * @throws LinkRefused, even after an abort
    */
   async enter(link: Link, isJudging: boolean, signal: AbortSignal): Promise<void> {
     if (!isJudging && this.admits(link.remoteId)) return;
@@ -241,15 +241,15 @@ export class NetworkAdmission implements NetworkGate {
   #onClosed(link: Link, close: LinkClose): void {
     this.noteRefusal(link.remoteId, close);
     if (close.code !== CLOSE.notAdmitted || close.by !== "peer") return;
-    // The peer does not say why. Its rule is probably ours.
+    // The peer sends no reason, but its rule is probably the same as ours.
     const own = this.isRequired ? this.#standings.show(this.#init.local.entry) : undefined;
-    const why = own?.type === "refused" ? `, and neither does its own \`require\` (${own.reason})` : "";
-    const mend = "give this node `tickets` that the other one's `require` accepts, whose log says more";
+    const why = own?.type === "refused" ? `, which also fails its own \`require\` (${own.reason})` : "";
+    const mend = "give this node `tickets` that the other node's `require` accepts; see that node's log for details";
     const summary = `the node at ${link.remoteAddress} does not admit this node${why}`;
     this.#refusals.report(link, close, `${summary}: ${mend}`, { code: "not-admitted", summary });
   }
 
-  /** Without a secret anybody may answer at an address. Such an acceptor gets our tickets first, and our entry once it has shown valid ones. */
+  /** Without a secret any process may answer at an address, so the acceptor gets our tickets first, and our entry once it has presented valid ones. */
   async #showOurselves(link: Link): Promise<void> {
     const isStranger =
       !this.#init.hasSecret() && !this.admits(link.remoteId) && asList(this.#standings.rule.ticket).length > 0;
@@ -257,15 +257,15 @@ export class NetworkAdmission implements NetworkGate {
     else this.#sendEntry(link);
   }
 
-  /** Sends our bare tickets, or our entry if they would not do. */
+  /** Sends our bare tickets, or our entry if they would not be enough. */
   async #showLeast(link: Link): Promise<void> {
     const { local, env, logger } = this.#init;
-    // Both verdicts are about one entry. After a renewal between them, an ended ticket would look like a rule that needs attributes.
+    // Both verdicts are about one entry. After a renewal between them, an expired ticket would look like a rule that needs attributes.
     const { entry } = local;
     const bare = bareCredentials(entry.id, entry.tickets);
     const isRefused = (await this.#bareStandings.decide(bare, LIMITS.entranceJudgeMsMax)).type === "refused";
-    // The peer's rule is probably ours, and may need our attributes or tags to accept our tickets. A kept refusal may be a second old, and the
-    // tickets valid by now, so both verdicts are asked for anew.
+    // The peer's rule is probably ours, and may need our attributes or tags to accept our tickets. A cached rejection
+    // may be a second old and outdated, so both checks run again.
     const { rule } = this.#standings;
     const context = { clock: env.clock, logger };
     const asked = isRefused ? Promise.all([judge(withoutTags(rule), bare, context), judge(rule, entry, context)]) : [];
@@ -298,14 +298,14 @@ export class NetworkAdmission implements NetworkGate {
 
   // ── Changes ──
 
-  /** Judges all peers again, by another rule or the same one. Resolves when the validators have answered, or have had their time. */
+  /** Checks all peers again, against a new rule or the same one. Resolves when the validators have answered or timed out. */
   async replace(rule: AdmissionRule = this.#standings.rule): Promise<void> {
     const { catalog, endpoint } = this.#init;
     const isFirst = !this.isRequired && isRestrictive(rule);
     if (isFirst) for (const entry of catalog.entries()) this.#standings.assume(entry);
     void this.#bareStandings.replace(rule === this.#standings.rule ? undefined : withoutTags(rule));
     const judged = this.#standings.replace(rule);
-    // A peer without an entry, such as a visitor, has to come again and show its tickets.
+    // A peer without an entry, such as an inspection client, must reconnect and present its tickets.
     const linked = isFirst ? [...endpoint.links].map(({ remoteId }) => remoteId) : [];
     for (const id of new Set(linked)) if (!this.admits(id)) this.#cut(id, "undecided");
     await Promise.all([judged, this.prepared]);
@@ -319,7 +319,7 @@ export class NetworkAdmission implements NetworkGate {
   }
 }
 
-/** Tags come with the entry, and are judged then. */
+/** Tags come with the entry, and are checked then. */
 function withoutTags({ where, ticket }: AdmissionRule): AdmissionRule {
   return { where, ticket };
 }

@@ -15,7 +15,7 @@ export interface PreparationInit {
   readonly validators: readonly TicketValidator[];
 }
 
-/** Calls `prepare` of the validators of one rule until each has succeeded once. */
+/** Calls `prepare` on each validator of a rule, and retries until it succeeds. */
 export class Preparation {
   /** Resolves once each validator has succeeded or failed for the first time. Never rejects. */
   readonly tried: Promise<void>;
@@ -46,7 +46,7 @@ export class Preparation {
 
   async #prepare(validator: TicketValidator): Promise<void> {
     const { scope, problems, logger, subject } = this.#init;
-    const late = (): Error => new TicketObjection(`\`prepare\` has not ended within ${PREPARE_MS_MAX / 1_000} s`);
+    const late = (): Error => new TicketObjection(`\`prepare\` did not finish within ${PREPARE_MS_MAX / 1_000} s`);
     const limit = { timeoutMs: PREPARE_MS_MAX, signal: scope.signal, reason: late };
     try {
       await withTimeout(scope, limit, (signal) => orAborted((async () => validator.prepare?.())(), signal));
@@ -54,8 +54,8 @@ export class Preparation {
       if (this.isReady && !this.#isClosed) problems.end("ticket", this.#key);
     } catch (cause) {
       if (this.#isClosed || scope.isClosed) return;
-      logger.debug({ cause }, "a validator is not prepared");
-      const reason = TicketObjection.is(cause) ? shortLine(cause.message) : "`prepare` of a validator threw";
+      logger.debug({ cause }, "a validator failed to prepare");
+      const reason = TicketObjection.is(cause) ? shortLine(cause.message) : "a validator's `prepare` threw";
       problems.begin("ticket", this.#key, cannotJudge(subject, reason));
       this.#timers.set(
         validator,
@@ -65,7 +65,7 @@ export class Preparation {
   }
 }
 
-/** The sentence of the problem. */
+/** The message of the problem. */
 export function cannotJudge(subject: string, reason: string): string {
-  return `${subject} cannot judge tickets (${reason}): admitted peers stay and newcomers wait; bring back what the validator asks, such as its key server`;
+  return `${subject} cannot validate tickets (${reason}): admitted peers stay connected and new peers wait; restore the service that the validator depends on, such as its key server`;
 }

@@ -12,22 +12,22 @@ export interface RuleWatchOptions {
   readonly subject: string;
   readonly problems: ProblemReporter;
   /**
-   * Called when the standing of a peer has changed its type, if `standingOf` was asked about that peer. It is never called within `standingOf` for
-   * the peer that is asked about.
+   * Called when the standing of a peer has changed its type, if `standingOf` was asked about that peer. It is never
+   * called from within `standingOf` for the same peer.
    */
   readonly onChange: (id: PeerId, standing: Standing) => void;
 }
 
-/** What one rule of a group says of peers. `Standings` has the guarantees. */
+/** Tracks the verdicts of one group rule. See `Standings` for the guarantees. */
 export interface RuleWatch {
   /** The standing of a peer, or of this node. Undecided while its entry is not known. Cheap enough for each command. */
   standingOf(id: PeerId): Standing;
-  /** The standing of a visitor, which has no entry. Resolves within `LIMITS.judgeMsMax`. */
+  /** The standing of an inspection client, which has no entry. Resolves within `LIMITS.judgeMsMax`. */
   decide(shown: Credentials): Standing | Promise<Standing>;
   /**
-   * Takes another rule. A peer that was admitted stays so until the new rule has answered.
+   * Replaces the rule. A peer that was admitted stays admitted until the new rule has answered.
    *
-   * @param present - peers that count as admitted so far if the former rule kept nobody out
+   * @param present - peers that count as admitted so far if the previous rule excluded no peer
    */
   replace(rule: AdmissionRule, present: readonly PeerId[]): Promise<void>;
   close(): void;
@@ -43,9 +43,9 @@ export interface RuleWatchesInit {
   readonly isLinked: (id: PeerId) => boolean;
 }
 
-const UNKNOWN: Standing = { type: "undecided", reason: "its entry is not known here" };
+const UNKNOWN: Standing = { type: "undecided", reason: "its catalog entry has not arrived yet" };
 
-/** The rules of the layers above. It tells them of new entries, of the time, and of `network.update`. */
+/** Holds the rules of the layers above, and notifies them of new entries, elapsed time and `network.update`. */
 export class RuleWatches {
   readonly #init: RuleWatchesInit;
   readonly #open = new Map<Standings, (id: PeerId) => void>();
@@ -58,7 +58,7 @@ export class RuleWatches {
   open({ onChange, ...options }: RuleWatchOptions): RuleWatch {
     const { entryOf, isLinked } = this.#init;
     let asked: PeerId | undefined;
-    /** Peers that were asked about before their entry was known. Their links bound them. */
+    /** Peers that were asked about before their entry was known. Bounded by the number of links. */
     const awaited = new Set<PeerId>();
     const standings = new Standings({
       ...this.#init,
@@ -82,7 +82,7 @@ export class RuleWatches {
         awaited.add(id);
         return UNKNOWN;
       },
-      // A member that comes as a visitor is judged by its entry all the same.
+      // A member that connects as an inspection client is still checked by its entry.
       decide: (shown) => (isRestrictive(standings.rule) ? standings.decide(entryOf(shown.id) ?? shown) : ADMITTED),
       replace: (rule, present) => {
         const entries = isRestrictive(standings.rule) ? [] : present.flatMap((id) => entryOf(id) ?? []);
@@ -96,7 +96,6 @@ export class RuleWatches {
     };
   }
 
-  /** As `PeerDirectory.onRejudge`. */
   onRejudge(listener: () => void): () => void {
     const own = (): void => listener();
     this.#listeners.add(own);
@@ -110,7 +109,7 @@ export class RuleWatches {
     for (const onEntry of [...this.#open.values()]) onEntry(id);
   }
 
-  /** Asks all rules again. Resolves within `LIMITS.judgeMsMax`. */
+  /** Evaluates all rules again. Resolves within `LIMITS.judgeMsMax`. */
   async rejudge(): Promise<void> {
     for (const listener of [...this.#listeners]) listener();
     await Promise.all([...this.#open.keys()].map((standings) => standings.replace()));

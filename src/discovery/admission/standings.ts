@@ -14,11 +14,11 @@ import {
   UNDECIDED_AGAIN_MS,
 } from "./verdict.ts";
 
-/** The verdict on a peer that nobody needs is kept for this time. A validator may answer after the peer was sent away, and the peer comes again. */
+/** How long an unneeded verdict is kept. A validator may answer after the peer was turned away, and the peer will reconnect. */
 const KEPT_MS = 60_000;
-/** So many such verdicts are kept, since strangers can make new ids for ever. */
+/** The limit on such verdicts, because unauthenticated peers can create any number of ids. */
 const KEPT_MAX = 256;
-/** The problem of an undecided validator ends if it was not confirmed for this time. */
+/** The problem of an undecided validator clears unless it recurs within this time. */
 const UNDECIDED_LASTS_MS = 3_000;
 const NOT_ANSWERED: Standing = { type: "undecided", reason: "a validator has not answered" };
 
@@ -30,15 +30,15 @@ export interface StandingsInit {
   /** Names the rule in problems, as in "the network's `require`". */
   readonly subject: string;
   readonly rule: AdmissionRule;
-  /** Whether the peer is in the catalog, or has a link. Other peers are not judged again, and are forgotten after a while. */
+  /** Whether the peer is in the catalog, or has a link. Other peers are not checked again, and are forgotten after a while. */
   readonly isNeeded: (id: PeerId) => boolean;
   /** False if another `Standings` calls `prepare` of the same validators. Default: true. */
   readonly prepares?: boolean;
-  /** Called after the type of a peer's standing has changed, also within `show`. A peer begins as undecided. */
+  /** Called after the type of a peer's standing has changed, even from within `show`. A peer starts as undecided. */
   readonly onChange: (id: PeerId, standing: Standing) => void;
 }
 
-/** One call of a rule about a peer. */
+/** One evaluation of a rule for a peer. */
 interface Question {
   /** Counts the questions about this peer. */
   readonly number: number;
@@ -47,21 +47,21 @@ interface Question {
   readonly sinceMs: number;
 }
 
-/** A peer before the rule. */
+/** The admission state of one peer. */
 interface Case {
   shown: Credentials;
   standing: Standing;
   /** The latest question. A peer that changes its entry gets the next one after the answer. */
   question: Question;
-  /** The number of the latest question that was answered. Answers to earlier ones do not count any more. */
+  /** The number of the latest question that was answered. Answers to earlier ones are ignored. */
   answered: number;
   /** When to ask again, by the monotonic clock. */
   againMs: number;
-  /** The `untilMs` at which the validators were asked again. They are asked once for each end. */
+  /** The `untilMs` at which the validators were asked again. They are asked once per expiry. */
   askedAtEndMs: number | undefined;
   /** The rule that admitted the peer last. */
   admittedBy: AdmissionRule | undefined;
-  /** Its admission ran out, and was not taken back. */
+  /** Its admission expired, as opposed to being revoked. */
   hasLapsed: boolean;
   neededMs: number;
   /** Called at the next answer. */
@@ -69,12 +69,12 @@ interface Case {
 }
 
 /**
- * Keeps what one rule says of peers, while their entries change and their tickets end.
+ * Tracks the verdicts of one rule while peers' entries change and their tickets expire.
  *
  * 1. A peer is admitted only by a verdict, or by `assume`.
- * 2. An admission holds while a validator is asked again or cannot judge. So a renewal and a key server that is away cut nobody off.
- * 3. An admission ends `LIMITS.ticketGraceMs` after its tickets at the latest. A refusal before their end ends it at once, and so does any refusal
- *    in `replace`.
+ * 2. An admission holds while a validator is asked again or is undecided, so a renewal or a key server outage disconnects no peer.
+ * 3. An admission ends at most `LIMITS.ticketGraceMs` after its tickets expire. A rejection before they expire ends it immediately, as does
+ *    any rejection in `replace`.
  */
 export class Standings {
   readonly #init: StandingsInit;
@@ -99,12 +99,12 @@ export class Standings {
     return this.#preparation.isReady;
   }
 
-  /** Resolves once each validator has its keys, or has failed to get them. */
+  /** Resolves once each validator has its keys, or has failed to fetch them. */
   get prepared(): Promise<void> {
     return this.#preparation.tried;
   }
 
-  /** Undefined for a peer that has shown nothing. */
+  /** Undefined for a peer that has presented no credentials. */
   get(id: PeerId): Standing | undefined {
     return this.#cases.get(id)?.standing;
   }
@@ -115,12 +115,12 @@ export class Standings {
     return shown !== undefined && (shown === credentials || areSameCredentials(shown, credentials));
   }
 
-  /** Whether the peer was admitted until its tickets ended. It may have newer ones that this node has not seen. */
+  /** Whether the peer was admitted until its tickets expired. It may have newer ones that this node has not seen. */
   hasLapsed(id: PeerId): boolean {
     return this.#cases.get(id)?.hasLapsed === true;
   }
 
-  /** Takes what a peer shows now, and asks the rule if that is new. Returns the standing, which a later answer may change. */
+  /** Records a peer's credentials, and evaluates the rule if they are new. Returns the standing, which a later answer may change. */
   show(shown: Credentials): Standing {
     const known = this.#cases.get(shown.id);
     if (known?.shown === shown) return known.standing;
@@ -131,7 +131,7 @@ export class Standings {
     return held.standing;
   }
 
-  /** Judges a peer that waits at the entrance, as `show` does. An old refusal is judged again. Resolves within `withinMs`. */
+  /** Like `show`, for a peer that waits at the entrance. An old rejection is checked again. Resolves within `withinMs`. */
   decide(shown: Credentials, withinMs: number = LIMITS.judgeMsMax): Standing | Promise<Standing> {
     this.show(shown);
     const held = this.#cases.get(shown.id);
@@ -144,12 +144,12 @@ export class Standings {
     );
   }
 
-  /** Counts a peer as admitted until the rule has answered, however long that takes. For peers that were in before there was a rule. */
+  /** Counts a peer as admitted until the rule has answered, however long that takes. For peers that joined before there was a rule. */
   assume(shown: Credentials): void {
     this.#open(shown, ADMITTED);
   }
 
-  /** Asks about all peers again, by another rule or the same one. Resolves when all answers are in, or after `LIMITS.judgeMsMax`. */
+  /** Checks all peers again, against a new rule or the same one. Resolves when all answers are in, or after `LIMITS.judgeMsMax`. */
   async replace(rule: AdmissionRule = this.#rule): Promise<void> {
     const isNew = rule !== this.#rule;
     if (isNew) {
@@ -159,14 +159,14 @@ export class Standings {
     }
     for (const [id, held] of [...this.#cases]) {
       if (this.#init.isNeeded(id)) continue;
-      // A late admission is kept for the newcomer's next dial, but a new rule discards it. Strangers that have gone are not judged again.
+      // A late admission is kept for the newcomer's next dial, but a new rule discards it. Unknown peers that have left are not checked again.
       const isKept = held.standing.type === "admitted" ? !isNew : isOpen(held);
       if (!isKept) this.#cases.delete(id);
     }
     await Promise.all([...this.#cases.values()].map((held) => this.#rejudge(held)));
   }
 
-  /** Called about once a second. It looks at the wall clock each time, since a machine may sleep through a timer. */
+  /** Called about once a second. Reads the wall clock each time, because a host may sleep through a timer. */
   sweep(): void {
     const nowMs = this.#nowMs;
     let kept = 0;
@@ -176,7 +176,7 @@ export class Standings {
       if (isOpen(held) && nowMs - held.question.sinceMs >= QUESTION_MS_MAX)
         this.#settle(held, held.question, NOT_ANSWERED, true);
       if (isNeeded && !isOpen(held) && this.#isDue(held)) this.#ask(held);
-      if (this.#isOver(held.standing)) this.#set(held, { type: "refused", reason: "its ticket has ended" });
+      if (this.#isOver(held.standing)) this.#set(held, { type: "refused", reason: "its ticket has expired" });
       if (!isNeeded && (++kept > KEPT_MAX || nowMs - held.neededMs >= KEPT_MS)) this.#cases.delete(held.shown.id);
     }
   }
@@ -217,7 +217,7 @@ export class Standings {
     return held;
   }
 
-  /** Strangers can make new ids for ever. The catalog and the links have bounds of their own, so their peers stay. */
+  /** Unauthenticated peers can create any number of ids. Peers in the catalog or with a link are bounded elsewhere, so they stay. */
   #forgetOne(): void {
     for (const id of this.#cases.keys()) {
       if (this.#init.isNeeded(id)) continue;
@@ -242,10 +242,10 @@ export class Standings {
     this.#ask(held, { hasGrace: false });
     if (isOpen(held)) await this.#answerOf(held);
     if (before.type !== "admitted" || before.tickets === undefined || held.standing !== before) return;
-    // The admission holds for want of a verdict. A revoked peer must not stay by showing a ticket that nobody can judge.
+    // The admission holds only because there is no verdict. A revoked peer must not stay by presenting a ticket that cannot be validated.
     const basis = { ...held.shown, tickets: before.tickets };
     if (areSameCredentials(basis, held.shown)) return;
-    // The validators that accepted these tickets are asked, since a new one may need another of the peer's tickets.
+    // The validators that accepted these tickets are asked, because a new one may need another of the peer's tickets.
     const classes = asList(this.#rule.ticket).map((validator) => validator.class);
     const former = asList(held.admittedBy?.ticket).filter((validator) => classes.includes(validator.class));
     this.#judge({ ticket: former }, basis, (verdict) => {
@@ -259,19 +259,19 @@ export class Standings {
       held.askedAtEndMs = standing.untilMs;
     const question = { number: held.question.number + 1, about: shown, sinceMs: this.#nowMs };
     held.question = question;
-    // The answer to an earlier question counts, too. Updates may come faster than a validator answers.
+    // The answer to an earlier question counts, too, because updates may arrive faster than a validator answers.
     this.#judge(this.#rule, shown, (verdict) => {
       if (question.number > held.answered) this.#settle(held, question, verdict, hasGrace);
     });
   }
 
-  /** Calls back with the verdict, at once if the validators allow it. The verdict is dropped if the rule was replaced meanwhile. */
+  /** Calls back with the verdict, synchronously if the validators allow it. The verdict is dropped if the rule was replaced meanwhile. */
   #judge(by: AdmissionRule, shown: Credentials, onVerdict: (verdict: Standing) => void): void {
     const { env, logger, scope } = this.#init;
     const rule = this.#rule;
     const verdict = isRestrictive(by) ? judge(by, shown, { clock: env.clock, logger }) : ADMITTED;
     if (!isThenable(verdict)) return onVerdict(verdict);
-    // Not a task of the scope, since a scope waits for its tasks, and a validator may never answer.
+    // Not a task of the scope, because a scope waits for its tasks, and a validator may never answer.
     void Promise.resolve(verdict).then((later) =>
       scope.after(0, () => rule === this.#rule && !this.#isClosed && onVerdict(later)),
     );
@@ -322,7 +322,7 @@ function isOpen({ question, answered }: Case): boolean {
   return question.number > answered;
 }
 
-/** Whether the peer shows something else than at the latest question. */
+/** Whether the peer's credentials have changed since the latest question. */
 function hasChanged({ question: { about }, shown }: Case): boolean {
   return about !== shown && !areSameCredentials(about, shown);
 }

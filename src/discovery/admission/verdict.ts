@@ -14,19 +14,19 @@ import {
   type TicketValidator,
 } from "../options/index.ts";
 
-/** All that a rule looks at. The entry of a peer is one. */
+/** Everything that a rule inspects. A peer's entry satisfies this type. */
 export type Credentials = Pick<PeerEntry, "id" | "addresses" | "tags" | "attributes" | "tickets">;
 
-/** What a rule says of a peer. A `reason` is one line without secrets. It is for the people of this node, and is never sent to a stranger. */
+/** A rule's verdict on a peer. A `reason` is one line without secrets, meant for this node's operators, and is never sent to an unauthenticated peer. */
 export type Standing =
-  /** `untilMs` is the end of the tickets, by the wall clock, or `Infinity`. `tickets` has the accepted ones, and `by` what the validators say of them. */
+  /** `untilMs` is when the tickets expire, by the wall clock, or `Infinity`. `tickets` has the accepted ones, and `by` the validators' descriptions of them. */
   | {
       readonly type: "admitted";
       readonly untilMs: number;
       readonly by: readonly string[];
       readonly tickets?: readonly Ticket[];
     }
-  /** A validator has not answered yet, or cannot judge now. */
+  /** A validator has not answered yet, or cannot decide now. */
   | { readonly type: "undecided"; readonly reason: string }
   | { readonly type: "refused"; readonly reason: string };
 
@@ -39,18 +39,18 @@ export interface JudgeContext {
 export const ADMITTED: Standing = Object.freeze({ type: "admitted", untilMs: Number.POSITIVE_INFINITY, by: [] });
 /** How long the validators may take. After that, a network or group treats the peer as undecided, and a stream rejects it. */
 export const QUESTION_MS_MAX = 10_000;
-/** A validator that cannot judge is asked again after this time. */
+/** A validator that cannot decide is asked again after this time. */
 export const UNDECIDED_AGAIN_MS = 1_000;
-/** A refused ticket may not have been valid yet, so it is judged again after this time. */
+/** A rejected ticket may not have been valid yet, so it is checked again after this time. */
 export const REFUSED_AGAIN_MS = 30_000;
 const TEXT_BYTES_MAX = 240;
 
-/** The credentials of a peer that shows its tickets and nothing else. */
+/** The credentials of a peer that presents only its tickets. */
 export function bareCredentials(id: PeerId, tickets: readonly Ticket[]): Credentials {
   return { id, tickets, addresses: [], tags: [], attributes: {} };
 }
 
-/** Asks a rule about a peer once. It answers at once if all validators do. Never throws, and never rejects. */
+/** Checks a peer against a rule once. Returns synchronously if all validators do. Never throws or rejects. */
 export function judge(rule: AdmissionRule, shown: Credentials, context: JudgeContext): Standing | Promise<Standing> {
   const peer = makePeer(shown, undefined);
   const misfit = misfitOf(rule, peer, context.logger);
@@ -85,7 +85,7 @@ function misfitOf({ tags, where }: AdmissionRule, peer: Peer, logger: Logger): s
   const missing = asList(tags).find((tag) => !peer.tags.has(tag));
   if (missing !== undefined) return `it lacks the tag \`${missing}\``;
   try {
-    return fits(peer, { where }) ? undefined : "`where` does not take it";
+    return fits(peer, { where }) ? undefined : "`where` rejects it";
   } catch (cause) {
     logger.debug({ peer: UniqueId.short(peer.id), cause }, "`where` of a rule threw");
     return "`where` threw for it";
@@ -107,7 +107,7 @@ export function areSameTickets(a: readonly Ticket[], b: readonly Ticket[]): bool
   );
 }
 
-/** Makes one short line of a text that may quote a peer. */
+/** Reduces a text that may quote a peer to one short line. */
 export function shortLine(text: string): string {
   return cutText(text.slice(0, 2 * TEXT_BYTES_MAX).replace(/[\p{Cc}\p{Cs}]/gu, " "), TEXT_BYTES_MAX);
 }
@@ -123,17 +123,17 @@ function ask(
   context: JudgeContext,
   describeTicket?: typeof describe,
 ): Standing | Promise<Standing> {
-  // A copy, since the catalog keeps the original.
+  // A copy, because the catalog keeps the original.
   const shown = { class: ticket.class, data: ticket.data.slice() };
   const onThrow = (cause: unknown): Standing => {
     if (TicketObjection.is(cause))
       return { type: cause.isUndecided ? "undecided" : "refused", reason: shortLine(cause.message) };
-    context.logger.debug({ peer: UniqueId.short(peer.id), cause }, "a ticket was refused");
-    return refused("a validator refused its ticket");
+    context.logger.debug({ peer: UniqueId.short(peer.id), cause }, "a ticket was rejected");
+    return refused("a validator rejected its ticket");
   };
   const onEnd = (end: unknown): Standing => {
     const untilMs = expiryOf(end);
-    if (untilMs === undefined) return refused("a validator answered with no date");
+    if (untilMs === undefined) return refused("a validator returned something other than a date");
     const answer = unlessExpired({ type: "admitted", untilMs, by: [], tickets: [ticket] }, context.clock);
     if (answer.type !== "admitted" || describeTicket === undefined) return answer;
     return { ...answer, by: [describeTicket(validator, shown)] };
@@ -156,14 +156,14 @@ function expiryOf(result: unknown): number | undefined {
 
 function unlessExpired(answer: Standing, clock: Clock): Standing {
   // An invalid date gives NaN, which fails the comparison and so counts as expired.
-  return answer.type !== "admitted" || answer.untilMs > clock.wallMs() ? answer : refused("its ticket has ended");
+  return answer.type !== "admitted" || answer.untilMs > clock.wallMs() ? answer : refused("its ticket has expired");
 }
 
 function describe(validator: TicketValidator, ticket: Ticket): string {
   try {
     return shortLine(String(validator.describe?.(ticket) ?? "a ticket"));
   } catch {
-    // The ticket is valid all the same.
+    // The ticket is still valid.
     return "a ticket";
   }
 }
@@ -181,7 +181,7 @@ function bestOf(answers: readonly Standing[]): Standing {
   );
 }
 
-/** Every validator must accept. The admission ends with the first of their tickets. */
+/** Every validator must accept. The admission ends when the first ticket expires. */
 function allOf(answers: readonly Standing[]): Standing {
   const objection = answers.find(({ type }) => type === "refused") ?? answers.find(({ type }) => type === "undecided");
   if (objection !== undefined) return objection;
@@ -213,7 +213,7 @@ function combine(
   });
 }
 
-/** Also true for the promises of another realm, as a test runner has them. */
+/** Also true for promises from another realm, such as a test runner's. */
 export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === "function";
 }

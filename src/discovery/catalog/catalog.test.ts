@@ -135,7 +135,7 @@ test("the same entry again is no sign of life, however young the sender says it 
   assert.equal(catalog.expire(at(100)).length, 1);
 });
 
-test("who says that an entry or a departure is older than it is hides nobody: the youngest age counts", () => {
+test("overstating the age of an entry or a departure hides no peer: the youngest age counts", () => {
   const catalog = open({ expireAfterMs: 100 });
   merge(catalog, signedAt(1, 10, 20), at(0), 99);
   catalog.noteAge(idOf(1), 5, at(0));
@@ -167,7 +167,7 @@ test("a peer out of reach is gone until it speaks to us or something newer is he
   assert.equal(merge(catalog, signedAt(1, 10, 20)), "new");
 });
 
-test("a full catalog drops whoever is silent for longest, never a neighbour, and never for somebody staler", () => {
+test("a full catalog drops the peer with the oldest sign of life, never a neighbour, and never for a staler peer", () => {
   const catalog = open({ entriesMax: 3 });
   merge(catalog, signedAt(1, 1, 1), at(10));
   merge(catalog, signedAt(2, 1, 1), at(20));

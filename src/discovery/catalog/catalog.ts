@@ -5,7 +5,7 @@ import { SortedIds } from "./sorted-ids.ts";
 import type { Departure, EntryVersion, PeerEntry, SignedEntry } from "./types.ts";
 import { compareVersions, isNewer } from "./version.ts";
 
-/** The time on both clocks. `wallMs` judges times that peers have signed. `monotonicMs` measures how long a peer has been silent. */
+/** The time on both clocks. `wallMs` is compared with times that peers have signed. `monotonicMs` measures how long a peer has been unresponsive. */
 export interface Now {
   readonly wallMs: number;
   readonly monotonicMs: number;
@@ -23,10 +23,10 @@ export interface CatalogOptions {
 /**
  * What this node knows about one peer.
  *
- * The records of a peer are ordered by (start, update), and a departure counts as the last update of its run. The greater record wins. So merging is
- * commutative, associative and idempotent, and catalogs that received the same news agree.
+ * The records of a peer are ordered by (start, update), and a departure counts as the last update of its run. The greater record
+ * wins, so merging is commutative, associative and idempotent, and catalogs that received the same news agree.
  *
- * - `aliveMs`: the last sign of life. It can lie before `heardMs`, since others pass entries on.
+ * - `aliveMs`: the last sign of life. It can precede `heardMs`, because other nodes forward entries.
  * - `heardMs`: when this node first received the record.
  * - `sinceMs`: when the peer departed, or when this node silenced it.
  */
@@ -34,15 +34,15 @@ export type CatalogRecord =
   | { readonly state: "live"; readonly signed: SignedEntry; readonly aliveMs: number; readonly heardMs: number }
   /** The peer itself has signed that it left. */
   | { readonly state: "departed"; readonly departure: Departure; readonly sinceMs: number; readonly heardMs: number }
-  /** This node took the peer for dead: it expired, or is out of reach. Only a newer version brings it back. Other nodes are not told. */
+  /** This node considers the peer dead: it expired, or is unreachable. Only a newer version brings it back. Other nodes are not notified. */
   | { readonly state: "silenced"; readonly version: EntryVersion; readonly sinceMs: number };
 
 /**
- * Why the catalog does not take an entry or a departure.
+ * Why the catalog rejects an entry or a departure.
  *
  * - `known`: this node has the same one.
  * - `older`, `departed`, `silenced`: this node has a newer record. After `older` and `departed`, the sender should get it.
- * - `clock-drift`: the version lies too far in our future.
+ * - `clock-drift`: the version is too far in our future.
  * - `stale`: the last sign of life is too long ago.
  * - `full`: all other peers have shown a sign of life more recently.
  * - `self`: it is signed with our own key, and newer than our own entry.
@@ -63,13 +63,13 @@ export type MergeResult =
   | { readonly type: "new"; readonly entry: PeerEntry; readonly evicted: PeerEntry | undefined }
   | { readonly type: "updated"; readonly entry: PeerEntry }
   | { readonly type: "left"; readonly entry: PeerEntry }
-  /** A departure of a peer that was not listed. Others may list it, so the departure is passed on. */
+  /** A departure of a peer that was not listed. Others may list it, so the departure is forwarded. */
   | { readonly type: "noted" }
   | { readonly type: "rejected"; readonly reason: RejectReason };
 
 const rejected = (reason: RejectReason): MergeResult => ({ type: "rejected", reason });
 
-/** All peers of the network that this node has heard of. Pure: callers pass the time in. */
+/** All peers of the network that this node knows about. Pure: callers pass the time in. */
 export class Catalog {
   readonly network: UniqueId;
   readonly selfId: PeerId;
@@ -93,13 +93,13 @@ export class Catalog {
     this.#tombstonesMax = options.tombstonesMax ?? LIMITS.tombstonesMax;
     assert(
       this.#expireAfterMs > 0 && this.#entriesMax > 0 && this.#tombstonesMax > 0,
-      "limits of a catalog are positive",
+      "catalog limits must be positive",
     );
   }
 
   /** Sets our own entry. It is part of digests, but not of `entries` and `size`. */
   setSelf(signed: SignedEntry): void {
-    assert(signed.entry.id === this.selfId, "our own entry");
+    assert(signed.entry.id === this.selfId, "the local entry must have this node's id");
     this.#self = signed;
     this.#ids.add(this.selfId);
   }
@@ -126,7 +126,7 @@ export class Catalog {
     return this.#records.get(id);
   }
 
-  /** The entries of all live peers without this node, by id. Returns the same array until an entry changes. */
+  /** The entries of all live peers except this node, sorted by id. Returns the same array until an entry changes. */
   entries(): readonly PeerEntry[] {
     this.#sorted ??= this.#ids.all().flatMap((id) => this.get(id) ?? []);
     return this.#sorted;
@@ -143,9 +143,9 @@ export class Catalog {
   }
 
   /**
-   * Tells what `merge` would do with an entry of this version. Callers ask before they verify the signature, which costs far more.
+   * Returns what `merge` would do with an entry of this version. Call it before verifying the signature, which costs far more.
    *
-   * @param ageMs - the time since the peer's last sign of life, as the sender counts it. It lets an entry expire although nodes keep passing it on.
+   * @param ageMs - the time since the peer's last sign of life, as the sender counts it. It lets an entry expire although nodes keep forwarding it.
    */
   judge(id: PeerId, version: EntryVersion, signature: Uint8Array, ageMs: number, now: Now): "news" | RejectReason {
     if (isTooFarAhead(version, now)) return "clock-drift";
@@ -161,7 +161,7 @@ export class Catalog {
   }
 
   /**
-   * Tells what `mergeDeparture` would do with this departure.
+   * Returns what `mergeDeparture` would do with this departure.
    *
    * @param ageMs - the time since the departure, as the sender counts it
    */
@@ -177,7 +177,7 @@ export class Catalog {
   }
 
   /**
-   * Takes a verified entry, if it is newer than what is known.
+   * Stores a verified entry, if it is newer than what is known.
    *
    * @param ageMs - as in `judge`
    * @param isPinned - true for peers that a full catalog must keep, such as neighbours
@@ -199,7 +199,7 @@ export class Catalog {
     return wasLive ? { type: "updated", entry } : { type: "new", entry, evicted };
   }
 
-  /** Takes a verified departure, if it is newer than what is known. @param ageMs - as in `judgeDeparture` */
+  /** Stores a verified departure, if it is newer than what is known. @param ageMs - as in `judgeDeparture` */
   mergeDeparture(departure: Departure, ageMs: number, now: Now): MergeResult {
     const { id, startMs } = departure;
     if (departure.network !== this.network) return rejected("network");
@@ -211,10 +211,10 @@ export class Catalog {
   }
 
   /**
-   * Notes the age that another peer tells for a record that is known already.
+   * Records the age that another peer reports for a known record.
    *
-   * No signature covers ages, so a peer can tell a false one. Of several ages the youngest counts, which corrects one that was too old. The time
-   * when this node first received the record is the limit. So a peer that repeats an old entry cannot keep a dead peer in the catalog.
+   * Ages are not signed, so a peer can report a false one. The youngest age wins, which corrects one that was too old. It is capped at the
+   * time when this node first received the record, so a peer that repeats an old entry cannot keep a dead peer in the catalog.
    */
   noteAge(id: PeerId, ageMs: number, now: Now): void {
     const record = this.#records.get(id);
@@ -224,13 +224,13 @@ export class Catalog {
     if (record.state === "departed" && atMs > record.sinceMs) this.#records.set(id, { ...record, sinceMs: atMs });
   }
 
-  /** Notes that the peer is alive now, since there is an open link to it. */
+  /** Records that the peer is alive now, because there is an open link to it. */
   touch(id: PeerId, now: Now): void {
     const record = this.#records.get(id);
     if (record?.state === "live") this.#records.set(id, { ...record, aliveMs: now.monotonicMs });
   }
 
-  /** Removes a peer that is out of reach. A newer version of its entry brings it back. */
+  /** Removes an unreachable peer. A newer version of its entry brings it back. */
   silence(id: PeerId, now: Now): PeerEntry | undefined {
     const record = this.#records.get(id);
     if (record?.state !== "live") return undefined;
@@ -239,7 +239,7 @@ export class Catalog {
     return entry;
   }
 
-  /** Forgets that the peer was silenced, since it has opened a link to this node. */
+  /** Forgets that the peer was silenced, because it has opened a link to this node. */
   unsilence(id: PeerId): void {
     if (this.#records.get(id)?.state === "silenced") this.#drop(id);
   }
@@ -285,7 +285,7 @@ export class Catalog {
     return 2 * this.#expireAfterMs;
   }
 
-  /** Evicts the peer that has been silent for longest. Returns undefined if none has been silent for longer than the newcomer. */
+  /** Evicts the peer with the oldest sign of life. Returns undefined if none is older than the newcomer's. */
   #evictBefore(aliveMs: number, isPinned: (id: PeerId) => boolean): PeerEntry | undefined {
     let oldest: { readonly entry: PeerEntry; readonly aliveMs: number } | undefined;
     for (const id of this.#ids.all()) {
@@ -325,7 +325,7 @@ export class Catalog {
   }
 }
 
-/** Whether a version lies too far in our future. It would win over all later versions until that time has come. */
+/** Whether a version is too far in our future. It would win over all later versions until that time has come. */
 export function isTooFarAhead(version: EntryVersion, now: Now): boolean {
   return Math.max(version.startMs, version.updateMs) > now.wallMs + LIMITS.clockDriftMsMax;
 }

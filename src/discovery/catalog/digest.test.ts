@@ -75,7 +75,7 @@ const versionsOf = (catalog: Catalog): readonly string[] =>
     .map((entry) => `${entry.id} ${entry.version.startMs}/${entry.version.updateMs} ${entry.tags.join()}`)
     .sort();
 
-test("two strangers know each other after one comparison", () => {
+test("two nodes that have never met know each other after one comparison", () => {
   const [a, b] = [catalogOf(1), catalogOf(2)];
   reconcile(a, b);
   assert.deepEqual(idsOf(a), idsOf(b));

@@ -6,20 +6,20 @@ import { compareVersions } from "./version.ts";
 /*
  * Finds the differences between two catalogs without sending either (range-based set reconciliation: A. Meyer, 2022).
  *
- * The ids are cut into ranges. A range with few ids is sent item by item. The other side answers with the entries that we lack, and asks for
- * those that it lacks. A range with many ids is sent as a fingerprint. If the other side's fingerprint differs, it cuts the range further and
- * sends us the parts. So equal catalogs cost one small message of a fixed size, and each difference costs a few more.
+ * The ids are split into ranges. A range with few ids is sent item by item. The other side answers with the entries that we lack, and asks
+ * for those that it lacks. A range with many ids is sent as a fingerprint. If the other side's fingerprint differs, it splits the range
+ * further and sends us the parts. So equal catalogs cost one small message of a fixed size, and each difference costs a few more.
  */
 
 /** The version of one peer's entry in one of the two catalogs. */
 export interface DigestItem {
   readonly id: PeerId;
-  /** A `gone` peer has expired or is out of reach. Its entry is neither requested nor sent. */
+  /** A `gone` peer has expired or is unreachable. Its entry is neither requested nor sent. */
   readonly state: "live" | "departed" | "gone";
   readonly startMs: number;
   /** 0 for a `departed` peer. */
   readonly updateMs: number;
-  /** The first 32 bits of the signature. They tell apart two entries of one version, which only a faulty peer signs. */
+  /** The first 32 bits of the signature. They distinguish two entries of one version, which only a faulty peer signs. */
   readonly mark: number;
 }
 
@@ -119,7 +119,7 @@ function compareItems(
     const isNews = own === undefined || compareDigestItems(item, own) > 0;
     if (isNews && item.state !== "gone" && !isTooFarAhead(item, now) && item.id !== catalog.selfId)
       answer.want.push(item.id);
-    // Another node uses our key, and its entry is newer than ours. The whole entry tells that node's addresses, so we ask for it.
+    // Another node uses our key, and its entry is newer than ours. The whole entry contains that node's addresses, so we ask for it.
     if (isNews && item.state !== "gone" && item.id === catalog.selfId) answer.want.push(item.id);
   }
   for (const id of catalog.idsBetween(range.after, range.upTo)) {

@@ -41,7 +41,7 @@ test("a signed entry whose last signature byte is flipped does not decode", () =
 test("a valid signature moved onto an altered entry does not decode", () => {
   const { signature } = signedOf(1, FULL);
   const altered = encodeEntry(entryOf(1, { ...FULL, tags: ["a", "b", "c"] }));
-  assert.throws(() => decodeSignedEntry(altered, signature, NETWORK), /wrong signature/);
+  assert.throws(() => decodeSignedEntry(altered, signature, NETWORK), /invalid entry signature/);
 });
 
 test("a valid signed entry comes back equal", () => {
@@ -94,15 +94,15 @@ test("a newer entry wins, a later start over any update, and none is newer than 
   assert.equal(compareVersions(old, { ...old }), 0);
 });
 
-test("another network's entry is refused, whoever signed it", () => {
+test("another network's entry is rejected regardless of who signed it", () => {
   const { bytes, signature } = signedOf(1);
-  assert.throws(() => decodeSignedEntry(bytes, signature, id("other")), /another network/);
+  assert.throws(() => decodeSignedEntry(bytes, signature, id("other")), /belongs to a different network/);
 });
 
 test("an entry signed for another peer is refused", () => {
   const bytes = encodeEntry(entryOf(1));
   const other = signedOf(2);
-  assert.throws(() => decodeSignedEntry(bytes, other.signature, NETWORK), /wrong signature/);
+  assert.throws(() => decodeSignedEntry(bytes, other.signature, NETWORK), /invalid entry signature/);
 });
 
 /** An entry with a valid signature, so that only its form can be a reason to refuse it. */
@@ -113,25 +113,25 @@ function signRaw(entry: PeerEntry, problem: RegExp): void {
 test("what is out of bounds or not canonical is refused, though its signature holds", () => {
   const many = (count: number): string[] => Array.from({ length: count }, (_, index) => `t${1_000 + index}`);
   const ticket = { class: id("t"), data: new Uint8Array(1) };
-  signRaw(entryOf(1, { tags: ["b", "a"] }), /tags that are not sorted/);
-  signRaw(entryOf(1, { tags: ["a", "a"] }), /tags that are not sorted/);
-  signRaw(entryOf(1, { tags: [""] }), /tag that makes no sense/);
-  signRaw(entryOf(1, { tags: ["a\nb"] }), /tag that makes no sense/);
+  signRaw(entryOf(1, { tags: ["b", "a"] }), /tags are not sorted/);
+  signRaw(entryOf(1, { tags: ["a", "a"] }), /tags are not sorted/);
+  signRaw(entryOf(1, { tags: [""] }), /invalid tag/);
+  signRaw(entryOf(1, { tags: ["a\nb"] }), /invalid tag/);
   signRaw(entryOf(1, { tags: many(LIMITS.tagsMax + 1) }), /above its limit/);
   signRaw(entryOf(1, { tags: ["x".repeat(LIMITS.tagBytesMax + 1)] }), /above its limit/);
-  signRaw(entryOf(1, { addresses: ["a:1", "a:1"] }), /given twice/);
-  signRaw(entryOf(1, { addresses: ["a b:1"] }), /address that makes no sense/);
+  signRaw(entryOf(1, { addresses: ["a:1", "a:1"] }), /duplicate address/);
+  signRaw(entryOf(1, { addresses: ["a b:1"] }), /invalid address/);
   signRaw(entryOf(1, { addresses: many(LIMITS.addressesMax + 1) }), /above its limit/);
-  signRaw(entryOf(1, { attributes: { a: "x".repeat(2_500), b: "x".repeat(2_500) } }), /attributes above/);
-  signRaw(entryOf(1, { groups: [id("g"), id("g")] }), /ids that are not sorted/);
-  signRaw(entryOf(1, { tickets: [ticket, ticket] }), /tickets that are not sorted/);
+  signRaw(entryOf(1, { attributes: { a: "x".repeat(2_500), b: "x".repeat(2_500) } }), /attributes exceed/);
+  signRaw(entryOf(1, { groups: [id("g"), id("g")] }), /ids are not sorted/);
+  signRaw(entryOf(1, { tickets: [ticket, ticket] }), /tickets are not sorted/);
   signRaw(entryOf(1, { tickets: [{ ...ticket, data: new Uint8Array(LIMITS.ticketBytesMax + 1) }] }), /above its limit/);
 });
 
 test("an entry above its size limit is refused, and cannot be made", () => {
   const tickets = [1, 2].map((byte) => ({ class: id(`t${byte}`), data: new Uint8Array(LIMITS.ticketBytesMax) }));
   tickets.sort((a, b) => (a.class < b.class ? -1 : 1));
-  signRaw(entryOf(1, { tickets }), /above its size limit/);
+  signRaw(entryOf(1, { tickets }), /entry exceeds the size limit/);
   const local = new LocalEntry({ identity: identityOf(1), network: NETWORK, startMs: 1 });
   const before = local.signed;
   assert.throws(() => local.change(2, { tickets }), { code: "too-large" });

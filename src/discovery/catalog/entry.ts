@@ -13,12 +13,12 @@ import { ByteReader, ByteWriter, DecodeError, varintBytes } from "../../wire/ind
 import type { Departure, EntryVersion, PeerEntry, SignedEntry, Ticket } from "./types.ts";
 
 /**
- * The version of the entry's format. A newer peer may send another one. Such an entry is skipped, and its link stays open.
+ * The version of the entry's format. A newer peer may send a different one. Such an entry is skipped, and its link stays open.
  *
  * form u8 · network · id · start, update · addresses · tags · attributes · groups · streams · tickets · sections
  *
- * Later versions of mosaik add fields as sections (number, bytes), with ascending numbers. Unknown sections are skipped. The signature covers
- * them, so nodes keep and pass on the exact bytes that the peer signed.
+ * Later versions of mosaik add fields as sections (number, bytes), with ascending numbers. Unknown sections are skipped. The
+ * signature covers them, so nodes keep and forward the exact bytes that the peer signed.
  */
 const FORM = 1;
 const ENTRY_DOMAIN = "mosaik/entry/1";
@@ -29,7 +29,7 @@ const SECTION_NAME = 1;
 
 /** Signs this node's own entry. */
 export function signEntry(entry: PeerEntry, identity: Identity): SignedEntry {
-  assert(entry.id === identity.peerId, "a peer signs its own entry only");
+  assert(entry.id === identity.peerId, "a peer can only sign its own entry");
   const bytes = encodeEntry(entry);
   return { entry, bytes, signature: identity.sign(hashBytes(ENTRY_DOMAIN, bytes)) };
 }
@@ -45,7 +45,7 @@ export function isKnownForm(bytes: Uint8Array): boolean {
  */
 export function peekEntry(bytes: Uint8Array): { readonly id: PeerId; readonly version: EntryVersion } {
   const reader = new ByteReader(bytes);
-  if (reader.u8() !== FORM) throw new DecodeError("an entry of an unknown form");
+  if (reader.u8() !== FORM) throw new DecodeError("unknown entry format");
   reader.id();
   const id = reader.id() as PeerId;
   return { id, version: readVersion(reader) };
@@ -64,13 +64,13 @@ function contentOf({ bytes, entry: { version } }: SignedEntry): Uint8Array {
 
 /**
  * Decodes an entry and verifies its signature. The result holds copies, so the frame can be freed.
- * @throws DecodeError for another network's entry, a wrong signature, a value out of bounds, or a list that is not in canonical order
+ * @throws DecodeError for another network's entry, an invalid signature, a value out of bounds, or a list that is not in canonical order
  */
 export function decodeSignedEntry(bytes: Uint8Array, signature: Uint8Array, network: UniqueId): SignedEntry {
-  if (bytes.length + SIGNATURE_BYTES > LIMITS.entryBytesMax) throw new DecodeError("an entry above its size limit");
+  if (bytes.length + SIGNATURE_BYTES > LIMITS.entryBytesMax) throw new DecodeError("entry exceeds the size limit");
   const entry = decodeEntry(bytes, network);
   if (!verifySignature(entry.id, hashBytes(ENTRY_DOMAIN, bytes), signature)) {
-    throw new DecodeError("an entry with a wrong signature");
+    throw new DecodeError("invalid entry signature");
   }
   return { entry, bytes: bytes.slice(), signature: signature.slice() };
 }
@@ -84,7 +84,7 @@ export function signDeparture(network: UniqueId, startMs: number, identity: Iden
 export function checkDeparture(departure: Departure): Departure {
   const { network, id, startMs, signature } = departure;
   if (!verifySignature(id, departureHash(network, id, startMs), signature)) {
-    throw new DecodeError("a departure with a wrong signature");
+    throw new DecodeError("invalid departure signature");
   }
   return { network, id, startMs, signature: signature.slice() };
 }
@@ -112,8 +112,8 @@ export function encodeEntry(entry: PeerEntry): Uint8Array {
 /** Decodes an entry whose signature is not verified. @throws DecodeError */
 export function decodeEntry(bytes: Uint8Array, network: UniqueId): PeerEntry {
   const reader = new ByteReader(bytes);
-  if (reader.u8() !== FORM) throw new DecodeError("an entry of an unknown form");
-  if (reader.id() !== network) throw new DecodeError("another network's entry");
+  if (reader.u8() !== FORM) throw new DecodeError("unknown entry format");
+  if (reader.id() !== network) throw new DecodeError("entry belongs to a different network");
   const entry = {
     network,
     id: reader.id() as PeerId,
@@ -136,14 +136,14 @@ function readVersion(reader: ByteReader): EntryVersion {
 
 function readAddresses(reader: ByteReader): string[] {
   const addresses = readList(reader, LIMITS.addressesMax, 1, () => reader.text(LIMITS.addressBytesMax));
-  if (new Set(addresses).size !== addresses.length) throw new DecodeError("an address given twice");
-  for (const address of addresses) if (!isAddressText(address)) throw new DecodeError("an address that makes no sense");
+  if (new Set(addresses).size !== addresses.length) throw new DecodeError("duplicate address");
+  for (const address of addresses) if (!isAddressText(address)) throw new DecodeError("invalid address");
   return addresses;
 }
 
 function readTags(reader: ByteReader): string[] {
   const tags = readList(reader, LIMITS.tagsMax, 1, () => reader.text(LIMITS.tagBytesMax));
-  for (const tag of tags) if (!isTagText(tag)) throw new DecodeError("a tag that makes no sense");
+  for (const tag of tags) if (!isTagText(tag)) throw new DecodeError("invalid tag");
   return requireAscending(tags, "tags");
 }
 
@@ -156,7 +156,7 @@ function readAttributes(reader: ByteReader): Readonly<Record<string, string>> {
   );
   // An assignment to the key `__proto__` would set the prototype. `Object.fromEntries` makes an ordinary property of it.
   const attributes: Record<string, string> = Object.fromEntries(pairs);
-  if (attributesBytes(attributes) > bytesMax) throw new DecodeError("attributes above their size limit");
+  if (attributesBytes(attributes) > bytesMax) throw new DecodeError("attributes exceed the size limit");
   return Object.freeze(attributes);
 }
 
@@ -181,7 +181,7 @@ export function readTickets(reader: ByteReader): Ticket[] {
   for (let index = 1; index < tickets.length; index++) {
     const [previous, ticket] = [tickets[index - 1], tickets[index]];
     if (previous === undefined || ticket === undefined || compareTickets(previous, ticket) >= 0) {
-      throw new DecodeError("tickets that are not sorted");
+      throw new DecodeError("tickets are not sorted");
     }
   }
   return tickets;
@@ -193,7 +193,7 @@ function readSections(reader: ByteReader): ReadonlyMap<number, Uint8Array> {
   let previous = -1;
   for (let left = reader.count(SECTIONS_MAX, 2); left > 0; left--) {
     const number = reader.varint();
-    if (number <= previous) throw new DecodeError("sections that are not sorted");
+    if (number <= previous) throw new DecodeError("sections are not sorted");
     previous = number;
     sections.set(number, reader.bytes(LIMITS.entryBytesMax));
   }
@@ -203,7 +203,7 @@ function readSections(reader: ByteReader): ReadonlyMap<number, Uint8Array> {
 function readName(section: Uint8Array | undefined): string {
   if (section === undefined) return "";
   const name = new ByteReader(section).text(LIMITS.nodeNameBytesMax);
-  if (!isNodeName(name)) throw new DecodeError("a name of a node that makes no sense");
+  if (!isNodeName(name)) throw new DecodeError("invalid node name");
   return name;
 }
 
@@ -220,7 +220,7 @@ function readList<T>(reader: ByteReader, max: number, itemBytesMin: number, read
 
 function requireAscending<T extends string>(items: T[], what: string): T[] {
   for (let index = 1; index < items.length; index++) {
-    if (!((items[index - 1] as T) < (items[index] as T))) throw new DecodeError(`${what} that are not sorted`);
+    if (!((items[index - 1] as T) < (items[index] as T))) throw new DecodeError(`${what} are not sorted`);
   }
   return items;
 }

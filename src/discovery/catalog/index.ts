@@ -1,4 +1,4 @@
-/** The catalog holds the signed entries of all peers. A digest compares the catalogs of two nodes. */
+/** The catalog holds the signed entries of all peers. Digests let two nodes compare their catalogs. */
 export { Catalog, type CatalogRecord, type MergeResult, type Now, type RejectReason } from "./catalog.ts";
 export { answerDigest, type DigestItem, type DigestRange, openDigest, splitRanges } from "./digest.ts";
 export {

@@ -5,9 +5,9 @@ import { compareTickets, encodeEntry, signEntry } from "./entry.ts";
 import type { EntryVersion, PeerEntry, SignedEntry, Ticket } from "./types.ts";
 import { isNewer, nextVersion } from "./version.ts";
 
-/** The part of its own entry that a node may change. The order of addresses is kept. All else is sorted, and duplicates are dropped. */
+/** The part of the local entry that a node may change. The order of addresses is kept. All else is sorted, and duplicates are dropped. */
 export interface LocalContent {
-  /** The node's name for people. */
+  /** The node's display name. */
   readonly name: string;
   readonly addresses: readonly string[];
   readonly tags: readonly string[];
@@ -27,11 +27,11 @@ const EMPTY: LocalContent = {
   tickets: [],
 };
 
-/** This node's own entry. Each change signs it anew, with a strictly greater version. */
+/** This node's own entry. Each change is signed with a strictly greater version. */
 export class LocalEntry {
   readonly #identity: Identity;
   #signed: SignedEntry;
-  /** The latest start that another run under our key has told. Peers may hold its entry, and refuse ours if it began earlier. */
+  /** The latest start reported by another run with our key. Peers may hold its entry, and reject ours if it started earlier. */
   #rivalStartMs = 0;
 
   /** @throws `too-large` */
@@ -71,13 +71,13 @@ export class LocalEntry {
   aheadMs(wallMs: number): number {
     const { startMs, updateMs } = this.entry.version;
     const aheadMs = Math.max(startMs, updateMs) - wallMs;
-    // Clocks of peers differ too, so this node tolerates half of what they accept.
+    // Peers' clocks differ too, so this node tolerates half of what they accept.
     if (aheadMs <= LIMITS.clockDriftMsMax / 2) return 0;
-    // Peers refuse a run that begins before another one of our key. So we keep our version for as long as they accept it.
+    // Peers reject a run that starts before another run with our key, so we keep our version for as long as they accept it.
     return aheadMs > LIMITS.clockDriftMsMax || wallMs > this.#rivalStartMs ? aheadMs : 0;
   }
 
-  /** Restarts the version at the present, after our clock was set back. Peers refuse entries that are signed in their future. */
+  /** Restarts the version at the current time, after our clock was set back. Peers reject entries that are signed in their future. */
   beginAnew(wallMs: number): SignedEntry {
     this.#signed = this.#sign({ ...this.entry, version: { startMs: wallMs, updateMs: wallMs } });
     return this.#signed;
@@ -95,9 +95,13 @@ export class LocalEntry {
   #sign(entry: PeerEntry): SignedEntry {
     const signed = signEntry(Object.freeze(entry), this.#identity);
     if (signed.bytes.length + SIGNATURE_BYTES > LIMITS.entryBytesMax) {
-      throw mosaikError("too-large", "what this peer tells of itself is too much", {
-        details: { bytesMax: LIMITS.entryBytesMax },
-      });
+      throw mosaikError(
+        "too-large",
+        "this node's catalog entry is too large; use fewer or smaller tags, attributes or tickets",
+        {
+          details: { bytesMax: LIMITS.entryBytesMax },
+        },
+      );
     }
     return signed;
   }

@@ -3,27 +3,27 @@ import type { Address } from "../../transport/index.ts";
 
 /** The version of a peer's entry, by the wall clock of that peer. A later start wins over any update. */
 export interface EntryVersion {
-  /** When this run of the peer began. */
+  /** When this run of the peer started. */
   readonly startMs: number;
   /** Grows with each change of the entry. */
   readonly updateMs: number;
 }
 
-/** Bytes by which a peer proves a right to other peers. Validators of the same `class` judge them. */
+/** A credential that a peer presents to other peers. Validators of the same `class` check it. */
 export interface Ticket {
   readonly class: UniqueId;
   /** At most `LIMITS.ticketBytesMax`. */
   readonly data: Uint8Array;
-  /** When the ticket ends. The node that shows it gets the next one in time. Peers are not told: their validators read it from `data`. */
+  /** When the ticket expires, so that its holder can renew it in time. Not sent to peers: their validators read the expiry from `data`. */
   readonly expires?: Date | undefined;
 }
 
-/** What a peer tells the network about itself. */
+/** What a peer advertises about itself. */
 export interface PeerEntry {
   readonly network: UniqueId;
   readonly id: PeerId;
   readonly version: EntryVersion;
-  /** The node's name for people. Empty if the node has none, and for a 0.1.0 node. */
+  /** The node's display name. Empty if the node has none, and for a 0.1.0 node. */
   readonly name: string;
   /** Others dial them in this order. */
   readonly addresses: readonly Address[];
@@ -42,7 +42,7 @@ export interface PeerEntry {
 /**
  * An entry with the exact bytes that its peer signed.
  *
- * Only `signEntry` and `decodeSignedEntry` make one, and the latter verifies the signature. So the signature of a `SignedEntry` always holds.
+ * Only `signEntry` and `decodeSignedEntry` create one, and the latter verifies the signature, so a `SignedEntry` is always validly signed.
  */
 export interface SignedEntry {
   readonly entry: PeerEntry;
@@ -50,7 +50,7 @@ export interface SignedEntry {
   readonly signature: Uint8Array;
 }
 
-/** A peer's signed statement that it has left: its run that began at `startMs`, and every earlier run, is over. `checkDeparture` verifies it. */
+/** A peer's signed statement that it has left: its run that started at `startMs`, and every earlier run, is over. `checkDeparture` verifies it. */
 export interface Departure {
   readonly network: UniqueId;
   readonly id: PeerId;

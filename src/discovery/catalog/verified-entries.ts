@@ -18,7 +18,7 @@ export function verifiedEntriesOf({ world = PROCESS }: Env): VerifiedEntries {
 /**
  * A cache of verified signatures: the newest entry and departure of each peer. The nodes of one process verify each of them once, and share one copy.
  *
- * Only bytes that equal verified ones skip the verification. So the result is the same as without the cache.
+ * Only bytes that equal verified ones skip the verification, so the result is the same as without the cache.
  */
 export class VerifiedEntries {
   /** The least recently verified entry comes first, and is dropped first. */

@@ -18,7 +18,7 @@ import { isRefusedWith, UNDECIDED_RETRY_MS } from "./refusals.ts";
 const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 /** While this node has neighbours, a source that does not answer can wait longer. */
 const IDLE_RETRY_MS = { firstMs: 100, maxMs: 30_000 };
-/** An address that led to this node itself is dialled again after this time. Behind a load balancer the next dial may reach another node. */
+/** An address that led to this node itself is dialled again after this time. Behind a load balancer the next dial may reach a different node. */
 const SELF_RETRY_MS = { firstMs: 1_000, maxMs: 60_000 };
 /** A peer that closes its link within `STEADY_MS` is dialled again after this time. */
 const BROKEN_RETRY_MS = { firstMs: 1_000, maxMs: 5_000 };
@@ -26,20 +26,20 @@ const BROKEN_RETRY_MS = { firstMs: 1_000, maxMs: 5_000 };
 export const STEADY_MS = 10_000;
 /** A source is reported after this many failures in a row. Peers that start together miss each other once or twice. */
 const WARN_AFTER_FAILURES = 3;
-/** The log shows the problem after this time, since hosts that start together may need so long. */
+/** The log shows the problem after this time, because hosts that start together may take that long. */
 const QUIET_MS = 10_000;
 /** A node without neighbours looks names up at this interval. It is longer than answers are cached. */
 const ALONE_LOOKUP_MS = 5_000;
 /** The time limit of a lookup, including its wait behind other ones. A later lookup follows. */
 const LOOKUP_TIMEOUT_MS = 30_000;
-/** The number of addresses of one name that are dialled at once. The peers that answer first tell the other ones. */
+/** The number of addresses of one name that are dialled concurrently. The peers that answer first report the others. */
 const DIALS_AT_ONCE_MAX = 8;
 /**
- * The time between two looks for unknown peers. It doubles from `firstMs` to `maxMs` after the start. It also grows with the network, from `peers` to
- * `peersMax` peers. There it is 5 minutes on average, and 10 at most.
+ * The time between two checks for unknown peers. It doubles from `firstMs` to `maxMs` after the start. It also grows
+ * with the network, from `peers` to `peersMax` peers. There it is 5 minutes on average, and 10 at most.
  */
 const LOOK_MS = { firstMs: 5_000, maxMs: 60_000, peers: 10, peersMax: 50 };
-/** The wait for a look is adjusted to the size of the network at this interval. */
+/** The wait for a check is adjusted to the size of the network at this interval. */
 const LOOK_STEP_MS = 60_000;
 
 /** One address at which a peer may answer. */
@@ -55,7 +55,7 @@ interface BootstrapSource extends FoundAddress {
   selfDials: number;
   /** Links in a row that broke within `STEADY_MS`. */
   breaks: number;
-  /** The last dial failed for our tickets or our secret. */
+  /** The last dial failed because of our tickets or our secret. */
   isRefused: boolean;
   isDialling: boolean;
   timer: Timer | undefined;
@@ -73,7 +73,7 @@ interface BootstrapItem {
   /** Lookups in a row that failed. */
   failures: number;
   timer: Timer | undefined;
-  /** Why the item leads to no peer, as the problem `no-bootstrap` tells. Undefined: it does, or it may still. */
+  /** Why the item leads to no peer, as the problem `no-bootstrap` reports. Undefined: it does, or still may. */
   problem: string | undefined;
 }
 
@@ -87,7 +87,7 @@ export interface BootstrapAddressesInit {
   /** Resolves a host name, as `Endpoint.resolve` does. */
   readonly resolve: Resolve;
   readonly dial: (address: PeerAddress) => Promise<Link>;
-  /** Takes a new link over, in the turn in which it came up. @param isLook - the link only serves to find out which peer answers */
+  /** Adopts a new link, in the tick in which it came up. @param isLook - the link only serves to find out which peer answers */
   readonly adopt: (link: Link, isLook: boolean) => void;
   readonly isLinked: (id: PeerId) => boolean;
   /** Whether the peer is linked, or in the catalog. */
@@ -99,18 +99,18 @@ export interface BootstrapAddressesInit {
 }
 
 /**
- * Finds and dials the bootstrap addresses. A host name is looked up, and each address behind it is a source of its own.
+ * Finds and dials the bootstrap addresses. A host name is looked up, and each address behind it is a separate source.
  *
- * A source is dialled at once, and then with back-off until it has answered. It is dialled again when its peer has left the catalog, or when this
- * node has no neighbours. So the parts of a network that was split find each other again.
+ * A source is dialled immediately, and then with back-off until it has answered. It is dialled again when its peer has left the
+ * catalog, or when this node has no neighbours. So the parts of a network that was split find each other again.
  *
- * A load balancer leads to many peers at one address, and a name can lead to new addresses. So now and then this node looks all names up, and
- * dials one source although it has enough links. Both ends then compare their catalogs.
+ * A load balancer leads to many peers at one address, and a name can lead to new addresses. So this node periodically resolves
+ * all names, and dials one source although it has enough links. Both ends then compare their catalogs.
  */
 export class BootstrapAddresses {
   readonly #init: BootstrapAddressesInit;
   #all: readonly BootstrapItem[];
-  /** Looks since the start, or since this node was last alone. */
+  /** Checks for unknown peers since the start, or since this node was last alone. */
   #looks = 0;
   #looking: Timer | undefined;
 
@@ -135,7 +135,7 @@ export class BootstrapAddresses {
     if (this.#all.length > 0) this.#lookLater();
   }
 
-  /** Takes other items. An address that stays keeps what is known of it. */
+  /** Replaces the items. An address that stays keeps its state. */
   replace(items: readonly BootstrapItem["item"][]): void {
     const before = this.#all;
     const isSame = (a: BootstrapItem, b: BootstrapItem): boolean =>
@@ -148,14 +148,14 @@ export class BootstrapAddresses {
     this.start();
   }
 
-  /** Ends the back-off of sources that have refused our tickets or our secret. */
+  /** Ends the back-off of sources that have rejected our tickets or our secret. */
   retryRefused(): void {
     for (const source of this.#sources()) {
       if (source.isRefused && source.timer !== undefined) this.#wait(source, this.#retryMs(1));
     }
   }
 
-  /** Begins the lookups and dials that are due. */
+  /** Starts the lookups and dials that are due. */
   dialDue(): void {
     for (const bootstrap of this.#all) {
       if (bootstrap.timer === undefined && this.#isLookupDue(bootstrap)) this.#lookUp(bootstrap);
@@ -167,7 +167,7 @@ export class BootstrapAddresses {
    * Called when the last link to a peer has closed.
    *
    * @param livedMs - how long the link was open
-   * @param isMeant - a side closed it on purpose, so the sources are not dialled at once
+   * @param isMeant - a side closed it on purpose, so the sources are not dialled immediately
    */
   onDown(id: PeerId, livedMs: number, isMeant: boolean): void {
     const isSteady = livedMs >= STEADY_MS;
@@ -183,7 +183,7 @@ export class BootstrapAddresses {
     this.dialDue();
   }
 
-  /** Notes a link that a peer has dialled. A source with the id of that peer counts as answered. */
+  /** Records a link that a peer has dialled. A source with the id of that peer counts as answered. */
   onLinked(id: PeerId): void {
     for (const bootstrap of this.#all) {
       for (const source of bootstrap.sources.values()) if (source.id === id) this.#answered(bootstrap, source, id);
@@ -331,7 +331,7 @@ export class BootstrapAddresses {
     this.#right(bootstrap);
   }
 
-  /** Ends the problem of an item. */
+  /** Clears the problem of an item. */
   #right(bootstrap: BootstrapItem): void {
     if (bootstrap.problem === undefined) return;
     bootstrap.problem = undefined;
@@ -355,7 +355,7 @@ export class BootstrapAddresses {
     this.#wait(source, undecidedMs || this.#retryMs(source.failures));
   }
 
-  /** Reports an item that leads to no peer. One silent address of a name is not reported while another one answers. */
+  /** Reports an item that leads to no peer. One unresponsive address of a name is not reported while another one answers. */
   #report(bootstrap: BootstrapItem, failures: number, cause: unknown): void {
     const fields = { address: bootstrap.text, problem: describeFailure(cause), failures };
     const isGood = [...bootstrap.sources.values()].some((source) => source.hasAnswered && source.failures === 0);
@@ -383,7 +383,7 @@ export class BootstrapAddresses {
     });
   }
 
-  /** Ends the back-off of all sources, since this node has just lost its last neighbour. Sources that soon break off keep theirs. */
+  /** Ends the back-off of all sources, because this node has just lost its last neighbour. Sources that disconnect quickly keep theirs. */
   #hurry(): void {
     for (const source of this.#sources()) {
       if (source.breaks > 0) continue;
@@ -393,19 +393,19 @@ export class BootstrapAddresses {
     }
   }
 
-  /** Delays all dials, since a peer has closed our last link on purpose. */
+  /** Delays all dials, because a peer has closed our last link on purpose. */
   #waitForAll(): void {
     for (const source of this.#sources()) {
       if (source.timer === undefined && !source.isDialling) this.#wait(source, this.#retryMs(6));
     }
   }
 
-  // ── Looks ──
+  // ── Checks for unknown peers ──
 
   /**
-   * Plans the next look. The wait follows the size of the network, which may change meanwhile.
+   * Plans the next check. The wait follows the size of the network, which may change meanwhile.
    *
-   * In a large network the part that depends on its size is drawn from zero to twice its mean. So one of many nodes always looks soon.
+   * In a large network the part that depends on its size is drawn from zero to twice its mean. So one of many nodes always checks soon.
    */
   #lookLater(): void {
     const { env, scope, peerCount, nowMs } = this.#init;
@@ -429,8 +429,8 @@ export class BootstrapAddresses {
   }
 
   /**
-   * Dials one source whose address is in no peer's entry. Behind a load balancer or a published port another peer may answer each time. Sources
-   * with a peer id are left out, since only that peer can answer there.
+   * Dials one source whose address is in no peer's entry. Behind a load balancer or a published port another peer may
+   * answer each time. Sources with a peer id are skipped, because only that peer can answer there.
    */
   #look(): void {
     const { env, hasNeighbours, peersByAddress: told } = this.#init;
@@ -443,7 +443,7 @@ export class BootstrapAddresses {
         if (source.id !== undefined) continue;
         const isIdle = source.timer === undefined && !source.isDialling;
         const owner = owners.get(source.address);
-        // A loopback address in the entry of another peer means that peer's machine.
+        // A loopback address in the entry of another peer means that peer's host.
         const isOwned = owner !== undefined && (!isLoopback(source.address) || owner === source.peer);
         if (isIdle && !isOwned) candidates.push([bootstrap, source]);
       }
@@ -455,10 +455,10 @@ export class BootstrapAddresses {
 
 function problemText({ item, text }: BootstrapItem, cause: unknown): string {
   if (isRefusedWith(cause, CLOSE.undecided))
-    return `this node and the one at bootstrap address ${text} cannot judge each other's tickets yet: look for a slow validator, and for the problem \`ticket\` on both; this node keeps trying`;
+    return `this node and the one at bootstrap address ${text} cannot validate each other's tickets yet: check both nodes for a slow validator or a \`ticket\` problem; this node keeps trying`;
   return typeof item === "function"
-    ? `the function in \`bootstrap\` leads to nobody (${describeFailure(cause)}): mend it, or start a node where it says; this node keeps asking`
-    : `bootstrap address ${text} cannot be reached (${describeFailure(cause)}): start a node there, or mend \`bootstrap\`; this node keeps trying`;
+    ? `the \`bootstrap\` function returned no reachable address (${describeFailure(cause)}): fix it, or start a node at an address that it returns; this node keeps trying`
+    : `bootstrap address ${text} cannot be reached (${describeFailure(cause)}): start a node there, or fix \`bootstrap\`; this node keeps trying`;
 }
 
 function newItem(item: BootstrapItem["item"], place: number): BootstrapItem {
@@ -490,7 +490,7 @@ function newSource({ address, id }: FoundAddress): BootstrapSource {
   };
 }
 
-/** Whether an item leads to this node alone. `localhost` has two addresses, and a node may listen at one of them only. */
+/** Whether an item leads only to this node. `localhost` has two addresses, and a node may listen at one of them only. */
 function isOurselves({ sources }: BootstrapItem): boolean {
   const all = [...sources.values()];
   const isLocal = all.some(({ isSelf, address }) => isSelf && isLoopback(address));
@@ -502,7 +502,7 @@ function isRefusedHere({ address, failures, hasAnswered }: BootstrapSource): boo
   return isLoopback(address) && failures > 0 && !hasAnswered;
 }
 
-/** Whether the address means the machine that uses it. */
+/** Whether the address means the host that uses it. */
 function isLoopback(address: Address): boolean {
   return address.startsWith("127.") || address.startsWith("[::1]");
 }

@@ -29,7 +29,7 @@ function dialerOf(world: VirtualWorld, count: number, init: Pick<DialerInit, "di
   return { env, entries, dialer };
 }
 
-test("suspicions in a network that is too large for them keep nobody from looking for neighbours", async () => {
+test("suspicions in a network that is too large for them stop no node from looking for neighbours", async () => {
   const world = new VirtualWorld({ seed: 1 });
   await world.run(async () => {
     let dials = 0;

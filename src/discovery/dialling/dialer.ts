@@ -7,11 +7,11 @@ import { describeFailure, STEADY_MS } from "./bootstrap-addresses.ts";
 import { isRefusedWith, UNDECIDED_RETRY_MS } from "./refusals.ts";
 
 const RETRY_MS = { firstMs: 250, maxMs: 30_000 };
-/** A lost neighbour is dialled more often, since the other layers need to know soon whether it is gone. */
+/** A lost neighbour is dialled more often, because the other layers need to know soon whether it is gone. */
 const LOST_RETRY_MS = { firstMs: 200, maxMs: 2_000 };
 /** A peer whose links break within `STEADY_MS`. */
 const BROKEN_RETRY_MS = { firstMs: 500, maxMs: 30_000 };
-/** The peer with the higher id waits for so long, so that the other one dials first. Otherwise most pairs would dial twice. */
+/** The peer with the higher id waits this long, so that the other one dials first. Otherwise most pairs would dial twice. */
 const COURTESY_MS = 300;
 /**
  * A node with one link gets all news. Further links only make the network robust, so they wait until no peer has joined for `QUIET_MS`, but no longer
@@ -20,7 +20,7 @@ const COURTESY_MS = 300;
 const QUIET_MS = 300;
 const QUIET_WAIT_MS_MAX = 5_000;
 const SPREAD_MS = 500;
-/** The number of dials for missing links that are planned at once. */
+/** The number of dials for missing links that are planned at a time. */
 const PLANS_MAX = 3;
 /** A peer is not dialled for this long after it or this node has closed their link on purpose. */
 const PENALTY_MS = 30_000;
@@ -31,18 +31,18 @@ const SUSPECT_AFTER_MS = 1_000;
 /** A suspicion makes each peer dial the lost one at least three times. In a larger network suspicions are ignored, and dead peers expire. */
 const SUSPECTED_PEERS_MAX = 1_024;
 
-/** The state of one peer that this node dials, or has dialled in vain. */
+/** The state of one peer that this node dials, or has dialled without success. */
 interface DialPlan {
   failures: number;
   isDialling: boolean;
   timer: Timer | undefined;
-  /** Since when the peer is lost: our link to it broke, or a neighbour told us that its link did. Undefined: it is not. */
+  /** Since when the peer is lost: our link to it broke, or a neighbour reported that its link did. Undefined: it is not. */
   lostMs: number | undefined;
-  /** A lost peer that stays out of reach for this long has left. */
+  /** A lost peer that stays unreachable for this long has left. */
   unreachableAfterMs: number;
   /** Whether other neighbours were asked to look for it. */
   hasSuspected: boolean;
-  /** The last dial failed for our tickets or our secret. */
+  /** The last dial failed because of our tickets or our secret. */
   isRefused: boolean;
 }
 
@@ -60,12 +60,12 @@ export interface DialerInit {
   readonly entryOf: (id: PeerId) => PeerEntry | undefined;
   readonly isLinked: (id: PeerId) => boolean;
   readonly linkCount: () => number;
-  /** @param isWanted - called when the turn of the dial comes. If it returns false, the dial is given up. */
+  /** @param isWanted - called when the dial gets a slot. If it returns false, the dial is abandoned. */
   readonly dial: (address: PeerAddress, isWanted: () => boolean) => Promise<Link>;
   readonly adopt: (link: Link) => void;
   /** Called after several failed dials to a lost neighbour. Other neighbours should look for it too. */
   readonly onSuspect: (id: PeerId) => void;
-  /** Called when a lost peer has been out of reach for too long. */
+  /** Called when a lost peer has been unreachable for too long. */
   readonly onUnreachable: (id: PeerId) => void;
 }
 
@@ -73,7 +73,7 @@ export interface DialerInit {
  * Keeps this node linked: to all peers of a small network, to `neighboursMax` random peers of a large one. These links are the active view of
  * HyParView (Leitão et al. 2007), and the catalog is its passive view.
  *
- * A failed dial alone removes no peer from the catalog. Only a peer whose link was lost, here or at a neighbour, is removed if it stays out of reach.
+ * A failed dial alone removes no peer from the catalog. Only a peer whose link was lost, here or at a neighbour, is removed if it stays unreachable.
  */
 export class Dialer {
   readonly #init: DialerInit;
@@ -109,7 +109,7 @@ export class Dialer {
     }
   }
 
-  /** Notes that a peer has joined, so the network may still be forming. */
+  /** Records that a peer has joined, so the network may still be forming. */
   onJoined(): void {
     this.#joinedMs = this.#init.nowMs();
   }
@@ -128,7 +128,7 @@ export class Dialer {
     this.#schedule(id, plan, breaks === 0 ? soonMs : backoffMs(breaks, BROKEN_RETRY_MS, env.random));
   }
 
-  /** Looks for a peer that a neighbour cannot reach any more. The peer is removed only if our own dials fail too. */
+  /** Looks for a peer that a neighbour can no longer reach. The peer is removed only if our own dials fail too. */
   onSuspected(id: PeerId): void {
     const { entries, env } = this.#init;
     if (entries().length > SUSPECTED_PEERS_MAX) return;
@@ -141,7 +141,7 @@ export class Dialer {
     this.#schedule(id, plan, env.random.below(LOST_RETRY_MS.firstMs));
   }
 
-  /** Does not dial a peer for some time, since it or this node has closed their link on purpose. */
+  /** Does not dial a peer for some time, because it or this node has closed their link on purpose. */
   onClosedOnPurpose(id: PeerId): void {
     const plan = this.#plans.get(id) ?? this.#newPlan(id);
     plan.lostMs = undefined;
@@ -149,7 +149,7 @@ export class Dialer {
     this.#schedule(id, plan, PENALTY_MS);
   }
 
-  /** Starts the search for a lost peer anew, since a newer entry of it has arrived. */
+  /** Restarts the search for a lost peer, because a newer entry has arrived. */
   onNews(id: PeerId): void {
     const plan = this.#plans.get(id);
     if (plan?.lostMs === undefined) return;
@@ -158,7 +158,7 @@ export class Dialer {
     plan.hasSuspected = false;
   }
 
-  /** Ends the back-off for peers that have refused our tickets or our secret. */
+  /** Ends the back-off for peers that have rejected our tickets or our secret. */
   retryRefused(): void {
     for (const [id, plan] of this.#plans) {
       if (!plan.isRefused) continue;
@@ -173,7 +173,7 @@ export class Dialer {
     this.forget(id);
   }
 
-  /** Cancels the plan for a peer that is linked, or not listed any more. */
+  /** Cancels the plan for a peer that is linked, or no longer listed. */
   forget(id: PeerId): void {
     this.#plans.get(id)?.timer?.cancel();
     this.#plans.delete(id);
@@ -285,7 +285,7 @@ export class Dialer {
     logger.debug({ peer: id, problem: describeFailure(cause) }, "peer cannot be reached");
     plan.failures += 1;
     plan.isRefused = isRefusedWith(cause, CLOSE.notAdmitted, CLOSE.invalidProof);
-    // A peer that refuses the link is alive. But without a common secret it is in another network now.
+    // A peer that rejects the link is alive. But without a common secret it is in another network now.
     if (cause instanceof LinkRefused && cause.close.code !== CLOSE.invalidProof) plan.lostMs = undefined;
     const lostForMs = plan.lostMs === undefined || plan.failures < FAILURES_MIN ? -1 : nowMs() - plan.lostMs;
     if (lostForMs >= SUSPECT_AFTER_MS && !plan.hasSuspected) {

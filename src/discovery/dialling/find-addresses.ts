@@ -32,7 +32,7 @@ export async function findAddresses(
   if (typeof item !== "function") return find(item.address, timeoutMs);
   const told = await answerOf(item, env, { signal, timeoutMs });
   if (told.length === 0) throw new Error("it returned no address");
-  // A name that does not resolve is kept and dialled by name. A peer may be there, so a lone founder must not take the list for empty.
+  // A name that does not resolve is kept and dialled by name. A peer may be there, so a lone initial member must not treat the list as empty.
   const found = told.map(({ address }) =>
     find(address, TOLD_NAME_MS).catch(() => [{ address: address.addresses[0] ?? "", id: address.id }]),
   );
@@ -53,5 +53,5 @@ async function answerOf(
   );
   const addresses = parseAddresses(told, "bootstrap");
   if (addresses.length <= LIMITS.bootstrapMax) return addresses;
-  throw new Error(`it returned ${addresses.length} addresses, and at most ${LIMITS.bootstrapMax} are allowed`);
+  throw new Error(`it returned ${addresses.length} addresses, but the limit is ${LIMITS.bootstrapMax}`);
 }

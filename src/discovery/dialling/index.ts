@@ -1,4 +1,4 @@
-/** Which peers this node dials, and when: bootstrap addresses, neighbours that are missing or lost, peers that do not know it yet. */
+/** Decides which peers this node dials, and when: bootstrap addresses, missing or lost neighbours, and peers that do not know it yet. */
 export { BootstrapAddresses, describeFailure } from "./bootstrap-addresses.ts";
 export { type DialGate, dialGateOf } from "./dial-gate.ts";
 export { Dialer } from "./dialer.ts";

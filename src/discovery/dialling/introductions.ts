@@ -15,9 +15,9 @@ export interface IntroductionsInit {
 }
 
 /**
- * Dials peers that do not know this node yet, since gossip about it is still on its way to them. They get our entry first over the new link.
+ * Dials peers that do not know this node yet, because gossip about it is still on its way to them. They get our entry first over the new link.
  *
- * A dial that fails is not repeated here. The caller asks again when the peer has turned it away again.
+ * A dial that fails is not repeated here. The caller asks again when the peer rejects it again.
  */
 export class Introductions {
   readonly #init: IntroductionsInit;
@@ -28,7 +28,7 @@ export class Introductions {
     this.#init = init;
   }
 
-  /** Does nothing if there is a link, the peer is unknown or being dialled, or `LIMITS.introductionsMax` dials are under way. */
+  /** Does nothing if there is a link, the peer is unknown or being dialled, or `LIMITS.introductionsMax` dials are in flight. */
   begin(id: PeerId): void {
     const { scope, logger, entryOf, isLinked, dial, adopt } = this.#init;
     const entry = entryOf(id);
@@ -43,7 +43,7 @@ export class Introductions {
         },
         (cause: unknown) => {
           this.#dialled.delete(id);
-          logger.debug({ peer: id, problem: describeFailure(cause) }, "a peer that should know us cannot be reached");
+          logger.debug({ peer: id, problem: describeFailure(cause) }, "cannot reach a peer to introduce this node");
         },
       ),
     );

@@ -3,16 +3,16 @@ import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";
 import { compareVersions, type EntryVersion, isNewer, type PeerEntry } from "../catalog/index.ts";
 
-/** The problem ends after this time if no new link confirms it. */
+/** The problem clears after this time if no new link confirms it. */
 const LASTS_MS = 600_000;
 const PEERS_MAX = 64;
-/** The refused versions that are remembered of one peer. An unchanged peer signs a version every 45 s at most. */
+/** How many rejected versions are remembered per peer. An unchanged peer signs a version every 45 s at most. */
 const REFUSED_MAX = 32;
 /**
  * The clock of a peer counts as right if its new entry is signed within this time of ours.
  *
- * This is half of what entries may differ by. Other nodes refuse an entry from the future, and pass it on once its time has come near. So an entry of
- * a clock that is ahead can arrive when it looks almost right.
+ * This is half of what entries may differ by. Other nodes reject an entry from the future, and forward it once its time
+ * is near. So an entry of a clock that is ahead can arrive when it looks almost right.
  */
 const AGE_MS_MAX = LIMITS.clockDriftMsMax / 2;
 /** An entry that a neighbour signs while the link is up is here within this time, and `sweep` has seen it. */
@@ -27,7 +27,7 @@ export interface ClockDriftInit {
 
 /** A peer whose clock is off. */
 interface WrongClock {
-  /** The newest version that `look` has judged. */
+  /** The newest version that `look` has checked. */
   seen: EntryVersion;
   /** Versions that were signed too far in our future, the newest last. They are accepted later, and then do not show that the clock is right. */
   readonly refused: EntryVersion[];
@@ -36,14 +36,14 @@ interface WrongClock {
 interface NeighbourClock {
   /** How far it is ahead of ours. */
   aheadMs: number;
-  /** By this clock: when the link began, or when the last entry was signed that `sweep` has compared. */
+  /** By this clock: when the link came up, or when the last entry was signed that `sweep` has compared. */
   comparedMs: number;
 }
 
 /**
  * Reports neighbours whose clock differs too much from ours.
  *
- * The node whose clock is behind refuses the entries of the other one, and does not list it. The problem `clock` tells people why.
+ * The node whose clock is behind rejects the entries of the other one, and does not list it. The problem `clock` explains why.
  */
 export class ClockDrift {
   readonly #init: ClockDriftInit;
@@ -74,16 +74,16 @@ export class ClockDrift {
     if (this.#wrong.size > PEERS_MAX) this.#wrong.delete(this.#wrong.keys().next().value as PeerId);
     const fields = { peer: UniqueId.short(id), aheadMs, allowedMs: LIMITS.clockDriftMsMax };
     const apart = `the clock of the node at ${remoteAddress.replace(/:\d+$/, "")} is ${Math.round(Math.abs(aheadMs) / 1_000)} s`;
-    const text = `${apart} ${aheadMs > 0 ? "ahead of" : "behind"} ours, and one of them refuses the other: set both by NTP`;
+    const text = `${apart} ${aheadMs > 0 ? "ahead of" : "behind"} ours, so one node rejects the other: synchronize both clocks with NTP`;
     problems.begin("clock", id, text, { fields, lastsMs: LASTS_MS });
   }
 
-  /** The peer is no neighbour any more. */
+  /** The peer is no longer a neighbour. */
   onDown(id: PeerId): void {
     this.#neighbours.delete(id);
   }
 
-  /** Notes that an entry of this peer was refused, since it is signed too far in our future. */
+  /** Records that an entry of this peer was rejected because it is signed too far in our future. */
   onRefused(id: PeerId, version: EntryVersion): void {
     const refused = this.#wrong.get(id)?.refused;
     if (refused === undefined || refused.some((each) => compareVersions(each, version) === 0)) return;
@@ -91,7 +91,7 @@ export class ClockDrift {
     if (refused.length > REFUSED_MAX) refused.shift();
   }
 
-  /** Compares the clocks by new entries, and ends the problem of each peer that has signed one at our present time. Called once a second. */
+  /** Compares the clocks by new entries, and clears the problem of each peer that has signed one at our current time. Called once a second. */
   sweep(): void {
     for (const [id, wrong] of [...this.#wrong]) {
       const version = this.#init.entryOf(id)?.version;
@@ -109,9 +109,9 @@ export class ClockDrift {
   }
 
   /**
-   * Corrects the offset of a clock that was set, or has drifted, since its link began.
+   * Corrects the offset of a clock that was set, or has drifted, since its link came up.
    *
-   * An entry does not tell how long it was on its way, so it only gives a range. An offset within it stays, since the hello of the link was more exact.
+   * An entry does not show how long it was in transit, so it only gives a range. An offset within it stays, because the hello of the link was more exact.
    */
   #update(id: PeerId, neighbour: NeighbourClock): void {
     const signedMs = this.#init.entryOf(id)?.version.updateMs ?? 0;

@@ -12,7 +12,7 @@ export interface DiscoveryCounters {
   /** Entries that were known already. Their signatures were not verified again. */
   entriesKnown: number;
   entriesRejected: number;
-  /** Entries of a form that this version of mosaik cannot read. */
+  /** Entries of a format that this version of mosaik cannot read. */
   entriesSkipped: number;
   peersJoined: number;
   peersLeft: number;

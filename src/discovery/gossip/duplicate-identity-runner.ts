@@ -8,7 +8,6 @@ export interface DuplicateIdentityRunnerInit {
   readonly logger: Logger;
   readonly problems: ProblemReporter;
   readonly selfId: PeerId;
-  /** As `DiscoverySettings.expireAfterMs`. */
   readonly expireAfterMs: number;
   readonly nowMs: () => number;
   readonly ownAddresses: () => readonly string[];
@@ -16,7 +15,7 @@ export interface DuplicateIdentityRunnerInit {
   readonly raiseAbove: (other: EntryVersion) => void;
 }
 
-/** Bids for our key when `DuplicateIdentity` says so, and reports the other node that uses it. */
+/** Bids for our key when `DuplicateIdentity` decides to, and reports the other node that uses it. */
 export class DuplicateIdentityRunner {
   readonly #init: DuplicateIdentityRunnerInit;
   readonly #duplicateIdentity: DuplicateIdentity;
@@ -28,7 +27,7 @@ export class DuplicateIdentityRunner {
     this.#duplicateIdentity = new DuplicateIdentity(init.expireAfterMs);
   }
 
-  /** Another node that uses our key, if one was heard of lately. */
+  /** Another node that uses our key, if one was seen recently. */
   get conflict(): KeyConflict | undefined {
     return this.#duplicateIdentity.conflict(this.#init.nowMs());
   }
@@ -43,7 +42,7 @@ export class DuplicateIdentityRunner {
     this.#timer = scope.after(waitMs, () => this.#bid());
     if (!this.#duplicateIdentity.hasYielded || this.#hasToldYield) return;
     this.#hasToldYield = true;
-    this.#warn("duplicate identity: another node uses our key, and peers see it in our place");
+    this.#warn("duplicate identity: another node uses our key, and peers see that node instead of this one");
   }
 
   #bid(): void {
@@ -57,7 +56,7 @@ export class DuplicateIdentityRunner {
     const { logger, selfId, ownAddresses, problems, expireAfterMs } = this.#init;
     const fields = { peer: selfId, theirs: this.conflict?.addresses ?? [], ours: ownAddresses() };
     logger.warn(fields, text);
-    const mend = "give each node an `identity` or a `dataDir` of its own, and do not copy one that is in use";
+    const mend = "give each node a separate `identity` or `dataDir`, and never copy one that is in use";
     problems.begin("duplicate-identity", "", `${text}; ${mend}`, { isLogged: true, lastsMs: expireAfterMs });
   }
 }

@@ -38,7 +38,7 @@ test("the first bid is immediate: a restart needs no more", () => {
   assert.equal(key.conflict(6 + SILENCE_MS), undefined, "nobody else was heard of for a while");
 });
 
-test("two nodes with one key do not outbid each other for ever: each bid waits longer, and after six it is the other's", () => {
+test("two nodes with one key do not outbid each other forever: each bid waits longer, and after six it is the other's", () => {
   const key = new DuplicateIdentity(SILENCE_MS);
   const bids = bidAgainst(key, 3_600_000);
   assert.equal(bids.length, 6);

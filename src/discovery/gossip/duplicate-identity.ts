@@ -14,12 +14,12 @@ export interface KeyConflict {
 /**
  * Decides when to outbid another node that uses our key.
  *
- * Peers show the entry with the greatest version. If our key has signed a greater version than ours, then another node has the key too, or an earlier
- * run of this node had a clock that was ahead. This node then bids: it signs a version that is greater still.
+ * Peers show the entry with the greatest version. If our key has signed a greater version than ours, then another node has the key too, or
+ * an earlier run of this node had a clock that was ahead. This node then bids: it signs a version that is greater still.
  *
- * The first bid is immediate, and it is all that a restart needs. Two nodes with one key would outbid each other for ever, and flood the network with
- * entries. So each further bid waits longer, and after six bids the other node keeps the key. This node bids again when the other one has been silent
- * for so long that peers have forgotten it. Pure: the caller has the timer.
+ * The first bid is immediate, and it is all that a restart needs. Two nodes with one key would outbid each other forever, and flood the
+ * network with entries. So each further bid waits longer, and after six bids the other node keeps the key. This node bids again when the
+ * other one has been unresponsive for so long that peers have forgotten it. Pure: the caller owns the timer.
  */
 export class DuplicateIdentity {
   readonly #silenceMs: number;
@@ -29,7 +29,7 @@ export class DuplicateIdentity {
   /** The greatest version that the other node has signed. */
   #latest: EntryVersion | undefined;
   #addresses: readonly string[] = [];
-  /** When the other node was first heard of after our last bid. */
+  /** When the other node was first seen after our last bid. */
   #sinceMs = 0;
   /** When the other node last signed a new version. */
   #heardMs = Number.NEGATIVE_INFINITY;
@@ -40,15 +40,15 @@ export class DuplicateIdentity {
   }
 
   /**
-   * Notes a version of our key that is greater than ours.
+   * Records a version of our key that is greater than ours.
    *
-   * @param addresses - those of the other node. Undefined if it has left. A node that has yielded then bids at once.
+   * @param addresses - those of the other node. Undefined if it has left. A node that has yielded then bids immediately.
    */
   heard(above: EntryVersion, addresses: readonly string[] | undefined, nowMs: number): void {
     const isNews = this.#latest === undefined || isNewer(above, this.#latest);
     if (this.#above === undefined) this.#sinceMs = nowMs;
     if (isNews || this.#above === undefined) this.#above = above;
-    // Peers repeat the other node's last entry for as long as they have it. So a repeated version is no sign of life.
+    // Peers repeat the other node's last entry for as long as they have it, so a repeated version is not a sign of life.
     if (!isNews) return;
     this.#latest = above;
     this.#addresses = addresses ?? [];
@@ -63,7 +63,7 @@ export class DuplicateIdentity {
     return Math.max(0, dueMs - nowMs);
   }
 
-  /** Begins a bid. Returns the version that ours must exceed. */
+  /** Starts a bid. Returns the version that ours must exceed. */
   bid(): EntryVersion | undefined {
     const above = this.#above;
     this.#above = undefined;
@@ -76,7 +76,7 @@ export class DuplicateIdentity {
     return this.#bids >= BIDS_MAX;
   }
 
-  /** The other node, unless it has been silent for so long that peers have forgotten it. */
+  /** The other node, unless it has been inactive for so long that peers have forgotten it. */
   conflict(nowMs: number): KeyConflict | undefined {
     if (nowMs - this.#heardMs >= this.#silenceMs) return undefined;
     return { addresses: this.#addresses, hasYielded: this.hasYielded && this.#above !== undefined };

@@ -50,18 +50,18 @@ export interface GossipRunnerInit {
   readonly onLeft: (entry: PeerEntry) => void;
   /** Called for an entry that is signed too far in our future. */
   readonly onAhead: (id: PeerId, version: EntryVersion) => void;
-  /** Called if a neighbour cannot reach this peer any more, and we have no link to it. */
+  /** Called if a neighbour can no longer reach this peer, and we have no link to it. */
   readonly onSuspected: (id: PeerId) => void;
-  /** Called if news that had to wait cannot be decoded. */
+  /** Called if queued news cannot be decoded. */
   readonly onViolation: (link: Link, cause: DecodeError) => void;
-  /** Called after news that had to wait were taken. */
+  /** Called after queued news was processed. */
   readonly onProgress: () => void;
 }
 
-/** In a network of more peers, a suspicion keeps a 0.1.0 peer from looking for neighbours. So such peers get none there. */
+/** In a larger network, a suspicion stops a 0.1.0 peer from looking for neighbours, so such peers are sent none. */
 const RELEASED_SUSPICIONS_MAX = 64;
 
-/** Runs `Gossip` over links: it decodes frames, and carries the effects out. */
+/** Runs `Gossip` over links: it decodes frames, and performs the effects. */
 export class GossipRunner {
   readonly #init: GossipRunnerInit;
   readonly #catalog: Catalog;
@@ -109,28 +109,26 @@ export class GossipRunner {
     });
   }
 
-  /** As `Gossip.open`. */
   open({ id, link }: Neighbour): void {
     this.#apply(this.#gossip.open(id, link.isInitiator));
   }
 
-  /** Begins a comparison, unless the neighbour does not read what we send. */
+  /** Starts a comparison, unless the neighbour is not reading what we send. */
   compare(neighbour: Neighbour): void {
     if (!neighbour.isBlocked) this.#apply([this.#gossip.compare(neighbour.id)]);
   }
 
-  /** Changes our own entry by one signed update. It leaves for all neighbours at the end of the turn. @throws `too-large` */
+  /** Changes our own entry in one signed update. It is sent to all neighbours at the end of the tick. @throws `too-large` */
   changeLocal(change: Partial<LocalContent>): void {
     this.#apply(this.#gossip.change(change, this.#init.now()));
   }
 
-  /** As `Gossip.sweep`. */
   sweep(): void {
     const neighbours = this.#links.all().map(({ id }) => id);
     this.#apply(this.#gossip.sweep(neighbours, this.#init.now()));
   }
 
-  /** Tells all neighbours that we cannot reach a peer any more, so that they try to. */
+  /** Notifies all neighbours that we can no longer reach a peer, so that they try it too. */
   suspect(id: PeerId): void {
     const entry = this.#catalog.get(id);
     if (entry === undefined) return;
@@ -153,7 +151,7 @@ export class GossipRunner {
     return this.#gossip.newsOf(id, this.#init.now());
   }
 
-  /** Another node that uses our key, if one was heard of lately. */
+  /** Another node that uses our key, if one was seen recently. */
   get keyConflict(): KeyConflict | undefined {
     return this.#duplicateIdentity.conflict;
   }
@@ -206,9 +204,9 @@ export class GossipRunner {
       case "rival":
         return this.#duplicateIdentity.heard(effect.above, effect.addresses);
       case "refused":
-        return logger.debug({ peer: effect.id, reason: effect.reason }, "news of a peer are refused");
+        return logger.debug({ peer: effect.id, reason: effect.reason }, "rejected a peer's catalog update");
       case "begun-anew":
-        return logger.warn({ aheadMs: effect.aheadMs }, "the clock was set back; this peer announces itself anew");
+        return logger.warn({ aheadMs: effect.aheadMs }, "the clock was set back; this node is announcing itself again");
       default:
         effect satisfies never;
     }

@@ -21,17 +21,17 @@ import {
 import type { DiscoveryCounters } from "./counters.ts";
 import type { News, UnverifiedNews } from "./messages.ts";
 
-/** A record arrives over several neighbours, each of which takes its time. Ages that differ by less than this count as equal. */
+/** A record arrives over several neighbours, each with a different delay. Ages that differ by less than this count as equal. */
 const AGE_TOLERANCE_MS = 10_000;
 
-/** What becomes of news whose signature is valid. `skipped`: this version of mosaik cannot read that form of entry. */
+/** The outcome for news whose signature is valid. `skipped`: this version of mosaik cannot read that entry format. */
 export type NewsVerdict = "news" | "skipped" | RejectReason;
 
-/** What the caller does for `Gossip`, in the order of the array. */
+/** The actions that the caller performs for `Gossip`, in array order. */
 export type GossipEffect =
   /** Send neighbour `to` the newest record of peer `id`. */
   | { readonly type: "tell"; readonly to: PeerId; readonly id: PeerId }
-  /** Do not send neighbour `to` the record of peer `id`, since it has just sent us the same one. */
+  /** Do not send neighbour `to` the record of peer `id`, because it has just sent us the same one. */
   | { readonly type: "spare"; readonly to: PeerId; readonly id: PeerId }
   /**
    * Send the record of peer `id` to all neighbours except `from`. With `isAnnouncement` only its version has changed, which shows that the peer is
@@ -64,7 +64,7 @@ export interface GossipInit {
 /**
  * The gossip protocol: what a node does with messages of its neighbours, and what it sends them.
  *
- * A new entry goes to all other neighbours at once (flooding over the active view). Digests then find the entries that a neighbour has missed.
+ * A new entry goes to all other neighbours immediately (flooding over the active view). Digests then find the entries that a neighbour has missed.
  *
  * Pure: messages and the time come in with each call, and effects go out. So the same code runs over links, and in a simulation that loses messages.
  */
@@ -74,7 +74,7 @@ export class Gossip {
   readonly #local: LocalEntry;
   readonly #counters: DiscoveryCounters;
   readonly #prove: NonNullable<GossipInit["prove"]>;
-  /** The `startMs` that each neighbour has told over its link. The link shows that this run of the peer is alive, and says nothing of former runs. */
+  /** The `startMs` that each neighbour sent over its link. The link proves that this run of the peer is alive, but not that earlier runs are. */
   readonly #linkedLives = new Map<PeerId, number>();
 
   constructor(init: GossipInit) {
@@ -88,7 +88,7 @@ export class Gossip {
 
   // ── A link ──
 
-  /** Sends our own entry over a new link. The initiator also begins a comparison. */
+  /** Sends our own entry over a new link. The initiator also starts a comparison. */
   open(to: PeerId, isInitiator: boolean): GossipEffect[] {
     this.#catalog.unsilence(to);
     this.#linkedLives.delete(to);
@@ -96,7 +96,7 @@ export class Gossip {
     return isInitiator ? [hello, this.compare(to)] : [hello];
   }
 
-  /** Begins a comparison. At its end both sides have the newest entries of both catalogs. */
+  /** Starts a comparison. Afterwards, both sides have the newest entries of both catalogs. */
   compare(to: PeerId): GossipEffect {
     return { type: "digest", to, ranges: openDigest(this.#catalog) };
   }
@@ -127,7 +127,7 @@ export class Gossip {
 
   // ── News ──
 
-  /** Tells what `take` would do with news, before their signature is verified. @throws DecodeError */
+  /** Returns what `take` would do with news, before its signature is verified. @throws DecodeError */
   judge(news: UnverifiedNews, now: Now): NewsVerdict {
     if (news.type === "departure") {
       return this.#catalog.judgeDeparture(news.departure.id, news.departure.startMs, news.ageMs, now);
@@ -138,7 +138,7 @@ export class Gossip {
   }
 
   /**
-   * Takes news after `judge`. Verifies signatures only for the verdicts `news` and `self`, since the other ones change nothing.
+   * Applies news after `judge`. Verifies signatures only for the verdicts `news` and `self`, because the other ones change nothing.
    * @throws DecodeError
    */
   take(from: PeerId, news: UnverifiedNews, verdict: NewsVerdict, now: Now): GossipEffect[] {
@@ -212,8 +212,8 @@ export class Gossip {
   #hearAgain(from: PeerId, id: PeerId, ageMs: number, now: Now): GossipEffect[] {
     this.#catalog.noteAge(id, ageMs, now);
     const record = this.#catalog.record(id);
-    // The sender still gets our record in three cases. Each neighbour gets our own entry from us. A neighbour gets its own entry back, since another
-    // node may use its key. A neighbour that believes too great an age gets a better one.
+    // The sender still gets our record in three cases. Each neighbour gets our own entry from us. A neighbour gets its
+    // own entry back, since another node may use its key. A neighbour that overestimates the age gets a correction.
     if (record === undefined || id === from || ageMs - this.#catalog.ageMs(record, now) > AGE_TOLERANCE_MS) return [];
     return [{ type: "spare", to: from, id }];
   }
@@ -223,7 +223,7 @@ export class Gossip {
     return { type: "rival", above, addresses };
   }
 
-  /** Notes which run of the neighbour is at the other end. This counts even if the entry is refused, since the former run is over in any case. */
+  /** Records which run of the neighbour is at the other end. This counts even if the entry is rejected, because the previous run is over in any case. */
   #noteLife(from: PeerId, bytes: Uint8Array): void {
     const { id, version } = peekEntry(bytes);
     if (id === from && this.#init.isNeighbour(id)) this.#linkedLives.set(id, version.startMs);
@@ -236,7 +236,7 @@ export class Gossip {
 
   // ── Ourselves, and time ──
 
-  /** Changes our own entry by one signed update. @throws `too-large` */
+  /** Changes our own entry in one signed update. @throws `too-large` */
   change(content: Partial<LocalContent>, now: Now): GossipEffect[] {
     return this.#spreadSelf(this.#local.change(now.wallMs, content));
   }
@@ -246,7 +246,7 @@ export class Gossip {
     return this.#spreadSelf(this.#local.raiseAbove(other, now.wallMs));
   }
 
-  /** Notes that neighbours are alive, removes expired peers, and corrects our own entry after our clock was set back. Called about once a second. */
+  /** Records that neighbours are alive, removes expired peers, and corrects our own entry after our clock was set back. Called about once a second. */
   sweep(neighbours: readonly PeerId[], now: Now): GossipEffect[] {
     const aheadMs = this.#local.aheadMs(now.wallMs);
     const effects: GossipEffect[] = [];

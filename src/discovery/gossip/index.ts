@@ -1,4 +1,4 @@
-/** How neighbours keep their catalogs alike: the messages, the links that carry them, and what becomes of the news that arrive. */
+/** Gossip keeps the catalogs of neighbours in sync: the messages, the links that carry them, and the handling of incoming news. */
 export { ClockDrift } from "./clock-drift.ts";
 export { type DiscoveryCounters, newCounters } from "./counters.ts";
 export { DuplicateIdentity, type KeyConflict } from "./duplicate-identity.ts";

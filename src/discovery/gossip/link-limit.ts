@@ -4,7 +4,7 @@ import { CLOSE, type Link } from "../../wire/index.ts";
 import type { LinkTable } from "./link-table.ts";
 import { FEATURE, FRAME } from "./messages.ts";
 
-/** A peer is not asked to leave before its link is this old, since it may have no other link yet. */
+/** A peer is not asked to leave before its link is this old, because it may have no other link yet. */
 const SETTLED_MS = 2_000;
 /** A node leaves the neighbours that ask for it once it has at least this many other ones. */
 const OTHERS_MIN = 3;
@@ -18,13 +18,11 @@ export interface LinkLimitInit {
   readonly links: LinkTable;
   readonly random: Random;
   readonly nowMs: () => number;
-  /** As `DiscoverySettings.neighboursMax`. */
   readonly neighboursMax: number;
-  /** As `DiscoverySettings.linksMax`. */
   readonly linksMax: number;
 }
 
-/** Keeps the number of discovery links in bounds, and cuts no peer off from the network. */
+/** Limits the number of discovery links without disconnecting any peer from the network. */
 export class LinkLimit {
   readonly #init: LinkLimitInit;
 
@@ -50,7 +48,7 @@ export class LinkLimit {
     this.#leave();
   }
 
-  /** Closes a random older link if the new one makes them more than `neighboursMax`. */
+  /** Closes a random older link if the new one brings their number above `neighboursMax`. */
   replaceOne(by: Link): void {
     const { links, random, nowMs, neighboursMax } = this.#init;
     if (links.size <= neighboursMax) return;
@@ -61,8 +59,8 @@ export class LinkLimit {
   }
 
   /**
-   * Asks some neighbours to leave if there are more than `linksMax`. Only a few are asked at a time, so that they find other neighbours. They leave
-   * once they have enough, so no peer is cut off. Version 0.1.0 peers do not know the question, so their links are closed.
+   * Asks some neighbours to leave if there are more than `linksMax`. Only a few are asked at a time, so that they find other neighbours.
+   * They leave once they have enough, so no peer is cut off. Version 0.1.0 peers do not support the request, so their links are closed.
    */
   #askSome(): void {
     const { links, random, nowMs, linksMax } = this.#init;

@@ -8,32 +8,32 @@ import { encodeNews, FRAME, type News, newsBytes } from "./messages.ts";
 const NEWS_FRAME_BYTES = 64 * 1024;
 const NEWS_FRAME_ITEMS = 64;
 /**
- * News for all neighbours leave at the end of the turn, up to this many times in a row. After that they leave every `SPREAD_EVERY_MS`, and a
- * millisecond later for each neighbour. So one frame holds many news while hundreds of nodes join. A frame for each of them would cost more than all
- * other work.
+ * News for all neighbours is sent at the end of the tick, up to this many times in a row. After that it is sent every
+ * `SPREAD_EVERY_MS`, plus a millisecond per neighbour. This batches many records per frame while hundreds of nodes
+ * join; a frame for each would cost more than all other work.
  */
 const SPREADS_AT_ONCE = 8;
 const SPREAD_EVERY_MS = 50;
-/** An announcement only shows that a peer is alive. It can wait, since peers expire after minutes. */
+/** An announcement only shows that a peer is alive. It can wait, because peers expire after minutes. */
 const ANNOUNCEMENT_WAIT_MS = 2_000;
 /**
- * Each `ANNOUNCEMENT_WAIT_MS` announcements leave for one neighbour in three. Most of the others get them elsewhere meanwhile. This saves frames,
- * and a small frame costs about as much as a larger one.
+ * Every `ANNOUNCEMENT_WAIT_MS`, announcements are sent to one neighbour in three. Most of the others get them elsewhere
+ * meanwhile. This saves frames, and a small frame costs about as much as a larger one.
  */
 const ANNOUNCEMENT_PARTS = 3;
 /** How long a surplus link between two peers is still read. The peer may have sent frames on it. */
 const RETIRED_MS = 500;
-/** A link of this age gives way to a newer one that the same side has dialled. That side has probably lost the older one. */
+/** A link of this age is replaced by a newer one that the same side has dialled. That side has probably lost the older one. */
 const SETTLED_MS = 2_000;
 
-/** An open link to a peer, and the news that wait for it. */
+/** An open link to a peer, and the news queued for it. */
 export class Neighbour {
   readonly link: Link;
   readonly upMs: number;
   /** The peers whose newest records are sent next. Only ids wait, so a slow neighbour costs little memory and gets no outdated entries. */
   readonly pending = new Set<PeerId>();
   isBlocked = false;
-  /** When news were last sent to it. */
+  /** When news was last sent to it. */
   sentMs = 0;
   /** When we asked it to leave. */
   askedToLeaveMs: number | undefined;
@@ -62,7 +62,7 @@ export interface LinkTableOwner {
   onViolation(from: PeerId, cause: DecodeError): void;
 }
 
-/** The open discovery links: one for each neighbour, whichever side has dialled. Sends news in batches, as fast as each neighbour reads. */
+/** The open discovery links: one per neighbour, whichever side dialled. Sends news in batches, as fast as each neighbour reads. */
 export class LinkTable {
   readonly #selfId: PeerId;
   readonly #scope: Scope;
@@ -73,10 +73,10 @@ export class LinkTable {
   #sorted: readonly Neighbour[] | undefined;
   /** Surplus links that are read for `RETIRED_MS`. */
   readonly #retired = new Set<Neighbour>();
-  /** Neighbours that get their pending news at the end of this turn. */
+  /** Neighbours that get their pending news at the end of this tick. */
   readonly #hurried = new Set<Neighbour>();
   #spreading: { readonly timer: Timer; readonly atMs: number; readonly isNews: boolean } | undefined;
-  /** How many spreads may leave at once, as of `#creditMs`. */
+  /** How many spreads may be sent immediately, as of `#creditMs`. */
   #credit = SPREADS_AT_ONCE;
   #creditMs = 0;
 
@@ -101,7 +101,7 @@ export class LinkTable {
     return this.#sorted;
   }
 
-  /** Takes a link that is up, whichever side has dialled it. Starts it in this turn, as `Link.start` demands. @param start - replaces `Link.start` */
+  /** Takes a link that is up, whichever side has dialled it. Starts it in this tick, as `Link.start` requires. @param start - replaces `Link.start` */
   adopt(link: Link, start = (handlers: LinkHandlers): void => link.start(handlers)): void {
     const neighbour = new Neighbour(link, this.#nowMs());
     const existing = this.#neighbours.get(link.remoteId);
@@ -120,7 +120,7 @@ export class LinkTable {
     this.#sorted = undefined;
   }
 
-  /** Sends the newest record of peer `id` to neighbour `to` at the end of the turn. Both may be the same peer. */
+  /** Sends the newest record of peer `id` to neighbour `to` at the end of the tick. Both may be the same peer. */
   tell(to: PeerId, id: PeerId): void {
     const neighbour = this.#neighbours.get(to);
     if (neighbour === undefined) return;
@@ -129,7 +129,7 @@ export class LinkTable {
     this.#hurried.add(neighbour);
   }
 
-  /** Writes what is pending for a neighbour now, and not at the end of the turn. */
+  /** Writes what is pending for a neighbour now, and not at the end of the tick. */
   flushTo(id: PeerId): void {
     const neighbour = this.#neighbours.get(id);
     if (neighbour === undefined) return;
@@ -146,7 +146,7 @@ export class LinkTable {
     const others = [...this.#neighbours.values()].filter((neighbour) => neighbour.id !== id && neighbour.id !== from);
     if (others.length === 0) return;
     for (const { pending } of others) pending.add(id);
-    // News of other peers may wait, so that one frame holds many. Changes of our own entry leave at the end of the turn.
+    // News about other peers may wait to be batched. Changes to our own entry are sent at the end of the tick.
     if (isAnnouncement) this.#flushWithin(ANNOUNCEMENT_WAIT_MS, false);
     else this.#flushWithin(from === undefined ? 0 : this.#spreadWaitMs(), true);
   }
@@ -166,10 +166,10 @@ export class LinkTable {
   }
 
   /**
-   * Whether a new link replaces the existing one. Both ends must choose the same link, although the two can come up in another order at each end.
+   * Whether a new link replaces the existing one. Both ends must choose the same link, although the two can come up in a different order at each end.
    *
-   * The link that the lower id has dialled stays. Of two links from the same side the key material decides, since both ends share it. But an existing
-   * link that is older than `SETTLED_MS` is replaced, since the side that dialled again has probably lost it.
+   * The link that the lower id has dialled stays. Of two links from the same side the key material decides, because both ends share it. But an
+   * existing link that is older than `SETTLED_MS` is replaced, because the side that dialled again has probably lost it.
    */
   #prefers(link: Link, existing: Neighbour): boolean {
     if (link.isInitiator !== existing.link.isInitiator) return link.isInitiator === this.#selfId < link.remoteId;
@@ -207,13 +207,13 @@ export class LinkTable {
     if (!link.isOpen) return;
     this.#retired.add(neighbour);
     this.#scope.after(RETIRED_MS, () => {
-      if (this.#neighbours.get(id) !== neighbour) void link.close(CLOSE.success, "another link of this pair is kept");
+      if (this.#neighbours.get(id) !== neighbour) void link.close(CLOSE.success, "duplicate link");
     });
   }
 
   /**
-   * Takes a surplus link back into use after the preferred one has closed. This happens if the peer had dialled two of our addresses at once, and
-   * gave up the link that we preferred.
+   * Reuses a surplus link after the preferred one has closed. This happens if the peer had dialled two of our addresses
+   * concurrently, and abandoned the link that we preferred.
    */
   #bringBack(id: PeerId): boolean {
     const other = [...this.#retired].find((retired) => retired.id === id && retired.link.isOpen);
@@ -231,8 +231,8 @@ export class LinkTable {
   }
 
   /**
-   * Sends pending news after `waitMs` at the latest. With 0 they leave after the input that waits now, so that news that arrive together leave in one
-   * frame.
+   * Sends pending news after `waitMs` at the latest. With 0 it is sent after the pending input, so that news that
+   * arrives together is sent in one frame.
    *
    * @param isNews - false if only announcements are pending
    */

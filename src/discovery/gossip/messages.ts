@@ -15,7 +15,7 @@ import {
 
 export const DISCOVERY_PROTOCOL = "mosaik/discovery/1";
 
-/** The kinds of frames on a discovery link. Unknown kinds are ignored, since a newer peer may send more. */
+/** The frame kinds on a discovery link. Unknown kinds are ignored, because a newer peer may send more. */
 export const FRAME = {
   news: 16,
   digest: 17,
@@ -33,7 +33,7 @@ export const FEATURE = {
   leave: 1,
   /** The peer knows `dialBack`: it dials our addresses, and answers with the result. */
   dialBack: 2,
-  /** The peer knows the close codes `notAdmitted` and `undecided`, and waits for an acceptor that judges. */
+  /** The peer knows the close codes `notAdmitted` and `undecided`, and waits for an acceptor that checks it. */
   admission: 4,
 } as const;
 
@@ -45,7 +45,7 @@ export type News =
   | { readonly type: "entry"; readonly ageMs: number; readonly signed: SignedEntry }
   | { readonly type: "departure"; readonly ageMs: number; readonly departure: Departure };
 
-/** News as they arrived. Their sizes are checked, their signatures are not. The bytes are views into the frame. */
+/** News as received: sizes are checked, but signatures are not. The bytes are views into the frame. */
 export type UnverifiedNews =
   | { readonly type: "entry"; readonly ageMs: number; readonly bytes: Uint8Array; readonly signature: Uint8Array }
   | { readonly type: "departure"; readonly ageMs: number; readonly departure: Departure };
@@ -89,7 +89,7 @@ export function decodeNews(payload: Uint8Array, network: UniqueId): UnverifiedNe
         ageMs,
         departure: { network, id, startMs, signature: reader.fixed(SIGNATURE_BYTES) },
       });
-    } else throw new DecodeError("news of an unknown type");
+    } else throw new DecodeError("unknown news type");
   }
   reader.end();
   return list;
@@ -110,7 +110,7 @@ export function decodeWant(payload: Uint8Array): PeerId[] {
   return ids;
 }
 
-/** A neighbour's hint that it has lost its link to a peer, and cannot reach that peer any more. The receiver must check this itself. */
+/** A neighbour's hint that it has lost its link to a peer, and can no longer reach it. The receiver must check this itself. */
 export interface Suspicion {
   readonly id: PeerId;
   /** The newest version that the sender knows. A receiver with a newer one ignores the hint. */
@@ -146,7 +146,7 @@ export function decodeDialBack(payload: Uint8Array): string[] {
   return addresses;
 }
 
-/** Whether the neighbour reached the asker, by address. Addresses that it could not judge are left out. */
+/** Whether the neighbour reached the asker, by address. Addresses that it could not check are left out. */
 export type DialBackResult = ReadonlyMap<string, boolean>;
 
 export function encodeDialBackResult(result: DialBackResult): Uint8Array {
@@ -192,7 +192,7 @@ export function decodeDigest(payload: Uint8Array): DigestRange[] {
     const type = reader.u8();
     const after = reader.id();
     const upTo = reader.id();
-    if (after < previous || upTo <= after) throw new DecodeError("ranges that are not sorted");
+    if (after < previous || upTo <= after) throw new DecodeError("ranges are not sorted");
     previous = upTo;
     if (type === RANGE.fingerprint) {
       const print = { count: reader.varint(), high: reader.u32(), low: reader.u32() };
@@ -201,7 +201,7 @@ export function decodeDigest(payload: Uint8Array): DigestRange[] {
       const items = readItems(reader, after, upTo, itemsLeft);
       itemsLeft -= items.length;
       ranges.push({ type: "items", after, upTo, items });
-    } else throw new DecodeError("a range of an unknown type");
+    } else throw new DecodeError("unknown range type");
   }
   reader.end();
   return ranges;
@@ -212,16 +212,16 @@ function readItems(reader: ByteReader, after: UniqueId, upTo: UniqueId, max: num
   let previous = after;
   for (let left = reader.count(max, 39); left > 0; left--) {
     const state = STATES[reader.u8()];
-    if (state === undefined) throw new DecodeError("an item of an unknown state");
+    if (state === undefined) throw new DecodeError("unknown item state");
     const id = reader.id() as PeerId;
-    if (id <= previous || id > upTo) throw new DecodeError("items that are not sorted");
+    if (id <= previous || id > upTo) throw new DecodeError("items are not sorted");
     previous = id;
     items.push({ id, state, startMs: reader.varint(), updateMs: reader.varint(), mark: reader.u32() });
   }
   return items;
 }
 
-/** The tickets of a peer that shows nothing else until it has judged the other side. TLS has proved whose they are. */
+/** The tickets of a peer that reveals nothing else until it has checked the other side. TLS has proved whose they are. */
 export function encodeTickets(tickets: readonly Ticket[]): Uint8Array {
   const writer = new ByteWriter(1024);
   writeTickets(writer, sortedTickets(tickets));
@@ -230,11 +230,11 @@ export function encodeTickets(tickets: readonly Ticket[]): Uint8Array {
 
 /** Ignores further bytes, so that later versions can add fields. @throws DecodeError */
 export function decodeTickets(payload: Uint8Array): readonly Ticket[] {
-  if (payload.length > LIMITS.entryBytesMax) throw new DecodeError("tickets above their size limit");
+  if (payload.length > LIMITS.entryBytesMax) throw new DecodeError("tickets exceed the size limit");
   return readTickets(new ByteReader(payload));
 }
 
-/** The flag of a hello whose sender says nothing until it has judged the dialler. */
+/** The flag of a hello whose sender sends nothing until it has checked the dialler. */
 const IS_JUDGING = 1;
 
 /** The payload of a hello: our wall clock, and flags if one is set. Receivers ignore further bytes, so later versions can add fields. */

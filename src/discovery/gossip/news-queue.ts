@@ -12,15 +12,15 @@ const COMPARE_COST = 1 / 256;
 export interface NewsQueueInit {
   readonly scope: Scope;
   /**
-   * As `Gossip.judge`. Called when the turn of the item comes, since the same news may have arrived from another neighbour meanwhile.
+   * As `Gossip.judge`. Called when the item is dequeued, because the same news may have arrived from another neighbour meanwhile.
    * @throws DecodeError
    */
   readonly judge: (news: UnverifiedNews) => NewsVerdict;
   /** As `Gossip.take`. @throws DecodeError */
   readonly take: (from: PeerId, news: UnverifiedNews, verdict: NewsVerdict) => void;
-  /** Called if news that had to wait cannot be decoded. */
+  /** Called if queued news cannot be decoded. */
   readonly onViolation: (link: Link, cause: DecodeError) => void;
-  /** Called after each turn that took news that had to wait. */
+  /** Called after each tick that processed queued news. */
   readonly onProgress: () => void;
 }
 
@@ -31,22 +31,22 @@ interface Waiting {
 }
 
 /**
- * The queue of news on their way into the catalog.
+ * The queue of news waiting to enter the catalog.
  *
- * Verifying a signature takes at least a tenth of a millisecond. A whole frame would block the process long enough to delay heartbeats, and a
- * malicious member can send frames without end. Therefore:
+ * Verifying a signature takes at least a tenth of a millisecond. A whole frame would block the process long enough to delay heartbeats, and
+ * a malicious member can send frames endlessly. Therefore:
  *
- * 1. Each turn verifies only a few signatures, for all links together. The rest of the process works between turns.
- * 2. A link whose news wait is paused. So at most one frame of each link waits here. The order of its news is kept.
+ * 1. Each tick verifies only a few signatures, for all links together. The rest of the process works between ticks.
+ * 2. A link with queued news is paused, so at most one frame of each link waits here. The order of its news is kept.
  * 3. Waiting links are served round robin, one signature each. So a flood on one link delays each other link by one signature a round.
  *
- * No link is closed for sending too much. Honest neighbours pass a flood on, and would be cut off in place of its source.
+ * No link is closed for sending too much. Honest neighbours forward a flood, and would be disconnected instead of its source.
  */
 export class NewsQueue {
   readonly #init: NewsQueueInit;
-  /** The links whose news wait. The first one is served next. */
+  /** The links with queued news. The first one is served next. */
   readonly #waiting = new Map<Link, Waiting>();
-  /** What this turn may still spend, in verifications. */
+  /** What this tick may still spend, in verifications. */
   #left: number = LIMITS.verificationsPerTurnMax;
   #isTurnDue = false;
 
@@ -59,7 +59,7 @@ export class NewsQueue {
     return this.#waiting.size;
   }
 
-  /** Takes as many news as this turn allows. The rest waits, and the link is paused. @throws DecodeError */
+  /** Processes as much news as this tick allows. The rest waits, and the link is paused. @throws DecodeError */
   push(link: Link, list: readonly UnverifiedNews[]): void {
     const news: Waiting = { list, next: 0 };
     while (news.next < list.length && this.#takeNext(link, news));
@@ -72,7 +72,7 @@ export class NewsQueue {
     if (this.#left <= 0) this.#wait(link, { list: [], next: 0 });
   }
 
-  /** Returns false if nothing is left to take, or this turn is used up. */
+  /** Returns false if nothing is left to process, or this tick's budget is spent. */
   #takeNext(link: Link, news: Waiting): boolean {
     const item = news.list[news.next];
     if (item === undefined || this.#left <= 0) return false;
@@ -107,7 +107,7 @@ export class NewsQueue {
     this.#init.onProgress();
   }
 
-  /** Takes news until they have cost one signature. The rest goes to the end of the queue, which this turn may reach again. */
+  /** Processes news until it has cost one signature. The rest goes to the end of the queue, which this tick may reach again. */
   #serve(link: Link, news: Waiting): void {
     const floor = this.#left - 1;
     try {

@@ -5,21 +5,21 @@ const SCHEME = /^([a-z][a-z0-9+.-]*:\/\/)(.*)$/is;
 const PORT = /^:?(\d{1,5})$/;
 
 /**
- * Explains why a text is no address, and how to write it. The result continues the sentence "must be `host:port`".
+ * Explains why a text is not a valid address, and how to write it. The result continues the sentence "must be `host:port`".
  *
- * The part before an `@` is never shown, since a URL has its password there.
+ * The part before an `@` is never shown, because a URL has its password there.
  */
 export function adviceOnAddress(text: string): string {
-  if (text === "") return ", and is empty; leave it out for the default";
-  if (text.length > LIMITS.addressBytesMax) return ", and is too long";
-  if (/^["'].*["']$/.test(text)) return ": leave out the quotes, which some files of variables keep";
+  if (text === "") return ", got an empty string; omit it to use the default";
+  if (text.length > LIMITS.addressBytesMax) return ", got a string that is too long";
+  if (/^["'].*["']$/.test(text)) return ": remove the quotes (some env files keep them as part of the value)";
   const [, scheme, rest = ""] = SCHEME.exec(text) ?? [];
-  if (scheme !== undefined) return `: leave out \`${scheme}\`${rest.includes("/") ? " and the path" : ""}`;
-  if (/^srv:\D/i.test(text)) return ": after `srv:` goes the full name of an SRV record, without a port";
+  if (scheme !== undefined) return `: remove \`${scheme}\`${rest.includes("/") ? " and the path" : ""}`;
+  if (/^srv:\D/i.test(text)) return ": `srv:` must be followed by the full name of an SRV record, without a port";
   const at = text.lastIndexOf("@");
-  if (at >= 0) return ": before an `@` goes the id of the peer, of 64 hex digits";
+  if (at >= 0) return ": the part before `@` must be a peer id of 64 hex digits";
   const [, port] = PORT.exec(text) ?? [];
-  if (port !== undefined) return `: \`${text}\` has no host, as \`127.0.0.1:${port}\` and \`0.0.0.0:${port}\` have one`;
+  if (port !== undefined) return `: \`${text}\` has no host; use \`127.0.0.1:${port}\` or \`0.0.0.0:${port}\``;
   return adviceOnHost(text);
 }
 
@@ -28,9 +28,9 @@ function adviceOnHost(text: string): string {
   const [host, port] = [text.slice(0, colon), text.slice(colon + 1)];
   const isBare = isIPv6(host) && /^\d{1,5}$/.test(port);
   if (isBare) return `: IPv6 needs brackets, as in \`[${host}]:${port}\``;
-  if (isIPv6(text)) return `: IPv6 needs brackets, and there is no port, as in \`[${text}]:7000\``;
-  if (colon < 0 || text.endsWith("]")) return `: \`${text}\` has no port, as \`${text}:7000\` has one`;
-  if (host === "*" || host === "") return `: \`${text}\` has no host; all interfaces are \`0.0.0.0:${port}\``;
+  if (isIPv6(text)) return `: IPv6 needs brackets and a port, as in \`[${text}]:7000\``;
+  if (colon < 0 || text.endsWith("]")) return `: \`${text}\` has no port; add one, as in \`${text}:7000\``;
+  if (host === "*" || host === "") return `: \`${text}\` has no host; use \`0.0.0.0:${port}\` for all interfaces`;
   if (!/^\d+$/.test(port) || Number(port) > 65_535) return `: the port of \`${text}\` is not a number up to 65535`;
-  return `: \`${text}\` has no host that can be one`;
+  return `: \`${text}\` has an invalid host`;
 }

@@ -1,4 +1,4 @@
-/** What users pass and see: checks of options, peers and the rules that choose them, tickets. */
+/** What users pass in and get back: option validation, peers, the rules that select them, and tickets. */
 export { adviceOnAddress } from "./address-advice.ts";
 export {
   asList,

@@ -62,10 +62,10 @@ test("a rule that would choose all peers by mistake is refused with the right on
   const rows: readonly (readonly [unknown, RegExp])[] = [
     ["eu", /write `\{ tags: \.\.\. \}`/],
     [3, /write `\{ minimumOf: 3 \}`/],
-    [() => true, /a condition goes into it: `\{ where \}`/],
+    [() => true, /pass a function as `\{ where \}`/],
     [{ tag: "eu" }, /did you mean `tags`/],
     [{ minimum: 3 }, /did you mean `minimumOf`/],
-    [{ minimumOf: Number("three") }, /must be a number of peers, and is NaN/],
+    [{ minimumOf: Number("three") }, /must be a number of peers, got NaN/],
     [AbortSignal.abort(), /write `\{ signal \}`/],
   ];
   for (const [rule, message] of rows) assert.throws(() => checkPeerRule(rule, more), { code: "bad-option", message });
@@ -79,7 +79,7 @@ test("an advertisement that would change nothing is refused", () => {
   checkAdvertisement({ addTags: "eu", other: 1 });
 });
 
-test("a peer is a snapshot that nobody can change", () => {
+test("a peer is an immutable snapshot", () => {
   const peer = makePeer(entryOf(1, { tags: ["a"], attributes: { key: "value" } }), 5);
   const tags = peer.tags as Set<string>;
   assert.throws(() => tags.add("b"), TypeError);

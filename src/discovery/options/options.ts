@@ -23,7 +23,7 @@ export function checkTags(value: unknown, option = "tags"): readonly string[] {
     if (isTagText(tag)) continue;
     throw badOption(
       option,
-      `has a tag that is empty, holds a control character, or is above ${LIMITS.tagBytesMax} bytes`,
+      `has a tag that is empty, contains a control character, or is longer than ${LIMITS.tagBytesMax} bytes`,
     );
   }
   const sorted = [...new Set(tags)].sort();
@@ -32,21 +32,21 @@ export function checkTags(value: unknown, option = "tags"): readonly string[] {
 }
 
 /**
- * Checks attributes, and leaves out those that are `undefined`.
- * @throws `bad-option` at once, with the option's name
+ * Checks attributes, and omits those that are `undefined`.
+ * @throws `bad-option` with the option's name
  */
 export function checkAttributes(value: unknown, option = "attributes"): Readonly<Record<string, string>> {
   if (value === undefined) return {};
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
-    throw badOption(option, `must be an object of strings, and is ${kindOf(value)}`);
+    throw badOption(option, `must be an object of strings, got ${kindOf(value)}`);
   }
   const pairs: [string, string][] = [];
   for (const [key, text] of Object.entries(value)) {
     if (text === undefined) continue;
     if (typeof text !== "string") {
-      throw badOption(option, `must have strings alone, and \`${key.slice(0, 64)}\` is ${kindOf(text)}`);
+      throw badOption(option, `must have only string values, got ${kindOf(text)} for \`${key.slice(0, 64)}\``);
     }
-    if (!isWellFormed(key) || !isWellFormed(text)) throw badOption(option, "has text that is not Unicode");
+    if (!isWellFormed(key) || !isWellFormed(text)) throw badOption(option, "contains invalid Unicode");
     pairs.push([key, text]);
   }
   const attributes: Record<string, string> = Object.fromEntries(pairs);
@@ -57,13 +57,13 @@ export function checkAttributes(value: unknown, option = "attributes"): Readonly
 }
 
 /**
- * Checks the rule of `peers`, `events` or `when.found`. Without this check a misspelt rule would choose all peers.
+ * Checks the rule of `peers`, `events` or `when.found`. Without this check a misspelt rule would select all peers.
  *
  * @param more - the fields that are allowed besides those of a `PeerRule`
  * @throws `bad-option`
  */
 export function checkPeerRule(rule: unknown, more: readonly string[]): void {
-  if (typeof rule === "function") throw badOption("rule", "must be an object; a condition goes into it: `{ where }`");
+  if (typeof rule === "function") throw badOption("rule", "must be an object; pass a function as `{ where }`");
   if (typeof rule === "string") throw badOption("rule", "must be an object: write `{ tags: ... }`");
   if (typeof rule === "number" && more.includes("minimumOf")) {
     throw badOption("rule", `must be an object: write \`{ minimumOf: ${rule} }\``);
@@ -71,14 +71,14 @@ export function checkPeerRule(rule: unknown, more: readonly string[]): void {
   checkCallOptions(rule, ["tags", "maxRttMs", "where", ...more]);
   const minimumOf: unknown = typeof rule === "object" && rule !== null ? Reflect.get(rule, "minimumOf") : undefined;
   if (minimumOf === undefined || Number(minimumOf) >= 0) return;
-  throw badOption("minimumOf", `must be a number of peers, and is ${kindOf(minimumOf)}`);
+  throw badOption("minimumOf", `must be a number of peers, got ${kindOf(minimumOf)}`);
 }
 
 /** Checks the argument of `advertise`. @throws `bad-option` */
 export function checkAdvertisement(change: unknown): void {
   const known = ["addTags", "removeTags", "attributes"];
   checkSpelling(change, "change", known);
-  // An object whose fields are all unknown would change nothing, so it is refused.
+  // An object whose fields are all unknown would change nothing, so it is rejected.
   if (!Object.keys(change as object).some((field) => known.includes(field))) checkFields(change, "change", known);
 }
 
@@ -92,9 +92,9 @@ export interface BootstrapAddress {
 }
 
 /**
- * Checks the option `bootstrap`: `host:port`, `<peer-id>@host:port`, and functions that return such addresses. One text may hold several,
- * separated by commas, spaces or line ends, as files and manifests have them. Duplicates are left out.
- * @throws `bad-option` at once, with the option's name
+ * Checks the option `bootstrap`: `host:port`, `<peer-id>@host:port`, and functions that return such addresses. One text may hold
+ * several, separated by commas, spaces or newlines, as is common in files and manifests. Duplicates are dropped.
+ * @throws `bad-option` with the option's name
  */
 export function checkBootstrap(value: unknown): readonly (BootstrapAddress | BootstrapFunction)[] {
   const items: readonly unknown[] = Array.isArray(value) ? value : [value];
@@ -109,7 +109,7 @@ export function checkBootstrap(value: unknown): readonly (BootstrapAddress | Boo
 export function parseAddresses(value: unknown, option: string): readonly BootstrapAddress[] {
   const wanted = new Map<string, BootstrapAddress>();
   for (const given of splitAddresses(value, option)) {
-    // Host names and ids do not depend on case.
+    // Host names and ids are case-insensitive.
     const text = given.toLowerCase();
     const address = parsePeerAddress(text);
     if (address === undefined) throw badOption(option, `must be \`host:port\`${adviceOnAddress(given)}`);
@@ -118,7 +118,7 @@ export function parseAddresses(value: unknown, option: string): readonly Bootstr
   return [...wanted.values()];
 }
 
-/** Splits texts into addresses. An empty text, such as an environment variable without a value, has none. @throws `bad-option` */
+/** Splits texts into addresses. An empty text, such as an empty environment variable, has none. @throws `bad-option` */
 export function splitAddresses(value: unknown, option: string): readonly string[] {
   return checkTexts(value, option).flatMap((text) => text.split(/[\s,]+/).filter((part) => part !== ""));
 }
@@ -129,7 +129,7 @@ function checkTexts(value: unknown, option: string): readonly string[] {
     if (typeof item === "string") continue;
     throw badOption(
       option,
-      `must be a string, or an array of strings, and ${list === value ? "one of them " : ""}is ${kindOf(item)}`,
+      `must be a string, or an array of strings, got ${list === value ? "an array that contains " : ""}${kindOf(item)}`,
     );
   }
   return list as readonly string[];

@@ -5,29 +5,29 @@ import { asList } from "./options.ts";
 
 export type Attributes<Value = string> = Readonly<Record<string, Value>>;
 
-/** One node of the network, as it was when it was asked for. */
+/** An immutable snapshot of one node in the network. */
 export type Peer = Readonly<{
   id: PeerId;
   addresses: readonly string[];
   tags: ReadonlySet<string>;
   attributes: Attributes;
   /**
-   * The round trip to the peer, the shortest of a few. It is undefined until a rule with `maxRttMs` needs it. Of this
-   * node itself it is 0.
+   * The round-trip time to the peer: the shortest of a few probes. Undefined until a rule with `maxRttMs` needs it, and
+   * 0 for this node.
    */
   rttMs: number | undefined;
 }>;
 
-/** Which peers are meant. All parts must hold. */
+/** Selects peers. A peer must satisfy every field. */
 export interface PeerRule {
   /** The peer has all of these tags. */
   readonly tags?: OneOrMore<string> | undefined;
   /**
-   * The round trip to the peer is known, and is no longer than this. Only rules with this part have round trips
-   * measured.
+   * The peer's round-trip time is known and is at most this. Round trips are measured only for rules that set this
+   * field.
    */
   readonly maxRttMs?: number | undefined;
-  /** A function of your own says so. */
+  /** A custom predicate that must return true for the peer. */
   readonly where?: ((peer: Peer) => boolean) | undefined;
 }
 
@@ -65,7 +65,7 @@ export function fits(peer: Peer, rule: PeerRule): boolean {
   return where === undefined || where(peer) === true;
 }
 
-/** Describes a peer in messages for people: by its name, or the beginning of its id, and by its address. */
+/** Describes a peer in messages by its name (or id prefix) and address. */
 export function describePeer(
   id: PeerId,
   known?: { readonly name: string; readonly addresses: readonly string[] } | undefined,

@@ -17,31 +17,31 @@ import type { Peer, PeerRule } from "./peer.ts";
 export interface TicketValidator {
   readonly class: UniqueId;
   /**
-   * Returns when the ticket ends, or `undefined` if it never does. Throws to refuse the ticket. It is called again when
-   * the ticket ends, when the peer changes what it tells of itself, and at `network.update`. While it does not answer, a
-   * peer of the network or of a group stays until its former ticket ends, and newcomers wait.
+   * Returns when the ticket expires, or `undefined` if it never does. Throw to reject the ticket. Called again when the
+   * ticket expires, when the peer changes what it advertises, and on `network.update`. While a call is pending, a
+   * network or group keeps an admitted peer until its previous ticket expires, and new peers wait.
    *
-   * @param ticket - as the peer shows it. Its bytes may be anything
+   * @param ticket - as presented by the peer. Its bytes are untrusted
    */
   validate(ticket: Ticket, peer: Peer): Date | undefined | Promise<Date | undefined>;
   /**
-   * Gets what `validate` needs, such as keys. It is called when a network or a group takes the rule, and again each
-   * second until it succeeds. Newcomers wait meanwhile.
+   * Fetches what `validate` needs, such as keys. Called when a network or group starts using the rule, and retried
+   * every second until it succeeds. New peers wait in the meantime.
    */
   prepare?(): Promise<void>;
-  /** Says in a few words whom an accepted ticket stands for. `mosaik status` shows it. */
+  /** Briefly describes the holder of an accepted ticket, for `mosaik status`. */
   describe?(ticket: Ticket): string;
 }
 
 const OBJECTION = Symbol.for("mosaik.ticket-objection");
 
 /**
- * The error by which a validator refuses a ticket with a reason, or says that it cannot judge now. Logs and problems show
- * its message, so it must hold no secret. Other errors are refusals, and are not shown.
+ * Thrown by a validator to reject a ticket with a reason, or to report that it cannot decide yet. The message appears in logs and
+ * problems, so it must not contain secrets. Any other error also rejects the ticket, but its message is not shown.
  */
 export class TicketObjection extends Error {
   override readonly name = "TicketObjection";
-  /** True if the validator cannot judge now, as while its key server is away. False if it refuses the ticket. */
+  /** True if the validator cannot decide yet, for example because its key server is down. False if it rejects the ticket. */
   readonly isUndecided: boolean;
 
   constructor(message: string, { isUndecided = false, ...options }: { isUndecided?: boolean; cause?: unknown } = {}) {
@@ -50,26 +50,26 @@ export class TicketObjection extends Error {
     Object.defineProperty(this, OBJECTION, { value: true });
   }
 
-  /** Also true for the objections of another copy of the package. */
+  /** Also true for instances from another copy of the package. */
   static is(value: unknown): value is TicketObjection {
     return typeof value === "object" && value !== null && OBJECTION in value;
   }
 }
 
-/** Which tickets a peer must show. */
+/** Which tickets a peer must present. */
 export interface TicketRule {
-  /** Each of these validators must accept a ticket of the peer. */
+  /** Each of these validators must accept one of the peer's tickets. */
   readonly ticket?: OneOrMore<TicketValidator> | undefined;
 }
 
-/** Which peers a network, a group, a producer or a consumer deals with: a `PeerRule` with tickets. */
+/** Which peers a network, a group, a producer or a consumer accepts: a `PeerRule` with tickets. */
 export type AdmissionRule = PeerRule & TicketRule;
 
-/** A ticket, or a function that makes one for this node's id. The function is called again before its ticket `expires`. */
+/** A ticket, or a function that issues one for this node's id. The function is called again before its ticket `expires`. */
 export type TicketSource = Ticket | ((self: PeerId) => Ticket | Promise<Ticket>);
 
 /**
- * Checks a rule that peers must fit.
+ * Checks a rule that peers must satisfy.
  *
  * @param known - the fields that it may have
  * @throws `bad-option`
@@ -80,14 +80,14 @@ export function checkRule<Rule extends AdmissionRule>(
   known: readonly string[],
 ): Rule {
   const given = rule ?? ({} as Rule);
-  if (typeof given === "function") throw badOption(option, "must be an object; a function goes into it: `{ where }`");
+  if (typeof given === "function") throw badOption(option, "must be an object; pass a function as `{ where }`");
   checkFields(given, option, known);
   const { tags, maxRttMs, where, ticket } = given;
   if (asList<unknown>(tags).some((tag) => typeof tag !== "string")) {
-    throw badOption(`${option}.tags`, "must be a text, or a list of texts");
+    throw badOption(`${option}.tags`, "must be a string or an array of strings");
   }
   if (asList<unknown>(ticket).some((validator) => !isValidator(validator))) {
-    throw badOption(`${option}.ticket`, "must be a ticket validator, or a list of them: `{ class, validate }`");
+    throw badOption(`${option}.ticket`, "must be a ticket validator (`{ class, validate }`) or an array of them");
   }
   if (maxRttMs !== undefined && !(typeof maxRttMs === "number" && maxRttMs > 0)) {
     throw badOption(`${option}.maxRttMs`, "must be a positive number of milliseconds");
@@ -116,22 +116,25 @@ export function checkAdmissionRule(
   rule: AdmissionRule | undefined,
   more: readonly string[] = [],
 ): AdmissionRule {
-  if (isValidator(rule)) throw badOption(option, "must be a rule; a validator goes into it: `{ ticket: validator }`");
+  if (isValidator(rule)) throw badOption(option, "must be a rule; pass a validator as `{ ticket: validator }`");
   const { tags, where, ticket, maxRttMs } = checkRule(option, rule, ["tags", "where", "ticket", "maxRttMs", ...more]);
   if (maxRttMs !== undefined) {
-    throw badOption(`${option}.maxRttMs`, "is for streams: a round trip changes, and is unknown until a peer is in");
+    throw badOption(
+      `${option}.maxRttMs`,
+      "is only supported for streams, because the round-trip time varies and is unknown until a peer is admitted",
+    );
   }
   return { tags: [...asList(tags)], where, ticket: [...asList(ticket)] };
 }
 
-/** Whether a rule keeps anybody out. */
+/** Whether a rule can exclude a peer. */
 export function isRestrictive({ tags, where, ticket }: AdmissionRule): boolean {
   return asList(tags).length > 0 || where !== undefined || asList(ticket).length > 0;
 }
 
 /**
  * Checks tickets, and copies them. Functions are not called yet.
- * @throws `bad-option` at once, with the option's name
+ * @throws `bad-option` with the option's name
  */
 export function checkTicketSources(value: unknown, option = "tickets"): readonly TicketSource[] {
   const sources: readonly unknown[] = asList(value);
@@ -141,14 +144,14 @@ export function checkTicketSources(value: unknown, option = "tickets"): readonly
   );
 }
 
-/** As `checkTicketSources`, but refuses functions. @throws `bad-option` */
+/** As `checkTicketSources`, but rejects functions. @throws `bad-option` */
 export function checkTickets(value: readonly Ticket[] | undefined, option = "tickets"): readonly Ticket[] {
   return checkTicketSources(value, option).map((ticket) => checkTicket(ticket, option));
 }
 
 /**
- * Gets all tickets. Calls each function once, and all of them at the same time.
- * @throws `bad-option` if a function threw (see `cause`), or returned something else than a ticket
+ * Gets all tickets. Calls each function once, concurrently.
+ * @throws `bad-option` if a function threw (see `cause`), or returned something other than a ticket
  */
 export function issueTickets(sources: readonly TicketSource[], self: PeerId): Promise<readonly Ticket[]> {
   return Promise.all(sources.map((source) => issueTicket(source, self)));
@@ -175,12 +178,12 @@ export async function issueTicket(source: TicketSource, self: PeerId): Promise<T
 /** @throws `bad-option` */
 function checkTicket(value: unknown, option: string): Ticket {
   const { class: ticketClass, data, expires } = Object(value) as Partial<Record<keyof Ticket, unknown>>;
-  if (!UniqueId.is(ticketClass)) throw badOption(option, "has a ticket whose `class` is no `UniqueId`");
-  if (!(data instanceof Uint8Array)) throw badOption(option, "has a ticket whose `data` is no `Uint8Array`");
+  if (!UniqueId.is(ticketClass)) throw badOption(option, "has a ticket whose `class` is not a `UniqueId`");
+  if (!(data instanceof Uint8Array)) throw badOption(option, "has a ticket whose `data` is not a `Uint8Array`");
   if (data.length > LIMITS.ticketBytesMax) {
     throw badOption(option, `has a ticket of more than ${LIMITS.ticketBytesMax} bytes`);
   }
   const ticket = { class: ticketClass, data: Uint8Array.from(data) };
-  // Applications written for 0.1.0 may have a field of this name with another meaning, so anything but a date is left out.
+  // Applications written for 0.1.0 may have a field of this name with another meaning, so anything but a date is ignored.
   return Object.freeze(types.isDate(expires) && !Number.isNaN(expires.getTime()) ? { ...ticket, expires } : ticket);
 }

@@ -6,19 +6,19 @@ import { encodeDialBackResult, FRAME } from "../gossip/index.ts";
 
 /** The time between two dials, for all askers together. */
 const EACH_MS = 1_000;
-/** The number of addresses that are dialled for one asker while no other one waits. */
+/** The number of addresses that are dialled for one requester while no other one waits. */
 const ADDRESSES_MAX = 8;
-/** The same while others wait. So an asker holds them up for 2 s at most. */
+/** The same while others wait. So a requester delays them for 2 s at most. */
 const ADDRESSES_IN_TURN = 2;
-/** Each address is judged after this time, which is longer than a dial may take. So the time does not tell the asker what is at the address. */
+/** The result for each address is decided after this time, which is longer than a dial may take, so timing does not reveal what is at the address. */
 const JUDGED_MS = 3_500;
-/** The number of dials that may be under way at once. */
+/** The number of dials that may be in flight. */
 const UNDER_WAY_MAX = 8;
-/** The number of neighbours that wait or rest. Requests of further ones get no answer. */
+/** The number of neighbours that are queued or cooling down. Requests from any others get no answer. */
 const PEERS_MAX = 64;
-/** After its turn a neighbour rests for this time. Its requests get no answer then. */
+/** The cooldown after a neighbour is served. Its requests are ignored during that time. */
 const REST_MS = 5_000;
-/** A busy peer breaks a connection off once or twice. After more times in a row, another program must be at the address. */
+/** A busy peer resets a connection once or twice. After more times in a row, another program must be at the address. */
 const BROKEN_OFF_MAX = 2;
 const COUNTS_MAX = 256;
 
@@ -26,29 +26,28 @@ export interface DialBackServerInit {
   readonly scope: Scope;
   /** The addresses in the peer's signed entry. */
   readonly addressesOf: (id: PeerId) => readonly string[];
-  /** As `Endpoint.provesIdAt`. */
   readonly provesIdAt: (id: PeerId, address: string) => Promise<boolean | undefined>;
 }
 
-/** The service of one request. */
+/** The state of one request. */
 interface Turn {
   readonly link: Link;
   readonly result: Map<string, boolean>;
-  /** The number of addresses that are not judged yet, plus one until all are being dialled. The answer leaves at 0. */
+  /** The number of addresses that have no result yet, plus one until all are being dialled. The answer is sent at 0. */
   left: number;
 }
 
 /**
- * Dials neighbours that ask for it, and tells them at which addresses they were reached.
+ * Dials neighbours that ask for it, and reports which of their addresses are reachable.
  *
- * Only addresses in the neighbour's signed entry are dialled. A malicious peer can sign the address of another machine, to scan the ports of that
- * machine through this node. So the answer is "not reached" both for a closed port and for another program.
+ * Only addresses in the neighbour's signed entry are dialled. A malicious peer can sign the address of another host, to scan the
+ * ports of that host through this node. So the answer is "not reached" both for a closed port and for another program.
  */
 export class DialBackServer {
   readonly #init: DialBackServerInit;
   readonly #peers = new Set<PeerId>();
   readonly #waiting: { readonly link: Link; readonly addresses: readonly string[] }[] = [];
-  /** By peer and address: how many times in a row a connection was accepted and broken off. */
+  /** By peer and address: how many times in a row a connection was accepted and reset. */
   readonly #brokenOff = new Map<string, number>();
   #underWay = 0;
   #isServing = false;
@@ -116,7 +115,7 @@ export class DialBackServer {
     const brokenOff = (this.#brokenOff.get(key) ?? 0) + 1;
     this.#brokenOff.delete(key);
     if (isReached !== undefined) return isReached;
-    // Only for its own host may the asker learn that a port is open. It knows that already.
+    // The requester may learn that a port is open only on the host that it connects from, where it already knows.
     if (parseAddress(address)?.host !== parseAddress(remoteAddress)?.host) return false;
     this.#brokenOff.set(key, brokenOff);
     if (this.#brokenOff.size > COUNTS_MAX) this.#brokenOff.delete(this.#brokenOff.keys().next().value as string);

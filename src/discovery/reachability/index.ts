@@ -1,3 +1,3 @@
-/** Whether others reach this node: neighbours dial its addresses and tell the result. */
+/** Checks whether other nodes can reach this one: neighbours dial its addresses and report the result. */
 export { DialBackServer } from "./dial-back-server.ts";
 export { Reachability } from "./reachability.ts";

@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";
 import { type DialBackResult, encodeDialBack, FEATURE, FRAME, type LinkTable } from "../gossip/index.ts";
 
-/** The number of neighbours that are asked at once. */
+/** The number of neighbours that are asked concurrently. */
 const NEIGHBOURS = 2;
 const ADDRESSES_MAX = 8;
 /** The wait before the first question, after the start and after a change of addresses. */
@@ -11,7 +11,7 @@ const FIRST_MS = 3_000;
 /** With more peers than this, a node waits `FIRST_MS` more for each `PEERS_PER_WAIT` peers, and asks one neighbour at a time. */
 const PEERS_MAX = 32;
 const PEERS_PER_WAIT = 16;
-/** A network with at most this many peers forms at once, so a node does not wait until no more join. */
+/** A network with at most this many peers forms immediately, so a node does not wait until no more join. */
 const GROWTH_MIN = 8;
 /** The wait between questions while a neighbour does not reach this node. */
 const AGAIN = { firstMs: 15_000, maxMs: 60_000 };
@@ -26,7 +26,7 @@ const OUTVOTED_BY = 4;
 /** The answers that are kept for each address. */
 const ANSWERS_MAX = 8;
 const ANSWER_LASTS_US = 3_600_000_000;
-/** The problem ends after this time if no neighbour confirms it. */
+/** The problem clears after this time if no neighbour confirms it. */
 const LASTS_MS = 300_000;
 /** The number of addresses that the problem names. Further ones are counted. */
 const NAMED_MAX = 4;
@@ -37,7 +37,7 @@ export interface ReachabilityInit {
   readonly links: LinkTable;
   readonly problems: ProblemReporter;
   readonly peerCount: () => number;
-  /** Called when other addresses than before count as reached, since `order` may now return another order. */
+  /** Called when the set of reachable addresses changes, because `order` may now return a different order. */
   readonly onReached: () => void;
 }
 
@@ -59,7 +59,7 @@ type Answers = Map<PeerId, Answer>;
  */
 export class Reachability {
   readonly #init: ReachabilityInit;
-  /** The answers by address. The address that was judged longest ago comes first, and is asked about first. */
+  /** The answers by address. The address that was checked longest ago comes first, and is asked about first. */
   readonly #judgements = new Map<string, Answers>();
   /** Links over which this node has asked, and has no answer yet. Other answers are ignored. */
   readonly #asked = new WeakSet<Link>();
@@ -81,7 +81,7 @@ export class Reachability {
     return [...addresses.filter((each) => reached.has(each)), ...addresses.filter((each) => !reached.has(each))];
   }
 
-  /** Takes the answer of a neighbour. */
+  /** Records the answer of a neighbour. */
   onResult(link: Link, result: DialBackResult): void {
     if (!this.#asked.delete(link)) return;
     const before = this.#reached();
@@ -144,7 +144,7 @@ export class Reachability {
   /**
    * Waits until no more peers join, and then asks. Otherwise the dials would slow down the handshakes of a network that is forming.
    *
-   * @param before - the number of peers at the last look
+   * @param before - the number of peers at the last check
    */
   #askOnceFormed(before: number): void {
     const { env, peerCount } = this.#init;
@@ -167,7 +167,7 @@ export class Reachability {
 
   #ask(): void {
     const { env, links, peerCount } = this.#init;
-    // 0.1.0 peers do not know the question.
+    // 0.1.0 peers do not support the request.
     const able = links.all().filter(({ link }) => link.isOpen && (link.features & FEATURE.dialBack) !== 0);
     const payload = encodeDialBack([...this.#judgements.keys()].slice(0, ADDRESSES_MAX));
     if (able.length > 0) this.#rounds += 1;
@@ -193,9 +193,9 @@ export class Reachability {
     }
     const named = all.slice(0, NAMED_MAX).map(([address]) => address);
     const more = all.length > NAMED_MAX ? `, or at ${all.length - NAMED_MAX} more` : "";
-    const mend = "set `advertise` here to an address that the others reach, or open the port";
-    const who = answers.flat().some((failures) => failures <= 0) ? "hardly any neighbour" : "no neighbour";
-    const text = `${who} reaches this node at ${named.sort().join(" or ")}${more}; ${mend}`;
+    const mend = "set `advertise` on this node to an address that its peers can reach, or open the port";
+    const who = answers.flat().some((failures) => failures <= 0) ? "almost no neighbour" : "no neighbour";
+    const text = `${who} can reach this node at ${named.sort().join(" or ")}${more}; ${mend}`;
     problems.begin("unreachable", "", text, { lastsMs: LASTS_MS });
   }
 }

@@ -6,7 +6,7 @@ const RETRY_MS = { firstMs: 1_000, maxMs: 30_000 };
 const REFRESH_MS = 30_000;
 /** With many peers the time is at least this long for each of them. So a node sends at most 40 probes a second. */
 const REFRESH_MS_PER_PEER = 25;
-/** First probes are spread over this time, so that nodes that start together do not probe the same peer at once. */
+/** First probes are spread over this time, so that nodes that start together do not probe the same peer simultaneously. */
 const SPREAD_MS = 50;
 
 /** When a peer is probed next. */
@@ -21,7 +21,7 @@ interface Planned {
   due: Due | undefined;
 }
 
-/** Whether users are told of a measurement: the first one, and each that differs from the last told one by more than a fifth and a millisecond. */
+/** Whether users are notified of a measurement: the first one, and each that differs from the last reported one by more than a fifth and a millisecond. */
 export function isNewRoundTrip(toldMs: number | undefined, measuredMs: number): boolean {
   if (toldMs === undefined) return true;
   const differenceMs = Math.abs(measuredMs - toldMs);
@@ -29,7 +29,7 @@ export function isNewRoundTrip(toldMs: number | undefined, measuredMs: number): 
 }
 
 /**
- * Decides which peer to probe, and when. Each peer has one probe at a time, and at most `LIMITS.probesMax` are under way.
+ * Decides which peer to probe, and when. Each peer has one probe at a time, and at most `LIMITS.probesMax` are in flight.
  *
  * Pure: callers pass time and randomness in.
  */
@@ -61,7 +61,7 @@ export class ProbePlan {
     if (!this.#underWay.has(id)) this.#schedule(id, nowMs + this.#random.below(SPREAD_MS));
   }
 
-  /** Stops measuring a peer. A probe that is under way goes on. */
+  /** Stops measuring a peer. A probe in flight continues. */
   drop(id: PeerId): void {
     this.#unschedule(id);
     this.#planned.delete(id);
@@ -96,7 +96,7 @@ export class ProbePlan {
   }
 
   #ended(id: PeerId, next: (planned: Planned) => { readonly failures: number; readonly dueMs: number }): void {
-    assert(this.#underWay.delete(id), "a probe that ends was under way");
+    assert(this.#underWay.delete(id), "a finished probe must have been in flight");
     const planned = this.#planned.get(id);
     if (planned === undefined) return;
     const { failures, dueMs } = next(planned);
@@ -106,7 +106,7 @@ export class ProbePlan {
 
   #schedule(id: PeerId, dueMs: number): void {
     const planned = this.#planned.get(id);
-    assert(planned !== undefined, "what is scheduled is planned");
+    assert(planned !== undefined, "a scheduled probe must be in the plan");
     this.#unschedule(id);
     planned.due = { id, dueMs };
     this.#queue.splice(this.#positionOf(planned.due), 0, planned.due);

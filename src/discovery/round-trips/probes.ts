@@ -3,13 +3,13 @@ import type { Endpoint } from "../../transport/index.ts";
 import { ByteReader, ByteWriter, CLOSE, DecodeError, type Link } from "../../wire/index.ts";
 
 /**
- * The protocol of probes: a few pings, one after the other. They have a link of their own, so that other traffic to the peer does not delay them.
- * Unknown kinds of frames are ignored, since a newer peer may send more.
+ * The probe protocol: a few sequential pings. They use a dedicated link, so that other traffic to the peer does not
+ * delay them. Unknown frame kinds are ignored, because a newer peer may send more.
  */
 export const PROBE_PROTOCOL = "mosaik/probe/1";
 export const PROBE_FRAME = { ping: 16, pong: 17 } as const;
 
-/** The number of pings. The shortest round trip counts, since other work of the two processes only delays a ping. */
+/** The number of pings. The shortest round trip counts, because other work in the two processes only delays a ping. */
 const PINGS = 3;
 /** An accepted link is closed after this time without a ping. */
 const IDLE_MS = 5_000;
@@ -34,10 +34,9 @@ export class ProbeEnded extends Error {
 }
 
 /**
- * Measures the round trip over a new link, and closes the link. Must be called in the turn in which the link came up.
+ * Measures the round trip over a new link, and closes the link. Must be called in the tick in which the link came up.
  *
- * @param signal - its abort destroys the link
- * @returns the shortest round trip, in ms with fractions
+ * @param signal - its abort destroys the link @reticks the shortest round trip, in ms with fractions
  * @throws ProbeEnded
  */
 export function measureLink(link: Link, clock: Clock, signal: AbortSignal): Promise<number> {
@@ -54,7 +53,7 @@ export function measureLink(link: Link, clock: Clock, signal: AbortSignal): Prom
     link.start({
       onFrame: (kind, payload) => {
         if (kind !== PROBE_FRAME.pong) return;
-        if (decodePing(payload) !== number) throw new DecodeError("an answer to a ping that was not sent");
+        if (decodePing(payload) !== number) throw new DecodeError("reply to a ping that was never sent");
         bestUs = Math.min(bestUs, clock.monotonicUs() - sentUs);
         if (number < PINGS) return ping();
         resolve(bestUs / 1_000);
@@ -62,7 +61,7 @@ export function measureLink(link: Link, clock: Clock, signal: AbortSignal): Prom
       },
       onClose: ({ code, reason }) => {
         endListening();
-        reject(new ProbeEnded(`closed before it was measured: ${code} ${reason}`));
+        reject(new ProbeEnded(`the link closed before the probe finished: ${code} ${reason}`));
       },
     });
     if (signal.aborted) link.destroy();
@@ -98,7 +97,7 @@ export class ProbeServer {
       versionMax: 1,
       features: 0,
       accept: () => {
-        if (this.#scope.isClosed) return { refuse: CLOSE.gracefulShutdown, reason: "this peer leaves the network" };
+        if (this.#scope.isClosed) return { refuse: CLOSE.gracefulShutdown, reason: "this peer is leaving the network" };
         if (this.#isFull) return { refuse: CLOSE.overloaded, reason: "too many probes" };
         return { payload: NOTHING };
       },
@@ -117,14 +116,14 @@ export class ProbeServer {
     let idle: Timer | undefined;
     const wait = (): void => {
       idle?.cancel();
-      idle = this.#scope.after(IDLE_MS, () => void link.close(CLOSE.success, "nothing was asked"));
+      idle = this.#scope.after(IDLE_MS, () => void link.close(CLOSE.success, "idle timeout"));
     };
     link.start({
       onFrame: (kind, payload) => {
         if (kind !== PROBE_FRAME.ping) return;
         const number = decodePing(payload);
         pings += 1;
-        if (pings > LIMITS.probePingsMax) throw new DecodeError("more pings than a probe takes");
+        if (pings > LIMITS.probePingsMax) throw new DecodeError("too many pings in one probe");
         this.#pings += 1;
         link.send(PROBE_FRAME.pong, encodePing(number));
         wait();

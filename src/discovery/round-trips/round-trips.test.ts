@@ -99,7 +99,7 @@ story("round trips are measured for as long as somebody needs them, and to those
   );
 });
 
-story("one that cannot be reached is tried again, and holds up nobody else", async (bench) => {
+story("one that cannot be reached is tried again, and delays no other peer", async (bench) => {
   const [ada, bob, cyd] = (await nodesOf(bench, 3)) as [TestNode, TestNode, TestNode];
   bench.blocked.add("n2:1");
   const release = ada.directory.measure(() => true);
@@ -169,7 +169,7 @@ story("closing waits for no probe", async (bench) => {
   assert.equal(report(ada).underWay, 0);
 });
 
-// ── Strangers ──
+// ── Unknown peers ──
 
 /** How a link ends, and when, in virtual milliseconds. */
 async function endOf(bench: Bench, link: Link): Promise<LinkClose & { readonly atMs: number }> {

@@ -12,14 +12,14 @@ const PROBE_TIMEOUT_MS = 10_000;
 export interface RoundTripsInit {
   readonly env: Env;
   readonly logger: Logger;
-  /** Must not listen yet, since `RoundTrips` registers a protocol. */
+  /** Must not be listening yet, because `RoundTrips` registers a protocol. */
   readonly endpoint: Endpoint;
   /** The entries of all other peers. */
   readonly entries: () => readonly PeerEntry[];
   readonly entryOf: (id: PeerId) => PeerEntry | undefined;
   /** Called when the round trip to a peer is known, or has changed. */
   readonly onMeasured: (entry: PeerEntry) => void;
-  /** Called with an error that is a bug of mosaik. */
+  /** Called with an error that indicates a bug in mosaik. */
   readonly onFailure: (cause: unknown) => void;
 }
 
@@ -29,7 +29,7 @@ export interface RoundTripReport {
   readonly needs: number;
   /** Peers that are measured. */
   readonly measured: number;
-  /** Probes that are under way. */
+  /** Probes in flight. */
   readonly underWay: number;
   /** Probes since the start, and how many of them failed. */
   readonly probes: number;
@@ -51,7 +51,7 @@ export class RoundTrips {
   readonly #probeServer: ProbeServer;
   readonly #plan: ProbePlan;
   readonly #needs = new Set<Need>();
-  /** The round trips that users were told of. Each is kept until the peer leaves. */
+  /** The round trips that were reported to users. Each is kept until the peer leaves. */
   readonly #toldMs = new Map<PeerId, number>();
   #timer: Timer | undefined;
   #probes = 0;
@@ -70,7 +70,6 @@ export class RoundTrips {
     return this.#toldMs.get(id);
   }
 
-  /** As `PeerDirectory.measure`. */
   measure(wants: (entry: PeerEntry) => boolean): () => void {
     const need: Need = { wants };
     this.#needs.add(need);
@@ -92,7 +91,7 @@ export class RoundTrips {
     this.#toldMs.delete(id);
   }
 
-  /** Ends the probes under way. */
+  /** Aborts the probes in flight. */
   async close(): Promise<void> {
     this.#needs.clear();
     await this.#scope.close();
@@ -115,7 +114,7 @@ export class RoundTrips {
     return Math.floor(this.#init.env.clock.monotonicUs() / 1_000);
   }
 
-  /** Decides for each peer anew whether somebody needs its round trip. */
+  /** Recomputes which peers need their round trip measured. */
   #review(): void {
     for (const entry of this.#init.entries()) this.#judge(entry);
     this.#goOn();
@@ -126,7 +125,7 @@ export class RoundTrips {
     this.#plan.drop(entry.id);
   }
 
-  /** Begins the probes that are due, and sets the timer for the next ones. */
+  /** Starts the probes that are due, and sets the timer for the next ones. */
   #goOn(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -151,7 +150,7 @@ export class RoundTrips {
 
   async #roundTripMs(id: PeerId, closing: AbortSignal): Promise<number | undefined> {
     const { endpoint, entryOf, env, logger } = this.#init;
-    const limit = { timeoutMs: PROBE_TIMEOUT_MS, signal: closing, reason: () => new ProbeEnded("no answer in time") };
+    const limit = { timeoutMs: PROBE_TIMEOUT_MS, signal: closing, reason: () => new ProbeEnded("the probe timed out") };
     try {
       return await withTimeout(this.#scope, limit, async (signal) => {
         const target = { id, addresses: entryOf(id)?.addresses ?? [] };

@@ -10,8 +10,8 @@ const BUFFER_BYTES = 2 * LIMITS.streamChunkBytes;
  * link.
  *
  * New buffers would wait in queues until the garbage collector moves them to the old generation. With values of 64 KiB
- * on Node 20 that caused a full collection every 40 ms, and cost a quarter of the processor time. Smaller chunks get
- * buffers of their own, which are collected young.
+ * on Node 20 that caused a full collection every 40 ms, and cost a quarter of the CPU time. Smaller chunks get separate
+ * buffers, which are collected young.
  */
 export class BatchBufferPool {
   readonly #spares: Buffer[] = [];

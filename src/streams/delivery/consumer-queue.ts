@@ -28,7 +28,7 @@ export interface ConsumerQueueOptions extends QueueLimits {
   readonly buffers: BatchBufferPool;
   /** Called once, when the queue is full and `lagging` is `disconnect`. The outlet has ended then. */
   readonly onLagging: () => void;
-  /** Given if the consumer reads values in form 1 alone. Called when the first other value is left out. */
+  /** Set if the consumer reads only values in form 1. Called when the first other value is skipped. */
   readonly onUnreadable: (() => void) | undefined;
 }
 
@@ -60,7 +60,7 @@ export class ConsumerQueue {
   bytes = 0;
   /** Values that the consumer wanted and does not get. */
   missed = 0;
-  /** Whether values were left out because the consumer cannot read their form. */
+  /** Whether values were skipped because the consumer cannot read their form. */
   #hasLeftOut = false;
 
   constructor(port: OutgoingLink, options: ConsumerQueueOptions) {
@@ -80,7 +80,7 @@ export class ConsumerQueue {
     return this.#chunks.length === 0 && this.#isReady;
   }
 
-  /** Whether the consumer reads values in form 1 alone. */
+  /** Whether the consumer reads only values in form 1. */
   get isForm1(): boolean {
     return this.#o.onUnreadable !== undefined;
   }
@@ -134,8 +134,8 @@ export class ConsumerQueue {
   }
 
   /**
-   * Releases the buffers of chunks that have left the link. Call it now and then, since it otherwise runs only with new
-   * data.
+   * Releases the buffers of chunks that have left the link. Call it periodically, because it otherwise runs only with
+   * new data.
    */
   releaseLeft(): void {
     if (this.#leaving.length === 0) return;
@@ -151,7 +151,7 @@ export class ConsumerQueue {
     this.missed += this.queued;
     for (const chunk of this.#chunks) this.#o.buffers.release(chunk);
     this.#chunks = [];
-    // The link may still read these buffers, and does not tell when it is done. So they are not reused.
+    // The link may still read these buffers, and does not report when it is done, so they are not reused.
     this.#leaving = [];
     this.queued = 0;
     this.queuedBytes = 0;

@@ -233,7 +233,7 @@ describe("delivery", () => {
     );
   });
 
-  it("hands back what nobody wanted, and nothing else", () => {
+  it("hands back what no consumer wanted, and nothing else", () => {
     fc.assert(
       fc.property(steps, (all) => {
         const stays = all.filter(({ type }) => type !== "leave");
@@ -279,7 +279,7 @@ describe("delivery", () => {
     assert.equal(frames[1]?.[0], frames[2]?.[0], "consumers with equal criteria share the bytes");
   });
 
-  it("a value that cannot be encoded, or whose `matches` throws, is nobody's, and harms no other", () => {
+  it("a value that cannot be encoded, or whose `matches` throws, reaches no consumer, and affects no other value", () => {
     const outflow = fanoutOf<number>({
       limits: { maxQueued: 10, maxQueuedBytes: 1_000, lagging: "wait" },
       matches: (value) => {
@@ -358,7 +358,7 @@ describe("an intake", () => {
     assert.throws(() => decoder.next(), DecodeError);
   });
 
-  it("gives each value bytes of its own: a program that transfers one takes none of the others", () => {
+  it("gives each value separate bytes: an application that transfers one takes none of the others", () => {
     const lengths = [300, 300, 9_000, 100, 9_000, 20_000, 50, 70];
     const frameOf = (from: number, to: number): Uint8Array => {
       const writer = beginFrame(new ByteWriter()).varint(from + 1);

@@ -10,7 +10,7 @@ const ROOMY: QueueLimits = { maxQueued: 10, maxQueuedBytes: 1_000, lagging: "wai
 const fast = { sendEncoded: () => true, sentBytes: 0, queuedBytes: 0 };
 const stuck = { ...fast, sendEncoded: () => false };
 
-it("each consumer of a producer may have criteria of its own", () => {
+it("each consumer of a producer may have different criteria", () => {
   const outflow = fanoutOf<number>({ matches: (value, wanted) => value === wanted });
   const ports = Array.from({ length: LIMITS.streamConsumersMax }, (_, i) => {
     const port = new FakePort(1);
@@ -104,7 +104,7 @@ describe("who comes and goes while a value is written", () => {
   });
 });
 
-describe("what nobody wants", () => {
+describe("what no consumer wants", () => {
   it("takes its part of a turn, too", () => {
     let gathered = 0;
     const outflow = fanoutOf<number>({ onGathered: () => gathered++ });

@@ -4,7 +4,7 @@ import { BatchBufferPool } from "./batch-buffer-pool.ts";
 import { ConsumerQueue, type OutgoingLink, type QueueLimits } from "./consumer-queue.ts";
 import { type Lane, Lanes } from "./lanes.ts";
 
-/** The functions that a program gives for the values it sends. */
+/** The application's functions for the values that it sends. */
 export interface ValueFunctions<In> {
   /**
    * Whether a value matches the criteria. Undefined: every consumer gets every value. If it throws, no consumer gets
@@ -24,9 +24,9 @@ export interface FanoutOptions {
   /** Returns 32 random hex digits. */
   readonly drawToken: () => string;
   readonly nowMs: () => number;
-  /** Called with the first error that `undelivered` threw. The value counts as sent all the same. */
+  /** Called with the first error that `undelivered` threw. The value still counts as sent. */
   readonly onProblem: (cause: unknown) => void;
-  /** Called with the first value of a turn. The owner calls `flush` at the end of the turn. */
+  /** Called with the first value of a tick. The owner calls `flush` at the end of the tick. */
   readonly onGathered: () => void;
 }
 
@@ -39,10 +39,10 @@ export interface Subscriber {
 /**
  * Distributes the values of a producer to the queues of its consumers. Pure: encoded values leave through ports.
  *
- * A value is compared once with each distinct criteria, and encoded once. The values of one turn that match the same
- * criteria form one chunk, which all consumers with these criteria share. A turn takes at most as many values as one
- * queue holds, even if nobody wants them, so that links and timers can run in between. The functions of the program
- * (`matches`, `write`, `undelivered`) may send more values: these are left to the next turn.
+ * A value is compared once with each distinct criteria, and encoded once. The values of one tick that match the same
+ * criteria form one chunk, which all consumers with these criteria share. A tick takes at most as many values as one
+ * queue holds, even if no consumer wants them, so that links and timers can run in between. The application's functions
+ * (`matches`, `write`, `undelivered`) may send more values: these are left to the next tick.
  *
  * Invariants:
  *
@@ -55,7 +55,7 @@ export class Fanout<In> {
   readonly #o: FanoutOptions;
   readonly #buffers = new BatchBufferPool();
   readonly #lanes: Lanes;
-  /** Values taken in this turn, and their bytes. */
+  /** Values taken in this tick, and their bytes. */
   #count = 0;
   #bytes = 0;
   #isOffering = false;
@@ -69,8 +69,8 @@ export class Fanout<In> {
   }
 
   /**
-   * Runs a task now, or right after the current value. While a value is being written, code of the program may run, and
-   * no consumer may come, leave or get a chunk then.
+   * Runs a task now, or right after the current value. While a value is being written, application code may run, and no
+   * consumer may join, leave or get a chunk then.
    */
   afterOffer(task: () => void): void {
     if (this.#isOffering) this.#due.push(task);
@@ -80,8 +80,8 @@ export class Fanout<In> {
   /**
    * Adds a consumer. Not allowed while a value is being written: see `afterOffer`.
    * @param criteria - `key` is the encoded form, `value` the decoded one
-   * @param onUnreadable - given for a consumer that reads values in form 1 alone, and called when the first other value
-   * is left out
+   * @param onUnreadable - set for a consumer that reads only values in form 1, and called when the first other value is
+   *   skipped
    * @returns undefined if there are too many different criteria
    */
   enter(
@@ -90,7 +90,7 @@ export class Fanout<In> {
     onLagging: () => void,
     onUnreadable?: () => void,
   ): Subscriber | undefined {
-    assert(!this.#isOffering, "nobody comes in the middle of a value");
+    assert(!this.#isOffering, "a consumer cannot be added while a value is being written");
     const wanted = this.#o.isSelective ? criteria : undefined;
     const outlet = new ConsumerQueue(port, { ...this.#o.limits, buffers: this.#buffers, onLagging, onUnreadable });
     const lane = this.#lanes.enter(wanted === undefined ? "" : `=${wanted.key}`, wanted, outlet);
@@ -100,7 +100,7 @@ export class Fanout<In> {
   /** Removes a consumer, through `afterOffer`. */
   leave({ lane, queue: outlet }: Subscriber): void {
     this.afterOffer(() => {
-      // The consumer gets the values that were sent before, in the same turn.
+      // The consumer gets the values that were sent before, in the same tick.
       lane.flush();
       outlet.end();
       this.#lanes.leave(lane, outlet, this.#o.nowMs());
@@ -108,8 +108,8 @@ export class Fanout<In> {
   }
 
   /**
-   * Takes a value for all consumers that want it. `next-turn`: not taken, since this turn has taken enough. `full`: not
-   * taken, since a queue is full and `lagging` is `wait`; try again after `drained` or `leave`.
+   * Takes a value for all consumers that want it. `next-turn`: not taken, because this tick has taken enough. `full`:
+   * not taken, because a queue is full and `lagging` is `wait`; try again after `drained` or `leave`.
    *
    * @throws what `matches` or `write` throws; the value is not taken then
    */
@@ -125,7 +125,7 @@ export class Fanout<In> {
     }
   }
 
-  /** Passes the values of this turn to the consumers, through `afterOffer`. */
+  /** Passes the values of this tick to the consumers, through `afterOffer`. */
   flush(): void {
     this.afterOffer(() => {
       this.#count = 0;
@@ -143,7 +143,7 @@ export class Fanout<In> {
     return hasMoved;
   }
 
-  /** Called from time to time. Frees spare buffers, and lanes that no consumer came back to. */
+  /** Called periodically. Frees spare buffers, and lanes that no consumer came back to. */
   sweep(): void {
     for (const lane of this.#lanes.all) for (const outlet of lane.queues) outlet.releaseLeft();
     this.#buffers.clear();
@@ -183,7 +183,7 @@ export class Fanout<In> {
         source = lane;
       }
     }
-    // Lanes count the value only now, since encoding it may throw.
+    // Lanes count the value only now, because encoding it may throw.
     for (const lane of fitting) {
       if (lane.queues.size === 0) lane.batch.skip();
       else if (lane.batch.isFull) lane.flush();

@@ -37,7 +37,7 @@ export class Lane {
 
   /** Passes the gathered values to all consumers. */
   flush(): void {
-    // A copy, since disconnecting a slow consumer may admit another one. The new one begins after this chunk.
+    // A copy, because disconnecting a slow consumer may admit another one. The new one starts after this chunk.
     const outlets = [...this.queues];
     const chunk = this.batch.take(outlets.length);
     if (chunk === undefined) return;
@@ -46,7 +46,7 @@ export class Lane {
     this.measure();
   }
 
-  /** Consumers that read form 1 alone get the other values as a gap, which tells them how many they missed. */
+  /** Consumers that read only form 1 get the other values as a gap, which tells them how many they missed. */
   #pushByForm(chunk: ValueBatch, outlets: readonly ConsumerQueue[]): void {
     const old = outlets.filter(({ isForm1 }) => isForm1).length;
     const readable = old === 0 ? [] : onlyForm1(chunk, old);
@@ -104,7 +104,7 @@ export class Lanes {
       this.#lanes.set(key, lane);
       this.#all = [...this.#lanes.values()];
     }
-    // A new consumer gets no values that were sent before it came, not even in the same turn.
+    // A new consumer gets no values that were sent before it joined, not even in the same tick.
     lane.flush();
     lane.queues.add(outlet);
     lane.measure();

@@ -20,7 +20,7 @@ export interface LaneProgress {
   readonly lane: string;
   /** The last sequence that was received, or is known to be lost. */
   readonly last: number;
-  /** The number of lost values that the program was not told of, since no value has arrived after them. */
+  /** The number of lost values that have not been reported to the application, because no value has arrived after them. */
   readonly untold: number;
 }
 
@@ -31,7 +31,7 @@ export interface Arrival {
   readonly bytes: number;
 }
 
-/** The schema refused a value, and the consumer asked to disconnect in that case (`onInvalid`). */
+/** The schema rejected a value, and the consumer asked to disconnect in that case (`onInvalid`). */
 export class InvalidValue extends Error {
   override readonly name = "InvalidValue";
 }
@@ -40,7 +40,7 @@ export class InvalidValue extends Error {
  * Decodes the frames of one link into values, and finds gaps in their sequences. Pure.
  *
  * It holds at most one unfinished frame, so call `onValues` only while `hasFrame` is false. The bytes of a frame must
- * belong to this intake alone, since the last value may point into them.
+ * belong to this decoder only, because the last value may point into them.
  */
 export class StreamDecoder {
   readonly #o: StreamDecoderOptions;
@@ -48,7 +48,7 @@ export class StreamDecoder {
   /** The sequence of the next value, if none is lost. */
   #expected = 0;
   #reader: ByteReader | undefined;
-  /** Whether the frame has a buffer of its own. */
+  /** Whether the frame has a dedicated buffer. */
   #isFrameAlone = false;
   /** The sequence of the next value in the frame. */
   #sequence = 0;
@@ -73,43 +73,43 @@ export class StreamDecoder {
 
   /** @throws DecodeError */
   onAccept(payload: Uint8Array): void {
-    if (this.#lane !== undefined) throw new DecodeError("a consumer that is accepted twice");
+    if (this.#lane !== undefined) throw new DecodeError("the consumer was accepted twice");
     const accept = decodeAccept(payload);
     const { before } = this.#o;
     this.#lane = accept.lane;
     this.#expected = accept.next;
     if (before?.lane !== accept.lane) return;
-    if (before.last >= accept.next) throw new DecodeError("a lane that goes back");
+    if (before.last >= accept.next) throw new DecodeError("the lane's sequence went backwards");
     this.#skipTo(accept, before.last + 1);
-    // An earlier link counted these values as missed, but ended before the program could be told.
+    // An earlier link counted these values as missed, but ended before they were reported to the application.
     this.#gap += before.untold;
   }
 
   /** @throws DecodeError */
   onValues(payload: Uint8Array): void {
-    if (this.#lane === undefined) throw new DecodeError("values before the consumer is accepted");
+    if (this.#lane === undefined) throw new DecodeError("values arrived before the consumer was accepted");
     const reader = new ByteReader(payload);
     this.#sequence = reader.varint();
-    if (this.#sequence < this.#expected) throw new DecodeError("values that came before");
-    if (reader.remaining === 0) throw new DecodeError("a frame without values");
+    if (this.#sequence < this.#expected) throw new DecodeError("the values repeat an earlier sequence number");
+    if (reader.remaining === 0) throw new DecodeError("the frame has no values");
     this.#reader = reader;
     this.#isFrameAlone = isAloneInBuffer(payload);
   }
 
   /**
    * Returns the next value of the frame. Undefined if the frame is finished. While `hasFrame` is true, undefined means
-   * that the schema refused `refusedMax` values in a row.
+   * that the schema rejected `refusedMax` values in a row.
    * @throws DecodeError; InvalidValue if the link has to be closed
    */
   next(refusedMax = Number.POSITIVE_INFINITY): Arrival | undefined {
     for (let refused = 0; this.#reader !== undefined && refused < refusedMax; refused++) {
       const reader = this.#reader;
       const bytes = reader.u32();
-      if (bytes > LIMITS.streamValueBytesMax) throw new DecodeError(`a value of ${bytes} bytes`);
+      if (bytes > LIMITS.streamValueBytesMax) throw new DecodeError(`a value is too large: got ${bytes} bytes`);
       const value = this.#read(reader, bytes);
       if (reader.remaining === 0) this.#reader = undefined;
       // Larger sequences are not exact in a JavaScript number.
-      if (this.#sequence > Number.MAX_SAFE_INTEGER) throw new DecodeError("a sequence beyond all numbers");
+      if (this.#sequence > Number.MAX_SAFE_INTEGER) throw new DecodeError("the sequence number is too large");
       const sequence = this.#sequence++;
       const lost = sequence - this.#expected;
       this.missed += lost;
@@ -124,7 +124,7 @@ export class StreamDecoder {
         return { message: { value: checked.value, from: this.#o.from, sequence, missed }, bytes };
       }
       this.invalid++;
-      if (this.#o.onInvalid === "disconnect") throw new InvalidValue("a value that does not fit the schema");
+      if (this.#o.onInvalid === "disconnect") throw new InvalidValue("a value does not match the schema");
     }
     return undefined;
   }
@@ -137,8 +137,8 @@ export class StreamDecoder {
 
   #read(reader: ByteReader, bytes: number): unknown {
     const end = reader.position + bytes;
-    // Only the last value may point into the buffer. The program can transfer the buffer of a value that it got, and
-    // would take unread values with it.
+    // Only the last value may point into the buffer. The application can transfer the buffer of a value that it got,
+    // and would take unread values with it.
     reader.mayGiveBuffer = this.#isFrameAlone && reader.remaining === bytes;
     try {
       const value = this.#o.read(reader, bytes);
@@ -146,14 +146,14 @@ export class StreamDecoder {
       return value;
     } catch (cause) {
       if (cause instanceof DecodeError) throw cause;
-      throw new DecodeError("a value that cannot be decoded", { cause });
+      throw new DecodeError("a value cannot be decoded", { cause });
     }
   }
 }
 
 /**
  * The producer may notice the end of a link much later than the consumer, and keeps the lane for a while after that. If
- * the producer has dropped the lane, the new lane has another token.
+ * the producer has dropped the lane, the new lane has a different token.
  */
 const KEPT_MS = 4 * LIMITS.streamLaneKeptMs;
 

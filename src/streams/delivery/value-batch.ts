@@ -46,7 +46,7 @@ export function onlyFirst(chunk: ValueBatch, count: number): ValueBatch | undefi
 }
 
 /**
- * The values in form 1, as new chunks that `holders` outlets share. Each value in form 2 is a gap that begins a new
+ * The values in form 1, as new chunks that `holders` outlets share. Each value in form 2 is a gap that starts a new
  * chunk.
  */
 export function onlyForm1(chunk: ValueBatch, holders: number): readonly ValueBatch[] {
@@ -163,7 +163,7 @@ export class ValueBatchWriter {
     this.count++;
   }
 
-  /** Returns the chunk for `holders` outlets, and begins a new one. Undefined if there are no values. */
+  /** Returns the chunk for `holders` outlets, and starts a new one. Undefined if there are no values. */
   take(holders: number): ValueBatch | undefined {
     const { count } = this;
     if (count === 0) return undefined;
@@ -175,14 +175,14 @@ export class ValueBatchWriter {
     return chunk;
   }
 
-  /** Counts a value that no consumer is there for. It gets a sequence, but is not encoded. */
+  /** Counts a value that has no consumer. It gets a sequence, but is not encoded. */
   skip(): void {
     this.#first++;
   }
 
   #begin(): void {
     if (this.count === 0) beginFrame(this.#writer).varint(this.#first);
-    // `valueFormSeen` must tell the form of the next value alone.
+    // `valueFormSeen` must reflect only the next value.
     this.#writer.valueFormSeen = 1;
   }
 }

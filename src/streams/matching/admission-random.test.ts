@@ -139,7 +139,7 @@ class World {
   }
 }
 
-it("whatever happens, a producer keeps to its places, lets nobody stay whose entry does not fit, and lets nobody wait for long", () => {
+it("whatever happens, a producer respects its limit, keeps no consumer whose entry does not match, and lets none wait for long", () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 5 }),

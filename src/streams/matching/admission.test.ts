@@ -22,7 +22,7 @@ describe("a producer admits", () => {
     equal(bench.admission.nextAtMs, undefined);
   });
 
-  it("several consumers of one peer, each in a place of its own", () => {
+  it("several consumers of one peer, each in a separate slot", () => {
     const bench = new AdmissionBench({ maxConsumers: 2 });
     equal(bench.enter("1", "ada"), "admit");
     equal(bench.enter("2", "ada"), "admit");
@@ -33,10 +33,10 @@ describe("a producer admits", () => {
     equal(bench.enter("4", "ada"), "admit");
   });
 
-  it("nobody twice", () => {
+  it("no consumer twice", () => {
     const bench = new AdmissionBench();
     bench.enter("1", "ada");
-    throws(() => bench.enter("1", "ada"), /one place/);
+    throws(() => bench.enter("1", "ada"), /one slot/);
   });
 });
 
@@ -157,7 +157,7 @@ describe("tickets", () => {
     deepEqual(bench.verdict("ada", "refused", { startMs: 3 }), ["remove 1 10403"]);
   });
 
-  it("that nobody answers for are refused after ten seconds", () => {
+  it("that get no verdict are rejected after ten seconds", () => {
     const bench = new AdmissionBench({ needsTickets: true, maxConsumers: 1 });
     bench.enter("1", "ada");
     deepEqual(bench.pass(20_000), ["validate ada 1/1", "10000 ms: remove 1 10403"]);

@@ -7,14 +7,14 @@ import { ConsumerPeer } from "./consumer-peer.ts";
 import { RuleCheck } from "./rule.ts";
 import type { TicketVerdict } from "./ticket-review.ts";
 
-/** `tick` is wanted at least this often, since a timer cannot run for as long as some tickets are valid. */
+/** `tick` must run at least this often, because a timer cannot run for as long as some tickets are valid. */
 const LOOK_AGAIN_MS = 3_600_000;
 
 export type AdmissionDecision =
   | { readonly type: "refuse"; readonly code: number; readonly reason: string }
-  /** The consumer has a place. */
+  /** The consumer has a slot. */
   | { readonly type: "admit" }
-  /** The consumer has a place for now. A later effect decides: `admit` or `remove`. */
+  /** The consumer has a slot for now. A later effect decides: `admit` or `remove`. */
   | { readonly type: "wait" };
 
 export type AdmissionEffect<Key> =
@@ -34,12 +34,12 @@ export interface AdmissionOptions {
  * Decides which consumers a producer serves. It is pure: events go in, effects come out. A key stands for the link of
  * one consumer, and a peer may have several.
  *
- * 1. At most `maxConsumers` consumers have a place, including those that wait for a verdict.
- * 2. An admitted consumer's peer fits the rule and shows valid tickets, by its newest entry. Otherwise the consumer is
- *    removed.
+ * 1. At most `maxConsumers` consumers have a slot, including those that wait for a verdict.
+ * 2. An admitted consumer's peer matches the rule and presents valid tickets, by its newest entry. Otherwise the
+ *    consumer is removed.
  * 3. A waiting consumer is admitted or removed in bounded time, even if a validator never answers.
  *
- * A peer that leaves the catalog keeps its places, since a live link proves more than gossip. The keep-alive of the
+ * A peer that leaves the catalog keeps its slots, because a live link proves more than gossip. The keep-alive of the
  * link ends it if the peer is dead. Until then the last known entry counts, and its tickets expire as usual.
  */
 export class ConsumerAdmission<Key> {
@@ -65,22 +65,22 @@ export class ConsumerAdmission<Key> {
     this.#check = new RuleCheck(options.rule, undefined);
   }
 
-  /** The number of places taken. */
+  /** The number of slots taken. */
   get size(): number {
     return this.#owners.size;
   }
 
   /**
-   * Gives a consumer a place, unless it is refused; `leave` returns the place. The checks run in this order: the peer
-   * is known, there is room, the rule fits, the tickets are valid.
+   * Gives a consumer a slot, unless it is rejected; `leave` returns the slot. The checks run in this order: the peer is
+   * known, there is room, the rule matches, the tickets are valid.
    * @param key - not in use
    * @param candidate - undefined if the catalog does not have the peer
    */
   enter(key: Key, candidate: Candidate | undefined, nowMs: number): AdmissionDecision {
-    assert(!this.#owners.has(key), "a consumer asks for one place");
+    assert(!this.#owners.has(key), "a consumer can only take one slot");
     this.#at(nowMs);
-    if (candidate === undefined) return refusal(CLOSE.unknownPeer, "this peer's entry is not known here");
-    if (this.#owners.size >= this.#max) return refusal(CLOSE.streamNoCapacity, "the producer has no place left");
+    if (candidate === undefined) return refusal(CLOSE.unknownPeer, "this peer's catalog entry has not arrived yet");
+    if (this.#owners.size >= this.#max) return refusal(CLOSE.streamNoCapacity, "the producer has no free slot");
     const client = this.#clientOf(candidate);
     const objection = client.objection(this.#nowMs);
     if (objection !== undefined) return refusal(client.refusalCode, objection);
@@ -109,7 +109,7 @@ export class ConsumerAdmission<Key> {
     if (this.#clients.has(candidate.peer.id)) this.#clientOf(candidate);
   }
 
-  /** Applies the rule to all peers again, also to those that have left the catalog. */
+  /** Applies the rule to all peers again, including those that have left the catalog. */
   rejudge(nowMs: number): void {
     this.#at(nowMs);
     for (const client of this.#clients.values()) {
@@ -143,7 +143,7 @@ export class ConsumerAdmission<Key> {
 
   /**
    * Decides, and returns what the driver has to do. After an empty result there is nothing to do until the next event.
-   * A removed consumer has lost its place already.
+   * A removed consumer has lost its slot already.
    */
   takeEffects(): readonly AdmissionEffect<Key>[] {
     if (!this.#isDecided) this.#decide();
@@ -152,7 +152,7 @@ export class ConsumerAdmission<Key> {
     return effects;
   }
 
-  /** When to call `tick`: at once, if events came since the last `takeEffects`. Undefined: no need. */
+  /** When to call `tick`: immediately, if events came since the last `takeEffects`. Undefined: no need. */
   get nextAtMs(): number | undefined {
     if (!this.#isDecided) return this.#nowMs;
     return this.#dueMs === Number.POSITIVE_INFINITY ? undefined : Math.min(this.#dueMs, this.#nowMs + LOOK_AGAIN_MS);

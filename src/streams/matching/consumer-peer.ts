@@ -43,7 +43,7 @@ export class ConsumerPeer<Key> {
     this.#measure(nowMs);
   }
 
-  /** The code for an `objection`. A consumer that waits for a key server comes again as soon as one that waits for a place. */
+  /** The code for an `objection`. A consumer that waits for a key server retries as soon as one that waits for a slot. */
   get refusalCode(): number {
     return this.#fit === "fits" && this.review?.isUndecided === true ? CLOSE.streamNoCapacity : CLOSE.streamNotAllowed;
   }
@@ -56,9 +56,9 @@ export class ConsumerPeer<Key> {
     return this.consumers.size === 0 && this.review?.isAsked !== true;
   }
 
-  /** The reason to refuse or remove all consumers of this peer. Undefined if there is none, or none is known yet. */
+  /** The reason to reject or remove all consumers of this peer. Undefined if there is none, or none is known yet. */
   objection(nowMs: number): string | undefined {
-    if (this.#fit === "unfit") return "the producer's rule does not take this peer";
+    if (this.#fit === "unfit") return "this peer does not match the producer's rule";
     if (this.#unmeasuredSinceMs !== undefined && nowMs >= this.#unmeasuredSinceMs + MEASURE_MS_MAX) {
       return "the round trip could not be measured";
     }

@@ -94,7 +94,7 @@ describe("waits between tries", () => {
     deepEqual([shortest, longest], [5_000, 10_000]);
   });
 
-  it("begin anew when another kind of end comes", () => {
+  it("start over when another kind of end comes", () => {
     const backoff = new DialBackoff(() => 1);
     for (let i = 0; i < 10; i += 1) backoff.onEnded("outage", 0);
     backoff.onEnded("refusal", 0);
@@ -116,7 +116,7 @@ describe("waits between tries", () => {
     equal(backoff.notBeforeMs, 50);
   });
 
-  it("begin anew after a link that was accepted, but not if it ended at once", () => {
+  it("start over after a link that was accepted, but not if it ended at once", () => {
     const backoff = new DialBackoff(() => 1);
     for (let i = 0; i < 3; i += 1) backoff.onEnded("outage", 0);
     backoff.onAccepted(0);
@@ -184,7 +184,7 @@ describe("waits between tries", () => {
     equal(backoff.notBeforeMs, 1_050);
   });
 
-  it("are cut short by a peer that starts anew all the time as little as by one that changes its entry", () => {
+  it("are cut short by a peer that restarts all the time as little as by one that changes its entry", () => {
     const backoff = new DialBackoff(() => 0);
     const cutAt = (nowMs: number): number => {
       backoff.onEnded("refusal", nowMs);

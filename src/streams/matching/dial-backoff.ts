@@ -3,7 +3,7 @@ import { CLOSE } from "../../wire/index.ts";
 
 /**
  * A link that is accepted and ends sooner than this continues the outage. Otherwise a producer that accepts and
- * disconnects at once would be dialled without back-off.
+ * disconnects immediately would be dialled without back-off.
  */
 const SETTLED_MS = 1_000;
 /**
@@ -25,11 +25,11 @@ const PACES: Readonly<Record<RetryReason, Pace>> = {
   outage: { firstMinMs: 100, firstMs: 250, maxMs: 10_000, cutShortBy: ["life"] },
   // The producer does not have our entry yet, and is getting it now.
   introduction: { firstMinMs: 50, firstMs: 100, maxMs: 2_000, cutShortBy: ["life"] },
-  // A place can become free at any time and nothing announces it, so the waits stay short.
+  // A slot can become free at any time and nothing announces it, so the waits stay short.
   capacity: { firstMinMs: 250, firstMs: 1_000, maxMs: 1_000, cutShortBy: ["life"] },
-  // The producer may have judged our previous entry, since the new one is still spreading.
+  // The producer may have checked our previous entry, because the new one is still spreading.
   "early-refusal": { firstMinMs: 100, firstMs: 250, maxMs: 10_000, cutShortBy: ["life", "entry", "self"] },
-  // The refusal was about us. Usually only a change of the peer or of our own entry helps, so the waits are long.
+  // The rejection was about us. Usually only a change of the peer or of our own entry helps, so the waits are long.
   refusal: { firstMinMs: 5_000, firstMs: 7_500, maxMs: 60_000, cutShortBy: ["life", "entry", "self"] },
   // The peer's entry advertises a stream that the peer does not produce. A newer entry is probably on its way.
   stale: { firstMinMs: 1_000, firstMs: 2_000, maxMs: 2_000, cutShortBy: ["life", "entry"] },
@@ -38,7 +38,7 @@ const PACES: Readonly<Record<RetryReason, Pace>> = {
 };
 
 /**
- * The wait after a change that may help. It is random, since all consumers hear of the change at the same time. It
+ * The wait after a change that may help. It is random, because all consumers learn of the change at the same time. It
  * doubles with each change of the peer that did not help.
  */
 const SOON: Backoff = { firstMinMs: 50, firstMs: 250, maxMs: 10_000 };
@@ -125,7 +125,7 @@ export class DialBackoff {
     this.#notBeforeMs = nowMs + this.#waitMs(SOON, this.#cuts);
   }
 
-  /** Shortens the current wait if the change may help. The counts of failures stay, since entries change often. */
+  /** Shortens the current wait if the change may help. The counts of failures stay, because entries change often. */
   onChange(change: Change, nowMs: number): void {
     if (this.#ended === undefined || !PACES[this.#ended].cutShortBy.includes(change)) return;
     const isNewLife = change === "life" && nowMs - this.#lifeMs >= LIFE_MS;

@@ -4,13 +4,13 @@ import { DialBackoff } from "./dial-backoff.ts";
 import { type Fit, MEASURE_MS_MAX } from "./rule.ts";
 import { TicketReview } from "./ticket-review.ts";
 
-/** A source in phase `idle` has no place. A source with a place goes through the other phases in this order. */
+/** A source in phase `idle` has no slot. A source with a slot goes through the other phases in this order. */
 export type Phase = "idle" | "validating" | "connecting" | "connected";
 
 /** The state of a source, for `inspect()`. */
 export interface ProducerPeerView {
   readonly peer: PeerId;
-  /** `waiting`: the source fits, and its next try waits for the back-off. */
+  /** `waiting`: the source matches, and its next try waits for the back-off. */
   readonly state: Phase | "waiting";
   readonly fit: Fit;
   /** Undefined if the consumer asks for no tickets. */
@@ -62,7 +62,7 @@ export class ProducerPeer {
   get phase(): Phase {
     return this.#phase;
   }
-  /** When the phase began. */
+  /** When the phase started. */
   get sinceMs(): number {
     return this.#sinceMs;
   }
@@ -105,7 +105,7 @@ export class ProducerPeer {
    */
   objection(nowMs: number): string | undefined {
     const isBeingMeasured = this.isLinked && nowMs < this.measuredByMs;
-    if (this.fit !== "fits" && !isBeingMeasured) return "does not fit the rule";
+    if (this.fit !== "fits" && !isBeingMeasured) return "the producer does not match the consumer's rule";
     return this.review?.standing === "refused" ? "its tickets are not accepted" : undefined;
   }
 
@@ -113,7 +113,7 @@ export class ProducerPeer {
     return this.review?.isSettled(nowMs) !== false;
   }
 
-  /** Whether the source can be given a place now. */
+  /** Whether the source can be given a slot now. */
   isOpen(nowMs: number): boolean {
     if (this.#phase !== "idle" || this.fit !== "fits" || nowMs < this.backoff.notBeforeMs) return false;
     return this.review === undefined || this.review.isSettled(nowMs) || this.review.isWanted(nowMs);

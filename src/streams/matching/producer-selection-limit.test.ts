@@ -130,5 +130,5 @@ describe("with a limit, a consumer", () => {
     deepEqual(own.states(), { ada: "idle", bob: "connecting", cyd: "idle" });
   });
 
-  it("of zero hears nobody", () => deepEqual(advertise(bench(0), { ada: 1 }), []));
+  it("of zero connects to no producer", () => deepEqual(advertise(bench(0), { ada: 1 }), []));
 });

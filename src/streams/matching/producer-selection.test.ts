@@ -157,7 +157,7 @@ describe("a link that ended", () => {
     });
   }
 
-  it("is tried again for ever", () => {
+  it("is tried again forever", () => {
     const bench = connected();
     let tries = 0;
     for (let i = 0; i < 200; i += 1) {
@@ -199,7 +199,7 @@ describe("a refusal", () => {
     deepEqual(bench.pass(1_000), ["150 ms: connect ada"]);
   });
 
-  it("soon after our own entry changed may mean the one before: it is asked again soon, but not for ever", () => {
+  it("soon after our own entry changed may mean the one before: it is asked again soon, but not forever", () => {
     const bench = connected();
     bench.pass(SPREAD_MS);
     bench.sources.onSelfChanged(bench.nowMs);
@@ -286,7 +286,7 @@ describe("tickets", () => {
     equal(seen.slice(cut + 1).includes("connect ada"), false);
   });
 
-  it("a validator that never answers holds nobody for longer than ten seconds", () => {
+  it("a validator that never answers holds up no peer for longer than ten seconds", () => {
     const bench = new SourcesBench({ needsTickets: true, maxProducers: 1 });
     bench.peer("ada");
     bench.peer("bob");
@@ -297,7 +297,7 @@ describe("tickets", () => {
     deepEqual(bench.states(), { ada: "idle", bob: "connected" });
   });
 
-  it("that end now, or at no time, are refused; a far end is no reason to wait for ever", () => {
+  it("that end now, or at no time, are refused; a far end is no reason to wait forever", () => {
     for (const validUntilMs of [1_000, 0, Number.NaN]) {
       const bench = new SourcesBench({ needsTickets: true });
       bench.peer("ada");

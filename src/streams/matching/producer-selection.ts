@@ -15,17 +15,17 @@ const ACCEPT_MS_MAX = 20_000;
 /** A producer that has not answered after this time no longer delays the next one. */
 const SLOW_AFTER_MS = 2_000;
 /**
- * Producers tried at the same time, without the slow ones. Handshakes cost processor time, so trying all at once would
- * make all of them late.
+ * Producers tried at the same time, excluding the slow ones. Handshakes cost CPU time, so trying all at once would make
+ * all of them late.
  */
 const TRYING_MAX = 64;
-/** A connected producer keeps its place at least this long before a better one can replace it. */
+/** A connected producer keeps its slot at least this long before a better one can reslot it. */
 const STAY_MS_MIN = 5_000;
 /**
- * Time for a change of our entry to reach the producers. A refusal within this time may be about the previous entry.
+ * Time for a change of our entry to reach the producers. A rejection within this time may be about the previous entry.
  */
 const SPREADS_WITHIN_MS = 10_000;
-/** `tick` is wanted at least this often, since a timer cannot run for as long as some tickets are valid. */
+/** `tick` must run at least this often, because a timer cannot run for as long as some tickets are valid. */
 const LOOK_AGAIN_MS = 3_600_000;
 /**
  * A score is clearly better if the difference is more than this part of the larger score. Smaller differences are
@@ -42,7 +42,7 @@ export type ProducerSelectionEffect =
 export interface ProducerSelectionOptions {
   readonly rule: PeerRule;
   readonly needsTickets: boolean;
-  /** Undefined: all producers that fit. */
+  /** Undefined: all producers that match. */
   readonly maxProducers: number | undefined;
   /** Higher is better. */
   readonly prefer: ((peer: Peer) => number) | undefined;
@@ -60,11 +60,11 @@ export interface ProducerSelectionOptions {
  *    a peer stops advertising.
  * 2. `connect` names a peer without a link. It is followed by exactly one end: `onClosed` from the driver, or our
  *    `disconnect`.
- * 3. At most `maxProducers` sources have a place. There is one extra place, to move to a clearly better producer or to
+ * 3. At most `maxProducers` sources have a slot. There is one extra slot, to move to a clearly better producer or to
  *    try another one while one is slow to answer.
  * 4. The consumer connects to a better producer before it disconnects the worst one.
- * 5. A source that waits for its back-off has no place, so a failing producer does not keep out others.
- * 6. A linked peer advertises the stream, fits the rule, and its tickets are not refused.
+ * 5. A source that waits for its back-off has no slot, so a failing producer does not keep out others.
+ * 6. A linked peer advertises the stream, matches the rule, and its tickets are not rejected.
  *
  * The driver executes the effects in order, answers each `validate` once, and reports nothing about a link after
  * `disconnect`. After each event it calls `takeEffects` until the result is empty, and it calls `tick` at `nextAtMs`.
@@ -76,11 +76,11 @@ export class ProducerSelection {
   readonly #sources = new Map<PeerId, ProducerPeer>();
   /** Linked peers that `onGone` removed. The next decision disconnects them. */
   readonly #leaving = new Set<PeerId>();
-  /** Peers that refused us because they do not have our entry. The next decision introduces us. */
+  /** Peers that rejected us because they do not have our entry. The next decision introduces us. */
   readonly #strangers = new Set<PeerId>();
   #effects: ProducerSelectionEffect[] = [];
   #nowMs = Number.NEGATIVE_INFINITY;
-  /** When our own entry last changed, or when the consumer began. Undefined before the first event. */
+  /** When our own entry last changed, or when the consumer started. Undefined before the first event. */
   #selfChangedMs: number | undefined;
   #isDecided = true;
   #nextAtMs: number | undefined;
@@ -91,7 +91,7 @@ export class ProducerSelection {
     this.#check = new RuleCheck(options.rule, options.prefer);
   }
 
-  /** Called when a peer began to advertise the stream, or its entry or round trip changed. */
+  /** Called when a peer started advertising the stream, or its entry or round trip changed. */
   onPeer(candidate: Candidate, nowMs: number): void {
     this.#at(nowMs);
     const { peer } = candidate;
@@ -103,7 +103,7 @@ export class ProducerSelection {
     else known.update(facts, this.#nowMs);
   }
 
-  /** Applies the rule to all producers again, also to those that have left the catalog. */
+  /** Applies the rule to all producers again, including those that have left the catalog. */
   rejudge(nowMs: number): void {
     this.#at(nowMs);
     for (const source of this.#sources.values()) {
@@ -115,7 +115,7 @@ export class ProducerSelection {
   }
 
   /**
-   * Called when a linked peer left the catalog. The source stays, since a live link proves more than gossip, and its
+   * Called when a linked peer left the catalog. The source stays, because a live link proves more than gossip, and its
    * last known entry counts.
    */
   onLost(id: PeerId, nowMs: number): void {
@@ -139,7 +139,7 @@ export class ProducerSelection {
     this.#sources.delete(id);
   }
 
-  /** Called when our own entry changed. Producers that refused us may accept us now. */
+  /** Called when our own entry changed. Producers that rejected us may accept us now. */
   onSelfChanged(nowMs: number): void {
     this.#at(nowMs);
     this.#selfChangedMs = this.#nowMs;
@@ -188,7 +188,7 @@ export class ProducerSelection {
     return effects;
   }
 
-  /** When to call `tick`: at once, if events came since the last `takeEffects`. Undefined: no need. */
+  /** When to call `tick`: immediately, if events came since the last `takeEffects`. Undefined: no need. */
   get nextAtMs(): number | undefined {
     return this.#isDecided ? this.#nextAtMs : this.#nowMs;
   }
@@ -210,14 +210,14 @@ export class ProducerSelection {
     this.#isDecided = false;
   }
 
-  /** A refusal soon after our entry changed may be about the previous entry, so the producer is asked again soon. */
+  /** A rejection soon after our entry changed may be about the previous entry, so the producer is asked again soon. */
   #meaningOf(code: number): RetryReason {
     const isSpreading = this.#nowMs - (this.#selfChangedMs ?? this.#nowMs) < SPREADS_WITHIN_MS;
     return code === CLOSE.streamNotAllowed && isSpreading ? "early-refusal" : retryReasonOf(code);
   }
 
   #decide(): void {
-    for (const id of this.#leaving) this.#disconnect(id, "does not produce this stream any more");
+    for (const id of this.#leaving) this.#disconnect(id, "the peer no longer produces this stream");
     for (const id of this.#strangers) this.#effects.push({ type: "introduce", id });
     this.#leaving.clear();
     this.#strangers.clear();
@@ -231,7 +231,7 @@ export class ProducerSelection {
     this.#nextAtMs = this.#earliestMs();
   }
 
-  /** Moves a source with a place to its next phase, or takes its place away. */
+  /** Moves a source with a slot to its next phase, or takes its slot away. */
   #proceed(source: ProducerPeer): void {
     const nowMs = this.#nowMs;
     if (source.phase === "idle") return source.review?.rest();
@@ -240,7 +240,7 @@ export class ProducerSelection {
       if (source.isLinked) this.#drop(source, objection);
       else source.become("idle", nowMs);
     } else if (source.phase === "connecting" && nowMs >= source.sinceMs + ACCEPT_MS_MAX) {
-      this.#disconnect(source.id, "did not admit us in time");
+      this.#disconnect(source.id, "the producer did not admit this consumer in time");
       this.#end(source, CLOSE.handshakeTimeout, "outage");
     } else if (source.phase === "validating" && source.isSettled(nowMs)) this.#connect(source);
     else this.#validate(source);
@@ -252,7 +252,7 @@ export class ProducerSelection {
       const worst = worstOf(connected);
       if (worst === undefined) return;
       connected.splice(connected.indexOf(worst), 1);
-      this.#drop(worst, "others are preferred");
+      this.#drop(worst, "other producers are preferred");
     }
   }
 

@@ -1,15 +1,15 @@
 import { fits, type Peer, type PeerRule } from "../../discovery/index.ts";
 
-/** `unmeasured`: the peer fits, except that its round trip is not known yet. */
+/** `unmeasured`: the peer matches, except that its round trip is not known yet. */
 export type Fit = "fits" | "unmeasured" | "unfit";
 
-/** Time to measure a missing round trip. After that the peer does not fit. */
+/** Time to measure a missing round trip. After that the peer does not match. */
 export const MEASURE_MS_MAX = 5_000;
 
 /**
- * Applies a rule and a preference that contain functions of the user. Peers choose their tags and attributes, so an
- * error in these functions must not break the node: a peer that makes `where` throw does not fit, and one that makes
- * `prefer` throw ranks last.
+ * Applies a rule and a preference that contain user functions. Peers choose their tags and attributes, so an error in
+ * these functions must not break the node: a peer that makes `where` throw does not match, and one that makes `prefer`
+ * throw ranks last.
  */
 export class RuleCheck {
   readonly #rule: PeerRule;

@@ -19,16 +19,16 @@ const BETWEEN_MS_MIN = 100;
  * The verdict on the tickets of one peer, while its entry changes and its tickets expire.
  *
  * At most one question is open. While valid tickets are checked again the old verdict stands, so renewing a ticket does
- * not cut a link. It stands for at most `QUESTION_MS_MAX`, even if the peer keeps changing its entry.
+ * not close a link. It stands for at most `QUESTION_MS_MAX`, even if the peer keeps changing its entry.
  */
 export class TicketReview {
   /**
-   * Verdicts on the versions from `#from` to `#to` count, since validators see no difference between these versions.
+   * Verdicts on the versions from `#from` to `#to` count, because validators see no difference between these versions.
    */
   #from: EntryVersion;
   #to: EntryVersion;
   #standing: "unknown" | "valid" | "refused" = "unknown";
-  /** Whether `#standing` is a verdict on what the peer shows now. */
+  /** Whether `#standing` is a verdict on the peer's current credentials. */
   #isOfNow = false;
   #isUndecided = false;
   /** The open question was asked before `again`, so another one follows its answer. */
@@ -47,14 +47,14 @@ export class TicketReview {
   }
 
   /**
-   * Stays `valid` while valid tickets are checked again. A refusal becomes `unknown` when the peer shows something
-   * else, or when a new check begins.
+   * Stays `valid` while valid tickets are checked again. A rejection becomes `unknown` when the peer presents different
+   * credentials, or when a new check starts.
    */
   get standing(): "unknown" | "valid" | "refused" {
     return this.#standing;
   }
 
-  /** Whether the standing is `refused` only because a validator cannot judge now. */
+  /** Whether the standing is `refused` only because a validator cannot decide now. */
   get isUndecided(): boolean {
     return this.#standing === "refused" && this.#isUndecided;
   }
@@ -75,7 +75,7 @@ export class TicketReview {
     if (this.#standing === "refused") this.#standing = "unknown";
   }
 
-  /** Asks again although the peer shows the same, since the validators may have learnt something. */
+  /** Asks again although the credentials are unchanged, because the validators' answer may differ now. */
   again(): void {
     this.#isAskedTooEarly = this.#asked !== undefined;
     this.#askAtMs = Number.NEGATIVE_INFINITY;
@@ -119,7 +119,7 @@ export class TicketReview {
     }
   }
 
-  /** A validator that takes too long refuses the tickets. Otherwise a peer could stay for as long as a validator hangs. */
+  /** A validator that takes too long counts as rejecting the tickets. Otherwise a peer could stay for as long as a validator hangs. */
   tick(nowMs: number): void {
     if (this.#openSinceMs === undefined || nowMs < this.#openSinceMs + QUESTION_MS_MAX) return;
     this.#asked = undefined;
@@ -127,8 +127,8 @@ export class TicketReview {
   }
 
   /**
-   * Called while the peer has no place. If no question is open, nobody will ask again, so the time limit must not
-   * refuse the peer.
+   * Called while the peer has no slot. If no question is open, none will be asked, so the timeout must not reject the
+   * peer.
    */
   rest(): void {
     if (this.#asked === undefined) this.#openSinceMs = undefined;
@@ -140,7 +140,7 @@ export class TicketReview {
     return this.#openSinceMs + QUESTION_MS_MAX;
   }
 
-  /** Valid tickets stay so until their end. Others count as refused, until the next question. */
+  /** Valid tickets stay valid until they expire. Others count as rejected until the next question. */
   #wait(nowMs: number): void {
     if (this.#standing === "valid" && nowMs < this.#endsAtMs) this.#settle("valid");
     else this.#refuse(nowMs);
