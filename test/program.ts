@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "./root.ts";
 
-/** A TypeScript file that runs in a process of its own. */
+/** A TypeScript file that runs in a separate process. */
 export interface Program {
   /** Goes before `path`. */
   readonly options: string[];

@@ -25,7 +25,7 @@ export interface AttackEffect {
 }
 
 /**
- * Runs a group of three in a process of its own, with an honest client that executes commands all the time. The
+ * Runs a group of three in a separate process, with an honest client that executes commands continuously. The
  * attackers run in this process.
  */
 export class AbusedGroup {
@@ -44,7 +44,7 @@ export class AbusedGroup {
     const child = fork(path, { execArgv: ["--expose-gc", ...options] });
     const ready = await nextMessage<VictimMessage>(child);
     ok(ready.type === "ready");
-    // Memory that the first connections take for good is no leak, so it is part of the baseline.
+    // Memory that the first connections allocate permanently is not a leak, so it is part of the baseline.
     await flood(WARM_UP_MS, 8, async (number) => {
       const socket = await peer(ready.ports.leader, number % 8);
       socket.write(hello(socket, {}, "some other secret", number % 8));

@@ -34,7 +34,7 @@ async function neighbour(port: number, number: number): Promise<TLSSocket> {
 }
 
 /**
- * Makes entries of many peers, all validly signed, in ever newer versions. They have no addresses, so nobody dials
+ * Creates entries of many peers, all validly signed, in ever newer versions. They have no addresses, so no node dials
  * these peers.
  */
 function* news(): Generator<News> {

@@ -2,7 +2,7 @@ import { after, before, test } from "node:test";
 import { AbusedGroup, megabytes } from "./abused-group.ts";
 import { ATTACKS } from "./attacks.ts";
 
-// A group of three runs in a process of its own. It is attacked while an honest client executes commands. `npm run
+// A group of three runs in a separate process. It is attacked while an honest client executes commands. `npm run
 // abuse` prints the same measurements.
 
 let siege: AbusedGroup;

@@ -1,4 +1,4 @@
-// A group of three in a process of its own, with an honest client that executes commands all the time. It tells its
+// A group of three in a separate process, with an honest client that executes commands continuously. It tells its
 // parent process where it listens, and answers each message with a report.
 import { defineMachine, Network } from "../../src/index.ts";
 import { GROUP, MACHINE, MEMBERS, NETWORK, type Report, SECRET, type VictimMessage } from "./protocol.ts";

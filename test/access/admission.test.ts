@@ -68,7 +68,7 @@ for (const [title, given] of [
 ] as const) {
   for (const delayMs of [undefined, 50]) {
     scenario(
-      `members get in and form a group ${title}, ${delayMs ? "by a slow validator" : "at once"}; strangers get no frame`,
+      `members are admitted and form a group ${title}, ${delayMs ? "by a slow validator" : "immediately"}; outsiders get no frame`,
       async (nodes) => {
         const issuer = new Issuer(nodes);
         issuer.delayMs = delayMs;
@@ -140,17 +140,20 @@ scenario("an unauthenticated peer gets 429 if it runs 0.1.0, and 401 for each ot
   }
 });
 
-scenario("a stranger that stays silent or talks on is sent away, and hears nothing", async (nodes) => {
-  const issuer = new Issuer(nodes);
-  await nodes.start("ada", issuer.member());
-  await nodes.start("bob", issuer.member());
-  const stranger = byHand(nodes);
-  const [silent, talking] = [await stranger.dial(DISCOVERY_PROTOCOL), await stranger.dial(DISCOVERY_PROTOCOL)];
-  for (let i = 0; i < 9; i++) talking.send(FRAME.digest, Uint8Array.of(0));
-  equal((await talking.closed).code, CLOSE.protocolViolation);
-  equal((await nodes.within(6_000, silent.closed)).code, CLOSE.overloaded);
-  deepEqual(stranger.frames, []);
-});
+scenario(
+  "an unauthenticated peer that stays silent or keeps talking is disconnected, and learns nothing",
+  async (nodes) => {
+    const issuer = new Issuer(nodes);
+    await nodes.start("ada", issuer.member());
+    await nodes.start("bob", issuer.member());
+    const stranger = byHand(nodes);
+    const [silent, talking] = [await stranger.dial(DISCOVERY_PROTOCOL), await stranger.dial(DISCOVERY_PROTOCOL)];
+    for (let i = 0; i < 9; i++) talking.send(FRAME.digest, Uint8Array.of(0));
+    equal((await talking.closed).code, CLOSE.protocolViolation);
+    equal((await nodes.within(6_000, silent.closed)).code, CLOSE.overloaded);
+    deepEqual(stranger.frames, []);
+  },
+);
 
 scenario("a peer with a valid ticket is listed only if its entry has the right signature", async (nodes) => {
   const issuer = new Issuer(nodes);
@@ -170,7 +173,7 @@ scenario("a peer with a valid ticket is listed only if its entry has the right s
   await nodes.within(1_000, ada.discovery.when.found());
 });
 
-scenario("with a secret a stranger cannot tell whether its name of the network was right", async (nodes) => {
+scenario("with a secret, an outsider cannot tell whether it guessed the network name", async (nodes) => {
   await nodes.start("ada", { secret, ...new Issuer(nodes).member() });
   const guess = "what a stranger guesses";
   const right = await byHand(nodes, { secret: guess }).refusal(DISCOVERY_PROTOCOL);
@@ -182,7 +185,7 @@ scenario("with a secret a stranger cannot tell whether its name of the network w
 });
 
 scenario(
-  "without a secret a stranger at a bootstrap address gets the tickets of a node, and nothing else of its entry",
+  "without a secret, an outsider at a bootstrap address gets a node's tickets, but nothing else from its entry",
   async (nodes) => {
     const stranger = byHand(nodes, { features: 4 });
     await stranger.endpoint.listen();
@@ -215,7 +218,7 @@ scenario("a rule on tags and attributes admits without a secret, too", async (no
 });
 
 scenario(
-  "a node without the rule passes a stranger's entry on, and members neither list it nor serve it",
+  "a node without the rule gossips an outsider's entry, but members neither list nor serve it",
   async (nodes) => {
     const issuer = new Issuer(nodes);
     const ada = await nodes.start("ada", issuer.member());
@@ -266,7 +269,7 @@ scenario("while a validator has no keys, hellos are refused with 429, and the pr
 });
 
 scenario(
-  "21: while the key server is away and keys rotate, admitted peers stay, and newcomers are in within 5 s of its return",
+  "while the key server is away and keys rotate, admitted peers stay, and newcomers are in within 5 s of its return",
   async (nodes) => {
     const issuer = new Issuer(nodes);
     const [ada, bob] = [await nodes.start("ada", issuer.member()), await nodes.start("bob", issuer.member())];
@@ -307,7 +310,7 @@ scenario("a validator that hangs holds a peer only until 30 s after its ticket's
 });
 
 scenario(
-  "wrong rules are refused at once, and a rule that keeps strangers out may listen anywhere",
+  "invalid rules are rejected immediately, and a node whose rule keeps outsiders out may listen anywhere",
   async (nodes) => {
     const validator = new Issuer(nodes).validator();
     await rejects(nodes.start("ada", { require: { maxRttMs: 5 } }), {
@@ -345,16 +348,19 @@ scenario("a slow validator that needs attributes admits without a secret", async
   await meet(nodes, [await start("ada"), await start("bob")], 6_000);
 });
 
-scenario("a node whose ticket becomes valid between two dials shows a stranger no entry", async (nodes) => {
-  const issuer = new Issuer(nodes);
-  const plain = issuer.validator();
-  const validFromMs = nodes.nowMs() + 200;
-  const validate: TicketValidator["validate"] = (ticket, peer) => {
-    if (nodes.nowMs() < validFromMs) throw new TicketObjection("its ticket is not valid yet");
-    return plain.validate(ticket, peer);
-  };
-  const eve = await nodes.start("eve", { require: { where: () => true } });
-  await nodes.start("ada", { ...issuer.member(), require: { ticket: { ...plain, validate } } });
-  await nodes.sleep(3_000);
-  deepEqual([countersOf(eve).framesReceived, eve.status().peers], [0, 0]);
-});
+scenario(
+  "a node whose ticket becomes valid between two dials does not reveal its entry to an outsider",
+  async (nodes) => {
+    const issuer = new Issuer(nodes);
+    const plain = issuer.validator();
+    const validFromMs = nodes.nowMs() + 200;
+    const validate: TicketValidator["validate"] = (ticket, peer) => {
+      if (nodes.nowMs() < validFromMs) throw new TicketObjection("its ticket is not valid yet");
+      return plain.validate(ticket, peer);
+    };
+    const eve = await nodes.start("eve", { require: { where: () => true } });
+    await nodes.start("ada", { ...issuer.member(), require: { ticket: { ...plain, validate } } });
+    await nodes.sleep(3_000);
+    deepEqual([countersOf(eve).framesReceived, eve.status().peers], [0, 0]);
+  },
+);

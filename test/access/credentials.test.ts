@@ -61,7 +61,7 @@ scenario(
   },
 );
 
-scenario("a ticket that nobody can judge neither keeps a member out nor a revoked peer in", async (nodes) => {
+scenario("a ticket that cannot be validated neither keeps a member out nor a revoked peer in", async (nodes) => {
   const issuer = new Issuer(nodes);
   const junk = { ...issuer.ticket("" as never), data: Uint8Array.of(0) };
   const ticket = unless(issuer.validator(), ({ data }) => (data.length === 1 ? new Promise(() => {}) : undefined));
@@ -97,7 +97,7 @@ scenario(
 );
 
 scenario(
-  "strangers that have gone cost an update nothing",
+  "unauthenticated peers that have left do not slow down an update",
   async (nodes) => {
     const issuer = new Issuer(nodes);
     const ada = await nodes.start("ada", issuer.member());
@@ -115,7 +115,7 @@ scenario(
   [1],
 );
 
-scenario("a rule that asks for a second ticket cuts nobody while its validator is slow", async (nodes) => {
+scenario("a rule that requires a second ticket disconnects no peer while its validator is slow", async (nodes) => {
   const [first, second] = [new Issuer(nodes), new Issuer(nodes)];
   const other = UniqueId.from("second ticket");
   const tickets = [(self: PeerId) => first.ticket(self), (self: PeerId) => ({ ...second.ticket(self), class: other })];

@@ -1,4 +1,4 @@
-// Processes with real issuers, over TLS on loopback. Strangers are nodes of this process.
+// Processes with real issuers, over TLS on loopback. The outsiders are nodes in this process.
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { createHmac } from "node:crypto";
@@ -77,7 +77,7 @@ async function node(t: TestContext, options: NetworkOptions): Promise<Network> {
   return network;
 }
 
-/** A stranger with the members' rule learns the reason from that rule. */
+/** An outsider that has the members' rule learns the reason from that rule. */
 async function isRefused(
   t: TestContext,
   by: Member,
@@ -197,7 +197,7 @@ describe("a live network", { concurrency: 2 }, () => {
     deepEqual((await ada.until(({ peers }) => peers.length === 1)).peers, [cyd.peerId]);
   });
 
-  it("fault 21: keeps its members while the key server is away and keys rotate, and admits newcomers at its return", async (t) => {
+  it("keeps its members while the key server is away and keys rotate, and admits newcomers at its return", async (t) => {
     const { server, member } = await openId(t);
     const [ada, bob] = await pair(t, member, () => member);
     server.state = "down";
@@ -219,7 +219,7 @@ describe("a live network", { concurrency: 2 }, () => {
     equal(ada.state.gaps, 0);
   });
 
-  it("fault 19: shows a replaced certificate, closes no link and loses no value", async (t) => {
+  it("shows a replaced certificate, closes no link and loses no value", async (t) => {
     const root = await Certificate.root("root");
     const rule = { roots: root.pem };
     const [folder, renewed] = [newFolder(), await root.leaf("renewed")];
@@ -234,7 +234,7 @@ describe("a live network", { concurrency: 2 }, () => {
     await ada.isUndisturbed();
   });
 
-  it("fault 19: renews by a token that Kubernetes replaced, closes no link and loses no value", async (t) => {
+  it("renews by a token that Kubernetes replaced, closes no link and loses no value", async (t) => {
     await using api = await KubernetesApi.start();
     const [first, second] = [await api.addPod(parent, "shop", "orders"), await api.addPod(parent, "shop", "orders")];
     const inPod = (folder: string): MemberOptions => ({

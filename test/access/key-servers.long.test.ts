@@ -121,7 +121,7 @@ describe("in a pod", () => {
     );
   });
 
-  it("fault 19: the pod's token is read anew for each ticket and each fetch", async () => {
+  it("the pod's token is reread for each ticket and each fetch", async () => {
     const [issue, validator] = [kubernetesTicket(), jwtValidator({ issuer: CLUSTER_ISSUER })];
     await validator.prepare?.();
     await issue(PEER.id);

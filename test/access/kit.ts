@@ -39,7 +39,7 @@ export class Issuer {
     };
   }
 
-  /** A validator with a cache of keys of its own. */
+  /** A validator with a separate key cache. */
   validator(): TicketValidator {
     let known = 0;
     const fetchKeys = (): void => {
@@ -73,7 +73,7 @@ export class Issuer {
 
 export const knows = (network: Network, other: Network): boolean => network.discovery.get(other.peerId) !== undefined;
 
-/** Waits until each of these nodes knows the others, and nobody else. */
+/** Waits until each of these nodes knows exactly the others. */
 export function meet(nodes: Nodes, all: readonly Network[], withinMs = 5_000): Promise<void> {
   const knowsAll = (network: Network): boolean =>
     network.status().peers === all.length - 1 && all.every((other) => other === network || knows(network, other));

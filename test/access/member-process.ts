@@ -1,4 +1,4 @@
-// A node with real tickets, in a process of its own. Its parent sends the options, and gets its state twenty times a second.
+// A node with real tickets, in a separate process. Its parent sends the options, and gets its state twenty times a second.
 import { once } from "node:events";
 import { defineStream, Network, type TicketValidator } from "../../src/index.ts";
 import {

@@ -1,4 +1,4 @@
-// Leads the paths, host names and ports of a program to stand-ins, so that the program runs as it is written. Each function changes this process for good.
+// Redirects a program's paths, host names and ports to stand-ins, so that it runs unmodified. Each function changes this process permanently.
 import type { LookupAddress, LookupOptions } from "node:dns";
 import { createRequire, syncBuiltinESMExports } from "node:module";
 import { isIP, Socket } from "node:net";

@@ -65,7 +65,7 @@ scenario("the groups of a node with a forgotten secret share one pause after a r
   await nodes.within(10_000, allOnline());
   await ada.update({ secret: next });
   await nodes.sleep(10_000);
-  // The bootstrap address has no id, so it has a back-off of its own.
+  // The bootstrap address has no id, so it has a separate back-off.
   ok(refusedBy(ada) > 0 && refusedBy(ada) <= 80, `${refusedBy(ada)} dials`);
   await bob.update({ secret: next });
   await nodes.within(10_000, allOnline());
@@ -77,13 +77,16 @@ function refusedBy(network: Network): number {
   return [...counts].reduce((sum, [, count]) => sum + Number(count), 0);
 }
 
-scenario("a node that renews its ended ticket while it dials shows a stranger no entry", async (nodes) => {
-  const issuer = new Issuer(nodes);
-  issuer.delayMs = 100;
-  const eve = await nodes.start("eve", { require: { where: () => true } });
-  const ada = await nodes.start("ada", { ...issuer.member(-1), attributes: { url: "inside" } });
-  await nodes.sleep(50);
-  await ada.update({ tickets: (self) => issuer.ticket(self) });
-  await nodes.sleep(3_000);
-  ok(countersOf(eve).framesReceived === 0 && eve.status().peers === 0);
-});
+scenario(
+  "a node that renews its expired ticket while dialing does not reveal its entry to an outsider",
+  async (nodes) => {
+    const issuer = new Issuer(nodes);
+    issuer.delayMs = 100;
+    const eve = await nodes.start("eve", { require: { where: () => true } });
+    const ada = await nodes.start("ada", { ...issuer.member(-1), attributes: { url: "inside" } });
+    await nodes.sleep(50);
+    await ada.update({ tickets: (self) => issuer.ticket(self) });
+    await nodes.sleep(3_000);
+    ok(countersOf(eve).framesReceived === 0 && eve.status().peers === 0);
+  },
+);

@@ -8,7 +8,7 @@ import { countersOf, HOUR_MS, Issuer, knows, linksWith, meet, ticking } from "./
 
 for (const delayMs of [undefined, 300]) {
   scenario(
-    `19: renewals close no link and lose no value, with a validator that ${delayMs ? "is slow" : "answers at once"}`,
+    `renewals close no link and lose no value, with a validator that ${delayMs ? "is slow" : "answers at once"}`,
     async (nodes) => {
       const issuer = new Issuer(nodes);
       issuer.delayMs = delayMs;
@@ -101,7 +101,7 @@ scenario("a function whose ticket does not say when it expires is called once, a
 
 for (const frozen of ["ada", "cyd"]) {
   scenario(
-    `18: ${frozen} was frozen while all tickets ended, renews, and is back within 10 s`,
+    `${frozen} was frozen while all tickets ended, renews, and is back within 10 s`,
     async (nodes) => {
       const issuer = new Issuer(nodes);
       const all = [];
@@ -118,7 +118,7 @@ for (const frozen of ["ada", "cyd"]) {
 }
 
 scenario(
-  "18: a machine that slept through its timers renews by the wall clock",
+  "a machine that slept through its timers renews by the wall clock",
   async (nodes) => {
     const issuer = new Issuer(nodes);
     const all = [await nodes.start("ada", issuer.member()), await nodes.start("bob", issuer.member())];

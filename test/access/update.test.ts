@@ -37,7 +37,7 @@ scenario(
 );
 
 scenario(
-  "17: a node with the old secret alone joins a rotation that is half done, and is cut and refused after the last step",
+  "a node with the old secret alone joins a rotation that is half done, and is cut and refused after the last step",
   async (nodes) => {
     const all = [await nodes.start("ada", { secret: [NEW, OLD] }), await nodes.start("bob", { secret: [NEW, OLD] })];
     const [ada, bob] = all as [Network, Network];
@@ -79,7 +79,7 @@ for (const [title, delayMs] of [
   ["is slow", 200],
 ] as const) {
   scenario(
-    `20: a revoked consumer is cut within a second and cannot return with its ticket, by a validator that ${title}`,
+    `a revoked consumer is cut within a second and cannot return with its ticket, by a validator that ${title}`,
     async (nodes) => {
       const issuer = new Issuer(nodes);
       issuer.delayMs = delayMs;
@@ -107,7 +107,7 @@ for (const [title, delayMs] of [
   );
 }
 
-scenario("20: the rules of streams are asked again too, at both ends", async (nodes) => {
+scenario("the rules of streams are asked again too, at both ends", async (nodes) => {
   const issuer = new Issuer(nodes);
   const [ada, bob] = [
     await nodes.start("ada", issuer.member()),
@@ -217,7 +217,7 @@ scenario(
   [1],
 );
 
-scenario("a new rule cuts a revoked peer that shows a ticket which nobody can judge", async (nodes) => {
+scenario("a new rule disconnects a revoked peer whose ticket cannot be validated", async (nodes) => {
   const issuer = new Issuer(nodes);
   const require = { ticket: issuer.validator() };
   const [ada, bob] = [
@@ -286,24 +286,30 @@ async function showUnjudgeableTicket(nodes: Nodes) {
   return { issuer, validator, another, ada, bob };
 }
 
-scenario("a revoked peer with a ticket that nobody can judge is cut when the validator is replaced", async (nodes) => {
-  const { issuer, another, ada, bob } = await showUnjudgeableTicket(nodes);
-  issuer.revoked.add(bob.peerId);
-  await ada.update({ require: { ticket: another } });
-  await nodes.sleep(1_000);
-  equal(knows(ada, bob), false);
-});
+scenario(
+  "a revoked peer whose ticket cannot be validated is disconnected when the validator is replaced",
+  async (nodes) => {
+    const { issuer, another, ada, bob } = await showUnjudgeableTicket(nodes);
+    issuer.revoked.add(bob.peerId);
+    await ada.update({ require: { ticket: another } });
+    await nodes.sleep(1_000);
+    equal(knows(ada, bob), false);
+  },
+);
 
-scenario("a revoked peer with a ticket that nobody can judge is cut after a validator was added", async (nodes) => {
-  const { issuer, validator, another, ada, bob } = await showUnjudgeableTicket(nodes);
-  await ada.update({ require: { ticket: [validator, another] } });
-  await nodes.sleep(10_000);
-  equal(knows(ada, bob), true);
-  issuer.revoked.add(bob.peerId);
-  await ada.update({});
-  await nodes.sleep(1_000);
-  equal(knows(ada, bob), false);
-});
+scenario(
+  "a revoked peer whose ticket cannot be validated is disconnected after a validator is added",
+  async (nodes) => {
+    const { issuer, validator, another, ada, bob } = await showUnjudgeableTicket(nodes);
+    await ada.update({ require: { ticket: [validator, another] } });
+    await nodes.sleep(10_000);
+    equal(knows(ada, bob), true);
+    issuer.revoked.add(bob.peerId);
+    await ada.update({});
+    await nodes.sleep(1_000);
+    equal(knows(ada, bob), false);
+  },
+);
 
 scenario("a validator of a class that the rule no longer needs cuts no peer", async (nodes) => {
   const issuer = new Issuer(nodes);

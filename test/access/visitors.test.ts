@@ -181,19 +181,22 @@ check("a visitor waits for a slow validator, and is told of one that cannot judg
   await rejects((await guests.come({ tickets })).ask(), /cannot judge tickets now/);
 });
 
-check("waiting strangers hear nothing, are bounded, and push no visitor out", async (nodes, guests, issuer) => {
-  await nodes.start("ada", issuer.member());
-  const tickets = (id: PeerId) => issuer.ticket(id);
-  const seated = await (await guests.come({ tickets })).visit();
-  await seated.ask(TOPIC.report);
-  const strangers = [];
-  for (let count = 0; count < WAITING_MAX + 3; count++) strangers.push(await guests.knock());
-  await nodes.sleep(10);
-  equal(strangers.filter(({ link }) => link.isOpen).length, WAITING_MAX);
-  await (await guests.come({ tickets })).ask();
-  await seated.ask(TOPIC.report);
-  for (const { link, kinds } of strangers) deepEqual([(await link.closed).code, kinds], [CLOSE.undecided, []]);
-});
+check(
+  "waiting unauthenticated peers learn nothing, are bounded, and evict no inspection client",
+  async (nodes, guests, issuer) => {
+    await nodes.start("ada", issuer.member());
+    const tickets = (id: PeerId) => issuer.ticket(id);
+    const seated = await (await guests.come({ tickets })).visit();
+    await seated.ask(TOPIC.report);
+    const strangers = [];
+    for (let count = 0; count < WAITING_MAX + 3; count++) strangers.push(await guests.knock());
+    await nodes.sleep(10);
+    equal(strangers.filter(({ link }) => link.isOpen).length, WAITING_MAX);
+    await (await guests.come({ tickets })).ask();
+    await seated.ask(TOPIC.report);
+    for (const { link, kinds } of strangers) deepEqual([(await link.closed).code, kinds], [CLOSE.undecided, []]);
+  },
+);
 
 check(
   "questions behind bad tickets get no answer, and tickets cannot be shown in a row",

@@ -97,7 +97,7 @@ describe("a bench's harness", () => {
     for (const [target, better, expected] of rows) {
       const row = rowOf(caseOf({ target, better }), [500], [100]);
       equal(row.target, expected);
-      // Whoever has just what the target asks for has met it.
+      // A result exactly at the target meets it.
       if (target !== undefined && "ours" in target) equal(row.ratio, row.target);
     }
   });

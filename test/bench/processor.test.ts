@@ -41,7 +41,7 @@ describe("processor time of a bench's sides", () => {
     return rows;
   };
 
-  it("stands in a row of its own beside another build: less is better", async () => {
+  it("gets a separate row when compared with another build, where less is better", async () => {
     deepEqual(await rowsBeside({ hosts: peer }), [
       { metric: "values", unit: "1/s", ours: 300, peer: 300, ratio: 1 },
       { metric: "values: processor time", unit: "us", ours: 20, peer: 30, ratio: 1.5 },

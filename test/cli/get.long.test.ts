@@ -70,7 +70,7 @@ describe("mosaik get", () => {
     deepEqual(printed, ["new\n", "true\n", "1.5\n", '"a"\n"b"\n', 'mail -2 "x"\n', `front ${held}\n`, `${held}\n`]);
   });
 
-  it("ends with 1 if there is no such thing, with 2 for a wrong name, and with 3 if nobody can tell", async () => {
+  it("exits with 1 if not found, with 2 for an invalid name, and with 3 if no node can answer", async () => {
     const Counter = defineMachine("counter", { state: () => ({}), commands: { add: () => {} } });
     await service.groups.join("counters", { expect: 1, machine: Counter }).when.online();
     for (const [name = "", key, exitCode, problem] of [
@@ -92,7 +92,7 @@ describe("mosaik get", () => {
     equal(JSON.parse(elsewhere.stdout).error.code, "unreachable");
   });
 
-  it("needs the secret of a group that has one of its own", async () => {
+  it("needs the group's secret if the group has one", async () => {
     const own = service.collections.join("own", { expect: 1, secret: OWN_SECRET });
     await own.collection(defineMap("flags")).set("a", 1);
     const args = ["get", "own/flags", "a"];

@@ -16,7 +16,7 @@ after(async () => {
   await Promise.all(networks.map((network) => network.close()));
 });
 
-/** A node of a network of its own, with a group `shop` of collections. */
+/** A node in a separate network, with a collections group `shop`. */
 async function startService(): Promise<{ readonly network: Network; readonly env: Record<string, string> }> {
   const name = `leases-${networks.length}`;
   const network = await Network.create(name, { secret: SECRET, listen: "127.0.0.1:0", logger: false });
@@ -41,7 +41,7 @@ const group = shop.collections.join("shop", { expect: 1 });
 await group.when.online();
 
 describe("mosaik lock", () => {
-  it("gives the exit code of its command, and a token that grows (fault 12)", async () => {
+  it("gives the exit code of its command, and a token that grows", async () => {
     const one = await mosaik(["lock", "shop", "a", "--", "sh", "-c", "echo $MOSAIK_TOKEN; exit 7"], env);
     const other = await mosaik(["lock", "shop", "a", "--json", "--", "sh", "-c", "echo said; exit 7"], env);
     deepEqual([one.exitCode, other.exitCode], [7, 7]);
@@ -109,7 +109,7 @@ describe("mosaik lock", () => {
     throws(() => process.kill(command, 0), { code: "ESRCH" });
   });
 
-  it("ends a command that ignores SIGTERM when it is cut off from the group (fault 14)", async () => {
+  it("ends a command that ignores SIGTERM when it is cut off from the group", async () => {
     const service = await startService();
     await service.network.collections.join("shop", { expect: 1 }).when.online();
     const child = start(["lock", "shop", "a", "--lease", "5s", "--", ...STUBBORN], service.env);
@@ -130,7 +130,7 @@ describe("mosaik leader", () => {
   const lead = (command: readonly string[]): ChildProcess =>
     start(["leader", "reports", "--expect", "3", "--", ...command], env);
 
-  it("runs the command on another node once the leader is killed, and never on two (fault 13)", async () => {
+  it("runs the command on another node once the leader is killed, and never on two", async () => {
     const events: string[] = [];
     const nodes = [0, 1, 2].map((id) => {
       const node = lead(STUBBORN);

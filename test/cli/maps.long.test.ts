@@ -46,7 +46,7 @@ describe("mosaik set and delete", () => {
     equal((await mosaik(["set", "shop/flags", "b", "2", "--if-position", String(position)], env)).exitCode, 0);
   });
 
-  it("reach a group with a secret of its own", async () => {
+  it("reach a group that has a separate secret", async () => {
     const secret = "a secret of this group only";
     const own = service.collections.join("own", { expect: 1, secret });
     await own.when.online();

@@ -1,4 +1,4 @@
-// The page on the command is made from the texts of `--help`. `npm test -- --update test/cli/reference.test.ts` writes it anew.
+// The CLI reference is generated from the `--help` texts. `npm test -- --update test/cli/reference.test.ts` regenerates it.
 import { deepEqual } from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-// What a stranger at an address says cannot pass for a line of `mosaik` itself.
+// Text from an unauthenticated peer must not be mistaken for output of `mosaik` itself.
 import { deepEqual, equal, match } from "node:assert/strict";
 import { it } from "node:test";
 import { realEnv, silentLogger } from "../../src/env/index.ts";

@@ -26,7 +26,7 @@ async function doWork(isSlow: boolean): Promise<void> {
   void counts.acquire("shelf-1");
   let at = 0;
   for await (const _ of ticks(20)) {
-    // Without a majority nobody takes writes, and the next one is tried all the same.
+    // Without a majority the write fails, but the next one is still attempted.
     void levels.set(`item-${++at % 50}`, at).catch(() => {});
     producer.trySend(new Uint8Array(32_768));
   }

@@ -25,7 +25,7 @@ async function start(name: string): Promise<Node> {
   return node;
 }
 
-/** An address where nobody listens any more. */
+/** An address where nothing is listening any more. */
 async function oldAddress(): Promise<string> {
   return `127.0.0.1:${await freePort()}`;
 }
@@ -61,14 +61,14 @@ describe("mosaik status", () => {
     match(stdout, /^cyd +127\.0\.0\.1:\d+ +\d+ s +\d+ MiB/m);
   });
 
-  it("names a bootstrap address of nobody, and all is well nevertheless (fault 3)", async () => {
+  it("lists an unreachable bootstrap address, but still reports a healthy network", async () => {
     const nobody = await oldAddress();
     const { exitCode, stdout } = await status([], { MOSAIK_BOOTSTRAP: `${nobody}, ${nodes[1]?.address}` });
     equal(exitCode, 0);
     match(stdout, new RegExp(`^· ${nobody} does not answer$`, "m"));
   });
 
-  it("tells a wrong secret and a wrong name from a sick network (fault 2)", async () => {
+  it("tells a wrong secret and a wrong name from a sick network", async () => {
     const wrong = await status(["--json"], { MOSAIK_SECRET: "another secret, long enough" });
     equal(wrong.exitCode, 3);
     const { verdict, error } = JSON.parse(wrong.stdout);
@@ -87,7 +87,7 @@ describe("mosaik status", () => {
     match(unknown.stderr, /no node that answered is in a group `job`/);
   });
 
-  it("names a killed voter at once, with its address and since when; the others are there, too (fault 1)", async () => {
+  it("names a killed voter at once, with its address and since when; the others are there, too", async () => {
     const cyd = nodes[2] as Node;
     const sinceMs = Date.now();
     await kill(cyd.process);
@@ -116,7 +116,7 @@ describe("mosaik status", () => {
     match((await status(["orders"])).stdout, /^WHEN +WHAT HAPPENED\n(.* ago .*\n)*\d+ s ago +cyd went silent$/m);
   });
 
-  it("answers without a majority, with what is left, and what to do (fault 4)", async () => {
+  it("answers without a majority, with what is left, and what to do", async () => {
     await kill((nodes[1] as Node).process);
     const { exitCode, stdout } = await status(["--allow-degraded"]);
     equal(exitCode, 1);

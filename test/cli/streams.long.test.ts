@@ -77,7 +77,7 @@ describe("mosaik send", () => {
     deepEqual([await consumer.receive(), await consumer.receive()], [1, { a: 2 }]);
   });
 
-  it("ends with 1 if nobody listens, and with 2 for what is not JSON", async () => {
+  it("exits with 1 if there is no consumer, and with 2 for invalid JSON", async () => {
     equal((await mosaik(["send", "unheard", "1", "--wait", "10ms"], env)).exitCode, 1);
     const { exitCode, stderr } = await mosaik(["send", "unheard", "hunter2"], env);
     equal(exitCode, 2);
@@ -100,7 +100,7 @@ describe("a network that cannot be asked", () => {
     });
   }
 
-  it("ends with 3 in time if nobody is there, and with 2 if nobody is named", async () => {
+  it("exits with 3 in time if no node is reachable, and with 2 if none is specified", async () => {
     const beacon = await Network.create("gone", { listen: "127.0.0.1:0", logger: false });
     const [gone = ""] = beacon.status().addresses;
     await beacon.close();

@@ -115,7 +115,7 @@ describe("a command that is a peer", { concurrency: 2 }, () => {
     fails(await mosaik(args, { ...SIGNS, ...TRUSTS, ...ofGroup }), 0, /^\d+\n$/);
   });
 
-  it("as a beacon tells members of each other, and strangers of nobody", async () => {
+  it("as a beacon, introduces members to each other but reveals none to outsiders", async () => {
     const beacon = startMosaik(["beacon", "--listen", "127.0.0.1:0"], { env: { ...SIGNS, ...TRUSTS } });
     try {
       const address = String(await once(beacon.stdout ?? beacon, "data")).trim();

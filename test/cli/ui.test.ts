@@ -40,7 +40,7 @@ async function* picturesOf(url: string): AsyncGenerator<PagePicture, void, void>
   }
 }
 
-describe("the page's server (fault 15)", () => {
+describe("the page's server", () => {
   let server: PageServer;
   before(async () => {
     server = await PageServer.listen(PAGE, 0);
@@ -93,7 +93,7 @@ describe("the page's server (fault 15)", () => {
 });
 
 describe("pages that are open", () => {
-  it("share one look at a time, and without them there is none (fault 16)", async () => {
+  it("share one look at a time, and without them there is none", async () => {
     const server = await PageServer.listen(PAGE, 0);
     const ended = new AbortController();
     const looks: ((picture: PagePicture) => void)[] = [];
@@ -128,7 +128,7 @@ describe("pages that are open", () => {
 });
 
 describe("mosaik ui", () => {
-  it("keeps one link to a node, also if its address is a name", async () => {
+  it("keeps one link to a node, even if its address is a host name", async () => {
     const network = await Network.create("shop", { listen: "127.0.0.1:0", logger: false });
     const [address = ""] = network.status().addresses;
     let links = 0;

@@ -53,7 +53,7 @@ describe("wrong usage", () => {
   });
 });
 
-describe("--json (fault 7)", () => {
+describe("--json", () => {
   for (const { name } of COMMANDS) {
     it(`gives one document for a call that lacks all else: mosaik ${name}`, async () => {
       const { exitCode, stdout } = await mosaik([name, "--json"]);
@@ -63,7 +63,7 @@ describe("--json (fault 7)", () => {
   }
 });
 
-describe("a secret among the arguments (fault 6)", () => {
+describe("a secret among the arguments", () => {
   const value = "hunter2-hunter2-hunter2";
   for (const args of [
     ["secret", "--secret", value],

@@ -32,7 +32,7 @@ scenario("who was not told what it took learns it later, however often it asks",
   await groups[0].collection(Jobs).push("job");
   const lookAgain = async (group: CollectionGroup, error: unknown): Promise<MosaikError<"outcome-unknown">> => {
     ok(MosaikError.is(error, "outcome-unknown"));
-    // Nobody can tell yet.
+    // The outcome is not known yet.
     await rejects(group.outcomeOf(error.details.receipt, { timeoutMs: 1_000 }), { code: "outcome-unknown" });
     return error;
   };

@@ -163,7 +163,7 @@ scenario("a view without writes", async (nodes) => {
   throws(() => (users as unknown as { set(key: string, value: object): void }).set("x", {}), isCode("bad-option"));
 });
 
-scenario("a write keeps the value that it was given, also if it has to wait for its turn", async (nodes) => {
+scenario("a write keeps the value that it was passed, even if it is queued", async (nodes) => {
   const [a, b] = (await groupsOf(nodes, ["ada", "bob"])) as [CollectionGroup, CollectionGroup];
   const [mine, theirs] = [a.collection(Users), b.collection(Users)];
   const values: string[] = [];

@@ -40,7 +40,7 @@ async function fill(group: CollectionGroup, prefix: string): Promise<MosaikError
   }
 }
 
-scenario("fault 30: a full group refuses what adds to it, goes on with the rest, and restarts", async (nodes) => {
+scenario("a full group refuses what adds to it, goes on with the rest, and restarts", async (nodes) => {
   const disks = disksOf(nodes);
   const groups = await Promise.all(NAMES.map((name, at) => join(nodes, name, { disk: disks[at] as NodeDisk })));
   await online(nodes, groups);
@@ -74,7 +74,7 @@ scenario("fault 30: a full group refuses what adds to it, goes on with the rest,
   for (const name of NAMES) await over(nodes, name, "group-full");
 });
 
-scenario("fault 26: a lifetime goes on after a restart from a snapshot", async (nodes) => {
+scenario("a lifetime goes on after a restart from a snapshot", async (nodes) => {
   const disks = disksOf(nodes);
   const groups = await Promise.all(NAMES.map((name, at) => join(nodes, name, { disk: disks[at] as NodeDisk })));
   await online(nodes, groups);

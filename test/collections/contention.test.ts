@@ -28,7 +28,7 @@ scenario("where more calls want a key than their time allows, some go on succeed
     }
   };
   const callers = Promise.all(Array.from({ length: CALLERS }, (_, number) => call(number)));
-  // The first round begins without a line. In the others the calls that gave up must keep nobody out.
+  // The first round starts with an empty queue. In later rounds, calls that gave up must not block others.
   for (let round = 0; round < 3; round++) {
     const before = done;
     await nodes.sleep(ROUND_MS);

@@ -48,7 +48,7 @@ function holderOf(nodes: Nodes, { locks }: Shop, key: string): string | undefine
 /** Waits until the group has all that was sent. */
 const settled = (nodes: Nodes): Promise<void> => nodes.sleep(200);
 
-scenario("fault 1: whoever waits for a lock and is dead is passed over", async (nodes) => {
+scenario("a dead lock waiter is skipped", async (nodes) => {
   const [ada, bob, cyd, dan] = await open(nodes);
   const first = await ada.locks.acquire("o", LEASE);
   void dan.locks.acquire("o", LEASE);
@@ -65,7 +65,7 @@ scenario("fault 1: whoever waits for a lock and is dead is passed over", async (
   await next.release();
 });
 
-scenario("fault 2: a holder that stood still knows at once that it lost the lock", async (nodes) => {
+scenario("a holder that stood still knows at once that it lost the lock", async (nodes) => {
   const [ada, bob] = await open(nodes);
   const held = await ada.locks.acquire("o", LEASE);
   const work = ada.locks.run("other", () => nodes.sleep(2 * LEASE_MS), LEASE);
@@ -95,7 +95,7 @@ scenario("fault 2: a holder that stood still knows at once that it lost the lock
 });
 
 scenario(
-  "fault 3: a holder that is cut off stops before another one begins, and its late write has no effect",
+  "a holder that is cut off stops before another one begins, and its late write has no effect",
   async (nodes) => {
     const [ada, bob] = await open(nodes);
     const held = await ada.locks.acquire("o", LEASE);
@@ -117,7 +117,7 @@ scenario(
   },
 );
 
-scenario("fault 4: a wait that is aborted in the step that grants the lock leaves it free", async (nodes) => {
+scenario("a wait that is aborted in the step that grants the lock leaves it free", async (nodes) => {
   const [ada, bob, cyd] = await open(nodes);
   const held = await ada.locks.acquire("o", LEASE);
   const controller = new AbortController();
@@ -136,7 +136,7 @@ scenario("fault 4: a wait that is aborted in the step that grants the lock leave
   equal(cyd.locks.holders("o").length, 0);
 });
 
-scenario("fault 5: a release without a leader is made up for", async (nodes) => {
+scenario("a release without a leader is made up for", async (nodes) => {
   const [ada, bob] = await open(nodes);
   const terms = { leaseMs: 120_000 };
   const held = await ada.locks.acquire("o", terms);
@@ -153,7 +153,7 @@ scenario("fault 5: a release without a leader is made up for", async (nodes) => 
   await other.release();
 });
 
-scenario("fault 6: all permits of a process that was killed are free again", async (nodes) => {
+scenario("all permits of a process that was killed are free again", async (nodes) => {
   const [ada, bob, , dan] = await open(nodes);
   await Promise.all([1, 2, 3].map(() => dan.seats.acquire("table", LEASE)));
   equal(await ada.seats.tryAcquire("table", LEASE), undefined);
@@ -166,7 +166,7 @@ scenario("fault 6: all permits of a process that was killed are free again", asy
   await Promise.all(taken.map((seat) => seat.release()));
 });
 
-scenario("fault 7: the next who waits has the lock within a round trip", async (nodes) => {
+scenario("the next who waits has the lock within a round trip", async (nodes) => {
   const [ada, bob] = await open(nodes);
   const first = await nodes.within(1_000, ada.locks.acquire("o", LEASE));
   const second = bob.locks.acquire("o", LEASE);
@@ -180,7 +180,7 @@ scenario("fault 7: the next who waits has the lock within a round trip", async (
   await next.release();
 });
 
-scenario("fault 9: a leader that was frozen ends no lease that its successor renewed", async (nodes) => {
+scenario("a leader that was frozen ends no lease that its successor renewed", async (nodes) => {
   const shops = await open(nodes);
   const leader = shops.find(({ group }) => group.isLeader) as Shop;
   const others = shops.filter((shop) => shop !== leader);
@@ -204,7 +204,7 @@ scenario("fault 9: a leader that was frozen ends no lease that its successor ren
   }
 });
 
-scenario("no key of a living process ends since nobody led", async (nodes) => {
+scenario("no key of a live process expires because the group had no leader", async (nodes) => {
   const [ada, bob, cyd, dan] = await open(nodes);
   for (const { states, name } of [ada, bob, cyd, dan]) await states.set(name, "here", LEASE);
   const positions = (): readonly unknown[] => [...ada.states.keys()].map((name) => ada.states.entry(name)?.position);
@@ -222,35 +222,32 @@ scenario("no key of a living process ends since nobody led", async (nodes) => {
   deepEqual(positions(), written);
 });
 
-scenario(
-  "fault 10: a key that lapsed while its process stood still comes back, unless somebody else decided",
-  async (nodes) => {
-    const [ada, bob, , dan] = await open(nodes);
-    for (const key of ["a", "b", "c"]) await dan.states.set(key, "dan", LEASE);
-    await nodes.sleep(3 * LEASE_MS);
-    equal(ada.states.size, 3);
-    const machine = nodes.world.node("dan");
-    machine.pause();
-    await nodes.within(
-      LEASE_MS + 1_000,
-      ada.group.when.matches(() => ada.states.size === 0),
-    );
-    await ada.states.set("b", "ada");
-    await bob.states.delete("c");
-    machine.resume();
-    await nodes.within(
-      LEASE_MS,
-      ada.group.when.matches(() => ada.states.has("a")),
-    );
-    await nodes.sleep(LEASE_MS);
-    deepEqual([...ada.states].sort(), [
-      ["a", "dan"],
-      ["b", "ada"],
-    ]);
-  },
-);
+scenario("a key that lapsed while its process stood still comes back, unless somebody else decided", async (nodes) => {
+  const [ada, bob, , dan] = await open(nodes);
+  for (const key of ["a", "b", "c"]) await dan.states.set(key, "dan", LEASE);
+  await nodes.sleep(3 * LEASE_MS);
+  equal(ada.states.size, 3);
+  const machine = nodes.world.node("dan");
+  machine.pause();
+  await nodes.within(
+    LEASE_MS + 1_000,
+    ada.group.when.matches(() => ada.states.size === 0),
+  );
+  await ada.states.set("b", "ada");
+  await bob.states.delete("c");
+  machine.resume();
+  await nodes.within(
+    LEASE_MS,
+    ada.group.when.matches(() => ada.states.has("a")),
+  );
+  await nodes.sleep(LEASE_MS);
+  deepEqual([...ada.states].sort(), [
+    ["a", "dan"],
+    ["b", "ada"],
+  ]);
+});
 
-scenario("fault 25: a touch does not bring back what another request deleted", async (nodes) => {
+scenario("a touch does not bring back what another request deleted", async (nodes) => {
   const [ada, bob] = await open(nodes);
   await ada.states.set("session", "ada", LEASE);
   await bob.states.delete("session");

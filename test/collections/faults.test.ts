@@ -26,7 +26,7 @@ function gather<T>(events: Subscription<T>): readonly T[] {
   return all;
 }
 
-scenario("fault 8: a lifetime does not begin anew when the leader changes", async (nodes) => {
+scenario("a TTL does not restart when the leader changes", async (nodes) => {
   const groups = await three(nodes);
   const [ada] = groups;
   const sessions = groups.map((group) => group.collection(Sessions));
@@ -49,7 +49,7 @@ scenario("fault 8: a lifetime does not begin anew when the leader changes", asyn
   );
 });
 
-scenario("fault 23: whoever watches hears once that a session expired, and what it was", async (nodes) => {
+scenario("a watcher is notified once that a session expired, with its last value", async (nodes) => {
   const groups = await three(nodes);
   const [ada] = groups;
   const sessions = ada.collection(Sessions);
@@ -70,7 +70,7 @@ scenario("fault 23: whoever watches hears once that a session expired, and what 
 });
 
 scenario(
-  "fault 24: whoever sleeps over 100,000 changes and a snapshot still ends with what the map holds",
+  "a watcher that sleeps through 100,000 changes and a snapshot still ends up with the map's contents",
   async (nodes) => {
     const [ada, , cyd] = await three(nodes);
     const [counts, theirs] = [ada.collection(Counts), cyd.collection(Counts)];
@@ -128,7 +128,7 @@ async function writeFor10s(nodes: Nodes, write: () => Promise<unknown>): Promise
 }
 
 scenario(
-  "fault 28: three nodes that update one key each get a fair share, and no call fails",
+  "three nodes that update one key each get a fair share, and no call fails",
   async (nodes) => {
     const maps = (await three(nodes)).map((group) => group.collection(Counts));
     nodes.slownessUs = SLOWNESS_US;
@@ -147,7 +147,7 @@ scenario(
 );
 
 scenario(
-  "fault 28: a hundred writers of one key all get their turn, in whichever way they write",
+  "a hundred writers of one key all get their turn, in whichever way they write",
   async (nodes) => {
     const maps = (await three(nodes)).map((group) => group.collection(Counts));
     nodes.slownessUs = SLOWNESS_US;
@@ -178,7 +178,7 @@ const Short: Schema<string> = {
 const Checked = defineMap<string, string>("checked", { schema: Short });
 const Locks = defineLocks("locks");
 
-scenario("fault 29: a transaction whose third write is refused leaves nothing on any member", async (nodes) => {
+scenario("a transaction whose third write is refused leaves nothing on any member", async (nodes) => {
   const groups = await three(nodes);
   const [ada] = groups;
   const [sessions, counts, checked] = [ada.collection(Sessions), ada.collection(Counts), ada.collection(Checked)];

@@ -12,7 +12,7 @@ const BYTES_MAX = 24 * 1024 * 1024;
 /** Without a bound, the writer would fill this heap within seconds. */
 const HEAP = "--max-old-space-size=128";
 
-test("fault 30: a process with a full group restarts within its heap", async () => {
+test("a process with a full group restarts within its heap", async () => {
   const { options, path } = program("test/collections/full-process.ts");
   const dataDir = await mkdtemp(join(tmpdir(), "mosaik-full-"));
   try {

@@ -69,42 +69,39 @@ scenario("what a member takes is its own, though its state came as a snapshot me
   equal(snapshotsOf(nodes, name), 1);
 });
 
-scenario(
-  "fault 27: members with different lengths for a list have the same one, also after restarts",
-  async (nodes) => {
-    const names = ["ada", "bob", "cyd"];
-    const disks = names.map((name) => new SimDisk(name, nodes.world.random.fork(`disk/${name}`)));
-    const lists = [8, 20, 12].map((maxLength) => defineList<number>("log", { maxLength }));
-    const groups: CollectionGroup[] = [];
-    for (const [at, name] of names.entries()) groups.push(await join(nodes, name, disks[at]));
-    const expected: number[] = [];
-    let next = 0;
-    let position = 0;
-    for (let round = 0; round < 3; round++) {
-      await Promise.all(groups.map((group) => nodes.within(30_000, group.when.online())));
-      for (const [at, maxLength] of [8, 20, 12].entries()) {
-        const list = (groups[at] as CollectionGroup).collection(lists[at] as (typeof lists)[number]);
-        for (let count = 0; count < 15; count++) {
-          ({ position } = await list.push(next));
-          expected.push(next++);
-          expected.splice(0, Math.max(0, expected.length - maxLength));
-        }
+scenario("members with different lengths for a list have the same one, also after restarts", async (nodes) => {
+  const names = ["ada", "bob", "cyd"];
+  const disks = names.map((name) => new SimDisk(name, nodes.world.random.fork(`disk/${name}`)));
+  const lists = [8, 20, 12].map((maxLength) => defineList<number>("log", { maxLength }));
+  const groups: CollectionGroup[] = [];
+  for (const [at, name] of names.entries()) groups.push(await join(nodes, name, disks[at]));
+  const expected: number[] = [];
+  let next = 0;
+  let position = 0;
+  for (let round = 0; round < 3; round++) {
+    await Promise.all(groups.map((group) => nodes.within(30_000, group.when.online())));
+    for (const [at, maxLength] of [8, 20, 12].entries()) {
+      const list = (groups[at] as CollectionGroup).collection(lists[at] as (typeof lists)[number]);
+      for (let count = 0; count < 15; count++) {
+        ({ position } = await list.push(next));
+        expected.push(next++);
+        expected.splice(0, Math.max(0, expected.length - maxLength));
       }
-      // One after the other is killed, so the group goes on meanwhile.
-      nodes.kill(names[round] as string);
-      groups[round] = await join(nodes, names[round] as string, disks[round]);
     }
-    const exports = groups.map(async (group) => {
-      await nodes.within(30_000, group.when.reaches(position));
-      const bytes: Uint8Array[] = [];
-      for await (const piece of group.export()) bytes.push(piece);
-      return Buffer.concat(bytes).toString("hex");
-    });
-    const [first, ...others] = await Promise.all(exports);
-    for (const bytes of others) equal(bytes, first);
-    for (const group of groups) deepEqual([...group.collection(lists[0] as (typeof lists)[number])], expected);
-  },
-);
+    // One after the other is killed, so the group goes on meanwhile.
+    nodes.kill(names[round] as string);
+    groups[round] = await join(nodes, names[round] as string, disks[round]);
+  }
+  const exports = groups.map(async (group) => {
+    await nodes.within(30_000, group.when.reaches(position));
+    const bytes: Uint8Array[] = [];
+    for await (const piece of group.export()) bytes.push(piece);
+    return Buffer.concat(bytes).toString("hex");
+  });
+  const [first, ...others] = await Promise.all(exports);
+  for (const bytes of others) equal(bytes, first);
+  for (const group of groups) deepEqual([...group.collection(lists[0] as (typeof lists)[number])], expected);
+});
 
 scenario("a reader goes on after a restart with what it did not read", async (nodes) => {
   const [ada, bob] = await three(nodes);

@@ -108,7 +108,7 @@ test("the memory that counts toward maxBytes is within a factor of 1.5 of the he
     states.push(state);
     return (heapBytes() - before) / state.bytes;
   };
-  // Now and then the heap moves by some 400 KB for reasons of its own, so the median of three counts.
+  // The heap occasionally varies by about 400 KB for unrelated reasons, so take the median of three.
   const ratios = Object.entries(SHAPES).map(([shape, operationOf]) => {
     const [, ratio = 0] = [1, 2, 3].map(() => measure(operationOf)).sort((a, b) => a - b);
     states.length = 0;

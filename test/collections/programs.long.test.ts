@@ -192,7 +192,7 @@ describe("programs on collections do what they say", { concurrency: 2 }, () => {
     await reach([8, 8]);
   });
 
-  it("the service on Kubernetes has one founder, hears of a change, is backed up, and ends when it is told to", async () => {
+  it("the Kubernetes service has one initial member, sees a change, is backed up, and stops on request", async () => {
     await using programs = new RunningPrograms();
     await using root = await seed("orders", programs.secret);
     const nodes = await Promise.all(

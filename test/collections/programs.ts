@@ -11,7 +11,7 @@ const FOLDER = join(ROOT, "test/types/programs/collections");
 const LINE_MS_MAX = 120_000;
 const WARNINGS_KEPT = 4_000;
 
-/** A program of `test/types/programs/collections` in a process and a folder of its own. */
+/** A program from `test/types/programs/collections`, run in a separate process and folder. */
 export class RunningProgram {
   readonly #process: ChildProcess;
   readonly #events = new EventEmitter().setMaxListeners(0);

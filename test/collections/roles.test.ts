@@ -32,7 +32,7 @@ for (const [who, require] of [
   ["its own rule", ROLES],
   ["the leader", {}],
 ] as const) {
-  scenario(`22: a reader reads and watches, and ${who} refuses each kind of write, with the values`, async (nodes) => {
+  scenario(`a reader reads and watches, and ${who} refuses each kind of write, with the values`, async (nodes) => {
     const ada = await join(nodes, "ada", ["write", "vote"]);
     const reader = await join(nodes, "reader", [], require);
     const stock = reader.collection(Stock);

@@ -24,7 +24,7 @@ describe("what the demo of the shop concludes", () => {
   const good: Books = { stock: { apples: 3 }, orders };
   const judge = (...nodes: readonly Books[]) => judgeShop(supplied, told, sent, nodes);
 
-  it("all is well if everything is in stock or in an order, also in one that nobody was told of", () => {
+  it("passes if every item is in stock or in an order, even an unacknowledged one", () => {
     equal(isShopGood(judge(good, good)), true);
     const more = { stock: { apples: 0 }, orders: { ...orders, "a-3": { item: "apples", count: 3, state: "ordered" } } };
     equal(isShopGood(judge(more, more)), true);

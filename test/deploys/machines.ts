@@ -99,7 +99,7 @@ export class Machine {
     this.isOfService = isOfService;
   }
 
-  /** Runs Node on this machine, with a channel to this process. `ip netns exec` gives the process mounts of its own. */
+  /** Runs Node on this host, with a channel to this process. `ip netns exec` gives the process private mounts. */
   run(args: readonly string[], env: Readonly<Record<string, string>>): ChildProcess {
     const script = 'mount --bind "$0" /etc/hosts && exec "$@"';
     const command = ["sh", "-c", script, this.#hostsFile, process.execPath, ...args];

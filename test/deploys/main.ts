@@ -3,7 +3,7 @@
  *
  *     npm run deploys [-- --times N] [--only PLAN]
  *
- * Each machine is a network namespace of its own, so this needs root and `ip` (Debian's iproute2).
+ * Each host is a separate network namespace, so this needs root and `ip` (Debian's iproute2).
  *
  * Exit codes: 0 no write was lost and no request refused; 1 some were; 2 wrong usage, or no namespaces on this host.
  */

@@ -71,7 +71,7 @@ export class Reader implements AsyncDisposable {
 
   private constructor(ports: FreePorts) {
     this.#ports = ports;
-    // A group of its own, so that all that it starts ends with it.
+    // A separate process group, so that its children are stopped with it.
     this.#shell = spawn("bash", ["-c", SHELL], {
       cwd: this.#folder,
       detached: true,
@@ -173,7 +173,7 @@ interface FreePorts {
   readonly claim: Server;
 }
 
-/** Ports in a row that nobody has. */
+/** Consecutive free ports. */
 async function freePorts(): Promise<FreePorts> {
   for (;;) {
     const base = 11_000 + PORT_COUNT * Math.floor(Math.random() * 1_000);

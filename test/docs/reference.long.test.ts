@@ -1,4 +1,4 @@
-// The reference is made from the comments of the public types. `npm test -- --update test/docs/reference.long.test.ts` writes it anew.
+// The reference is generated from the comments of the public types. `npm test -- --update test/docs/reference.long.test.ts` regenerates it.
 import { deepEqual, match } from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

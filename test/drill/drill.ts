@@ -110,7 +110,7 @@ export class Drill {
     await this.#remove();
   }
 
-  /** Loses the majority for good and recovers, again and again. */
+  /** Repeatedly loses the majority permanently, and recovers. */
   async repeatRecovery(times: number): Promise<void> {
     for (let left = times; left > 0; left--) {
       await this.#recover();
@@ -139,7 +139,7 @@ export class Drill {
     await this.#isOver("storage-full", member);
   }
 
-  /** Three disks are lost. All that was acknowledged is on the two others, since nobody wrote meanwhile. */
+  /** Three disks are lost. The other two have every acknowledged write, because nothing was written in the meantime. */
   async #recover(): Promise<void> {
     for (const member of this.#members) member.order("pause");
     await this.#isWell("nobody writes");
@@ -156,7 +156,7 @@ export class Drill {
     await this.#isWell("three nodes came back, with empty disks");
   }
 
-  /** Two of five nodes are lost for good, and nobody takes their place at first. */
+  /** Two of five nodes are lost permanently, and are not replaced at first. */
   async #remove(): Promise<void> {
     const leader = await this.#leader();
     const [left, ...others] = this.#members as [Member, ...Member[]];

@@ -1,11 +1,11 @@
 /**
- * Some ten minutes with a live group of five: what an operator sees of each fault, and whether the advice mends it.
+ * About ten minutes with a live group of five: what an operator sees of each fault, and whether the advice fixes it.
  *
  *   npm run drill
  *   npm run drill -- --recoveries 20     only the recovery, so many times
  *
- * A voter is killed, another one frozen, and the disk of a third one is full. Then the group loses its majority for a while, and then for good, and at last two
- * voters for good. Each time `mosaik status`, the page and the log have to say the same in time, and the alerts of `observability/` have to come after the wait
+ * A voter is killed, another one frozen, and the disk of a third one is full. Then the group loses its majority for a while, and then permanently, and finally two
+ * voters permanently. Each time `mosaik status`, the page and the log must agree in time, and the alerts of `observability/` have to come after the wait
  * that they state. What is advised is done word for word.
  *
  * Exit codes: 0 all is well; 1 something is wrong; 3 the drill cannot be held here: it needs root, for a small disk, and Prometheus.

@@ -80,7 +80,6 @@ async function untilLeft(node: Node, gone: Node): Promise<void> {
   }
 }
 
-// Scenario 13 of the network specification.
 story("ten nodes over TLS that name one bootstrap all know all", async (start) => {
   const first = await start();
   const bootstrap = [first.address];
@@ -89,7 +88,6 @@ story("ten nodes over TLS that name one bootstrap all know all", async (start) =
   for (const node of others) assert.equal(node.directory.isBootstrapped, true);
 });
 
-// Scenario 15 of the network specification.
 story("two networks at one address book do not mix", async (start) => {
   const other = UniqueId.from("another network");
   const a = await start();
@@ -107,7 +105,6 @@ story("two networks at one address book do not mix", async (start) => {
   );
 });
 
-// Scenario 17 of the network specification.
 story("a node that closes has left, for the two others", async (start) => {
   const first = await start();
   const bootstrap = [`${first.identity.peerId}@${first.address}`];
@@ -150,7 +147,7 @@ story("a bootstrap that is down is reported once, and found when it is up", asyn
   assert.equal(bob.directory.isBootstrapped, true);
 });
 
-story("whoever does not know the secret is not listed", async (start) => {
+story("a node without the secret is not listed", async (start) => {
   const secret = "a secret of the network";
   const ada = await start({ secret });
   const eve = await start({ secret: "another secret, guessed", bootstrap: [ada.address] });
@@ -180,7 +177,7 @@ story("garbage on the socket closes that connection, and nothing else", async (s
 });
 
 story(
-  "a node that tells an address where nobody is hears so from its neighbours; others hear the good one first",
+  "a node that advertises a dead address is warned by its neighbours; others get the working one first",
   async (start) => {
     const closed = await closedAddress();
     const hub = await start();

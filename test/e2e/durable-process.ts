@@ -1,6 +1,6 @@
 import { defineMachine, Network } from "../../src/index.ts";
 
-// A member with a data directory, in a process of its own. Its parent gives it orders. SIGTERM closes it in order.
+// A member with a data directory, in a separate process that its parent controls. SIGTERM shuts it down gracefully.
 
 interface Request {
   readonly id: string;

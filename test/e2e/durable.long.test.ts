@@ -210,7 +210,7 @@ describe("members with a data directory", () => {
     await Promise.all(again.map((process) => process.end("SIGKILL")));
   });
 
-  it("give their stores up when they leave, and may join anew", async () => {
+  it("discard their stores when they leave, and can join again", async () => {
     const places = directories("left");
     const ledger = new Ledger();
     const processes = await startAll(places);
@@ -292,7 +292,7 @@ describe("a data directory", () => {
     });
   });
 
-  it("that is a file, or in nobody's power to make, is refused", async () => {
+  it("that is a file, or cannot be created, is rejected", async () => {
     const file = join(root, "a file");
     writeFileSync(file, "");
     await rejects(Network.create("e2e durable", { dataDir: file, logger: false }), { code: "storage-failed" });

@@ -20,14 +20,14 @@ function answerOf<T>(child: ChildProcess, message: string | number): Promise<T> 
   return answer;
 }
 
-it("processes that founded alone, and get to know each other late, are one group in a later term", async () => {
+it("processes that each formed a group alone, and meet late, merge into one group in a later term", async () => {
   const children = [1, 2, 3].map(() => forkProgram("test/e2e/founder-process.ts"));
   const begun = await Promise.all(
     children.map((child) =>
       nextMessage<{ address: string; term: number }>(child, { signal: AbortSignal.timeout(DEADLINE_MS) }),
     ),
   );
-  // The hub knows all founders, so they learn of each other.
+  // The hub knows all initial members, so they discover each other.
   const hub = await Network.create("e2e founders", {
     logger: false,
     listen: "127.0.0.1:0",

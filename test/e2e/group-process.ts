@@ -1,6 +1,6 @@
 import { defineMachine, Network } from "../../src/index.ts";
 
-// A member in a process of its own. Its parent asks for its id, and tells it to close. Then nothing may keep the process alive.
+// A member in a separate process. Its parent asks for its id, and tells it to close. Then nothing may keep the process alive.
 
 const Counter = defineMachine("counter", {
   state: () => ({ value: 0 }),

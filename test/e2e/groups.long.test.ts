@@ -75,7 +75,7 @@ describe("groups over TLS", () => {
     equal(await nodes[leads]?.closed, undefined);
   });
 
-  it("a lone founder executes; one that joins later follows", async () => {
+  it("a single initial member executes commands, and a later one follows", async () => {
     const ada = await start();
     const group = ada.groups.join("lone", { expect: 1, machine: Counter });
     await ada.when.ready(within());
@@ -87,7 +87,7 @@ describe("groups over TLS", () => {
     deepEqual(await follower.execute({ add: 5 }, within()), { position: 2, result: 10 });
   });
 
-  it("garbage on the port disturbs nobody", async () => {
+  it("garbage on the port disturbs no member", async () => {
     const { nodes, groups } = await members(2);
     const [host, port] = nodes[0]?.status().addresses[0]?.split(":") ?? [];
     for (const bytes of [Buffer.alloc(70_000, 0xff), Buffer.from("GET / HTTP/1.1\r\n\r\n"), Buffer.from([22, 3, 1])]) {

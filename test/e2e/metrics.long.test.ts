@@ -139,7 +139,7 @@ describe("the metrics of a live node", () => {
   });
 });
 
-it("a thousand consumers that come and go leave as many series as before (fault 20)", async () => {
+it("a thousand consumers that come and go leave as many series as before", async () => {
   const network = await Network.create("consumers", { listen: "127.0.0.1:0", logger: false });
   try {
     const producer = network.streams.produce(Prices);
@@ -149,7 +149,7 @@ it("a thousand consumers that come and go leave as many series as before (fault 
     const before = series();
     for (let round = 0; round < 10; round++) {
       const consumers = Array.from({ length: 100 }, (_, at) =>
-        // Half of them have a stream of their own.
+        // Half of them use a separate stream.
         network.streams.consume(at % 2 === 0 ? Prices : defineStream(`private ${round} ${at}`)),
       );
       await producer.when.subscribed({ minimumOf: 51, ...within() });

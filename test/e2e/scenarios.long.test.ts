@@ -2,7 +2,7 @@ import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import { type Group, type Logger, Network, type NetworkOptions } from "../../src/index.ts";
 
-// Scenarios 1, 3 and 17 of the specification of groups, over real TLS. `test/groups/scenarios.test.ts` has all of them on virtual time.
+// Three basic group scenarios over real TLS. `test/groups/scenarios.test.ts` has all of them on virtual time.
 
 // Sockets and time are real. Each wait has its own deadline, far beyond the time that it needs.
 const DEADLINE_MS = 30_000;
@@ -50,7 +50,7 @@ const connected = ({ members }: Group): string[] =>
   members.filter(({ isConnected }) => isConnected).map(({ id }) => id);
 
 describe("scenarios over TLS", () => {
-  it("1 members_can_see_each_other: each is bonded with all others of its groups, and with nobody else", async () => {
+  it("each member is connected to all other members of its groups, and to no other node", async () => {
     const [n0, n1, n2, n3] = (await nodes("e2e scenario 1", 4)) as [Network, Network, Network, Network];
     const groups: readonly (readonly [string, readonly Network[]])[] = [
       ["group1", [n0, n1]],
@@ -70,7 +70,7 @@ describe("scenarios over TLS", () => {
     }
   });
 
-  it("3 is_elected: alone, joined without an election, replaced when its network drops, joined again", async () => {
+  it("is_elected: alone, joined without an election, replaced when its network drops, joined again", async () => {
     const n0 = await start("e2e scenario 3");
     const g0 = n0.groups.join("election", { expect: 1 });
     equal(g0.leader, undefined);
@@ -99,7 +99,7 @@ describe("scenarios over TLS", () => {
     equal(await n3.groups.join("election", { expect: 1 }).when.leaderElected(within()), one);
   });
 
-  it("17 mismatched, with a secret on one side: no bond, and both sides say why", async () => {
+  it("mismatched, with a secret on one side: no bond, and both sides say why", async () => {
     const secret = "a secret of the group";
     const [here, there] = [refusals(), refusals()];
     const n0 = await start("e2e scenario 17", { logger: here.logger });

@@ -1,6 +1,6 @@
 import { defineStream, Network, type NetworkOptions, type Producer } from "../../src/index.ts";
 
-// Nodes in a process of their own, with a producer or consumers each. Their parent tells them to send, asks for figures, and tells them to close.
+// Nodes in a separate process, with a producer or consumers each. Their parent tells them to send, asks for statistics, and tells them to close.
 // Then nothing may keep the process alive.
 
 export interface StreamProcessOptions {

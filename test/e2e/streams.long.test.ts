@@ -32,7 +32,7 @@ async function start(options: NetworkOptions = {}): Promise<Network> {
   return network;
 }
 
-/** Starts a process with nodes of its own, and waits until they are up. */
+/** Starts a process that runs nodes, and waits until they are up. */
 async function spawn(
   options: Partial<StreamProcessOptions> & { readonly network: NetworkOptions },
 ): Promise<ChildProcess> {
@@ -70,7 +70,7 @@ const bootstrapOf = (network: Network): NetworkOptions => ({
 
 const pad = new Uint8Array(64 * 1024);
 
-/** Starts a producer, and two consumers in processes of their own. One of the two processes is stopped. */
+/** Starts a producer, and two consumers in separate processes. One of the two processes is stopped. */
 async function withStopped(
   lagging: "drop-oldest" | "wait",
 ): Promise<{ producer: Producer<Parcel>; stopped: ChildProcess; other: ChildProcess }> {
@@ -188,7 +188,7 @@ describe("streams over TLS, between processes", () => {
     await Promise.all([consumer.close(), producer.close()]);
   });
 
-  it("values that make no sense end that link with 400, are counted, and disturb nobody else", async () => {
+  it("malformed values close that link with 400, are counted, and affect no other link", async () => {
     const ada = await start();
     const consumer = ada.streams.consume(Parcels);
     const Garbage = defineStream<number>("parcels", {

@@ -47,7 +47,7 @@ describe("the examples run as they are", () => {
     agent.destroy();
   });
 
-  it("event-stream.ts sends all orders to one consumer and the big ones to another, whoever is slow", async () => {
+  it("event-stream.ts sends all orders to one consumer and the big ones to another, whichever is slow", async () => {
     const secret = "a secret for the example";
     const port = await freePort();
     const producer = spawnProgram("examples/event-stream.ts", ["produce"], {

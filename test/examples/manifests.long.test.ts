@@ -29,7 +29,7 @@ function block(lines: Line[], indentMin: number): Yaml {
   if (first.text.startsWith("- ")) {
     const list: Yaml[] = [];
     while (lines[0]?.indent === indent && lines[0].text.startsWith("- ")) {
-      // What follows the dash is a block of its own, two columns further in.
+      // What follows the dash is a nested block, indented by two more columns.
       lines[0] = { indent: indent + 2, text: lines[0].text.slice(2) };
       list.push(block(lines, indent + 2));
     }

@@ -23,7 +23,7 @@ export interface Member {
 }
 
 /**
- * Members of one manifest, as processes of this machine: `node main.mjs` with the manifest's environment. Each has a loopback address of its own, and names lead to
+ * Members of one manifest, as processes on this host: `node main.mjs` with the manifest's environment. Each has a separate loopback address, and names lead to
  * these as they do in its cluster. Folders, secret and ports are replaced by what this machine has.
  */
 export class Cluster implements AsyncDisposable {

@@ -101,7 +101,7 @@ export function makeInput(chance: FuzzRandom, valid: readonly Uint8Array[]): Uin
   for (let left = 1 + chance.size(4); left > 0; left--) {
     bytes = chance.pick(MUTATIONS)(bytes, chance, chance.pick(valid)).subarray(0, INPUT_BYTES_MAX);
   }
-  // A copy with a buffer of its own, so that reading beyond its end finds nothing.
+  // A copy in a separate buffer, so that reading past its end finds nothing.
   return bytes.slice();
 }
 

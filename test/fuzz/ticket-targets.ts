@@ -25,7 +25,7 @@ const validator = jwtValidator({ keys: SECRET, claims: { pod: { groups: ["a"] } 
 export const ticketTargets: readonly FuzzTarget[] = [
   { name: "jwt", make: (chance) => Buffer.from(encodeJwt(KEY, claims(chance))), decode: judgeToken },
   {
-    // Damaged claims are signed anew, since damage to their base64 seldom leaves JSON.
+    // Corrupted claims are signed again, because corrupting their base64 rarely leaves valid JSON.
     name: "jwt-claims",
     make: (chance) => Buffer.from(JSON.stringify(claims(chance))),
     decode: (bytes) => {

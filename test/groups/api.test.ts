@@ -111,7 +111,7 @@ scenario(
   [1],
 );
 
-scenario("a query runs in the AsyncLocalStorage of whoever asked", async (nodes) => {
+scenario("a query runs in the caller's AsyncLocalStorage context", async (nodes) => {
   const user = new AsyncLocalStorage<string>();
   const Seen = defineMachine("seen", {
     state: () => ({ value: 0 }),

@@ -224,7 +224,7 @@ scenario("close ends all calls that wait, each with what is known of it", async 
   equal(follower.state, "closed");
 });
 
-scenario("a command's result is its own copy: nobody shares state with the machine", async (nodes) => {
+scenario("a command's result is a copy, so the caller shares no state with the state machine", async (nodes) => {
   const List = defineMachine("list", {
     state: () => ({ items: [] as string[][] }),
     commands: { put: (state, item: string[]) => state.items.push(item) },

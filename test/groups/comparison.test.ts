@@ -75,7 +75,7 @@ async function areEqual(nodes: Nodes, members: readonly { readonly group: Till }
   for (const state of states) deepEqual(state, states[0]);
 }
 
-scenario("a replica that came to another result takes the state of the majority, for good", async (nodes) => {
+scenario("a diverged replica permanently adopts the majority's state", async (nodes) => {
   expectErrors(nodes, REPAIRED);
   const members = await found(nodes);
   const [leader, , other] = members;
@@ -203,7 +203,7 @@ scenario("who differs again is named, and not repaired again", async (nodes) => 
   ok(other.group.state === "online", "it goes on");
 });
 
-scenario("without a majority nobody is repaired", async (nodes) => {
+scenario("without a majority no replica is repaired", async (nodes) => {
   expectErrors(nodes, UNDECIDED);
   const members = await found(nodes);
   for (const [i, { own }] of members.entries()) own.extra = i;
@@ -218,7 +218,7 @@ scenario("without a majority nobody is repaired", async (nodes) => {
 // A snapshot follows each 16th entry. So in one of these runs the last snapshot has the wrong state, from right before the repair.
 for (let sales = 20; sales < 36; sales++) {
   scenario(
-    `a repaired state is not made anew from a snapshot of the former one, after ${sales} sales`,
+    `a repaired state is not rebuilt from a snapshot of the previous one, after ${sales} sales`,
     async (nodes) => {
       expectErrors(nodes, REPAIRED);
       const members = await found(nodes);

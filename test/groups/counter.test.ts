@@ -69,7 +69,7 @@ async function lone(nodes: Nodes): Promise<[Counters, Counters, Counters]> {
   return [g0, g1, g2] as [Counters, Counters, Counters];
 }
 
-/** Starts a group of three founders. The leader comes first. */
+/** Starts a group with three initial members. The leader comes first. */
 async function three(nodes: Nodes): Promise<[Counters, Counters, Counters]> {
   const groups = await nodes.online(["n0", "n1", "n2"]);
   return groups.sort((a, b) => Number(b.isLeader) - Number(a.isLeader)) as [Counters, Counters, Counters];

@@ -17,7 +17,7 @@ const WithoutTriple = defineMachine("sum", { version: 2, state, commands: { add,
 
 /** This code, but with a short time after which no deploy is taken back. */
 const SETTLED_SOON = { ...THIS_CODE, settleMs: 500 };
-/** With such a member in sight, the group agrees at once on all commands that it can apply, sent or not. */
+/** While such a member is reachable, the group immediately agrees on all commands that it can apply, sent or not. */
 const RELEASED = { ...SETTLED_SOON, logFormat: RELEASED_FORMAT };
 
 interface Inspected {

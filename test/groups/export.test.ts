@@ -16,7 +16,7 @@ async function bytesOf(source: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
   return Uint8Array.from(Buffer.concat(chunks));
 }
 
-/** Imports into a network of its own, and so into another group. */
+/** Imports into a separate network, and therefore into a different group. */
 async function importing(nodes: Nodes, name: string, from: Iterable<Uint8Array>): Promise<Counters> {
   const network = await nodes.start(name, { network: "restored", bootstrap: [] });
   return network.groups.join("counter", { expect: 1, machine: Counter, from });

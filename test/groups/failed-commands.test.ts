@@ -140,7 +140,7 @@ scenario("of several commands in one step the others are applied, as with a reje
   deepEqual([log.length, count], [3 * 4 + 1, 7]);
 });
 
-scenario("who repeats a bad request without end disturbs nobody, and fills no log", async (nodes) => {
+scenario("a client that endlessly repeats a bad request disturbs no one, and fills no log", async (nodes) => {
   const members = new Members(nodes);
   const [leader, follower, other] = await members.found(() => shop());
   let failed = 0;
@@ -165,29 +165,26 @@ scenario("who repeats a bad request without end disturbs nobody, and fills no lo
   equal(lines[0]?.fields.command, "order");
 });
 
-scenario(
-  "the fault is mended node by node with kill -9: a command that failed has no effect anywhere",
-  async (nodes) => {
-    const members = new Members(nodes);
-    const [first] = await members.found(() => shop());
-    await first.execute(good("one"));
-    await rejects(first.execute(bad("two")), { code: "command-failed" });
-    for (const name of NAMES) {
-      const group = await members.restart(name, shop(true));
-      const ids = await idsOf(group);
-      ok(!ids.includes("two"), `on ${name}: ${ids}`);
-    }
-    // The caller tries again, and now the command works.
-    const [again] = [...members.groups.values()] as [Shop];
-    await again.execute(bad("two"));
-    deepEqual((await members.sameState()).log, ["one", "two", "last"]);
-    // All members restart at once, from their stores.
-    for (const name of NAMES) nodes.kill(name);
-    await Promise.all(NAMES.map((name) => members.join(name, shop(true))));
-    await Promise.all([...members.groups.values()].map((group) => group.when.online()));
-    deepEqual((await members.sameState()).log, ["one", "two", "last", "last"]);
-  },
-);
+scenario("the bug is fixed node by node with kill -9, and a failed command has no effect anywhere", async (nodes) => {
+  const members = new Members(nodes);
+  const [first] = await members.found(() => shop());
+  await first.execute(good("one"));
+  await rejects(first.execute(bad("two")), { code: "command-failed" });
+  for (const name of NAMES) {
+    const group = await members.restart(name, shop(true));
+    const ids = await idsOf(group);
+    ok(!ids.includes("two"), `on ${name}: ${ids}`);
+  }
+  // The caller tries again, and now the command works.
+  const [again] = [...members.groups.values()] as [Shop];
+  await again.execute(bad("two"));
+  deepEqual((await members.sameState()).log, ["one", "two", "last"]);
+  // All members restart at once, from their stores.
+  for (const name of NAMES) nodes.kill(name);
+  await Promise.all(NAMES.map((name) => members.join(name, shop(true))));
+  await Promise.all([...members.groups.values()].map((group) => group.when.online()));
+  deepEqual((await members.sameState()).log, ["one", "two", "last", "last"]);
+});
 
 /** Reads without a pause. @returns the number of orders up to this one, by the first read that has it */
 const seen = (nodes: Nodes, group: Shop, id: string): Promise<number> =>
@@ -210,7 +207,7 @@ const seen = (nodes: Nodes, group: Shop, id: string): Promise<number> =>
 for (const who of ["the leader", "a follower"]) {
   for (const what of ["first answer", "first strong read"]) {
     scenario(
-      `the ${what} on ${who}, right behind a command that threw, holds after all die and are mended`,
+      `the ${what} on ${who}, right behind a command that threw, holds after all die and are fixed`,
       async (nodes) => {
         const members = new Members(nodes);
         const [leader, follower] = await members.found(() => shop());
@@ -330,32 +327,35 @@ async function joinMoody(nodes: Nodes): Promise<Map<string, Moody>> {
 }
 
 for (const which of ["the leader", "a follower"]) {
-  scenario(`a command that throws on ${which} alone has one outcome on all, and nobody halts`, async (nodes) => {
-    const groups = await joinMoody(nodes);
-    const failing = NAMES.find((name) => groups.get(name)?.isLeader === (which === "the leader")) as string;
-    const told: string[] = [];
-    for (const [name, group] of groups) {
-      const call = nodes.within(15_000, group.execute({ trip: [name, failing] }), "an answer");
-      const error = await call.then(
-        () => undefined,
-        (cause: unknown) => cause,
-      );
-      if (error === undefined) told.push(name);
-      // A member that takes the state from the others knows that the command was applied, but not what it returned.
-      else if (MosaikError.is(error, "result-unavailable")) told.push(name);
-      else ok(MosaikError.is(error, "command-failed"), String(error));
-    }
-    const leader = [...groups.values()].find(({ isLeader }) => isLeader) as Moody;
-    const { position } = await nodes.within(15_000, leader.execute({ trip: ["last", ""] }));
-    for (const group of groups.values()) {
-      const { result } = await nodes.within(20_000, group.query("log", { consistency: { atLeast: position } }));
-      deepEqual(result, [...told, "last"], "what was told is what happened");
-    }
-    equal(told.length, which === "the leader" ? 0 : 3);
-  });
+  scenario(
+    `a command that throws only on ${which} has the same outcome everywhere, and no member halts`,
+    async (nodes) => {
+      const groups = await joinMoody(nodes);
+      const failing = NAMES.find((name) => groups.get(name)?.isLeader === (which === "the leader")) as string;
+      const told: string[] = [];
+      for (const [name, group] of groups) {
+        const call = nodes.within(15_000, group.execute({ trip: [name, failing] }), "an answer");
+        const error = await call.then(
+          () => undefined,
+          (cause: unknown) => cause,
+        );
+        if (error === undefined) told.push(name);
+        // A member that takes the state from the others knows that the command was applied, but not what it returned.
+        else if (MosaikError.is(error, "result-unavailable")) told.push(name);
+        else ok(MosaikError.is(error, "command-failed"), String(error));
+      }
+      const leader = [...groups.values()].find(({ isLeader }) => isLeader) as Moody;
+      const { position } = await nodes.within(15_000, leader.execute({ trip: ["last", ""] }));
+      for (const group of groups.values()) {
+        const { result } = await nodes.within(20_000, group.query("log", { consistency: { atLeast: position } }));
+        deepEqual(result, [...told, "last"], "what was told is what happened");
+      }
+      equal(told.length, which === "the leader" ? 0 : 3);
+    },
+  );
 }
 
-scenario("who alone applied a command may be gone for ever: the others go on", async (nodes) => {
+scenario("the others continue if the only member that applied a command is gone forever", async (nodes) => {
   const groups = await joinMoody(nodes);
   const leading = NAMES.find((name) => groups.get(name)?.isLeader) as string;
   const others = NAMES.filter((name) => name !== leading);
@@ -404,7 +404,7 @@ scenario("who is back with a snapshot of an effect that the others left out take
   ok(!log.includes("lost"));
 });
 
-scenario("a machine whose state is out of sight is made anew after a throw, and goes on", async (nodes) => {
+scenario("a state machine with hidden state is rebuilt after a throw, and continues", async (nodes) => {
   const define = (isBatched: boolean) =>
     defineStateMachine("tally", {
       create: () => {
@@ -444,7 +444,7 @@ scenario("a machine whose state is out of sight is made anew after a throw, and 
   }
 });
 
-scenario("who took the state of the others makes it anew from that when the next command throws", async (nodes) => {
+scenario("a member that adopted the others' state rebuilds from it when the next command throws", async (nodes) => {
   const groups = await joinMoody(nodes);
   const [leader, other] = [...groups].sort(([, a], [, b]) => Number(b.isLeader) - Number(a.isLeader)) as [
     [string, Moody],

@@ -61,7 +61,7 @@ scenario("members: roles, who is connected, how far they are", async (nodes) => 
   );
 });
 
-scenario("members of a closed handle: the last that were seen, or nobody, and no error", async (nodes) => {
+scenario("a closed handle lists the last known members, or none, and does not throw", async (nodes) => {
   const [ada] = (await nodes.online(["ada"], { expect: 1 })) as [Counters];
   await ada.close();
   ok(ada.members.every(({ id }) => id === nodes.network("ada").peerId));
@@ -164,7 +164,7 @@ scenario(
 );
 
 scenario(
-  "transferLeadership: to the leader itself it is done; to nobody in the group, or without a leader, it fails in time",
+  "transferLeadership succeeds for the leader itself, and times out for a non-member or without a leader",
   async (nodes) => {
     const groups = (await nodes.online(NAMES, { expect: 3, timeoutMs: 1_000 })) as [Counters, Counters, Counters];
     const leader = leaderOf(groups);
@@ -287,7 +287,7 @@ scenario(
   },
 );
 
-scenario("leadership: a reluctant voter leads if nobody else can, and an observer never does", async (nodes) => {
+scenario("leadership: a reluctant voter leads if no other can, and an observer never does", async (nodes) => {
   const [ada] = (await nodes.online(["ada"], { expect: 1, leadership: { reluctant: 10 } })) as [Counters];
   equal(ada.isLeader, true, "there is nobody else");
   await ada.execute({ add: 1 });

@@ -145,7 +145,7 @@ async function stillWorks(groups: readonly Counters[]): Promise<void> {
   for (const group of groups) equal((await group.query("value")).result, (before?.result ?? 0) + groups.length);
 }
 
-scenario("garbage in any frame closes that bond, and harms nobody", async (nodes) => {
+scenario("garbage in any frame closes that connection, and harms no member", async (nodes) => {
   const groups = await nodes.online(NAMES);
   await groups[0]?.execute({ add: 1 });
   const kinds = [...Object.values(FRAME), 99, 255];
@@ -201,7 +201,7 @@ scenario("a bond has one session; more of them close it, and stay out of the log
   await stillWorks(groups);
 });
 
-scenario("nobody but the leader confirms a read, or asks for commands again", async (nodes) => {
+scenario("only the leader can confirm a read or ask for commands to be resent", async (nodes) => {
   const groups = await nodes.online(NAMES);
   await stillWorks(groups);
   const at = groups.findIndex(({ isLeader }) => !isLeader);
@@ -222,7 +222,7 @@ scenario("nobody but the leader confirms a read, or asks for commands again", as
   await stillWorks(groups);
 });
 
-scenario("nobody but a voter says that commands of others failed", async (nodes) => {
+scenario("only a voter can report that other members' commands failed", async (nodes) => {
   const groups = await nodes.online(NAMES);
   await stillWorks(groups);
   for (const name of NAMES) {

@@ -32,7 +32,7 @@ scenario("a member of many groups that returns at another address is back in all
   await nodes.within(10_000, online(joinAll(nodes, "cyd elsewhere", 24)), "its return");
 });
 
-scenario("a founder does not wait for a peer that reached it once and is gone", async (nodes) => {
+scenario("an initial member does not wait for a peer that connected once and is gone", async (nodes) => {
   const [low, high] = SEEDS as [Uint8Array, Uint8Array];
   const gone = await nodes.start("ada", { identitySeed: low });
   const network = await nodes.start("bob", { identitySeed: high });

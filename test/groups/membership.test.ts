@@ -246,7 +246,7 @@ scenario("an observer never votes, executes and queries by forwarding", async (n
   deepEqual(await observer.query("value", { consistency: "weak" }), { position: 4, result: 10 });
 });
 
-scenario("a stranger that joins an open group follows it from the beginning", async (nodes) => {
+scenario("a new node that joins an open group follows it from the start", async (nodes) => {
   const members = await nodes.online(["ada", "bob", "cyd"]);
   await members[0]?.executeMany(Array.from({ length: 3_000 }, () => ({ add: 1 })));
   await members[1]?.execute({ add: 7 });
@@ -258,7 +258,7 @@ scenario("a stranger that joins an open group follows it from the beginning", as
 });
 
 scenario(
-  "a stranger that learns and applies all in one step knows that its store is open: it never gives that up",
+  "a new node that receives and applies everything in one step knows that its store is open, and never discards it",
   async (nodes) => {
     const [ada] = (await nodes.online(["ada", "bob", "cyd"])) as [Counters];
     await ada.execute({ add: 1 });
@@ -269,7 +269,7 @@ scenario(
   },
 );
 
-scenario("observers that come first wait for founders", async (nodes) => {
+scenario("observers that start first wait for the initial members", async (nodes) => {
   const [observer] = (await nodes.join(["dan"], { leadership: "observer" })) as [Counters];
   await nodes.sleep(5_000);
   equal(observer.state, "joining");
@@ -296,7 +296,7 @@ scenario("a leader hands over when it closes; one whose fellows are gone does no
   }
 });
 
-scenario("more founders than expected: one group, the others follow", async (nodes) => {
+scenario("more initial members than expected form one group, and the extra ones follow", async (nodes) => {
   const groups = await nodes.join(["ada", "bob", "cyd", "dan", "eve"], { expect: 3 });
   await nodes.within(5_000, Promise.all(groups.map((group) => group.when.online())));
   equal(new Set(groups.map(({ leader }) => leader)).size, 1);
@@ -305,7 +305,7 @@ scenario("more founders than expected: one group, the others follow", async (nod
   equal(groups[0]?.members.filter(({ role }) => role === "voter").length, 3);
 });
 
-scenario("founders that come one by one, with seconds between, are one group", async (nodes) => {
+scenario("initial members that start seconds apart form one group", async (nodes) => {
   const groups: Counters[] = [];
   for (const name of ["ada", "bob", "cyd"]) {
     groups.push(...(await nodes.join([name], { expect: 3 })));
@@ -315,7 +315,7 @@ scenario("founders that come one by one, with seconds between, are one group", a
   equal((await groups[2]?.execute({ add: 1 }))?.position, 1);
 });
 
-scenario("lone founders that meet before they opened become one group", async (nodes) => {
+scenario("single-member groups that meet before they open merge into one", async (nodes) => {
   const names = ["ada", "bob", "cyd"];
   for (const name of names) await nodes.start(name, { bootstrap: [] });
   // Each node sees no other, since they know no addresses.
@@ -357,10 +357,10 @@ scenario("two groups on one network do not disturb each other", async (nodes) =>
   );
 });
 
-scenario("two networks in one process are strangers, whatever their addresses", async (nodes) => {
+scenario("two networks in one process stay separate, whatever their addresses", async (nodes) => {
   const [ada] = (await nodes.join(["ada"], { expect: 1 }, { network: "one" })) as [Counters];
   const [bob] = (await nodes.join(["bob"], { expect: 1 }, { network: "two", bootstrap: [] })) as [Counters];
-  // This node has only addresses of the other networks. It never founds, since no node of its own network has answered.
+  // This node has only addresses of the other networks. It never forms a group, because no node in its network has answered.
   const [cyd] = (await nodes.join(["cyd"], { expect: 1 }, { network: "three" })) as [Counters];
   await Promise.all([ada.when.online(), bob.when.online()]);
   notEqual(ada.id, bob.id);
@@ -372,7 +372,7 @@ scenario("two networks in one process are strangers, whatever their addresses", 
   deepEqual([nodes.network("ada").status().peers, nodes.network("bob").status().peers], [0, 0]);
 });
 
-scenario("a member that comes back without its store is a stranger, and follows", async (nodes) => {
+scenario("a member that returns without its store counts as a new node, and follows", async (nodes) => {
   const names = ["ada", "bob", "cyd"];
   const groups = await nodes.online(names);
   await groups[0]?.execute({ add: 1 });

@@ -171,7 +171,7 @@ scenario(
 );
 
 scenario(
-  "a module that is loaded anew joins its groups again",
+  "a reloaded module joins its groups again",
   async (nodes) => {
     const network = await nodes.start("ada");
     const load = (step = 1) =>

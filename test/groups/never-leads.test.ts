@@ -52,7 +52,7 @@ for (const [at, never] of NAMES.entries()) {
   });
 }
 
-scenario("leadership is not handed to a member that never leads, and whoever asks for it hears why", async (nodes) => {
+scenario("leadership is not transferred to a member that never leads, and the caller is told why", async (nodes) => {
   const groups = await new Trio(nodes).found(["cyd"]);
   const [ada, bob, cyd] = groups;
   await nodes.within(10_000, Promise.all(groups.map((group) => group.when.online())));
@@ -105,25 +105,28 @@ scenario(
   },
 );
 
-scenario("founders that all never lead say so, and the group opens once one of them may", async (nodes) => {
-  const trio = new Trio(nodes);
-  const [, bob] = await trio.found(NAMES);
-  await nodes.sleep(5_000);
-  for (const name of NAMES) {
-    deepEqual(problemsOf(nodes, name), [
-      [
-        "no-candidate",
-        'group `counter` has nobody to lead it, since all voters here joined with `leadership: "never"`: restart one of those here with another `leadership`',
-      ],
-    ]);
-  }
-  nodes.kill("ada");
-  const ada = await trio.join("ada", "normal");
-  equal((await bob.execute({ add: 1 }, { timeoutMs: 20_000 })).result, 1);
-  equal(ada.isLeader, true);
-});
+scenario(
+  "initial members that all never lead report it, and the group opens once one of them may lead",
+  async (nodes) => {
+    const trio = new Trio(nodes);
+    const [, bob] = await trio.found(NAMES);
+    await nodes.sleep(5_000);
+    for (const name of NAMES) {
+      deepEqual(problemsOf(nodes, name), [
+        [
+          "no-candidate",
+          'group `counter` has nobody to lead it, since all voters here joined with `leadership: "never"`: restart one of those here with another `leadership`',
+        ],
+      ]);
+    }
+    nodes.kill("ada");
+    const ada = await trio.join("ada", "normal");
+    equal((await bob.execute({ add: 1 }, { timeoutMs: 20_000 })).result, 1);
+    equal(ada.isLeader, true);
+  },
+);
 
-scenario("a lone founder that never leads follows the next one", async (nodes) => {
+scenario("a single initial member that never leads follows the next one", async (nodes) => {
   const trio = new Trio(nodes);
   const ada = await trio.join("ada", "never", 1);
   await nodes.sleep(5_000);

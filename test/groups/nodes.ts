@@ -47,7 +47,7 @@ export interface LogLine {
 export interface NodeOptions extends NetworkOptions {
   /** The name of the node's network. Default: `test`. */
   readonly network?: string;
-  /** Default: a memory of its own. */
+  /** Default: a separate in-memory storage. */
   readonly storage?: StorageFactory;
   /** Default: a new identity. */
   readonly identitySeed?: Uint8Array;
@@ -202,7 +202,7 @@ export class Nodes {
     return new Promise((resolve) => this.world.env("sim").after(ms, resolve));
   }
 
-  /** Checks the condition every ten milliseconds. Call it inside of `within`, since it has no limit of its own. */
+  /** Checks the condition every ten milliseconds. Call it inside `within`, because it has no timeout. */
   async until(condition: () => boolean): Promise<void> {
     while (!condition()) await this.sleep(10);
   }

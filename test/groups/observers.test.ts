@@ -225,7 +225,7 @@ scenario("an observer whose incarnation is gone starts over in another, and says
   void (async () => {
     for await (const change of dan.watch()) changes.push(change);
   })();
-  // All stores of the group are lost, and the group is founded again out of the observer's sight.
+  // All of the group's stores are lost, and the group forms again while the observer is disconnected.
   for (const name of names) nodes.kill(name);
   await nodes.within(
     5_000,

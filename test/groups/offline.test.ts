@@ -10,7 +10,7 @@ const told = (nodes: Nodes, node: string): string[] =>
     .map(({ message }) => `: ${message}`);
 
 scenario(
-  "whoever waits for a group in vain is told what it waits for, in the error and in the log",
+  "a caller that waits for a group in vain learns what is missing, from the error and the log",
   async (nodes) => {
     const [ada] = await nodes.join(["ada"], { expect: 3 });
     const reason = /: group `counter` waits for its founders, and 1 of 3 are here \(`expect`\)/;

@@ -85,7 +85,7 @@ for (const aheadS of [60, 75, 90]) {
 }
 
 scenario(
-  "duplicate-identity is told to both, and ends once one of them has a key of its own",
+  "duplicate-identity is reported on both nodes, and is resolved once one of them gets a different key",
   async (nodes) => {
     const identitySeed = hashBytes("a copied folder");
     await nodes.start("ada");

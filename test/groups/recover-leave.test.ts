@@ -66,7 +66,7 @@ async function three(cast: Cast, nodes: Nodes): Promise<Counters> {
   return ada;
 }
 
-scenario("a member that leaves waits for the store of what it begins anew, and is its last voter", async (nodes) => {
+scenario("a leaving member waits for the store of the group that it recovers, and is its last voter", async (nodes) => {
   expectErrors(nodes, RIVAL, RIVAL, RIVAL);
   const cast = new Cast(nodes);
   const ada = await three(cast, nodes);
@@ -93,24 +93,27 @@ scenario("a member that leaves waits for the store of what it begins anew, and i
   equal((await nodes.within(10_000, ada.execute({ add: 1 }))).result, 6);
 });
 
-scenario("a member that leaves and finds no room for the store of what it begins anew stays", async (nodes) => {
-  expectErrors(nodes, RIVAL, RIVAL, RIVAL);
-  const cast = new Cast(nodes);
-  const ada = await three(cast, nodes);
-  const refused = cast.fill();
-  const recovery = ada.recover(FORCED);
-  recovery.catch(() => undefined);
-  await nodes.within(5_000, refused);
-  await rejects(nodes.within(15_000, ada.leave()), { code: "group-offline" });
-  cast.empty();
-  await nodes.within(5_000, recovery);
-  await nodes.within(10_000, ada.when.online());
-  equal((await nodes.within(10_000, ada.execute({ add: 1 }))).result, 6);
-  // Each member looks for rivals once a second.
-  await nodes.sleep(2_000);
-});
+scenario(
+  "a leaving member stays if it has no disk space for the store of the group that it recovers",
+  async (nodes) => {
+    expectErrors(nodes, RIVAL, RIVAL, RIVAL);
+    const cast = new Cast(nodes);
+    const ada = await three(cast, nodes);
+    const refused = cast.fill();
+    const recovery = ada.recover(FORCED);
+    recovery.catch(() => undefined);
+    await nodes.within(5_000, refused);
+    await rejects(nodes.within(15_000, ada.leave()), { code: "group-offline" });
+    cast.empty();
+    await nodes.within(5_000, recovery);
+    await nodes.within(10_000, ada.when.online());
+    equal((await nodes.within(10_000, ada.execute({ add: 1 }))).result, 6);
+    // Each member looks for rivals once a second.
+    await nodes.sleep(2_000);
+  },
+);
 
-scenario("a member that is about to leave begins nothing anew, and leaves no store", async (nodes) => {
+scenario("a member that is about to leave recovers nothing, and leaves no store behind", async (nodes) => {
   const cast = new Cast(nodes);
   const ada = await three(cast, nodes);
   nodes.cut(["ada"], ["bob", "cyd"]);

@@ -62,7 +62,7 @@ const play = (title: string, scene: (cast: Cast, nodes: Nodes) => Promise<void>)
   scenario(title, (nodes) => scene(new Cast(nodes), nodes), [1, 2, 3]);
 const countOf = async (group: Counters): Promise<number> => (await group.query("value")).result;
 
-play("a survivor begins the group anew: nothing it held is lost, and others join it and vote", async (cast, nodes) => {
+play("a survivor recovers the group without losing its data, and others join it and vote", async (cast, nodes) => {
   const { ada } = await cast.group(["ada", "bob", "cyd"]);
   for (let i = 1; i <= 20; i++) await ada.execute({ add: i });
   const before = cast.inspect("ada");
@@ -123,23 +123,26 @@ play(
   },
 );
 
-play("voters that come back without their stores are strangers: no majority, and no obstacle", async (cast, nodes) => {
-  const { ada } = await cast.group(["ada", "bob", "cyd"]);
-  await ada.execute({ add: 5 });
-  cast.lose("bob", "cyd");
-  const bob = await cast.start("bob");
-  const cyd = await cast.start("cyd");
-  await nodes.within(20_000, ada.when.noQuorum());
-  await nodes.sleep(5_000);
-  equal(ada.state, "no-quorum");
-  await nodes.within(10_000, ada.recover(ACCEPTED));
-  await nodes.within(
-    60_000,
-    nodes.until(() => cast.inspect("ada").voters.length === 3),
-  );
-  equal(await countOf(bob), 5);
-  equal((await cyd.execute({ add: 1 })).result, 6);
-});
+play(
+  "voters that return without their stores count as new nodes: neither a majority nor an obstacle",
+  async (cast, nodes) => {
+    const { ada } = await cast.group(["ada", "bob", "cyd"]);
+    await ada.execute({ add: 5 });
+    cast.lose("bob", "cyd");
+    const bob = await cast.start("bob");
+    const cyd = await cast.start("cyd");
+    await nodes.within(20_000, ada.when.noQuorum());
+    await nodes.sleep(5_000);
+    equal(ada.state, "no-quorum");
+    await nodes.within(10_000, ada.recover(ACCEPTED));
+    await nodes.within(
+      60_000,
+      nodes.until(() => cast.inspect("ada").voters.length === 3),
+    );
+    equal(await countOf(bob), 5);
+    equal((await cyd.execute({ add: 1 })).result, 6);
+  },
+);
 
 play("all that restart later find the new incarnation in their stores", async (cast, nodes) => {
   const { ada } = await cast.group(["ada", "bob", "cyd"]);
@@ -157,7 +160,7 @@ play("all that restart later find the new incarnation in their stores", async (c
 });
 
 play(
-  "it is refused while a leader or a majority is in sight, and to who has nothing to begin from",
+  "it is rejected while a leader or a majority is reachable, and on a member with nothing to recover from",
   async (cast, nodes) => {
     const { ada, bob, cyd } = await cast.group(["ada", "bob", "cyd"]);
     await ada.execute({ add: 5 });
@@ -209,9 +212,11 @@ async function askAtOnce(cast: Cast, nodes: Nodes, bootstrap?: readonly string[]
 }
 
 play("called at once after a restart of all, it waits until it sees the others, and is refused", askAtOnce);
-play("so it is on a node that looks for nobody, but is found", (cast, nodes) => askAtOnce(cast, nodes, []));
+play("the same holds on a node that has no bootstrap address but is discovered", (cast, nodes) =>
+  askAtOnce(cast, nodes, []),
+);
 
-play("started again alone, it says that there is no quorum, and is begun anew only by force", async (cast, nodes) => {
+play("restarted alone, it reports no quorum, and recovers only with force", async (cast, nodes) => {
   const { ada } = await cast.group(["cyd", "bob", "ada"]);
   await ada.execute({ add: 5 });
   // Until now ada may have applied an entry that is only on the disks of the two others.
@@ -267,28 +272,31 @@ async function five(cast: Cast): Promise<Record<(typeof FIVE)[number], Counters>
   return groups;
 }
 
-play("it is refused in sight of a newer log; recovered there, the other one starts over", async (cast, nodes) => {
-  const { ada } = await five(cast);
-  cast.kill("eve");
-  await nodes.within(20_000, ada.execute({ add: 10 }));
-  await nodes.sleep(1_000);
-  cast.kill("ada", "bob", "cyd", "dan");
-  const dan = await cast.start("dan");
-  const eve = await cast.start("eve");
-  await nodes.sleep(5_000);
-  await rejects(eve.recover(ACCEPTED), {
-    code: "recover-refused",
-    outcome: "not-applied",
-    details: { reason: "newer-log", peers: [nodes.network("dan").peerId] },
-  });
-  await nodes.within(10_000, dan.recover(ACCEPTED));
-  await nodes.within(
-    20_000,
-    nodes.until(() => eve.position === dan.position),
-  );
-  equal(await countOf(eve), 11);
-  equal(cast.inspect("eve").incarnation, cast.inspect("dan").incarnation);
-});
+play(
+  "it is rejected while a newer log is reachable; after a recovery there, the other member starts over",
+  async (cast, nodes) => {
+    const { ada } = await five(cast);
+    cast.kill("eve");
+    await nodes.within(20_000, ada.execute({ add: 10 }));
+    await nodes.sleep(1_000);
+    cast.kill("ada", "bob", "cyd", "dan");
+    const dan = await cast.start("dan");
+    const eve = await cast.start("eve");
+    await nodes.sleep(5_000);
+    await rejects(eve.recover(ACCEPTED), {
+      code: "recover-refused",
+      outcome: "not-applied",
+      details: { reason: "newer-log", peers: [nodes.network("dan").peerId] },
+    });
+    await nodes.within(10_000, dan.recover(ACCEPTED));
+    await nodes.within(
+      20_000,
+      nodes.until(() => eve.position === dan.position),
+    );
+    equal(await countOf(eve), 11);
+    equal(cast.inspect("eve").incarnation, cast.inspect("dan").incarnation);
+  },
+);
 
 play("forced, it begins from an older log: the newer one stays, and is a rival", async (cast, nodes) => {
   expectErrors(nodes, RIVAL);

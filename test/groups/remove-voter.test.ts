@@ -30,7 +30,7 @@ scenario("an observer may ask for the removal of a lost voter, and is told who c
   deepEqual([watcher.voters, await remove(watcher, eve)], [3, "no-voter"]);
 });
 
-scenario("without a majority nobody is removed", async (nodes) => {
+scenario("without a majority no voter is removed", async (nodes) => {
   const [ada] = (await nodes.online(["ada", "bob", "cyd"])) as [Counters];
   const bob = nodes.network("bob").peerId;
   nodes.kill("bob");

@@ -137,7 +137,7 @@ scenario(
 );
 
 scenario(
-  "restore-failed ends once the right backup is there, and nobody founds the group before",
+  "restore-failed is resolved once the right backup is in place, and the group does not form before that",
   async (nodes) => {
     const bytes = await backupOf5(nodes);
     const backups = new Folder();
@@ -188,7 +188,7 @@ scenario(
 );
 
 scenario(
-  "of two nodes with a backup one founds the group, however slow its disk is",
+  "only one of two nodes with a backup forms the group, however slow its disk is",
   async (nodes) => {
     const bytes = await backupOf5(nodes);
     const groups: Counters[] = [];
@@ -210,7 +210,7 @@ scenario(
 );
 
 scenario(
-  "nobody founds an empty group while the restored state is loaded, also after a power loss",
+  "no node forms an empty group while the restored state is loading, even after a power loss",
   async (nodes) => {
     const backups = new Folder();
     backups.bytes = await backupOf5(nodes);
@@ -302,7 +302,7 @@ scenario(
     const network = await nodes.start("ada", { network: "shop", backups });
     const ada = network.groups.join("counter", options);
     deepEqual(await stateOf(nodes, ada), [1, 7]);
-    // The only voter ends with all that it had, so the group begins anew.
+    // The only voter stops and loses all its data, so the group starts from scratch.
     nodes.kill("bob");
     nodes.invariants.onExtinct();
     await nodes.start("bob", { network: "shop" });

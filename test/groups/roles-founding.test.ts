@@ -19,7 +19,7 @@ async function offerGenesis(nodes: Nodes) {
   return bob;
 }
 
-scenario("a node accepts no genesis beside a refused member that its founder does not see", async (nodes) => {
+scenario("a node accepts no genesis while it sees a rejected member that the proposer does not see", async (nodes) => {
   await offerGenesis(nodes);
   equal(inspected(nodes, "bob").incarnation, undefined);
 });
@@ -55,7 +55,7 @@ scenario(
 );
 
 scenario(
-  "a lone founder with the old secret waits for a distant member whose first proof and dial have crossed its own",
+  "a single initial member with the old secret waits for a distant member whose first proof and dial have crossed its own",
   async (nodes) => {
     await serveInRotation(nodes, 600);
     const bob = await member(nodes, "bob", [], { expect: 1, require: undefined, secret: OLD });
@@ -65,14 +65,14 @@ scenario(
   [1, 2, 3, 4],
 );
 
-scenario("a deploy that adds a rule and a secret in one step founds no second group", async (nodes) => {
+scenario("a deploy that adds a rule and a secret in one step forms no second group", async (nodes) => {
   await (await member(nodes, "ada", [], { expect: 1, require: undefined })).execute({ add: 7 });
   await member(nodes, "bob", ALL, { expect: 1, secret: OLD });
   await nodes.sleep(30_000);
   equal(inspected(nodes, "bob").incarnation, undefined);
 });
 
-scenario("founders that admit a serving member at the same moment follow it", async (nodes) => {
+scenario("initial members that admit a serving member at the same moment follow it", async (nodes) => {
   await (await member(nodes, "old", [], { expect: 1, require: undefined })).execute({ add: 7 });
   let isAdmitted = false;
   const options = { expect: 2, require: { where: (peer: Peer) => isAdmitted || peer.id !== idOf(nodes, "old") } };
@@ -92,7 +92,7 @@ scenario("founders that admit a serving member at the same moment follow it", as
 
 for (const laterMs of [200, 2_000]) {
   scenario(
-    `founders with a rule make one group beside a dead member, if half of them come ${laterMs} ms later`,
+    `initial members with a rule form one group despite a dead member, if half of them start ${laterMs} ms later`,
     async (nodes) => {
       const names = ["ada", "bob", "cyd", "dan"];
       const options = { expect: 2, require: { tags: "in" } };
@@ -115,7 +115,7 @@ for (const laterMs of [200, 2_000]) {
 }
 
 scenario(
-  "a lone founder waits for a serving member whose own dial hangs",
+  "a single initial member waits for a serving member whose own dial hangs",
   async (nodes) => {
     await (await member(nodes, "ada", [], { expect: 1, require: undefined })).execute({ add: 7 });
     await nodes.start("hole");

@@ -16,7 +16,7 @@ import {
 } from "./roles-kit.ts";
 
 scenario(
-  "a node that `require` refuses gets no bond, founds no rival, says why, and is in once it fits",
+  "a node that `require` rejects gets no connection, forms no second group, reports why, and joins once it matches",
   async (nodes) => {
     const { ada } = await founders(nodes, ["ada"]);
     await ada.execute({ add: 7 });
@@ -82,7 +82,7 @@ scenario(
 
 for (const away of ["the member", "the newcomer"]) {
   scenario(
-    `while the key server of ${away} is away, members stay, and a newcomer waits and founds nothing`,
+    `while the key server of ${away} is down, members stay, and a newcomer waits and forms no group`,
     async (nodes) => {
       const [ours, theirs] = [new BadgeValidator(), new BadgeValidator()];
       const join = (name: string, ticket: BadgeValidator) =>
@@ -183,7 +183,7 @@ scenario(
 );
 
 scenario(
-  "a newcomer founds no second group beside a member that it refuses, and that cannot judge it",
+  "a new node forms no second group next to a member that it rejects and that cannot validate it",
   async (nodes) => {
     const ticket = new BadgeValidator();
     const ada = await member(nodes, "ada", [], { expect: 1, require: { ticket } }, { tickets: badge });
@@ -196,7 +196,7 @@ scenario(
 );
 
 scenario(
-  "a deploy that swaps tag and rule in one step founds no second group, and says why it waits",
+  "a deploy that swaps tag and rule in one step forms no second group, and reports why it waits",
   async (nodes) => {
     const ada = await member(nodes, "ada", ["old"], { expect: 1, require: { tags: "old" } });
     await ada.execute({ add: 7 });

@@ -8,7 +8,7 @@ import { refusalOf } from "./roles-kit.ts";
 const Stock = defineMap<string, number>("stock");
 const [OLD, NEW] = ["the old secret of this group", "the new secret of this group"];
 
-test("22: over TLS, tokens say who reads, writes and votes, and the group's secret and rule change while it runs", async (t) => {
+test("over TLS, tokens say who reads, writes and votes, and the group's secret and rule change while it runs", async (t) => {
   const { privateKey, publicKey } = generateKeyPairSync("ed25519", {
     privateKeyEncoding: { type: "pkcs8", format: "pem" },
     publicKeyEncoding: { type: "spki", format: "pem" },

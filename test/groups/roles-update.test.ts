@@ -19,7 +19,7 @@ import {
 const [OLD, NEW] = ["the old secret of this group", "the new secret of this group"];
 const NAMES = ["ada", "bob", "cyd"] as const;
 
-/** When each bond between the founders was made. */
+/** When each connection between the initial members was opened. */
 const bondTimes = (nodes: Nodes): number[] =>
   NAMES.flatMap((name) => inspected(nodes, name).bonds.map(({ sinceUs }) => sinceUs));
 
@@ -111,23 +111,28 @@ for (const how of ["group", "network"] as const) {
   });
 }
 
-scenario("a rule whose validator cannot judge yet cuts nobody, and a wrong `update` changes nothing", async (nodes) => {
-  const { ada } = await founders(nodes, ["ada"], { require: undefined });
-  await nodes.network("ada").update({ tickets: badge });
-  const bob = await member(nodes, "bob", [], { require: undefined }, { tickets: badge });
-  await bob.when.online();
-  const ticket = new BadgeValidator();
-  ticket.isAway = true;
-  await ada.update({ require: { ticket, write: { ticket }, vote: { ticket } } });
-  await rejects(ada.update({ secret: NEW, require: { write: 5 as never } }), { details: { option: "require.write" } });
-  await rejects(ada.update({ expect: 3 } as never), /it changes only with another `join`/);
-  await rejects(ada.update({ secret: [] as never }), { code: "bad-option" });
-  await rejects(ada.update(undefined as never), { code: "bad-option" });
-  await nodes.sleep(5_000);
-  equal((await nodes.within(500, bob.execute({ add: 1 }))).result, 1);
-  await ada.close();
-  await rejects(ada.update({}), { code: "closed" });
-});
+scenario(
+  "a rule whose validator cannot decide yet disconnects no peer, and an invalid `update` changes nothing",
+  async (nodes) => {
+    const { ada } = await founders(nodes, ["ada"], { require: undefined });
+    await nodes.network("ada").update({ tickets: badge });
+    const bob = await member(nodes, "bob", [], { require: undefined }, { tickets: badge });
+    await bob.when.online();
+    const ticket = new BadgeValidator();
+    ticket.isAway = true;
+    await ada.update({ require: { ticket, write: { ticket }, vote: { ticket } } });
+    await rejects(ada.update({ secret: NEW, require: { write: 5 as never } }), {
+      details: { option: "require.write" },
+    });
+    await rejects(ada.update({ expect: 3 } as never), /it changes only with another `join`/);
+    await rejects(ada.update({ secret: [] as never }), { code: "bad-option" });
+    await rejects(ada.update(undefined as never), { code: "bad-option" });
+    await nodes.sleep(5_000);
+    equal((await nodes.within(500, bob.execute({ add: 1 }))).result, 1);
+    await ada.close();
+    await rejects(ada.update({}), { code: "closed" });
+  },
+);
 
 scenario(
   "members of a network with `require` found one group, and a refusal until their entries are known is no problem",

@@ -99,7 +99,7 @@ scenario(
   },
 );
 
-scenario("while `vote` is undecided nobody founds, and the group begins when the key server is back", async (nodes) => {
+scenario("no group forms while `vote` is undecided, and it forms when the key server is back", async (nodes) => {
   const validators = [new BadgeValidator(), new BadgeValidator(), new BadgeValidator()] as const;
   validators[2].isAway = true;
   const groups: Counters[] = [];
@@ -117,7 +117,7 @@ scenario("the last voter cannot leave the group to a member that may not vote", 
   ok(MosaikError.is(await ada.leave().catch((cause: unknown) => cause), "last-voter"));
 });
 
-scenario("a member that may not vote founds no group from an export or a backup", async (nodes) => {
+scenario("a member that may not vote forms no group from an export or a backup", async (nodes) => {
   const { ada } = await founders(nodes, ["ada"]);
   await ada.execute({ add: 3 });
   const from: Uint8Array[] = [];
@@ -147,7 +147,7 @@ for (const names of [
   ["ada", "bob"],
   ["ada", "bob", "cyd", "dan"],
 ]) {
-  scenario(`a group that was founded by ${names.length} loses no voter without a successor`, async (nodes) => {
+  scenario(`a group that was formed by ${names.length} loses no voter without a successor`, async (nodes) => {
     const groups = await founders(nodes, names);
     for (const name of [...names].sort((a, b) => Number(groups[a]?.isLeader) - Number(groups[b]?.isLeader))) {
       retag(nodes, name, WRITER);

@@ -16,7 +16,7 @@ import {
 } from "./roles-kit.ts";
 
 scenario(
-  "22: a reader that writes or stands for a vote gets `not-allowed`, and the log has nothing of it",
+  "a reader that writes or stands for a vote gets `not-allowed`, and the log has nothing of it",
   async (nodes) => {
     const groups = await founders(nodes, ["ada", "bob", "cyd"]);
     const strict = await member(nodes, "strict", ["in"]);

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { type Counters, counted, type Nodes, scenario } from "./nodes.ts";
 
-// Scenarios 12 and 13 of the reference's specification, by number. Members that join later get the earlier commands from the log.
+// Members that join later get the earlier commands from the log.
 
 const T0_MS = 11_000;
 const add = (...values: readonly number[]): { add: number }[] => values.map((by) => ({ add: by }));
@@ -13,7 +13,7 @@ async function joins(nodes: Nodes, name: string): Promise<Counters> {
   return group;
 }
 
-scenario("12 small: four commands before it joined, and two after", async (nodes) => {
+scenario("small: four commands before it joined, and two after", async (nodes) => {
   const [g0] = (await nodes.online(["n0"], { expect: 1 })) as [Counters];
   for (const command of add(0, 1, 2, 3)) await g0.execute(command);
   deepEqual(await g0.query("value"), { position: 4, result: 6 });
@@ -44,7 +44,7 @@ async function executeAll(group: Counters, batch: number): Promise<number[]> {
 const range = (from: number, to: number): number[] => Array.from({ length: to - from + 1 }, (_, i) => from + i);
 
 for (const batch of [7, 20, 100, 1_000])
-  scenario(`13 large: 200 commands in batches of ${batch} on each of two, and a third comes last`, async (nodes) => {
+  scenario(`large: 200 commands in batches of ${batch} on each of two, and a third comes last`, async (nodes) => {
     const [g0] = (await nodes.online(["n0"], { expect: 1 })) as [Counters];
     deepEqual(await nodes.within(5_000, executeAll(g0, batch)), range(1, 200));
 

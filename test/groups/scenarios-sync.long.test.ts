@@ -2,8 +2,8 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { defineMachine, type Group } from "../../src/groups/index.ts";
 import { type Nodes, scenario } from "./nodes.ts";
 
-// Scenarios 29 to 38 of the reference's specification, by number, on a map. A reader that comes late gets the existing state, mostly by a snapshot.
-// The variants for set, vec and priority queue (with `remove_range`, and least and greatest priority, of 37) come with the collections.
+// Catch-up scenarios on a map. A reader that comes late gets the existing state, mostly by a snapshot.
+// The variants for set, vec and priority queue (with `remove_range`, and least and greatest priority) come with the collections.
 
 type Item = readonly [key: string, value: unknown];
 
@@ -101,7 +101,7 @@ const frozen: readonly (readonly [size: number, batch: number])[] = [
   [100_000, 100],
 ];
 for (const [size, batch] of frozen) {
-  play(`29 frozen: ${size} items in batches of ${batch}, then a reader`, async (nodes) => {
+  play(`frozen: ${size} items in batches of ${batch}, then a reader`, async (nodes) => {
     const [writer, reader] = await pair(nodes);
     await write(writer, 0, size, batch);
     const late = await read(nodes, "late");
@@ -111,7 +111,7 @@ for (const [size, batch] of frozen) {
 }
 
 for (const size of [10_000, 100_000]) {
-  play(`29 frozen: ${size} items in one command, then a reader`, async (nodes) => {
+  play(`frozen: ${size} items in one command, then a reader`, async (nodes) => {
     const [writer, reader] = await pair(nodes);
     await writer.execute({ fill: { from: 0, count: size } });
     for (let i = 0; i < 40; i++) await writer.execute({ put: [["last", i]] });
@@ -130,7 +130,7 @@ const during: readonly (readonly [initial: number, extra: number, batch: number]
 for (const [initial, extra, batch] of during) {
   for (const isOne of [true, false]) {
     const how = isOne ? "one command" : `batches of ${batch}`;
-    play(`30 writes_during_sync: ${initial} in ${how}, ${extra} more while a reader comes`, async (nodes) => {
+    play(`writes_during_sync: ${initial} in ${how}, ${extra} more while a reader comes`, async (nodes) => {
       const [writer, reader] = await pair(nodes);
       if (isOne) await writer.execute({ fill: { from: 0, count: initial } });
       else await write(writer, 0, initial, batch);
@@ -141,14 +141,14 @@ for (const [initial, extra, batch] of during) {
   }
 }
 
-play("31 empty: nothing to be had, and that is had", async (nodes) => {
+play("empty: nothing to be had, and that is had", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   const late = await read(nodes, "late");
   await nodes.within(5_000, late.when.online());
   await converge(nodes, [writer, reader, late], 2_000, 0);
 });
 
-play("31 single_entry: one item, for one that comes late", async (nodes) => {
+play("single_entry: one item, for one that comes late", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   await writer.execute({ put: [["only", "one"]] });
   const late = await read(nodes, "late");
@@ -156,7 +156,7 @@ play("31 single_entry: one item, for one that comes late", async (nodes) => {
   equal((await late.query({ get: "only" }, { consistency: "weak" })).result, "one");
 });
 
-play("31 reader_before_writer: it waits, and gets all", async (nodes) => {
+play("reader_before_writer: it waits, and gets all", async (nodes) => {
   const reader = await read(nodes, "reader");
   await nodes.sleep(3_000);
   equal(reader.state, "joining");
@@ -173,7 +173,7 @@ for (const [size, batch] of [
   [100, 1],
   [1_000, 1],
 ] as const) {
-  play(`32 extreme_batch_sizes: ${size} items in batches of ${batch}`, async (nodes) => {
+  play(`extreme_batch_sizes: ${size} items in batches of ${batch}`, async (nodes) => {
     const [writer, reader] = await pair(nodes);
     await write(writer, 0, size, batch);
     const late = await read(nodes, "late");
@@ -181,7 +181,7 @@ for (const [size, batch] of [
   });
 }
 
-play("33 many_readers: five come at once to 1,000 items", async (nodes) => {
+play("many_readers: five come at once to 1,000 items", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   await write(writer, 0, 1_000, 100);
   const late: Shelves[] = [];
@@ -190,7 +190,7 @@ play("33 many_readers: five come at once to 1,000 items", async (nodes) => {
   await converge(nodes, [writer, reader, ...late], 10_000, 1_000);
 });
 
-play("34 incremental_after_convergence: 500, and then 500 one by one", async (nodes) => {
+play("incremental_after_convergence: 500, and then 500 one by one", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   await write(writer, 0, 500, 100);
   const late = await read(nodes, "late");
@@ -199,7 +199,7 @@ play("34 incremental_after_convergence: 500, and then 500 one by one", async (no
   await converge(nodes, [writer, reader, late], 5_000, 1_000);
 });
 
-play("35 concurrent_reads_during_sync: whoever reads meanwhile sees whole commands", async (nodes) => {
+play("concurrent reads during a sync see only whole commands", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   await write(writer, 0, 10_000, 100);
   const late = await read(nodes, "late");
@@ -223,7 +223,7 @@ for (const [initial, extra, batch] of [
   [10_000, 5_000, 100],
   [10_000, 5_000, 1_000],
 ] as const) {
-  play(`36 extend_during_snapshot_sync: ${initial} and ${extra} more in batches of ${batch}`, async (nodes) => {
+  play(`extend_during_snapshot_sync: ${initial} and ${extra} more in batches of ${batch}`, async (nodes) => {
     const [writer, reader] = await pair(nodes);
     await write(writer, 0, initial, batch);
     for (let i = 0; i < 40; i++) await writer.execute({ put: [[keyOf(0), 0]] });
@@ -238,7 +238,7 @@ for (const [initial, extra, batch] of [
   });
 }
 
-play("37 clear_and_repopulate: 500, none, 200", async (nodes) => {
+play("clear_and_repopulate: 500, none, 200", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   await write(writer, 0, 500, 100);
   await writer.execute({ clear: true });
@@ -248,7 +248,7 @@ play("37 clear_and_repopulate: 500, none, 200", async (nodes) => {
   await converge(nodes, [writer, reader, late], 5_000, 200);
 });
 
-play("37 mixed_mutations: overwritten, overlapping, removed, and removed though missing", async (nodes) => {
+play("mixed_mutations: overwritten, overlapping, removed, and removed though missing", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   await write(writer, 0, 300, 50);
   await writer.execute({ put: itemsOf(0, 100).map(([key]) => [key, "again"] as const) });
@@ -264,7 +264,7 @@ play("37 mixed_mutations: overwritten, overlapping, removed, and removed though 
   );
 });
 
-play("37 large_values: a hundred of 10 KB, ten at a time", async (nodes) => {
+play("large_values: a hundred of 10 KB, ten at a time", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   for (let at = 0; at < 100; at += 10)
     await writer.execute({ put: itemsOf(at, 10).map(([key]) => [key, key.repeat(10_240 / key.length)] as const) });
@@ -272,7 +272,7 @@ play("37 large_values: a hundred of 10 KB, ten at a time", async (nodes) => {
   await converge(nodes, [writer, reader, late], 30_000, 100);
 });
 
-play("38 recreate_reader: it leaves at 100 items, and comes back on the same node to 200", async (nodes) => {
+play("recreate_reader: it leaves at 100 items, and comes back on the same node to 200", async (nodes) => {
   const [writer, reader] = await pair(nodes);
   await write(writer, 0, 100, 10);
   await converge(nodes, [writer, reader], 5_000, 100);

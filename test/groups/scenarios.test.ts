@@ -35,36 +35,32 @@ async function four(nodes: Nodes): Promise<[Network, Network, Network, Network]>
   return networks as [Network, Network, Network, Network];
 }
 
-scenario(
-  "1 members_can_see_each_other: each is bonded with all others of its groups, and with nobody else",
-  async (nodes) => {
-    const [n0, n1, n2, n3] = await four(nodes);
-    const join = (network: Network, name: string, expect: number): Group => network.groups.join(name, { expect });
-    const one = [join(n0, "group1", 2), join(n1, "group1", 2)] as const;
-    const two = [join(n0, "group2", 3), join(n2, "group2", 3), join(n3, "group2", 3)] as const;
-    const three = [join(n1, "group3", 2), join(n2, "group3", 2)] as const;
-    const isBonded = (): boolean =>
-      [...one, ...three].every(({ members }) => members.length === 2) &&
-      two.every(({ members }) => members.length === 3);
-    await nodes.within(5_000, nodes.until(isBonded));
-    deepEqual([bonded(nodes, one[0], "n0"), bonded(nodes, one[1], "n1")], [["n1"], ["n0"]]);
-    deepEqual(
-      [bonded(nodes, two[0], "n0"), bonded(nodes, two[1], "n2"), bonded(nodes, two[2], "n3")],
-      [
-        ["n2", "n3"],
-        ["n0", "n3"],
-        ["n0", "n2"],
-      ],
-    );
-    deepEqual([bonded(nodes, three[0], "n1"), bonded(nodes, three[1], "n2")], [["n2"], ["n1"]]);
-    // The bonds stay the same once the groups are formed.
-    await Promise.all([n0, n1, n2, n3].map((network) => nodes.within(5_000, network.when.ready())));
-    ok(isBonded());
-  },
-);
+scenario("each member is connected to all other members of its groups, and to no other node", async (nodes) => {
+  const [n0, n1, n2, n3] = await four(nodes);
+  const join = (network: Network, name: string, expect: number): Group => network.groups.join(name, { expect });
+  const one = [join(n0, "group1", 2), join(n1, "group1", 2)] as const;
+  const two = [join(n0, "group2", 3), join(n2, "group2", 3), join(n3, "group2", 3)] as const;
+  const three = [join(n1, "group3", 2), join(n2, "group3", 2)] as const;
+  const isBonded = (): boolean =>
+    [...one, ...three].every(({ members }) => members.length === 2) && two.every(({ members }) => members.length === 3);
+  await nodes.within(5_000, nodes.until(isBonded));
+  deepEqual([bonded(nodes, one[0], "n0"), bonded(nodes, one[1], "n1")], [["n1"], ["n0"]]);
+  deepEqual(
+    [bonded(nodes, two[0], "n0"), bonded(nodes, two[1], "n2"), bonded(nodes, two[2], "n3")],
+    [
+      ["n2", "n3"],
+      ["n0", "n3"],
+      ["n0", "n2"],
+    ],
+  );
+  deepEqual([bonded(nodes, three[0], "n1"), bonded(nodes, three[1], "n2")], [["n2"], ["n1"]]);
+  // The bonds stay the same once the groups are formed.
+  await Promise.all([n0, n1, n2, n3].map((network) => nodes.within(5_000, network.when.ready())));
+  ok(isBonded());
+});
 
 scenario(
-  "2 group_id_derived_from_config: the name within the network is the identity, and nothing else is",
+  "group_id_derived_from_config: the name within the network is the identity, and nothing else is",
   async (nodes) => {
     const [n0, n1] = await four(nodes);
     const elsewhere = await nodes.start("other", { network: "another" });
@@ -123,7 +119,7 @@ scenario("2, continued: another codec does not bond either", async (nodes) => {
 });
 
 scenario(
-  "3 is_elected: alone, joined without an election, replaced when its network drops, joined again",
+  "is_elected: alone, joined without an election, replaced when its network drops, joined again",
   async (nodes) => {
     const n0 = await nodes.start("n0");
     const g0 = n0.groups.join("election", { expect: 1 });
@@ -179,7 +175,7 @@ async function discover(nodes: Nodes, names: readonly string[]): Promise<void> {
 const leadersOf = (groups: readonly Counters[]): Set<string | undefined> => new Set(groups.map(({ leader }) => leader));
 
 scenario(
-  "4 rivals_with_same_log_pos: who founded alone and was asked for nothing gives way, and they are one group",
+  "a single-member group that has served nothing yields to a rival with the same log position, and they merge",
   async (nodes) => {
     const names = ["n0", "n1", "n2"];
     const groups = await apart(nodes, names);
@@ -203,7 +199,7 @@ scenario(
 );
 
 scenario(
-  "5 rivals_with_different_log_pos: what was acknowledged is never given up, so they stay two, and say so",
+  "rivals_with_different_log_pos: what was acknowledged is never given up, so they stay two, and say so",
   async (nodes) => {
     const names = ["n0", "n1", "n2"];
     nodes.invariants.allowRivals();
@@ -216,7 +212,7 @@ scenario(
     const rivals = Promise.all([g0.when.rival(), g1.when.rival()]);
     await discover(nodes, names);
     deepEqual(await nodes.within(10_000, rivals), [incarnations[1], incarnations[0]], "each knows the other's id");
-    // Both groups serve, each with a history of its own.
+    // Both groups serve, with separate histories.
     deepEqual([(await g0.execute({ add: 1 })).result, (await g1.execute({ add: 1 })).result], [4, 11]);
     for (const name of ["n0", "n1"]) {
       deepEqual(
@@ -310,7 +306,7 @@ for (const [what, there] of [
   ["with another", "another secret altogether"],
 ] as const) {
   scenario(
-    `17 mismatched, with a secret on one side, and ${what} on the other: no bond, and both sides say why`,
+    `mismatched, with a secret on one side, and ${what} on the other: no bond, and both sides say why`,
     async (nodes) => {
       const [n0, n1] = await four(nodes);
       const here = n0.groups.join("store", { expect: 2, secret: SECRET });

@@ -93,7 +93,7 @@ scenario("a reply that was lost: the receipt tells where the command was applied
   deepEqual(await away.outcomeOf(receipts[2] as Receipt), { position: 5, result: [111, 1_111] });
 });
 
-scenario("as long as a command may still come, nobody says that it will not", async (nodes) => {
+scenario("a command is not reported as lost while it may still arrive", async (nodes) => {
   const { groups, names } = await three(nodes);
   const [leader, away] = groups;
   await away.execute({ add: 1 });
@@ -126,7 +126,7 @@ scenario("a member that closes ends its session", async (nodes) => {
 });
 
 scenario(
-  "a receipt of a history that nobody knows is unknown for good; text that is none is refused",
+  "a receipt from an unknown history stays unknown forever, and a malformed receipt is rejected",
   async (nodes) => {
     const { groups } = await three(nodes);
     const [leader] = groups;

@@ -54,7 +54,7 @@ function own(network: Network): { readonly id: UniqueId; readonly storeId: strin
 
 for (const openingMs of [0, 400]) {
   scenario(
-    `an older copy of a store is found out also if it takes ${openingMs} ms to open: the others remember what they saw`,
+    `an older copy of a store is detected even if it takes ${openingMs} ms to open: the others remember what they saw`,
     async (nodes) => {
       const durables = new Durables(nodes);
       const groups: Counters[] = [];
@@ -115,7 +115,7 @@ async function receiptOf(call: Promise<unknown>): Promise<Receipt> {
 }
 
 scenario(
-  "a receipt outlives all processes: each member knows what became of the command, and says so for good",
+  "a receipt outlives all processes: each member knows the command's outcome, and never changes its answer",
   async (nodes) => {
     const durables = new Durables(nodes);
     const groups: Counters[] = [];

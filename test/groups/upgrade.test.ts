@@ -287,7 +287,7 @@ for (const isDurable of [true, false]) {
   const where = isDurable ? "on disk" : "in memory";
 
   scenario(
-    `a deploy with a command that nobody sent is taken back, ${where}: the former build serves, votes and leads`,
+    `a deploy with a command that was never sent is rolled back, ${where}: the previous build serves, votes and leads`,
     async (nodes) => {
       const deploys = new Deploys(nodes, isDurable);
       const [first] = await deploys.found(NAMES, Basic);

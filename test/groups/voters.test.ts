@@ -10,25 +10,28 @@ const leaderOf = (groups: readonly Counters[]): Counters => {
   return leader;
 };
 
-scenario("a lone founder is joined by two: they follow, become voters, and go on without it", async (nodes) => {
-  const [ada] = (await nodes.online(["ada"], { expect: 1 })) as [Counters];
-  await ada.execute({ add: 7 });
-  const [bob, cyd] = (await nodes.join(["bob", "cyd"], { expect: 1 })) as [Counters, Counters];
-  await nodes.within(5_000, Promise.all([bob.when.online(), cyd.when.online()]));
-  equal((await bob.query("value")).result, 7);
-  await nodes.within(
-    10_000,
-    nodes.until(() => votersOf(ada) === 3),
-  );
-  equal(ada.isLeader, true);
+scenario(
+  "two nodes join a single initial member: they follow, become voters, and continue without it",
+  async (nodes) => {
+    const [ada] = (await nodes.online(["ada"], { expect: 1 })) as [Counters];
+    await ada.execute({ add: 7 });
+    const [bob, cyd] = (await nodes.join(["bob", "cyd"], { expect: 1 })) as [Counters, Counters];
+    await nodes.within(5_000, Promise.all([bob.when.online(), cyd.when.online()]));
+    equal((await bob.query("value")).result, 7);
+    await nodes.within(
+      10_000,
+      nodes.until(() => votersOf(ada) === 3),
+    );
+    equal(ada.isLeader, true);
 
-  nodes.kill("ada");
-  equal((await bob.execute({ add: 1 })).result, 8);
-  equal((await cyd.query("value")).result, 8);
-});
+    nodes.kill("ada");
+    equal((await bob.execute({ add: 1 })).result, 8);
+    equal((await cyd.query("value")).result, 8);
+  },
+);
 
 scenario(
-  "whoever learnt of the group's life from others keeps it, too: no store with commands is ever set aside",
+  "a member that learned from others that the group is live keeps it too: no store with commands is ever quarantined",
   async (nodes) => {
     const [ada] = (await nodes.online(["ada"], { expect: 1 })) as [Counters];
     await ada.execute({ add: 7 });
@@ -162,7 +165,7 @@ for (const how of ["leave", "close"] as const) {
     },
   );
 
-  scenario(`${how}: by a reader takes a moment, and none without a leader in sight`, async (nodes) => {
+  scenario(`${how}: by a learner takes a moment, and no time if no leader is reachable`, async (nodes) => {
     const [ada] = (await nodes.online(["ada", "bob", "cyd"], { expect: 3 })) as [Counters];
     await ada.execute({ add: 1 });
     const [dan, eve] = (await nodes.join(["dan", "eve"], { expect: 3 })) as [Counters, Counters];
@@ -221,23 +224,26 @@ scenario("watch shows what this member applies, rejected commands left out", asy
   ]);
 });
 
-scenario("two that founded apart are rivals when they meet: both serve, and both say so", async (nodes) => {
-  const [ada] = (await nodes.online(["ada"], { expect: 1 })) as [Counters];
-  await ada.execute({ add: 1 });
-  // Bob knows no address, so he founds alone.
-  nodes.invariants.allowRivals();
-  const [bob] = (await nodes.join(["bob"], { expect: 1 }, { bootstrap: [] })) as [Counters];
-  await nodes.within(30_000, bob.when.online());
-  await bob.execute({ add: 10 });
-  const rivals = Promise.all([ada.when.rival(), bob.when.rival()]);
-  const [address] = nodes.network("ada").status().addresses;
-  await nodes.network("bob").discovery.dial(address as string);
-  const [ofAda, ofBob] = await nodes.within(30_000, rivals);
-  equal(ofAda === ofBob, false);
-  equal((await ada.execute({ add: 1 })).result, 2);
-  equal((await bob.execute({ add: 1 })).result, 11);
-  nodes.log.length = 0;
-});
+scenario(
+  "two groups that formed separately are rivals when they meet: both serve, and both report it",
+  async (nodes) => {
+    const [ada] = (await nodes.online(["ada"], { expect: 1 })) as [Counters];
+    await ada.execute({ add: 1 });
+    // Bob knows no address, so he forms a group alone.
+    nodes.invariants.allowRivals();
+    const [bob] = (await nodes.join(["bob"], { expect: 1 }, { bootstrap: [] })) as [Counters];
+    await nodes.within(30_000, bob.when.online());
+    await bob.execute({ add: 10 });
+    const rivals = Promise.all([ada.when.rival(), bob.when.rival()]);
+    const [address] = nodes.network("ada").status().addresses;
+    await nodes.network("bob").discovery.dial(address as string);
+    const [ofAda, ofBob] = await nodes.within(30_000, rivals);
+    equal(ofAda === ofBob, false);
+    equal((await ada.execute({ add: 1 })).result, 2);
+    equal((await bob.execute({ add: 1 })).result, 11);
+    nodes.log.length = 0;
+  },
+);
 
 scenario(
   "a machine with a voter and a spare loses its power: the vote never goes to the dead spare, whose link looks up for seconds",

@@ -27,7 +27,7 @@ function production({ packages }: Lock): readonly string[] {
   return Object.keys(packages).filter((path) => path !== "" && packages[path]?.dev !== true);
 }
 
-test("nothing that users install runs a script of its own", () => {
+test("nothing that users install runs an install script", () => {
   deepEqual(production(lock), []);
   deepEqual(productionScripts(lock), []);
   // `prepare` runs in a checkout and for an installation from one, but not for an installation from the registry.

@@ -295,7 +295,7 @@ describe("the package", () => {
     equal(run(project, process.execPath, ["--input-type=module", "-e", program]).stdout, "orders.example\n");
   });
 
-  test("has its timers, also if a program mocks them before its first network", () => {
+  test("keeps its timers even if the application mocks them before creating its first network", () => {
     const program = `
       import timers from "node:timers";
       import { syncBuiltinESMExports } from "node:module";

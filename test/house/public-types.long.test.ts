@@ -1,4 +1,4 @@
-// The public types and their declarations, as text. A difference is a change of the public API. `npm test -- --update` writes the snapshot anew.
+// The public types and their declarations, as text. A difference is a change of the public API. `npm test -- --update` regenerates the snapshot.
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -37,7 +37,7 @@ const CALLS: Readonly<Record<string, Call>> = {
   "shop.when.matches": ({ shop }) => shop.when.matches(() => false),
 };
 
-describe("a call that nobody awaits does not end the process", () => {
+describe("an unawaited call does not crash the process", () => {
   const unhandled: unknown[] = [];
   const note = (cause: unknown): void => void unhandled.push(cause);
   before(() => process.on("unhandledRejection", note));
@@ -72,7 +72,7 @@ describe("a call that nobody awaits does not end the process", () => {
     }
   }
 
-  it("and whoever awaits it hears why", async () => {
+  it("and a caller that awaits it gets the error", async () => {
     await simulate(
       async (sim) => {
         const { a } = await sim.group(Counter, ["a"]);

@@ -9,7 +9,7 @@ const FORBIDDEN_GLOBALS = new Set([
   ..."WeakRef FinalizationRegistry Intl crypto fetch navigator WebSocket EventSource Worker MessageChannel".split(" "),
   ..."BroadcastChannel SharedArrayBuffer Atomics WebAssembly CompressionStream DecompressionStream eval".split(" "),
   ..."globalThis global".split(" "),
-  // A test suite that mocks this function would halt the library, so `env/` has one of its own.
+  // A test suite that mocks this function would halt the library, so `env/` has a private copy.
   "queueMicrotask",
 ]);
 /** Members of `Math` that are exact on every machine. All others (`random`, `log`, `exp`, `pow`, `sin`, ...) are not. */

@@ -35,7 +35,7 @@ function slowly(nodes: Nodes, ms: number): StorageFactory {
   };
 }
 
-scenario("fault 18: a node is alive without a majority, and ready unless the probe names the group", async (nodes) => {
+scenario("a node is alive without a majority, and ready unless the probe names the group", async (nodes) => {
   await nodes.join(NAMES);
   const network = nodes.network("ada");
   const health = handler(network);
@@ -56,7 +56,7 @@ scenario("fault 18: a node is alive without a majority, and ready unless the pro
   equal(ask(health, "/readyz?group=counter"), "503 group counter has lost its majority");
 });
 
-scenario("fault 18: a node is alive while its disk is full", async (nodes) => {
+scenario("a node is alive while its disk is full", async (nodes) => {
   const disk = new FileDisk(nodes.world.random.fork("disk"));
   const network = await nodes.start("ada", { disk });
   const group = network.groups.join("counter", { machine: Counter, expect: 1 });
@@ -74,7 +74,7 @@ scenario("fault 18: a node is alive while its disk is full", async (nodes) => {
   );
 });
 
-scenario("fault 18: a node is alive, and not ready, while its store takes a minute to read", async (nodes) => {
+scenario("a node is alive, and not ready, while its store takes a minute to read", async (nodes) => {
   const network = await nodes.start("ada", { storage: slowly(nodes, 60_000) });
   const group = network.groups.join("counter", { machine: Counter, expect: 1 });
   const health = handler(network);

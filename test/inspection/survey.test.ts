@@ -35,7 +35,7 @@ interface Looking {
   visit(name: string): Promise<Visit>;
 }
 
-/** Runs a story on three nodes that have founded `orders`, once for each seed. */
+/** Runs a scenario on three nodes that have formed `orders`, once for each seed. */
 function check(title: string, story: (looking: Looking) => Promise<void>, seeds = SEEDS): void {
   for (const seed of seeds) {
     it(`${title} (seed ${seed})`, async () => {
@@ -119,7 +119,7 @@ describe("a visitor", () => {
   });
 
   check(
-    "sees no delay of voters where there is none, at 100 writes a second (fault 5)",
+    "sees no delay of voters where there is none, at 100 writes a second",
     async ({ simulation, look }) => {
       const group = simulation.node("bob").group("orders");
       let isDone = false;
@@ -283,7 +283,7 @@ describe("a visitor", () => {
   );
 
   check(
-    "learns what happened, but no name of a group with a secret of its own",
+    "learns what happened, but not the name of a group with a separate secret",
     async ({ simulation, until, visit }) => {
       simulation.node("cyd").crash();
       await until("degraded");

@@ -30,7 +30,7 @@ function walk(seed: number, setting: Setting): string[] {
   return actions;
 }
 
-/** @param actions - the actions before all members are up and one leads for good. The first one names the members on which the command throws */
+/** @param actions - the actions before all members are up and one leads permanently. The first one names the members on which the command throws */
 async function play(seed: number, actions: readonly string[]): Promise<FailureWorld["told"]> {
   const virtual = new VirtualWorld({ seed, eventsMax: 3_000_000, virtualMsMax: 6_000_000 });
   const world = new FailureWorld(virtual);

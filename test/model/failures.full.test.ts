@@ -51,8 +51,8 @@ describe("a command that throws on any members has one outcome for all who are t
   }
 });
 
-// The member that applied the command may be gone for ever, and with it the result that it told. Then no outcome is right, but the others must go on.
-describe("nobody waits for ever for a member that is away", () => {
+// The member that applied the command may be gone forever, and with it the result that it reported. Then no outcome is right, but the others must continue.
+describe("no member waits forever for an absent one", () => {
   for (const staysDown of [false, true]) {
     it(staysDown ? "and that never comes back" : "and that comes back", () => {
       const result = run({ isImpatient: true, staysDown, throwsOn: ["bob"] }, []);

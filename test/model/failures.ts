@@ -228,7 +228,7 @@ function beginnings(only: readonly string[] | undefined): Steps {
 
 /** The member wins an election with the vote of one other member. */
 function campaign({ state, setting, id, member, add }: Place): void {
-  // Under a leader without the command, the world would begin anew.
+  // Under a leader without the command, the world would start from scratch.
   if (member.isLeader || member.log === "") return;
   for (const other of IDS) {
     const voter = memberOf(state, other);

@@ -44,7 +44,7 @@ const without = (...names: readonly (keyof Rules)[]): Rules => ({
 const sizeOf = ({ states, steps, good }: Exploration<Violation>): string =>
   `${states} states, ${steps} steps, ${good} states with a command`;
 
-// Two incarnations can serve only if members and lost stores together make two sets of founders. So they never do among fewer than 2n.
+// Two incarnations can serve only if members and lost stores together make two sets of initial members. So they never do among fewer than 2n.
 const safe: readonly (readonly [title: string, change: Partial<Setting>])[] = [
   ["3 of 3, stores set aside again and again", { storesMax: 3 }],
   ["3 of 3, logs that are truncated", { termMax: 3 }],
@@ -95,7 +95,7 @@ describe("as long as no store is lost, a group can always come to serve", () => 
       equal(run({ expect }).stuck, undefined);
     });
 
-    it(`${expect} of 3: not if open stores stayed for ever`, (t) => {
+    it(`${expect} of 3: not if open stores stayed forever`, (t) => {
       const { stuck } = run({ expect, rules: without("openMayFollow") });
       notEqual(stuck, undefined);
       t.diagnostic(stuck?.join("; ") ?? "");
@@ -103,7 +103,7 @@ describe("as long as no store is lost, a group can always come to serve", () => 
   }
 });
 
-describe("a group in memory begins anew once all its voters are lost, and not before", () => {
+describe("an in-memory group starts from scratch once all its voters are lost, and not before", () => {
   const inMemory: Partial<Setting> = { isVolatile: true, lossesMax: 3 };
 
   it("no command is given up that a voter still has, and nothing begins beside a voter", (t) => {

@@ -246,7 +246,7 @@ function restart({ state, self, place, life, steps }: Place): void {
   steps.push({ action: `${nameOf(self)} restarts`, state: withLife(state, self, place, follower(life)) });
 }
 
-/** A crash that loses the store. The node comes back as a stranger. */
+/** A crash that loses the store. The node returns as a new node. */
 function lose(state: State, setting: Setting, self: number, steps: Steps): void {
   const { store, lives, past } = state.nodes[self] as Node;
   if (state.losses >= setting.lossesMax || store + 1 >= setting.storesMax || lives.length === 0) return;

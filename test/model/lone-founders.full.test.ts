@@ -33,7 +33,7 @@ function run(terms: readonly number[], change: Partial<MergeSetting> = {}): Expl
   return explore({ start, stepsFrom, keyOf, isGood: isSettled }, ALL, STATES_MAX);
 }
 
-describe("lone founders that meet late become one group, and nobody was told what does not hold in it", () => {
+describe("single-member groups that meet late merge, and every result that callers got still holds", () => {
   const settings: readonly (readonly [title: string, terms: readonly number[], change: Partial<MergeSetting>])[] = [
     ["two, in any terms", [1, 1], { termMax: 5 }],
     ["three", [1, 1, 1], {}],

@@ -1,7 +1,7 @@
 /**
- * Lone founders that meet late, as a set of states and the steps between them. The set is small enough to be explored whole.
+ * A model of single-member groups that meet late, as states and transitions. It is small enough to explore exhaustively.
  *
- * The product's own function (`decideMerge`) decides which founder gives way. This file adds a world that is harsher than a real one. A request or an
+ * The product's own function (`decideMerge`) decides which node yields. This file adds a world that is harsher than a real one. A request or an
  * answer may arrive at any time or never, also after its sender gave up waiting or restarted. Members restart at any time, with their disks.
  */
 import { decideMerge, type LeaderPromises } from "../../src/groups/formation/merge-rule.ts";
@@ -10,15 +10,15 @@ import type { ModelStep } from "./explore.ts";
 
 /** The rules of a merge. A test leaves out each one to show that it is needed. */
 export interface MergeRules {
-  /** A founder that asks another one to take it in promises nothing to callers until the answer. */
+  /** A node that asks to merge into another group promises nothing to callers until it gets the answer. */
   readonly asksInSilence: boolean;
   /** An answer counts only for the request that is still open. */
   readonly answersAreFresh: boolean;
-  /** A founder that takes in another one no longer asks for itself. */
+  /** A node that accepts a merge no longer requests one itself. */
   readonly takerStopsAsking: boolean;
-  /** A founder that may have answered reads never follows one that holds a command. */
+  /** A node that may have answered reads never follows one that holds a command. */
   readonly readsCount: boolean;
-  /** A founder that takes in another one is in a later term. */
+  /** A node that accepts a merge moves to a later term. */
   readonly laterTerm: boolean;
   /** A store that replaces another one continues from its term. */
   readonly termIsKept: boolean;
@@ -42,30 +42,30 @@ export type MergeViolation =
   /** Actions of a leader outside of the log may be repeated in the same term. */
   | "a term comes again";
 
-/** One incarnation, and the founder that leads it. */
+/** One incarnation, and the initial member that leads it. */
 export interface Founder {
   readonly node: number;
   readonly term: number;
   readonly isOpen: boolean;
   readonly hasAnswered: boolean;
   readonly isUsed: boolean;
-  /** The founder that this one asks, or -1. */
+  /** The node that this one asks, or -1. */
   readonly asks: number;
-  /** The founder whose answer is on its way to this one, or -1. */
+  /** The node whose answer to this one is in flight, or -1. */
   readonly takenBy: number;
-  /** The founder to which this one gave way, or -1 while it goes on. */
+  /** The node that this one yielded to, or -1 while it is still active. */
   readonly into: number;
   /** A bit for each incarnation that had acknowledged a command when this one answered a read. */
   readonly missed: number;
 }
 
-/** All founders, in the order in which they founded. */
+/** All initial members, in the order in which they formed their groups. */
 export type World = readonly Founder[];
 
 export interface MergeSetting {
   readonly rules: MergeRules;
   readonly termMax: number;
-  /** The most founders. A node that gave way, and restarted before it followed, may found again. */
+  /** The maximum number of groups formed. A node that yielded, and restarted before it followed, may form another. */
   readonly foundersMax: number;
 }
 
@@ -115,7 +115,7 @@ function become(world: World, self: number, change: Partial<Founder>): World {
   return world.map((one, place) => (place === self ? { ...one, ...change } : one));
 }
 
-/** A founder gave way, and restarted before it followed. It now sees no other member, so it founds again. */
+/** A node yielded, and restarted before it followed. It now sees no other member, so it forms a group again. */
 function foundAgain({ world, setting, own, self, steps }: Place): void {
   if (world.findLastIndex(({ node }) => node === own.node) !== self) return;
   if (world.length >= setting.foundersMax) {
@@ -142,7 +142,7 @@ function promise({ world, setting, own, self, steps }: Place): void {
   if (!own.isUsed) steps.push({ action: `${self} takes a command`, state: become(world, self, { isUsed: true }) });
 }
 
-/** The disk does not say whether the founder answered reads, so an open one counts as if it had. */
+/** The disk does not record whether the node answered reads, so an open one counts as if it had. */
 function restart({ world, setting, own, self, steps }: Place): void {
   if (own.term >= setting.termMax) steps.isCut = true;
   else {
@@ -156,7 +156,7 @@ function ask({ world, setting, own, self, steps }: Place): void {
     const given = setting.rules.answersAreFresh ? SILENT : { asks: -1 };
     steps.push({ action: `${self} gives up waiting`, state: become(world, self, given) });
   } else if (!own.isUsed) {
-    // The founder may not know yet that the other one gave way.
+    // The node may not know yet that the other one has yielded.
     world.forEach((other, rival) => {
       if (other.node === own.node) return;
       steps.push({ action: `${self} asks ${rival}`, state: become(world, self, { asks: rival, takenBy: -1 }) });
@@ -172,7 +172,7 @@ function answer({ world, setting: { rules, termMax }, own, self, steps }: Place,
   if (decision === "refuse") return;
   const ready = become(world, self, {
     ...(rules.takerStopsAsking ? SILENT : {}),
-    // The founder is now also bound by what the other one told its callers.
+    // The node is now also bound by what the other one told its callers.
     hasAnswered: own.hasAnswered || (rules.readsCount && asker.hasAnswered),
   });
   if (decision === "open") {
@@ -185,7 +185,7 @@ function answer({ world, setting: { rules, termMax }, own, self, steps }: Place,
   } else steps.isCut = true;
 }
 
-/** From now on the founder's callers are in the other group, so what they were told counts there. */
+/** From now on the node's callers are in the other group, so what they were told counts there. */
 function giveWay({ world, own, self, steps }: Place): void {
   const left = become(world, self, { into: own.takenBy, ...SILENT });
   const end = endOf(left, self);
@@ -202,7 +202,7 @@ function problemOf(world: World, former: Founder, end: number | undefined): Merg
   return term > former.term ? undefined : "a term comes again";
 }
 
-/** The founder that remains after a chain of founders that gave way. Undefined if the chain is a circle. */
+/** The node at the end of a chain of nodes that yielded. Undefined if the chain is a cycle. */
 function endOf(world: World, self: number): number | undefined {
   let end = self;
   for (let left = world.length; left > 0; left--) {
@@ -213,7 +213,7 @@ function endOf(world: World, self: number): number | undefined {
   return undefined;
 }
 
-/** No founder is left that could give way to another one. */
+/** No remaining node could yield to another. */
 export function isSettled(world: World): boolean {
   const living = world.flatMap((one, place) => (one.into < 0 ? [{ one, place }] : []));
   return !living.some(

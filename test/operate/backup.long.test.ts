@@ -58,7 +58,7 @@ describe("mosaik backup", () => {
     equal(readFileSync(file).subarray(0, 8).toString(), "mosaikex");
   });
 
-  it("leaves no file behind if the disk takes no more (fault 10)", () => {
+  it("leaves no file behind if the disk takes no more", () => {
     const { options, path } = program("src/cli/index.ts");
     const folder = join(services.folder, "full");
     mkdirSync(folder);
@@ -96,7 +96,7 @@ describe("mosaik backup", () => {
     ok(statSync("/dev/null").isCharacterDevice());
   });
 
-  it("says at once why nobody can be asked", async () => {
+  it("reports immediately why no node can be reached", async () => {
     const other = join(services.folder, "other");
     mkdirSync(other);
     const rows: readonly (readonly [args: readonly string[], exitCode: number, said: RegExp])[] = [

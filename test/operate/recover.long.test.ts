@@ -28,7 +28,7 @@ describe("mosaik recover", () => {
     match(done.stderr, /^mosaik: the group has a leader/);
   });
 
-  it("without a terminal and the option changes nothing, and ends with 2 (fault 8)", async () => {
+  it("without a terminal and the option changes nothing, and ends with 2", async () => {
     await Promise.all(others.map((other) => other.kill()));
     await ada.call("lost");
     const { exitCode, stdout, stderr } = await recover([]);
@@ -46,7 +46,7 @@ describe("mosaik recover", () => {
     equal(await ada.call("voters"), 3);
   });
 
-  it("begins the group anew by the command that the plan prints, with all that this node has", async () => {
+  it("recovers the group, with all of this node's data, using the command that the plan prints", async () => {
     const dataDir = join(services.folder, "ada's data");
     symlinkSync(ada.dataDir, dataDir);
     const plan = await mosaik(["recover", "orders", "--data-dir", dataDir]);

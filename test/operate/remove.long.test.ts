@@ -23,7 +23,7 @@ describe("mosaik remove", () => {
     match((await remove(["fay", "--yes", "orders"])).stderr, /^mosaik: no voter is called `fay`/);
   });
 
-  it("without a terminal and `--yes` changes nothing, and ends with 2 (fault 8)", async () => {
+  it("without a terminal and `--yes` changes nothing, and ends with 2", async () => {
     await Promise.all([dan?.kill(), eve?.kill()]);
     const { exitCode, stdout, stderr } = await remove(["dan"]);
     equal(exitCode, 2);
@@ -59,7 +59,7 @@ describe("mosaik remove", () => {
     deepEqual(await ada?.call("all"), ["first", "second"]);
   });
 
-  it("refuses a living one of three if another is dead: the rest would be no majority (fault 9)", async () => {
+  it("refuses a living one of three if another is dead: the rest would be no majority", async () => {
     const { exitCode, stderr } = await remove(["bob", "--yes", "orders"]);
     equal(exitCode, 1);
     match(stderr, /^mosaik: bob answers, and without it the other voters would be no majority: start the lost ones/);

@@ -35,7 +35,7 @@ describe("mosaik restore", () => {
   });
   after(() => services.end());
 
-  it("changes not a byte where the group exists, whether or not its node runs (fault 11)", async () => {
+  it("changes not a byte where the group exists, whether or not its node runs", async () => {
     const dan = await services.start("dan");
     await dan.call("ready");
     await dan.call("add", "of another group");
@@ -85,7 +85,7 @@ describe("mosaik restore", () => {
     equal((await asWeb("--from-group", "orders")).exitCode, 0);
   });
 
-  it("takes the folder of a node that waits for its founders", async () => {
+  it("accepts the folder of a node that is waiting for the other initial members", async () => {
     const eve = await services.start("eve", { expect: 3 });
     const { exitCode, stdout } = await restore(eve.dataDir, "--json");
     equal(exitCode, 0);

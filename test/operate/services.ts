@@ -14,7 +14,7 @@ interface Told {
   readonly warning?: string;
 }
 
-/** A service in a process of its own, with a data directory. */
+/** A service in a separate process, with a data directory. */
 export class Service {
   readonly name: string;
   readonly dataDir: string;

@@ -1,5 +1,5 @@
 /**
- * Builds and packs this checkout, and tries the pack in projects of their own, as users have them.
+ * Builds and packs this checkout, and tests the tarball in fresh projects like those of users.
  *
  *     npm run test:package [-- NAME...]
  *

@@ -5,7 +5,7 @@ import { copyProject, runPrograms } from "./project.ts";
 import { run } from "./run.ts";
 import type { Given, Trial } from "./trial.ts";
 
-/** Git finds the repository of the trial behind this address, so nobody is asked. */
+/** Git maps this address to the test's local repository, so no server is contacted. */
 const URL = "https://127.0.0.1/mosaik.git";
 const FROM_GIT = `git+${URL}`;
 

@@ -11,7 +11,7 @@ export interface Pack {
 }
 
 /**
- * Builds into a folder of its own instead of the checkout's dist/, and packs. `MOSAIK_BUILT` names a folder with an existing build.
+ * Builds into a separate folder instead of the checkout's dist/, and packs. `MOSAIK_BUILT` names a folder with an existing build.
  *
  * @param folder - an empty one, which keeps the package unpacked in `package/`
  */

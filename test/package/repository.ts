@@ -5,7 +5,7 @@ import { run } from "./run.ts";
 
 const AUTHOR = ["-c", "user.name=mosaik", "-c", "user.email=mosaik@localhost", "-c", "commit.gpgsign=false"];
 
-/** Commits the files of this checkout, with its changes, to a repository of their own. @returns its folder */
+/** Commits the files of this checkout, with its changes, to a new repository. @returns its folder */
 export async function createRepository(folder: string): Promise<string> {
   const repository = join(folder, "repository");
   const { stdout } = await run(ROOT, "git", ["ls-files", "-z", "--cached", "--others", "--exclude-standard"]);

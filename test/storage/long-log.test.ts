@@ -74,7 +74,7 @@ test("a log of many segments keeps few files open, before and after a restart, a
   await second.close();
 });
 
-test("one of the young segments that is deleted is written anew; an old one is lost, and the store says so", async () => {
+test("a deleted recent segment is rewritten; an old one is lost, and the store reports it", async () => {
   const files = simFiles(1);
   const store = await longStore(files);
   const young = segmentsOf(files).at(-20) ?? "";

@@ -1,4 +1,4 @@
-// Reads of a store that is closed, set aside or opened anew meanwhile.
+// Reads from a store that is concurrently closed, quarantined or reopened.
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { test } from "node:test";
 import { MosaikError } from "../../src/env/index.ts";
@@ -86,7 +86,7 @@ test("reads beside a store that is set aside leave no mark of damage", async () 
   }
 });
 
-test("reads while a store is opened anew, after a write was refused, wait for it or are refused themselves", async () => {
+test("reads while a store is reopened after a rejected write either wait or are rejected too", async () => {
   for (let at = 1; at <= 20; at++) {
     const files = simFiles(at);
     const store = await longStore(files);

@@ -86,7 +86,7 @@ class Client {
       ok(tries < 20, "it goes on once the disk does");
       onTry();
       this.#hasNews = false;
-      // This disk takes no time, so the store opens itself anew within one turn.
+      // This disk takes no time, so the store reopens within one tick.
       await new Promise((resolve) => setImmediate(resolve));
       await this.#store.write({}).catch((cause: unknown) => this.#note(cause));
     }
@@ -117,7 +117,7 @@ async function live(trouble: Trouble, at: number, seed: number): Promise<readonl
   let from = Number.POSITIVE_INFINITY;
   const store = await (await factoryOn(files, seed)).open(GROUP);
   from = steps.length;
-  // The fault may not have hit any call while the store opened anew. It must not hit the reads below.
+  // The fault may not have hit any call while the store reopened. It must not hit the reads below.
   const client = new Client(store, () => files.failAfter(Number.POSITIVE_INFINITY));
   let tries = 0;
   const onTry = (): void => {
@@ -245,7 +245,7 @@ async function setAside(store: Storage, onRefused: () => void = () => {}): Promi
   throw new Error("it is refused for ever");
 }
 
-test("a store is set aside for good, whichever call fails first, and also if somebody deletes the directory meanwhile", async () => {
+test("a store is quarantined permanently, whichever call fails first, and even if the directory is deleted meanwhile", async () => {
   for (const isDeleted of [false, true]) {
     let refused = 0;
     for (let at = 1; at <= 30; at++) {

@@ -68,7 +68,7 @@ async function foundAlone(
   return { all, works };
 }
 
-/** Starts a node that knows all founders. Through it they learn of each other. */
+/** Starts a node that knows all initial members. Through it they learn of each other. */
 const introduce = (sim: StorySim): Promise<SimNode> => sim.node("hub");
 const areOne = (all: readonly Founder[]): boolean =>
   new Set(all.map(({ group }) => group.leader)).size === 1 && all.every(({ group }) => group.state === "online");

@@ -24,7 +24,7 @@ story(
     if (founder === undefined || missing === undefined) throw new Error("there are three");
     const rest = nodes.filter((node) => node !== missing);
 
-    // The genesis entry is on its way to both other nodes. One of them does not get it, and may found the group anew. The stores of the first attempt
+    // The genesis entry is on its way to both other nodes. One of them does not get it, and may form the group again. The stores of the first attempt
     // are then given up.
     sim.cut(rest, missing);
     await sim.sleep(5_000);

@@ -110,7 +110,7 @@ story("a peer whose first address is silent is reached at its second one without
   const hub = await sim.node("hub", { bootstrap: "10.0.0.1:7000" });
   const bob = await sim.node("bob", { bootstrap: "10.0.0.2:7000" });
   await sim.meets(() => [ada, hub, bob].every((node) => others(node) === 2), { withinMs: 5_000 });
-  // A stream needs a link of its own, which uses the addresses that ada announces.
+  // A stream needs a dedicated link, which uses the addresses that ada announces.
   const Ticks = defineStream("ticks");
   const producer = ada.network.streams.produce(Ticks);
   const ticks = bob.network.streams.consume(Ticks);

@@ -22,7 +22,7 @@ async function remove(by: Voter, lost: PeerId): Promise<string> {
 
 /** Removes a lost voter as a person would: one that was heard too lately, or had no leader to remove it, is tried again. */
 function removeLost(sim: StorySim, by: Voter, lost: PeerId): Promise<void> {
-  // After a change of leaders nobody may know that the first try had its effect.
+  // After a leader change, it may be unknown that the first attempt took effect.
   const isDone = async (): Promise<boolean> => ["removed", "no-voter"].includes(await remove(by, lost));
   return sim.until(isDone, { withinMs: 90_000 });
 }

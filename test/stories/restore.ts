@@ -88,7 +88,7 @@ for (const expect of [1, 2]) {
   story(`a node with a backup that starts first restores its group with \`expect: ${expect}\``, async (sim) => {
     const bytes = await backupOf5(sim);
     const [first, ...others] = shuffle(sim, NAMES) as [string, ...string[]];
-    // A lone founder waits until its bootstrap addresses answer, and the former node never does.
+    // A single initial member waits until its bootstrap addresses answer, and the previous node never does.
     const restored = await sim.node(first, expect === 1 ? { bootstrap: [] } : {});
     sim.putBackup(restored, "counter", bytes);
     const groups = new Map([[restored, join(restored, expect)]]);
@@ -132,7 +132,7 @@ story("a backup beside a group that exists is not restored, and its node says so
   equal((await group.query("value", { timeoutMs: 30_000 })).result, 7);
   match(problemsOf(cyd), /restore-failed: group `counter` existed already.*counter\.refused/);
 
-  // It is not tried again, also if the node loses its store.
+  // It is not tried again, even if the node loses its store.
   cyd.crash();
   await cyd.restart();
   group = join(cyd, 2);

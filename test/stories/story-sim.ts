@@ -23,9 +23,9 @@ export interface StorySim extends Sim {
   silence(address: string): void;
   /** Gives the node's machine another address. */
   move(node: SimNode, address: string): void;
-  /** Puts a backup beside a node, as `mosaik restore` does. The next founding of the group takes it. */
+  /** Puts a backup next to a node, as `mosaik restore` does. The group uses it the next time it forms. */
   putBackup(node: SimNode, group: string, bytes: Uint8Array): void;
-  /** Declares all voters of an in-memory group dead, so that the group may begin anew. */
+  /** Declares all voters of an in-memory group dead, so that the group may start from scratch. */
   allowNewBeginning(): void;
 }
 export type StoryScenario = (sim: StorySim) => Promise<void>;

@@ -181,7 +181,7 @@ describe("the page of a group that loses its nodes", () => {
     await examine(page, "degraded");
   });
 
-  it("shows a node once that came back with another identity at its address (fault 17)", async () => {
+  it("shows a node once that came back with another identity at its address", async () => {
     await start(HOSTILE, nodes[2]?.address);
     await headline("All is well");
     equal(await rowsOf(HOSTILE).count(), 1);
@@ -201,7 +201,7 @@ describe("the page of a group that loses its nodes", () => {
     await examine(page, "down");
   });
 
-  it("says that nobody could be asked", async () => {
+  it("reports that no node could be reached", async () => {
     await kill((nodes[0] as Node).process);
     await headline("Nobody could be asked");
     await examine(page, "unknown");

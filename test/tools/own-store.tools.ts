@@ -14,7 +14,7 @@ import { earlyAnswers, TRACED_CALLS } from "./syncs.ts";
 const DEADLINE_MS = 120_000;
 /** An answer that does not wait for the sync comes before it. The unit is a microsecond. */
 const SLOW_SYNCS = "inject=fsync,fdatasync:delay_enter=50000";
-/** Both databases make these files anew after a crash. */
+/** Both databases re-create these files after a crash. */
 const NOT_STORED = /\/lock\.mdb$|-shm$/;
 const CALLS = ["open", "write", "append", "truncate", "seal", "save", "prunePrefix", "resetTo", "setAside"];
 

@@ -22,7 +22,7 @@ const folder = mkdtempSync(join(tmpdir(), "mosaik-prometheus-"));
 let server: Prometheus;
 let members: Member[] = [];
 
-/** A node in a process of its own, which comes back at the same addresses and with its disk. */
+/** A node in a separate process, which comes back at the same addresses and with its disk. */
 class Member {
   readonly #options: object;
   #process: ChildProcess | undefined;
@@ -106,7 +106,7 @@ describe("a real Prometheus", () => {
     }
   });
 
-  it("raises no alert while the nodes are restarted one by one (fault 19)", async () => {
+  it("raises no alert while the nodes are restarted one by one", async () => {
     for (const member of members) await member.restart();
     await until(async () => (await server.query("mosaik_group_online == 1")).length, 6);
     deepEqual(await server.query('count_over_time(ALERTS{alertstate="firing"}[10m])'), []);

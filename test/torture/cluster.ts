@@ -22,7 +22,7 @@ export interface ClusterOptions {
 /** The name of the file in the folder to which holders of a lock write. */
 export const STAMP_FILE = "stamps.jsonl";
 
-/** Five members, each in a process of its own, and the network between them. */
+/** Five members, each in a separate process, and the network between them. */
 export class Cluster {
   readonly members: readonly NodeProcess[];
   readonly net: Net;

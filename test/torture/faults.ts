@@ -12,7 +12,7 @@ import { Tracer } from "./tracer.ts";
 export interface Arena {
   readonly cluster: Cluster;
   readonly random: SeededRandom;
-  /** Members whose data directory is a small file system of its own. */
+  /** Members whose data directory is a small, dedicated file system. */
   readonly small: readonly number[];
 }
 
@@ -21,7 +21,7 @@ export interface Fault {
   /** The tool that the fault needs. Undefined if it needs none. */
   readonly needs?: "canTrace" | "canMount";
   /**
-   * True if the fault destroys a store for good. A store lost before must have been replaced by then, since otherwise a
+   * True if the fault destroys a store permanently. A store lost before must have been replaced by then, because otherwise a
    * majority could be lost.
    */
   readonly isLossy?: true;

@@ -17,7 +17,7 @@ export type Healing = "flow" | "reset";
 
 /**
  * The net between members, in user space: who connects to a member comes here. A cut holds bytes in one direction, as TCP does: nothing
- * inside a connection is lost or reordered, nobody is told, and no new connection comes about.
+ * inside a connection is lost or reordered, neither end is notified, and no new connection succeeds.
  */
 export class Net {
   readonly #places: readonly Place[];
@@ -90,7 +90,7 @@ export class Net {
   }
 }
 
-/** Starts the proxies of all members, each at a port of its own. */
+/** Starts the proxies of all members, each on a separate port. */
 export const PROXY_HOST = "127.0.0.1";
 
 interface Ends {

@@ -14,7 +14,7 @@ export interface StormOptions {
 
 /**
  * Runs the random faults of a seed in two lanes: faults of single members, one at a time, and faults of the network
- * beside them. A store may be destroyed for good only while all five members are voters. So before that the network is
+ * beside them. A store may be permanently destroyed only while all five members are voters. So before that the network is
  * open, and the cluster has to recover by itself.
  */
 export class Storm {

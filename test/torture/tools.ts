@@ -69,7 +69,7 @@ export function mountTmpfs(folder: string, mebibytes: number): void {
   run("mount", ["-t", "tmpfs", "-o", `size=${mebibytes}m,mode=0700`, "tmpfs", folder]);
 }
 
-/** Unmounts a folder, also if processes that are about to end have files open there. */
+/** Unmounts a folder, even if processes that are about to exit have files open there. */
 export function unmount(folder: string): void {
   run("umount", ["-l", folder]);
 }

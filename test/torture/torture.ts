@@ -15,7 +15,7 @@ import { findTools, mountTmpfs, type Tools, unmount } from "./tools.ts";
 import { countOf, Tracer } from "./tracer.ts";
 import { type Findings, judge, type Verdict } from "./verdict.ts";
 
-/** Members whose data directory is a small file system of its own, if this machine can mount one. Their disks get full. */
+/** Members whose data directory is a small, dedicated file system, if this host can mount one. Their disks fill up. */
 const SMALL = { members: [0, 1], mebibytes: 192 } as const;
 
 /** Commands during which the syncs of the members are counted. */

@@ -9,7 +9,7 @@ export interface TransportBench {
   readonly env: Env;
   /** Makes a transport that listens on `listen`, or on any free address. */
   make(identity: Identity, listen?: Address): Transport;
-  /** An address where nobody listens. */
+  /** An address where nothing is listening. */
   nobody(): Promise<Address>;
   /** An address where connections are accepted and never answered. */
   mute(): Promise<Address>;
@@ -230,7 +230,7 @@ export function sizesUpTo(max: number, seed: number): () => number {
   };
 }
 
-/** Waits for `rounds` round trips on a connection of its own, so that other events can happen. */
+/** Waits for `rounds` round trips on a separate connection, so that other events can happen. */
 export async function passTime(from: TransportNode, to: TransportNode, rounds: number): Promise<void> {
   const near = await from.dial(to);
   const far = new Reader(await to.next());

@@ -92,7 +92,7 @@ function handshakeTests(check: Check): void {
     assert.equal(b.transport.counters.handshakesFailed, 1);
   });
 
-  check("nobody there is unreachable, and so is nonsense", async (bench) => {
+  check("an address without a listener is unreachable, and so is a malformed one", async (bench) => {
     const a = await TransportNode.listening(bench);
     const dial = (...addresses: string[]) =>
       a.transport.dial({ id: undefined, addresses }, PROTOCOL, { signal: never() });

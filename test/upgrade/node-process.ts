@@ -4,7 +4,7 @@ import { type AccessSettings, accessOf } from "./access-process.ts";
 import { Counters } from "./counters.ts";
 import { type Entry, ledgerOf } from "./ledger.ts";
 
-// A node of a given build, in a process of its own. Its parent says when it begins and when it stops sending commands and stream values.
+// A node of a given build, in a separate process. Its parent tells it when to start and stop sending commands and stream values.
 
 export interface NodeSettings {
   /** The build's main file. */

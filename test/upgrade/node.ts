@@ -9,7 +9,7 @@ interface Call {
   reject(cause: Error): void;
 }
 
-/** A node in a process of its own, and the orders that its parent can give it. */
+/** A node in a separate process, and the commands that its parent can send it. */
 export class Node {
   readonly client: string;
   peerId = "";

@@ -11,7 +11,7 @@ import { STEP_MS, within } from "./within.ts";
 const OLD = "the old secret of the rotation";
 const NEW = "the new secret of the rotation";
 const NODES = 5;
-/** A stranger of the former build is watched for so long, and may dial so often. */
+/** How long an outsider running the previous build is watched, and how often it may dial. */
 const STRANGER = { watchedMs: 10_000, dialsMax: 12 };
 
 /**

@@ -65,7 +65,7 @@ export class Issuer {
     });
   }
 
-  /** Makes the tickets of a stranger. */
+  /** Creates an outsider's tickets. */
   async forge(forgery: Forgery, peer: PeerId, member: PeerId = Identity.fromSeed(this.#random.bytes(32)).peerId) {
     const { world } = this.#simulation;
     if (forgery === "none") return [];

@@ -12,7 +12,7 @@ export const NEW_SECRET = "the new secret of this network";
 export const ACTS = ["revoke", "lapse", "rotate-secret", "rotate-keys", "key-server-away", "issuer-away"] as const;
 export type Act = (typeof ACTS)[number];
 
-/** What a stranger shows. With `wrong-secret` its ticket is genuine. */
+/** What an outsider presents. With `wrong-secret` its ticket is genuine. */
 export const FORGERIES = ["none", "copied", "foreign-key", "expired", "wrong-secret"] as const;
 export type Forgery = (typeof FORGERIES)[number];
 
@@ -42,9 +42,9 @@ export interface AccessPlan {
   readonly hasGroup: boolean;
   /** The group has roles, and the guest is a reader. */
   readonly hasRoles: boolean;
-  /** What the stranger that is a whole node shows. Undefined: there is none. */
+  /** What the outsider that runs a full node presents. Undefined if there is none. */
   readonly stranger: Forgery | undefined;
-  /** The same for the stranger that speaks by hand. */
+  /** The same for the outsider that sends hand-crafted frames. */
   readonly hand: Forgery | undefined;
   readonly acts: readonly Act[];
   /** Empty in a calm run. */

@@ -27,7 +27,7 @@ export interface AccessRunReport extends RunReport {
   };
 }
 
-/** Runs members and strangers while an operator changes tickets, rules, keys and secrets. Then all heals, and all members must be in. */
+/** Runs members and outsiders while an operator changes tickets, rules, keys and secrets. Then all faults end, and all members must be admitted. */
 export async function runAccess(
   seed: number,
   { keepTrace }: { readonly keepTrace?: boolean } = {},
@@ -119,7 +119,7 @@ class AccessRun {
     }
   }
 
-  /** Members know the addresses of the voters. One of them also dials the strangers, and the whole stranger dials the producer. */
+  /** Members know the addresses of the voters. One of them also dials the outsiders, and the full-node outsider dials the producer. */
   #bootstrapOf(name: string): readonly string[] {
     const { simulation, plan } = this.stage;
     if (name === STRANGER) return [simulation.addressOf(0)];

@@ -17,7 +17,7 @@ import { type AccessPlan, FORGERIES } from "./plan.ts";
  * - `late-rule`: running nodes that got `require`
  * - `revocation`, `lapse`, `withdrawn-key`, `forgotten-secret`: links that were closed for this reason, after they had carried frames
  * - `newcomer`: nodes that waited for the key server, and got in
- * - `forged-...`: links of strangers that members closed or refused
+ * - `forged-...`: links of outsiders that members closed or rejected
  * - `hand-dial`: dials of the peer that speaks by hand
  * - `not-allowed`: commands of the reader that were refused
  */

@@ -5,7 +5,7 @@ import { GROUP, Ledger, Ticks } from "./load.ts";
 import { type AccessPlan, type Forgery, NEW_SECRET, OLD_SECRET, STRANGER, VOTERS } from "./plan.ts";
 import { type AccessStage, violate } from "./stage.ts";
 
-/** A stranger knows every secret of the network, unless the secret is all that it lacks. */
+/** An outsider knows every secret of the network, unless the secret is all that it lacks. */
 export function secretsOfStranger({ hasSecret }: AccessPlan, forgery: Forgery): readonly string[] {
   if (!hasSecret) return [];
   return forgery === "wrong-secret" ? ["the secret that a stranger guesses"] : [OLD_SECRET, NEW_SECRET];
@@ -34,7 +34,7 @@ export class Stranger {
       identity: this.#identity,
       tickets: await issuer.forge(this.#forgery, this.peerId, member),
       ...(secret.length > 0 && { secret }),
-      // An acceptor with a rule of its own makes a dialler speak first.
+      // An acceptor that has a rule makes the dialer speak first.
       ...(!plan.isRuleLate && random.chance(1, 2) && { require: { where: () => true } }),
     };
     const node = await simulation.addNode(STRANGER, options);

@@ -34,7 +34,7 @@ interface Line {
  * every protocol, whether or not the receiver's program would show what it got.
  */
 export class Wiretap {
-  /** What each stranger shows. */
+  /** What each outsider presents. */
   readonly forgeries = new Map<PeerId, Forgery>();
   readonly #stage: AccessStage;
 
@@ -99,7 +99,7 @@ export class Wiretap {
     violate(this.#stage, INVARIANTS[exclusion], `${what}, which is out: ${exclusion}`);
   }
 
-  /** A dialler shows its tickets to anybody. It shows its own entry to a stranger only if that one has proved the secret. */
+  /** A dialer presents its tickets to any peer, but its entry only to an outsider that has proved the secret. */
   #isIntroduction({ node, connection, isDialled }: Line, { kind, payload }: Frame, exclusion?: Exclusion): boolean {
     if (!isDialled || connection.protocol !== DISCOVERY_PROTOCOL) return false;
     if (kind === FRAME.tickets) return true;

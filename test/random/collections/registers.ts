@@ -89,7 +89,7 @@ export class RegisterUsage implements Usage {
     if (value !== null && written.type === "ok") this.#checkOwn(client, key, value, since);
   }
 
-  /** Each call of the function is a try of its own. All but the last one had no effect. */
+  /** Each call of the function is a separate attempt. All but the last one had no effect. */
   async #update(client: Client, key: string): Promise<void> {
     let tried = this.#history.begin(client.id, "read", key);
     let value = 0;

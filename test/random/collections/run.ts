@@ -156,7 +156,7 @@ class CollectionsRun {
     this.#cast.noteStore(node);
   }
 
-  /** Opens the group as programs do. The simulator has a handle of its own. */
+  /** Opens the group as applications do. The simulator has a separate handle. */
   #open(node: SimulatedNode): Home {
     const group = node.network.collections.join(WORKLOAD_GROUP, { ...this.#options, maxBytes: this.#plan.maxBytes });
     const home = { node, life: node.machine.life, group };

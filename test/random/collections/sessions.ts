@@ -26,7 +26,7 @@ const ROUNDING_MS = 2;
 const FASTEST = 1 + DRIFT_PPM_MAX / 1_000_000;
 
 /**
- * Entries with a lifetime, each written by one client. None may end before the group's time has come, whoever leads and whatever a member's clock says.
+ * Entries with a lifetime, each written by one client. None may expire before the group's time has come, whichever member leads and whatever a member's clock says.
  * The time of each position is taken from the log. Nor may an entry end early in real time, beyond what clock drift explains.
  */
 export class SessionUsage implements Usage {

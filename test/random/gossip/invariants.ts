@@ -175,7 +175,7 @@ export class GossipInvariants {
     });
   }
 
-  /** Undefined for a silenced peer: that is the node's own verdict, and nobody signs it. */
+  /** Undefined for a silenced peer: that is the node's own verdict, which is not signed. */
   #signedUs(record: CatalogRecord): number | undefined {
     if (record.state === "silenced") return undefined;
     const { signature } = record.state === "live" ? record.signed : record.departure;

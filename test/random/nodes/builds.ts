@@ -36,7 +36,7 @@ const HISTORIES: readonly Pick<BuildPlan, "releases" | "code">[] = [
 ];
 
 /**
- * @param founders - their names
+ * @param `founders` - the names of the initial members
  * @param isUpdated - the run has deploys
  */
 export function drawBuilds(

@@ -10,7 +10,7 @@ import { WORKLOAD_GROUP, type WorkloadGroup } from "./workload.ts";
 const LOSS_SETTLES_US = 1_000_000;
 
 /**
- * Knows the members of a run: the store and incarnation of each node, the nodes that suffer a fault now, and the stores that are lost for good.
+ * Knows the members of a run: the store and incarnation of each node, the nodes that suffer a fault now, and the stores that are lost permanently.
  *
  * It decides which node may suffer next, so that a majority can return. Without a majority the group promises nothing, and the run could show
  * nothing.
@@ -101,7 +101,7 @@ export class GroupMembers {
   }
 
   /**
-   * Picks a node whose store may be lost for good. All others must be well. Otherwise a leader could be about to count on a majority that needs this
+   * Picks a node whose store may be lost permanently. All others must be healthy. Otherwise a leader could be about to count on a majority that needs this
    * store, and its loss would be the end of the group.
    */
   loser(wanted?: SimulatedNode): SimulatedNode | undefined {
@@ -169,7 +169,7 @@ export class GroupMembers {
   }
 
   /**
-   * True if no lost store votes in any configuration that may be in force. A lost voter may stay if all other members vote already, since nobody can
+   * True if no lost store votes in any configuration that may be in force. A lost voter may stay if all other members vote already, because no member can
    * replace it.
    */
   get areLostReplaced(): boolean {
@@ -215,7 +215,7 @@ export class GroupMembers {
   #isExpendable(node: SimulatedNode): boolean {
     if (this.#leaving !== undefined || !this.#isCalm) return false;
     const present = this.presentOf(node);
-    // The voters of an incarnation are not replaced until it is open for good, so none of them can be spared.
+    // The voters of an incarnation are not replaced until it is permanently open, so none of them can be spared.
     if (present !== undefined && this.incarnationOf(node) === undefined) return false;
     return (this.#votesEverywhere(present) || this.hasNoLostVoter) && this.#isMajorityLeft(node, []);
   }
@@ -229,7 +229,7 @@ export class GroupMembers {
 
   /**
    * True if the node votes in each configuration that may be in force. A spare may just be getting a vote, and would then be missing as a voter that
-   * nobody has counted yet.
+   * no member has counted yet.
    */
   #votesEverywhere(present: MonitorSource | undefined): boolean {
     if (present?.incarnation === undefined) return false;

@@ -11,7 +11,7 @@ export interface DeliveryReport {
   readonly lost: readonly string[];
   /** Ids that some member counted more than once. */
   readonly duplicated: readonly string[];
-  /** Ids that some member counted although nobody sent them, or although they had surely failed. */
+  /** Ids that some member counted although they were never sent, or had definitely failed. */
   readonly phantom: readonly string[];
   /** The number of ids with an unknown outcome that were applied. */
   readonly unknownApplied: number;

@@ -46,7 +46,7 @@ export class FinalChecks {
     const groups = nodes.map((node) => this.#cast.groupOf(node));
     const [first] = groups;
     if (first === undefined) return;
-    // A voter that is gone for good may come back with the former release, as far as the group knows. The group then does not agree on the second
+    // A voter that is permanently gone may come back with the previous release, as far as the group knows. The group then does not agree on the second
     // version.
     if (this.#builds.release.version === 2 && this.#cast.hasNoLostVoter)
       await this.#useSecondVersion(incarnation, nodes);
@@ -101,7 +101,7 @@ export class FinalChecks {
     const { trace, random } = this.#simulation;
     const nodes = this.#cast.membersOf(incarnation);
     trace.add("sim", `discards ${UniqueId.short(incarnation)} of ${nodes.map(({ name }) => name).join(", ")}`);
-    // Newcomers join the lowest incarnation in sight. If that one is discarded, none of its members may be left to be seen.
+    // New nodes join the lowest reachable incarnation. If that one is discarded, none of its members may be left to be seen.
     const isLowest = this.#cast.incarnations[0] === incarnation;
     if (isLowest || random.chance(1, 2)) {
       for (const node of nodes) node.crash();

@@ -46,7 +46,7 @@ const crashLoop: Episode<GroupEpisodeContext> = (scene) =>
   });
 
 /**
- * All processes end at the same moment, by a crash or in order, and come back one by one. A group in memory is lost then, and begins anew, and empty.
+ * All processes stop at the same moment, by a crash or gracefully, and return one by one. An in-memory group is then lost, and restarts empty.
  */
 const restartAll: Episode<GroupEpisodeContext> = (scene) =>
   operate(scene, "restart-all", async () => {
@@ -192,7 +192,7 @@ export async function comes(
   return true;
 }
 
-/** Waits until the condition is true. A timeout is a violation, since a usual step of an operator must not stop a group for good. */
+/** Waits until the condition is true. A timeout is a violation, because a routine operation must not stop a group permanently. */
 export async function survives(scene: GroupEpisodeContext, what: string, condition: () => boolean): Promise<void> {
   if (await comes(scene, READY_MS, condition)) return;
   throw new RunViolation("survives-operators", `${what}: not within ${READY_MS} ms; ${scene.cast.describe()}`);

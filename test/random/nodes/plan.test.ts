@@ -24,7 +24,7 @@ test("in some random runs all links of the group go over carriers", () => {
   ok(carried > 30 && carried < 150, `${carried} of 300`);
 });
 
-test("in some random runs machines have IPv6 alone, and in some a founder expects one member too many", () => {
+test("in some random runs hosts have only IPv6, and in some an initial member expects one member too many", () => {
   ok(plans.some(({ reach }) => reach.hasIpv6Alone));
   const wrong = plans.filter(({ wrongExpectOf }) => wrongExpectOf !== undefined);
   ok(wrong.length > 10);

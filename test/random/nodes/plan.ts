@@ -18,7 +18,7 @@ export const DISK_FAULTS: readonly FaultKind[] = [
 /**
  * The kind of a node run.
  *
- * - `steady`: the founders alone, under all faults of networks, nodes and disks
+ * - `steady`: only the initial members, under all faults of networks, nodes and disks
  * - `churn`: members join, leave, close, lose their stores and are replaced
  * - `memory`: the same with stores in memory, so that each restart loses a store
  * - `rivals`: two sides that do not see each other both found the group. Then they meet, and the operator decides
@@ -33,15 +33,15 @@ export const RUN_STYLES: readonly RunStyle[] = ["steady", "churn", "memory", "ri
 export interface NodePlan {
   readonly style: RunStyle;
   readonly expect: number;
-  /** This founder expects one member more than there are. Undefined: no founder does. */
+  /** The initial member that expects one member too many, if any. */
   readonly wrongExpectOf: string | undefined;
   readonly founders: readonly string[];
-  /** The number of founders on the first side. The others do not see them until both sides serve. 0: all are on one side. */
+  /** The number of initial members on the first side. The others do not see them until both sides serve. 0: all are on one side. */
   readonly firstSide: number;
   /** Nodes that join later. */
   readonly joiners: readonly string[];
   readonly isDurable: boolean;
-  /** Faults begin before the group is founded. */
+  /** Faults start before the group has formed. */
   readonly isStormyStart: boolean;
   readonly tuning: GroupTuning;
   readonly leadershipOf: ReadonlyMap<string, Exclude<LeadershipPreference, "observer">>;

@@ -19,7 +19,7 @@ export interface ReachPlan {
   readonly bootstrap: Bootstrap;
   /** Machines have only IPv6 addresses. */
   readonly hasIpv6Alone: boolean;
-  /** The DNS server answers nobody for this long after the start. */
+  /** The DNS server is unresponsive for this long after the start. */
   readonly silentMs: number;
   /** The time from a member's first start until the DNS name leads to it. Default: 0. */
   readonly lateMsOf: ReadonlyMap<string, number>;
@@ -150,7 +150,7 @@ export class BootstrapPlan {
     return `10.0.${1 + (this.#addresses >> 8)}.${this.#addresses & 255}:${PORT}`;
   }
 
-  /** The DNS server answers nobody for this long from now on. */
+  /** The DNS server is unresponsive for this long from now on. */
   silenceNames(forMs: number): void {
     this.#silentUntilUs = this.#simulation.world.nowUs + forMs * 1_000;
   }
@@ -186,7 +186,7 @@ export class BootstrapPlan {
   }
 }
 
-/** The DNS server answers nobody for a while, neither members that start nor members that look for others. */
+/** The DNS server is unresponsive for a while, both to starting members and to members that look for others. */
 export const silenceNames: Episode<NodeEpisodeContext> = async ({ simulation, random, reach }) => {
   const forMs = random.between(500, SILENT_MS_MAX);
   reach.silenceNames(forMs);

@@ -49,7 +49,7 @@ const OTHER_EPISODES: Readonly<Partial<Record<FaultKind, Episode<NodeEpisodeCont
   "silent-name": silenceNames,
   ...OPERATOR_EPISODES,
 };
-/** Faults that may hit founders before their group exists. Each of their stores is still needed. */
+/** Faults that may hit initial members before their group exists. Each of their stores is still needed. */
 const STORM: readonly FaultKind[] = ["delay", "stall", "cut-one-way", "cut", "reset", "crash", "power-loss", "pause"];
 
 /**

@@ -9,7 +9,7 @@ import { Client } from "./workload.ts";
 
 const RECEIPT = "m1.receipt" as Receipt;
 
-test("a client ends with its process, also if that dies while another one is asked what became of a command", async () => {
+test("a client stops with its process, even if that dies while another is being asked for a command's outcome", async () => {
   const world = new VirtualWorld({ seed: 1 });
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => world.env("sim").after(ms, resolve));
   let calls = 0;

@@ -204,7 +204,7 @@ export class Client {
       } else if (!isRead && (error.outcome === "unknown" || error.outcome === "applied")) {
         end.unknown();
       } else {
-        // No effect was possible, also if the error has no `outcome`. If that is wrong, the check of the history finds it.
+        // No effect was possible, even if the error has no `outcome`. If that is wrong, the check of the history finds it.
         end.fail();
         ledger.notApplied++;
         // Clients send only commands that every release has.

@@ -12,7 +12,7 @@ export interface ProducerRecord {
   readonly life: number;
   readonly from: PeerId;
   readonly lagging: Lagging;
-  /** Outcomes by place, from 1. Undefined while the value waits, and for ever if its program died meanwhile. */
+  /** Outcomes by place, from 1. Undefined while the value waits, and forever if its program died meanwhile. */
   readonly outcomes: ("taken" | "refused" | undefined)[];
   offered: number;
   /** The number of offered values without an outcome. */

@@ -146,7 +146,7 @@ export function drawStreamPlan(random: SeededRandom, isHostile = false): StreamP
   };
 }
 
-/** Draws from random numbers of its own, so that the rest of a run does not depend on hostile peers. */
+/** Uses a separate random generator, so that the rest of a run does not depend on hostile peers. */
 function drawHostiles(random: SeededRandom, isHostile: boolean): number {
   const drawn = random.chance(1, 4) || isHostile;
   return drawn ? random.between(1, 2) : 0;

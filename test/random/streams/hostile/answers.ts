@@ -16,7 +16,7 @@ type Answer =
   | { readonly type: "let in"; readonly script: NamedScript };
 
 /**
- * Answers that a consumer without growing waits would dial for ever: accept and cut at once, refuse for another reason each time, or refuse and then
+ * Answers that a consumer without back-off would redial forever: accept and cut at once, refuse for another reason each time, or refuse and then
  * publish a new catalog entry.
  */
 const STUBBORN: readonly (readonly Answer[])[] = [

@@ -9,7 +9,7 @@ const WINDOW_US = 10_000_000;
 const DIALS_MAX = 35;
 
 /**
- * Limits how often honest consumers dial a hostile producer. Each handle of a consumer has waits of its own. Refusals for lack of capacity are not
+ * Limits how often honest consumers dial a hostile producer. Each handle of a consumer has a separate back-off. Refusals for lack of capacity are not
  * counted, since consumers come back sooner after them on purpose.
  */
 export class DialWatch {

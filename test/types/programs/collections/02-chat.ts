@@ -1,4 +1,4 @@
-// A group chat: presence without a loop of its own, a capped history, and a reader that goes on where it was.
+// A group chat: presence without a custom loop, a capped history, and a reader that resumes where it left off.
 
 import { readFile, rename, writeFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
