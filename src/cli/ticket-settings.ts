@@ -1,4 +1,4 @@
-// The tickets that a command shows, and those that it requires of others. `mosaik/tickets` is loaded only if a variable asks for it.
+// Configures the tickets that a command presents and requires. `mosaik/tickets` is loaded only if a variable needs it.
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { PeerId, Ticket, TicketValidator } from "../index.ts";
@@ -11,11 +11,11 @@ export const HOW_TO_SHOW =
   "set MOSAIK_CERTIFICATE_FILE and MOSAIK_CERTIFICATE_KEY_FILE, or MOSAIK_KUBERNETES_TICKET=1, or MOSAIK_ISSUER_KEY_FILE, or MOSAIK_TICKET_PROGRAM";
 export const HOW_TO_REQUIRE = "set MOSAIK_REQUIRE_ROOTS_FILE, MOSAIK_REQUIRE_KEYS_FILE or MOSAIK_REQUIRE_ISSUER";
 
-/** The life of a token that a command signs for itself. It signs the next one in good time. */
+/** The lifetime of a self-signed token, which is renewed before it expires. */
 const OWN_TOKEN_MS = 600_000;
 const PROGRAM = { timeout: 20_000, maxBuffer: 64 * 1_024, killSignal: "SIGKILL" } as const;
 
-/** A setting that an option or a variable may give. */
+/** A setting from an option or an environment variable. */
 export interface Given {
   /** The option or the variable, for messages. */
   readonly name: string;
@@ -55,14 +55,14 @@ export async function ticketSources(settings: Settings): Promise<readonly Ticket
     const words = wordsOf(program);
     sources.push([program, async (self) => jwtTicket(await printedBy(words, self))]);
   }
-  const { TicketObjection } = await import("./ticket-objection.ts");
+  const { TicketObjection } = await import("./ticket-engine.ts");
   // The library quotes no error of a function but this one. None of these messages has a key.
   return sources.map(([{ name }, source]) => async (self) => {
     try {
       return await source(self);
     } catch (cause) {
       const { message } = cause as Error;
-      throw new TicketObjection(message.includes(name) ? message : `${name} gives no ticket: ${message}`);
+      throw new TicketObjection(message.includes(name) ? message : `${name} did not provide a ticket: ${message}`);
     }
   });
 }
@@ -98,15 +98,15 @@ export async function ticketValidators(
   return validators;
 }
 
-/** Refuses a rule that all tokens of an issuer would pass. Such an issuer may serve a whole cluster, or the world. @throws `CliFailure` */
+/** Rejects a rule that accepts every token of an issuer, which may serve a whole cluster or the public. @throws `CliFailure` */
 export function refuseWholeIssuer(settings: Settings, prefix: "MOSAIK_REQUIRE" | "MOSAIK_GROUP_REQUIRE"): void {
   const has = (name: string): boolean => settings.given(`${prefix}_${name}`) !== undefined;
   if (!has("ISSUER") || ["KEYS_FILE", "SUBJECT", "CLAIMS"].some(has)) return;
-  const mend = `set ${prefix}_SUBJECT or ${prefix}_CLAIMS. If all are meant, set ${prefix}_CLAIMS='{}'`;
-  throw wrongUsage(`this command would let in everybody who gets a token of ${prefix}_ISSUER: ${mend}`);
+  const mend = `set ${prefix}_SUBJECT or ${prefix}_CLAIMS. If that is intended, set ${prefix}_CLAIMS='{}'`;
+  throw wrongUsage(`this command would admit any peer with a token from ${prefix}_ISSUER: ${mend}`);
 }
 
-/** The tags that this command shows. A rule may ask for them beside a ticket. */
+/** The tags that this command presents. A rule may require them in addition to a ticket. */
 export function tagsOf(settings: Settings): readonly string[] {
   return listOf(settings.given("MOSAIK_TAGS")) ?? [];
 }
@@ -132,8 +132,8 @@ export function claimsOf(settings: Settings, prefix: string, hasOptions = false)
 }
 
 /**
- * Reads a key as PEM or JSON. Only a JWK of the type `oct` is a shared secret. A public key in an unknown form must not count as one, since
- * everybody could sign with it.
+ * Reads a PEM or JSON key. Only an `oct` JWK is a shared secret. A public key in an unknown format must not be treated as one, because
+ * anyone could sign with it.
  *
  * @throws `CliFailure`
  */
@@ -145,7 +145,7 @@ export function readKey(file: Given): string | Uint8Array {
     key = JSON.parse(text);
   } catch {
     throw wrongUsage(
-      `${file.name} must have a key as PEM or as a JWK; a shared secret is \`{"kty":"oct","k":"<base64url>"}\``,
+      `${file.name} must contain a PEM or JWK key; a shared secret is \`{"kty":"oct","k":"<base64url>"}\``,
     );
   }
   return key?.kty === "oct" && typeof key.k === "string" ? Buffer.from(key.k, "base64url") : text;
@@ -156,7 +156,7 @@ export function readGiven({ name, text: path }: Given): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    throw wrongUsage(`${name} must be the path of a file that can be read (${(error as NodeJS.ErrnoException).code})`);
+    throw wrongUsage(`${name} must be the path of a readable file (${(error as NodeJS.ErrnoException).code})`);
   }
 }
 
@@ -173,7 +173,7 @@ export function blaming<T>(settings: readonly Pick<Given, "name">[], make: () =>
 function isOn(given: Given | undefined): boolean {
   if (given === undefined || /^(0|false)$/.test(given.text)) return false;
   if (/^(1|true)$/.test(given.text)) return true;
-  throw wrongUsage(`${given.name} is 1 or 0`);
+  throw wrongUsage(`${given.name} must be 1 or 0`);
 }
 
 function listOf(given: Given | undefined): readonly string[] | undefined {
@@ -191,7 +191,7 @@ function jsonOf({ text }: Given): unknown {
 function objectOf(given: Given): Readonly<Record<string, unknown>> {
   const value = jsonOf(given);
   if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
-  throw wrongUsage(`${given.name} is a JSON object, such as '{"role": "writer"}'`);
+  throw wrongUsage(`${given.name} must be a JSON object, such as '{"role": "writer"}'`);
 }
 
 /** A program and its arguments. No shell reads them, so a path may have any character. */
@@ -199,7 +199,7 @@ function wordsOf(given: Given): readonly string[] {
   if (!given.text.startsWith("[")) return [given.text];
   const words = jsonOf(given);
   if (Array.isArray(words) && words.length > 0 && words.every((word) => typeof word === "string")) return words;
-  throw wrongUsage(`${given.name} is the path of a program, or a JSON list such as '["get-token", "--peer"]'`);
+  throw wrongUsage(`${given.name} must be the path of a program, or a JSON array such as '["get-token", "--peer"]'`);
 }
 
 /** Runs a program with the peer's id as its last argument. What it prints may be a key, so no error quotes it. */
@@ -208,10 +208,11 @@ function printedBy([file = "", ...args]: readonly string[], self: PeerId): Promi
     const child = execFile(file, [...args, self], PROGRAM, (error, stdout) => {
       if (error === null) return resolve(stdout);
       const { code, killed, signal } = error;
-      const advice = "run it by hand, with the id of a peer as its last argument";
-      if (typeof code === "number") reject(new Error(`it ended with exit code ${code}; ${advice}`));
-      else if (typeof code === "string") reject(new Error(`it cannot be run (${code}), and no shell reads its name`));
-      else reject(new Error(killed ? `it has not ended in ${PROGRAM.timeout / 1_000} s` : `it was ended by ${signal}`));
+      const advice = "run it manually with a peer id as its last argument";
+      if (typeof code === "number") reject(new Error(`it exited with code ${code}; ${advice}`));
+      else if (typeof code === "string")
+        reject(new Error(`it could not be started (${code}); note that it is run without a shell`));
+      else reject(new Error(killed ? `it timed out after ${PROGRAM.timeout / 1_000} s` : `it was killed by ${signal}`));
     });
     child.stdin?.end();
   });

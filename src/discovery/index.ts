@@ -24,6 +24,7 @@ export {
   areSameTickets,
   bareCredentials,
   type Credentials,
+  judge,
   judgeTickets,
   type NetworkGate,
   QUESTION_MS_MAX,

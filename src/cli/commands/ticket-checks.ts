@@ -1,8 +1,8 @@
-// Reads tickets and asks validators about them, for `mosaik ticket` and `mosaik doctor`.
+// Reads and validates tickets for `mosaik ticket` and `mosaik doctor`.
 
 import { randomBytes } from "node:crypto";
-import { orAborted, realEnv, withTimeout } from "../../env/index.ts";
-import type { Peer, PeerId, Ticket, TicketValidator } from "../../index.ts";
+import { orAborted, realEnv, silentLogger, withTimeout } from "../../env/index.ts";
+import type { PeerId, Ticket, TicketValidator } from "../../index.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
 import type { Settings } from "../settings.ts";
@@ -31,20 +31,19 @@ export interface HeldTickets {
   /** The peer that shows them. */
   readonly peer: PeerId;
   readonly contents: readonly TicketContent[];
-  /** The tickets as a validator gets them. */
-  shownTo(validator: TicketValidator): readonly Ticket[];
+  readonly tickets: readonly Ticket[];
 }
 
 /** @throws `CliFailure` */
 export function checkPeerId(name: string, text: string | undefined): PeerId {
   if (text !== undefined && PEER_ID.test(text)) return text as PeerId;
-  throw wrongUsage(`${name} is the whole id of a peer, as in \`network.peerId\`: 64 lower-case hex digits`);
+  throw wrongUsage(`${name} must be a full peer id, as in \`network.peerId\`: 64 lower-case hex digits`);
 }
 
-/** The tickets that the variables give a command, for an id that no node has. @throws `CliFailure` */
+/** The tickets configured in the environment, issued for a random peer id. @throws `CliFailure` */
 export async function ownTickets(settings: Settings): Promise<HeldTickets> {
   const sources = await ticketSources(settings);
-  if (sources.length === 0) throw wrongUsage(`name the FILE of a token, or ${HOW_TO_SHOW}`);
+  if (sources.length === 0) throw wrongUsage(`pass a token FILE, or ${HOW_TO_SHOW}`);
   const peer = randomBytes(32).toString("hex") as PeerId;
   const tickets = await Promise.all(sources.map((source) => source(peer))).catch(({ message }: Error) => {
     throw new CliFailure(EXIT.no, "no-ticket", message);
@@ -53,7 +52,7 @@ export async function ownTickets(settings: Settings): Promise<HeldTickets> {
     ({ data, expires }): TicketContent =>
       contentOf(Buffer.from(data).toString()) ?? { kind: "certificate", peer, endMs: expires?.getTime() ?? null },
   );
-  return { peer, contents, shownTo: (validator) => tickets.filter((one) => one.class === validator.class) };
+  return { peer, contents, tickets };
 }
 
 /** The token in a file, or on stdin. @param shownBy - default: the peer that the token names. @throws `CliFailure` */
@@ -62,54 +61,41 @@ export async function tokenIn(path: string, shownBy: string | undefined): Promis
   const bytes = path === "-" ? await readInput() : readGiven({ name: "FILE", text: path });
   const text = bytes.toString().trim();
   const content = bytes.length > TOKEN_BYTES_MAX ? undefined : contentOf(text);
-  if (content === undefined) throw new CliFailure(EXIT.no, "no-token", "that is no JSON Web Token");
+  if (content === undefined) throw new CliFailure(EXIT.no, "no-token", "the input is not a JSON Web Token");
   const { UniqueId } = await import("../../index.ts");
-  // `jwtTicket` would refuse some tokens by itself, and the reason of the validator is wanted.
+  // Bypasses `jwtTicket`, which would reject some tokens before the validator can report its reason.
   const ticket = { class: UniqueId.from("mosaik/tickets/jwt/1"), data: Buffer.from(text) };
   const peer = given ?? ((content.peer ?? "0".repeat(64)) as PeerId);
-  return { peer, contents: [content], shownTo: (validator) => (validator.class === ticket.class ? [ticket] : []) };
+  return { peer, contents: [content], tickets: [ticket] };
 }
 
-/** Judges tickets as a node does: each validator must accept one. @throws `CliFailure` with the reason */
+/** Validates tickets like a node does: each validator must accept one. @throws `CliFailure` with the reason */
 export async function verdictOn(
   held: HeldTickets,
   validators: readonly TicketValidator[],
   timeoutMs: number,
 ): Promise<{ readonly by: readonly string[]; readonly untilMs: number | null }> {
   const reason = (): Error => undecided("the issuer does not answer");
-  // The timer also keeps the process alive, which the requests of a validator do not.
-  const accepted = await withTimeout(realEnv(), { timeoutMs, reason }, (signal) =>
-    orAborted(Promise.all(validators.map((one) => acceptedBy(one, held))), signal),
-  );
-  const untilMs = Math.min(...accepted.map(({ endMs }) => endMs));
-  return { by: accepted.map(({ by }) => by), untilMs: Number.isFinite(untilMs) ? untilMs : null };
-}
-
-async function acceptedBy(validator: TicketValidator, held: HeldTickets): Promise<{ by: string; endMs: number }> {
-  await validator.prepare?.().catch(({ message }: Error) => Promise.reject(undecided(message)));
-  let failure = refused("it shows no ticket of the required kind");
-  for (const ticket of held.shownTo(validator)) {
-    try {
-      // The validators of `mosaik/tickets` look at the id of a peer alone.
-      const end = await validator.validate(ticket, { id: held.peer } as Peer);
-      return { by: validator.describe?.(ticket) ?? "a ticket", endMs: end?.getTime() ?? Number.POSITIVE_INFINITY };
-    } catch (error) {
-      const { message, isUndecided } = error as Error & { readonly isUndecided?: boolean };
-      failure = isUndecided === true ? undecided(message) : refused(message);
-    }
-  }
-  throw failure;
-}
-
-function refused(reason: string): CliFailure {
-  return new CliFailure(EXIT.no, "refused", `the peer is refused: ${reason}`);
+  const { bareCredentials, judge } = await import("../ticket-engine.ts");
+  const env = realEnv();
+  const validate = async () => {
+    const prepared = Promise.all(validators.map((one) => one.prepare?.()));
+    await prepared.catch(({ message }: Error) => Promise.reject(undecided(message)));
+    const context = { clock: env.clock, logger: silentLogger };
+    return judge({ ticket: validators }, bareCredentials(held.peer, held.tickets), context);
+  };
+  // The timer also keeps the process alive, which a validator's requests do not.
+  const standing = await withTimeout(env, { timeoutMs, reason }, (signal) => orAborted(validate(), signal));
+  if (standing.type === "undecided") throw undecided(standing.reason);
+  if (standing.type === "refused") throw new CliFailure(EXIT.no, "refused", `the peer is rejected: ${standing.reason}`);
+  return { by: standing.by, untilMs: Number.isFinite(standing.untilMs) ? standing.untilMs : null };
 }
 
 function undecided(reason: string): CliFailure {
-  return new CliFailure(EXIT.unreachable, "undecided", `the ticket cannot be judged: ${reason}`);
+  return new CliFailure(EXIT.unreachable, "undecided", `cannot validate the ticket: ${reason}`);
 }
 
-/** Undefined for a text that is no token. Unsigned and endless tokens are read, too: a person wants to see what is wrong with them. */
+/** Undefined if the text is not a token. Also decodes unsigned and non-expiring tokens, so that users can see what is wrong. */
 function contentOf(text: string): TicketContent | undefined {
   if (!/^[\w-]+\.[\w-]+\.[\w-]*$/.test(text)) return undefined;
   const [header, claims] = text.split(".", 2).map(objectIn);
@@ -132,7 +118,7 @@ function objectIn(part: string): JsonObject | undefined {
 
 /** Stops reading once it has more than any token. @throws `CliFailure` */
 async function readInput(): Promise<Buffer> {
-  const timer = setTimeout(() => process.stdin.destroy(wrongUsage("no token came on stdin")), INPUT_MS);
+  const timer = setTimeout(() => process.stdin.destroy(wrongUsage("timed out waiting for a token on stdin")), INPUT_MS);
   let bytes = Buffer.alloc(0);
   try {
     for await (const chunk of process.stdin) {

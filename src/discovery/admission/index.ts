@@ -14,6 +14,7 @@ export {
   areSameTickets,
   bareCredentials,
   type Credentials,
+  judge,
   judgeTickets,
   QUESTION_MS_MAX,
   REFUSED_AGAIN_MS,
