@@ -5,15 +5,15 @@ import type { EndSignals } from "./signals.ts";
 /**
  * The exit codes of all commands.
  *
- * `unreachable` is apart from `no`, since a wrong secret is no sick network.
+ * `unreachable` is distinct from `no`, because a wrong secret does not mean that the network is unhealthy.
  */
 export const EXIT = {
   done: 0,
-  /** The answer is no: refused, not there, not well. */
+  /** A negative result: rejected, not found or unhealthy. */
   no: 1,
   /** Wrong usage. */
   usage: 2,
-  /** Nobody could be asked, so nothing is known. */
+  /** No node could be queried, so nothing is known. */
   unreachable: 3,
   /** Sent, but the outcome is unknown. */
   unknown: 4,
@@ -41,11 +41,11 @@ export interface CliCall<O extends CliOptions = CliOptions> {
   /** The network, where to find it, and how long to wait. */
   readonly settings: Settings;
   readonly output: Output;
-  /** A command that waits ends when `signals.asked` aborts. */
+  /** A waiting command stops when `signals.asked` aborts. */
   readonly signals: EndSignals;
 }
 
-/** A command of `mosaik`. Help, completion and reference are made from it. */
+/** A `mosaik` subcommand. Help, shell completion and the reference page are generated from it. */
 export interface CliCommand<O extends CliOptions = CliOptions> {
   readonly name: string;
   /** The arguments, as in `STREAM [VALUE]` or `NAME KEY -- COMMAND`. The count of arguments is checked against them. */
@@ -70,7 +70,7 @@ export interface CliCommand<O extends CliOptions = CliOptions> {
   run(call: CliCall<O>): Promise<number>;
 }
 
-/** Gives `run` the types of the options. */
+/** Infers the option types for `run`. */
 export function defineCommand<const O extends CliOptions>(command: CliCommand<O>): CliCommand {
   return command as unknown as CliCommand;
 }

@@ -1,6 +1,6 @@
 import { EXIT } from "./cli-command.ts";
 
-/** Ends a command with an exit code and a sentence. `code` is for programs that read `--json`. */
+/** An error that ends a command with an exit code and a message. `code` appears in `--json` output. */
 export class CliFailure extends Error {
   readonly exitCode: number;
   readonly code: string;
@@ -13,12 +13,12 @@ export class CliFailure extends Error {
   }
 }
 
-/** @param message - never has the value of an argument, since that may be a secret */
+/** @param message - must not include an argument's value, which may be a secret */
 export function wrongUsage(message: string): CliFailure {
   return new CliFailure(EXIT.usage, "usage", message);
 }
 
-/** Translates any error into a failure. Errors of the library are told by their fields, since this file does not load it. */
+/** Converts any error to a failure. Library errors are recognized by their fields, because this file does not load the library. */
 export function failureOf(error: unknown): CliFailure {
   if (error instanceof CliFailure) return error;
   const { cause } = (error ?? {}) as Partial<Error>;

@@ -3,50 +3,50 @@ import { readdirSync, readFileSync } from "node:fs";
 import { exitCodeOfSignal, PASSED_SIGNALS } from "./signals.ts";
 
 /**
- * From the process that holds the lease to its guard. One without a signal says that the lease is held, and the first of
+ * A message from the lease holder to its guard. A message without a signal confirms the lease, and the first of
  * these starts the program.
  */
 export interface GuardOrder {
-  /** The program may run for so long from now on. The first such order starts it. */
+  /** How much longer the program may run. The first such order starts it. */
   readonly allowedMs?: number;
   /** The guard passes this signal on to the program. */
   readonly signal?: NodeJS.Signals;
 }
 
-/** A message of the guard: first the process of the program, then its end. */
+/** A message from the guard: first the program's process id, then its exit status. */
 export type GuardReport = { readonly pid: number | undefined } | ProgramEnd;
 
 export interface ProgramEnd {
-  /** That of the program, or 128 and the number of the signal that ended it. */
+  /** The program's exit code, or 128 plus the number of the signal that killed it. */
   readonly exitCode: number;
-  /** The program was ended before its time, since it was no longer allowed to run. */
+  /** The program was killed because it was no longer allowed to run. */
   readonly isCutShort: boolean;
 }
 
 /** The first argument of a process that is a guard. The other ones are the program and its arguments. */
 export const GUARD = "--guard";
 
-/** After a suspension of the machine the program is ended within this time. */
+/** When the host resumes from suspension, the program is killed within this time. */
 const SUSPENDED_LOOK_MS = 500;
-/** Timers of Node take no longer time. */
+/** The longest delay that Node's timers support. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 /** Children that outlive the program get SIGTERM, and SIGKILL after this time. */
 const CHILDREN_MS = 2_000;
-/** Nothing survives SIGKILL for longer, but a process that waits for a broken disk. */
+/** Only a process blocked on a broken disk survives SIGKILL for longer. */
 const KILLED_MS = 500;
 const LOOK_EVERY_MS = 20;
 
 /**
- * Runs a program in a process group of its own, and ends that group when the process that holds the lease is gone.
+ * Runs a program in a dedicated process group, and kills that group when the lease holder is gone.
  *
- * That process cannot do it itself: nothing runs after `kill -9`. It could also be stopped, while the lease ends. So it
- * says each time for how long the program may run, and the guard ends the program then.
+ * The lease holder cannot do this itself, because it may be killed with `kill -9` or suspended while the lease expires. So it
+ * regularly sends how much longer the program may run, and the guard enforces that deadline.
  */
 export function runGuard([file = "", ...args]: readonly string[]): void {
   let program: ChildProcess | undefined;
   let isCutShort = false;
   let limit: NodeJS.Timeout | undefined;
-  /** The same by the wall clock. While a machine is suspended, timers may stand still. A clock that is set forward by more ends the program, too. */
+  /** The deadline by the wall clock, because timers may pause while the host is suspended. A clock jump past it also kills the program. */
   let limitWallMs = Number.POSITIVE_INFINITY;
   const finish = (exitCode: number): void => {
     clearTimeout(limit);
@@ -71,7 +71,7 @@ export function runGuard([file = "", ...args]: readonly string[]): void {
   });
   process.on("message", ({ signal, allowedMs }: GuardOrder) => {
     if (allowedMs !== undefined) {
-      // Whoever allows more after a suspension may not know yet that others had their turn.
+      // After a suspension, the lease holder may not know yet that the lease has moved on.
       look();
       clearTimeout(limit);
       limit = setTimeout(cutShort, Math.min(allowedMs, TIMER_MS_MAX));
@@ -89,7 +89,7 @@ function start(file: string, args: readonly string[], finish: (exitCode: number)
   report({ pid: program.pid });
   program.on("error", (error: NodeJS.ErrnoException) => {
     // As shells do: 127 for a program that is not there, 126 for one that cannot run.
-    process.stderr.write(`mosaik: the command cannot run: ${error.code}\n`);
+    process.stderr.write(`mosaik: cannot run the command: ${error.code}\n`);
     finish(error.code === "ENOENT" ? 127 : 126);
   });
   program.on("exit", async (code, signal) => {
@@ -117,8 +117,8 @@ async function endChildren(program: ChildProcess): Promise<void> {
 }
 
 /**
- * Whether the group has a process that runs. In a container without an init process nobody collects the dead ones, and
- * these stay in their group for ever.
+ * Whether the process group has a live process. In a container without an init process, zombies are never reaped and
+ * stay in the group forever.
  */
 function hasLiving(program: ChildProcess): boolean {
   if (!signalGroup(program, 0)) return false;

@@ -5,19 +5,19 @@ import { exitCodeOfSignal } from "./signals.ts";
 
 /** What allows a program to run. */
 export interface Permission {
-  /** The program starts so much later, since a former one may still end. */
+  /** The start delay, which lets a previous instance exit. */
   readonly startAfterMs?: number;
   /** Aborts when it is lost. The program gets SIGTERM then. */
   readonly lost: AbortSignal;
-  /** The program gets SIGKILL so long after that, which must be before another one may run. */
+  /** The delay from SIGTERM to SIGKILL, which must pass before a different instance may run. */
   readonly killAfterMs: number;
-  /** It cannot be lost before so long from now, even if this process is stopped. 0: it is lost. */
+  /** The minimum remaining time, even if this process is suspended. 0 if the permission is lost. */
   readonly leftMs: () => number;
-  /** For the program's environment: a number that grows with each permission, so that a database can refuse older ones. */
+  /** For the program's environment: a fencing token that increases with each permission. */
   readonly variables: Readonly<Record<string, string>>;
 }
 
-/** The guard hears so often for how long the program may run. */
+/** How often the guard's deadline is renewed. */
 const BEAT_MS = 300;
 
 /**
@@ -78,7 +78,7 @@ function endOf(guard: ChildProcess): Promise<ProgramEnd> {
     guard.on("error", reject);
     // The channel still delivers messages after `exit`.
     guard.on("close", (code, signal) => {
-      // Somebody killed the guard. The program must not go on without one.
+      // The guard was killed. The program must not continue without it.
       if (end === undefined) signalGroup({ pid }, "SIGKILL");
       resolve(end ?? { exitCode: code || exitCodeOfSignal(signal ?? "SIGKILL"), isCutShort: false });
     });

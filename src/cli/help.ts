@@ -10,14 +10,14 @@ export function overviewText(commands: readonly CliCommand[]): string {
     "",
     ...columns(commands.map(({ name, summary }) => [name, summary])),
     "",
-    ...wrap("`mosaik COMMAND --help` has the options of a command, and an example."),
+    ...wrap("`mosaik COMMAND --help` shows a command's options and an example."),
     "",
     ...wrap(VARIABLES_TEXT),
   ].join("\n");
 }
 
 export const VARIABLES_TEXT =
-  "MOSAIK_NETWORK is the name of the network, and MOSAIK_BOOTSTRAP says where a node is. MOSAIK_SECRET_FILE or MOSAIK_SECRET has the network's secret. `mosaik ticket show` names the variables for tickets.";
+  "Set MOSAIK_NETWORK to the network's name, MOSAIK_BOOTSTRAP to a node's address, and MOSAIK_SECRET_FILE or MOSAIK_SECRET to the network's secret. `mosaik ticket show` lists the variables for tickets.";
 
 /** The help of one command. It fits a screen of 24 lines. */
 export function helpText(command: CliCommand): string {

@@ -9,12 +9,12 @@ import { adviceIfRefused } from "./visit-network.ts";
 interface JoinOptions {
   /** The address where this process listens. Default: a free port, on loopback if all bootstrap addresses are there. */
   readonly listen?: string | undefined;
-  /** False for a process that others may start from. It waits for nobody. */
+  /** False for a bootstrap node, which does not wait for peers. */
   readonly needsPeers?: boolean;
 }
 
 /**
- * Makes this process a peer while `work` runs. Programs that count their peers count it, too.
+ * Joins the network as a peer while `work` runs. Applications that count their peers will count this process too.
  *
  * @throws `CliFailure` with `EXIT.unreachable` if no node answers in time
  */
@@ -38,7 +38,7 @@ export async function asPeer<R>(
   });
   try {
     if (needsPeers) await findPeer(network, addressesOf(bootstrap), settings, signals.asked, access.tickets.length > 0);
-    // Until here the error says what is wrong.
+    // Before this point, problems are reported through the thrown error.
     isLogging = true;
     return await work(network);
   } finally {
@@ -47,25 +47,25 @@ export async function asPeer<R>(
 }
 
 /**
- * The secret, the tickets and the rule of a command that is a peer. Members tell an admitted peer of all others, and it passes that on to whoever it
- * admits. So a command that is admitted by a ticket must not admit strangers.
+ * The secret, tickets and admission rule of a command that joins as a peer. An admitted peer learns about all others and forwards that to the peers it
+ * admits, so a command that is admitted by a ticket must not admit unauthenticated peers.
  *
  * @throws `CliFailure`
  */
 async function accessOf(settings: Settings, { isBeacon }: { readonly isBeacon: boolean }) {
   const { secret } = settings;
   const [tickets, validators] = [await ticketSources(settings), await ticketValidators(settings)];
-  // With a secret, the ticket of another command may be for a group alone. A beacon is in no group.
+  // With a secret, the ticket may be meant only for a group, except for a beacon, which joins none.
   if (tickets.length > 0 && validators.length === 0 && (secret === undefined || isBeacon)) {
-    const danger = "this command would join with a ticket, and let in peers that have none";
-    throw wrongUsage(`${danger}. Give it the rule of the network: ${HOW_TO_REQUIRE}`);
+    const danger = "this command would join with a ticket but admit peers that have none";
+    throw wrongUsage(`${danger}. Configure the network's admission rule: ${HOW_TO_REQUIRE}`);
   }
   refuseWholeIssuer(settings, "MOSAIK_REQUIRE");
   const require = validators.length === 0 ? undefined : { ticket: validators };
   return { secret, tickets, require, tags: tagsOf(settings) } satisfies NetworkOptions;
 }
 
-/** Waits until a node answers. If all of them refuse this one, waiting would not help. */
+/** Waits until a node answers. Fails early if all of them reject this one. */
 async function findPeer(
   network: Network,
   addresses: readonly string[],
@@ -84,7 +84,7 @@ async function findPeer(
     const { problems } = network.status();
     const [problem] = [...problems.filter(({ code }) => code === "refused"), ...problems];
     const reason = problem?.message ?? `no node answered at ${addresses.join(", ")}`;
-    // The sentence of the library advises options, which a command does not have.
+    // The library's message suggests options that the CLI does not have.
     const diagnosis = problem && diagnosisOf(problem);
     if (diagnosis?.code === "not-admitted")
       throw new CliFailure(EXIT.unreachable, diagnosis.code, `${diagnosis.summary}. ${adviceIfRefused(hasTickets)}`);
@@ -96,7 +96,7 @@ function addressesOf(bootstrap: string | undefined): readonly string[] {
   return (bootstrap ?? "").split(/[\s,]+/).filter(Boolean);
 }
 
-/** On one machine there is no reason to listen on all interfaces. */
+/** On a single host there is no reason to listen on all interfaces. */
 function isLocal(bootstrap: string | undefined): boolean {
   const addresses = addressesOf(bootstrap);
   const isLoopback = (address: string): boolean => /^(.*@)?(127\.[\d.]+|localhost|\[::1\]):\d+$/i.test(address);
@@ -108,6 +108,6 @@ export function parseJson(what: string, text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
-    throw wrongUsage(`${what} is not JSON: write a text as '"text"', and an object as '{"key": 1}'`);
+    throw wrongUsage(`${what} is not valid JSON: write a string as '"text"', and an object as '{"key": 1}'`);
   }
 }

@@ -18,13 +18,13 @@ export interface ProcessContext {
 
 /** Runs one call of `mosaik`. @returns the exit code */
 export async function main(args: readonly string[], context: ProcessContext): Promise<number> {
-  // Known before the arguments are checked, since a program also wants to read what was wrong with them.
+  // Determined before parsing, so that usage errors are printed as JSON too.
   const output = new Output(ownArguments(args).includes("--json"), context);
   try {
     refuseSecrets(args);
     return await run(args, output, context);
   } catch (error) {
-    // A command that was asked to end need not say that it did.
+    // A command that was stopped by a signal reports no error.
     return context.signals.exitCode ?? report(failureOf(error), output);
   }
 }
@@ -34,7 +34,7 @@ async function run(
   output: Output,
   { variables, signals }: ProcessContext,
 ): Promise<number> {
-  if (first === undefined) throw wrongUsage(`which command?\n\n${overviewText(COMMANDS)}`);
+  if (first === undefined) throw wrongUsage(`no command specified\n\n${overviewText(COMMANDS)}`);
   if (first === "--version") {
     output.print({ mosaik: VERSION }, VERSION);
     return EXIT.done;
@@ -57,14 +57,13 @@ async function run(
 function commandOf(name: string): CliCommand {
   const command = COMMANDS.find((one) => one.name === name);
   if (command !== undefined) return command;
-  if (name.startsWith("-"))
-    throw wrongUsage("the command comes first, and its options after it: `mosaik --help` lists them");
+  if (name.startsWith("-")) throw wrongUsage("options must come after the command: see `mosaik --help`");
   const near = nearestName(
     name,
     COMMANDS.map((one) => one.name),
   );
   throw wrongUsage(
-    `there is no such command: ${near === undefined ? "`mosaik --help` lists them" : `did you mean \`mosaik ${near}\`?`}`,
+    `unknown command: ${near === undefined ? "`mosaik --help` lists them" : `did you mean \`mosaik ${near}\`?`}`,
   );
 }
 

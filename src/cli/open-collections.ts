@@ -17,7 +17,7 @@ export async function openCollections(
   const slash = name.indexOf("/");
   const [groupName, collection] = slash < 0 ? [name, undefined] : [name.slice(0, slash), name.slice(slash + 1)];
   const { timeoutMs, groupSecret: secret } = settings;
-  // An observer passes the log on to other observers, so it needs the rule that says who may be in the group.
+  // An observer forwards the log to other observers, so it needs the group's admission rule.
   refuseWholeIssuer(settings, "MOSAIK_GROUP_REQUIRE");
   const ticket = await ticketValidators(settings, "MOSAIK_GROUP_REQUIRE");
   const require = ticket.length === 0 ? undefined : { ticket };

@@ -1,7 +1,7 @@
 /** The version of all documents that `--json` prints. Fields are added to a version, and never change. */
 const VERSION = 1;
 
-/** Prints what a command found: to people as text, to programs as JSON. */
+/** Prints a command's result as text or JSON. */
 export class Output {
   readonly isJson: boolean;
   readonly #streams: { readonly stdout: TextWriter; readonly stderr: TextWriter };
@@ -21,7 +21,7 @@ export class Output {
     this.#streams.stdout.write(`${text}\n`);
   }
 
-  /** Tells people something beside the result, as one line on stderr. So no text of a peer looks like a line of ours. */
+  /** Prints a note to stderr on a single line, so that text from a peer cannot pose as our own output. */
   note(text: string): void {
     this.#streams.stderr.write(`${oneLine(text)}\n`);
   }

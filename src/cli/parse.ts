@@ -10,7 +10,7 @@ export interface Parsed {
   readonly values: Readonly<Record<string, string | boolean | undefined>>;
 }
 
-const HELP_OPTION = { type: "boolean", help: "this text" } as const;
+const HELP_OPTION = { type: "boolean", help: "show this help" } as const;
 
 /** All options of a command, its own first. */
 export function optionsOf(command: CliCommand): CliOptions {
@@ -24,7 +24,7 @@ export function ownArguments(args: readonly string[]): readonly string[] {
 }
 
 /**
- * Refuses a secret among the arguments. The message does not show it.
+ * Rejects a secret passed as an argument, without printing it.
  *
  * @throws `CliFailure`
  */
@@ -32,11 +32,11 @@ export function refuseSecrets(args: readonly string[]): void {
   const option = ownArguments(args).find((argument) => /^--?(group-?)?(secret|password|token)(=|$)/i.test(argument));
   if (option === undefined) return;
   throw wrongUsage(
-    "others on this machine would see a secret among the arguments: use MOSAIK_SECRET_FILE or MOSAIK_SECRET",
+    "other users on this host could see a secret passed as an argument: use MOSAIK_SECRET_FILE or MOSAIK_SECRET",
   );
 }
 
-/** @throws `CliFailure`, whose message has no value of an argument, since that may be a secret */
+/** @throws `CliFailure`, whose message omits argument values because they may be secrets */
 export function parseCall(command: CliCommand, args: readonly string[]): Parsed {
   const options = optionsOf(command);
   const own = ownArguments(args);
@@ -46,7 +46,8 @@ export function parseCall(command: CliCommand, args: readonly string[]): Parsed 
   const runsProgram = command.parameters.endsWith("-- COMMAND");
   const given = runsProgram ? positionals : [...positionals, ...rest];
   checkCount(command, given.length);
-  if (runsProgram && rest.length === 0) throw wrongUsage(`write the command to run after \`--\`: ${usageOf(command)}`);
+  if (runsProgram && rest.length === 0)
+    throw wrongUsage(`specify the command to run after \`--\`: ${usageOf(command)}`);
   const defaults = Object.entries(options).map(([name, { type }]) => [name, type === "boolean" ? false : undefined]);
   return {
     arguments: given,
@@ -84,7 +85,7 @@ function explain(
   const unknown = names.find((name) => !Object.hasOwn(options, name.replace(/^--?/, "")) || !name.startsWith("--"));
   if (code !== "ERR_PARSE_ARGS_UNKNOWN_OPTION" || unknown === undefined) {
     const needing = names.filter((name) => options[name.slice(2)]?.type === "string").join(" or ");
-    return wrongUsage(`an option lacks its value, or has one too many${needing && `: look at ${needing}`}`);
+    return wrongUsage(`an option is missing its value, or has an unexpected one${needing && `: check ${needing}`}`);
   }
   const near = nearestName(unknown, Object.keys(options));
   const advice = near === undefined ? `see \`mosaik ${command.name} --help\`` : `did you mean \`--${near}\`?`;
@@ -92,7 +93,7 @@ function explain(
   return wrongUsage(
     isOption
       ? `\`mosaik ${command.name}\` has no option \`${unknown}\`: ${advice}`
-      : `an argument that begins with \`-\` needs \`--\` before it: ${usageOf(command)}`,
+      : `an argument that starts with \`-\` needs \`--\` before it: ${usageOf(command)}`,
   );
 }
 

@@ -5,24 +5,24 @@ import { shellOptions } from "./shell-word.ts";
 
 /** The options of every command that looks for peers. */
 export const NETWORK_OPTIONS = {
-  network: { type: "string", value: "NAME", help: "the network, else MOSAIK_NETWORK" },
-  at: { type: "string", value: "HOST:PORT", help: "where a node is, else MOSAIK_BOOTSTRAP" },
-  timeout: { type: "string", value: "5s", help: "how long to look for an answer" },
+  network: { type: "string", value: "NAME", help: "network name (default: MOSAIK_NETWORK)" },
+  at: { type: "string", value: "HOST:PORT", help: "a node's address (default: MOSAIK_BOOTSTRAP)" },
+  timeout: { type: "string", value: "5s", help: "how long to wait for a response" },
 } as const satisfies CliOptions;
 
-/** The option of every command that operates the node of this machine. */
+/** The option of every command that operates a node on this host. */
 export const DATA_DIR_OPTION = {
-  "data-dir": { type: "string", value: "DIR", help: "the service's `dataDir`, else MOSAIK_DATA_DIR" },
+  "data-dir": { type: "string", value: "DIR", help: "the node's `dataDir` (default: MOSAIK_DATA_DIR)" },
 } as const satisfies CliOptions;
 
-export const JSON_OPTION = { type: "boolean", help: "one JSON document, on failure too" } as const;
+export const JSON_OPTION = { type: "boolean", help: "print JSON, including for errors" } as const;
 
 /** Variables of the environment, by name. */
 export type Variables = Readonly<Record<string, string | undefined>>;
 
 const TIMEOUT_MS = 5_000;
 
-/** The network that a command is for, from options and from the variables that the service itself has. Read when it is asked for. */
+/** A command's settings, read lazily from its options and from the same environment variables that the service uses. */
 export class Settings {
   readonly timeoutMs: number;
   readonly #given: Readonly<Record<string, unknown>>;
@@ -38,7 +38,7 @@ export class Settings {
   /** @throws `CliFailure` if no network is named */
   get network(): string {
     const name = this.#read("network", "MOSAIK_NETWORK");
-    if (name === undefined) throw wrongUsage("say which network: `--network NAME`, or set MOSAIK_NETWORK");
+    if (name === undefined) throw wrongUsage("no network specified: pass `--network NAME`, or set MOSAIK_NETWORK");
     return name;
   }
 
@@ -66,7 +66,8 @@ export class Settings {
   /** @throws `CliFailure` if no node is named */
   get knownBootstrap(): string {
     const { bootstrap } = this;
-    if (bootstrap === undefined) throw wrongUsage("say where a node is: `--at HOST:PORT`, or set MOSAIK_BOOTSTRAP");
+    if (bootstrap === undefined)
+      throw wrongUsage("no node address specified: pass `--at HOST:PORT`, or set MOSAIK_BOOTSTRAP");
     return bootstrap;
   }
 
@@ -74,16 +75,17 @@ export class Settings {
   get dataDir(): string {
     const path = this.#read("data-dir", "MOSAIK_DATA_DIR");
     if (path !== undefined) return path;
-    const need = "say which node: `--data-dir DIR`, or set MOSAIK_DATA_DIR to the `dataDir` of the service";
-    throw wrongUsage(`${need}. A node without one cannot be operated by this command`);
+    const need =
+      "no data directory specified: pass `--data-dir DIR`, or set MOSAIK_DATA_DIR to the `dataDir` of the service";
+    throw wrongUsage(`${need}. This command only works on nodes that have one`);
   }
 
-  /** The secret of the network. It never comes from an argument, which other users of the machine could see. */
+  /** The network's secret. It is never read from an argument, which other users on the host could see. */
   get secret(): string | undefined {
     return this.#readSecret("MOSAIK_SECRET");
   }
 
-  /** The secret of a group that has one of its own. */
+  /** The group secret, if any. */
   get groupSecret(): string | undefined {
     return this.#readSecret("MOSAIK_GROUP_SECRET");
   }
@@ -102,7 +104,7 @@ export class Settings {
     try {
       return readFileSync(path, "utf8");
     } catch (error) {
-      throw wrongUsage(`the file of ${variable}_FILE cannot be read: ${(error as Error).message}`);
+      throw wrongUsage(`cannot read ${variable}_FILE: ${(error as Error).message}`);
     }
   }
 
@@ -117,14 +119,14 @@ const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000,
 /**
  * Reads a time such as `500ms`, `5s` or `2m`.
  *
- * @throws `CliFailure` for anything else. A number without a unit is refused, since it could be seconds or milliseconds
+ * @throws `CliFailure` for anything else, including a number without a unit, which would be ambiguous
  */
 export function durationMs(option: string, text: unknown): number | undefined {
   if (text === undefined) return undefined;
   const [, amount, unit = ""] = /^(\d{1,9}(?:\.\d{1,3})?)(ms|s|m|h|d)$/.exec(String(text)) ?? [];
   const factor = UNITS_MS[unit];
   if (factor === undefined)
-    throw wrongUsage(`\`--${option}\` is a time with a unit, such as \`500ms\`, \`5s\` or \`2m\``);
+    throw wrongUsage(`\`--${option}\` must be a duration with a unit, such as \`500ms\`, \`5s\` or \`2m\``);
   return Number(amount) * factor;
 }
 
@@ -133,5 +135,5 @@ export function countOf(option: string, text: string, max = Number.MAX_SAFE_INTE
   const count = /^\d{1,16}$/.test(text) ? Number(text) : 0;
   if (count >= 1 && count <= max) return count;
   const range = max === Number.MAX_SAFE_INTEGER ? "a whole number, at least 1" : `a number from 1 to ${max}`;
-  throw wrongUsage(`\`--${option}\` is ${range}`);
+  throw wrongUsage(`\`--${option}\` must be ${range}`);
 }

@@ -1,6 +1,6 @@
 import { oneLine } from "./output.ts";
 
-/** A text as one word of a command that people copy. Undefined if the command would get another text, or an option. */
+/** Quotes a text as one shell word. Undefined if it would be altered or parsed as an option. */
 export function shellWord(text: string): string | undefined {
   // A backslash may stand for a control character.
   if (text.startsWith("-") || text.includes("\\") || oneLine(text) !== text) return undefined;

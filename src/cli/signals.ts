@@ -2,17 +2,17 @@ import { constants } from "node:os";
 import { EXIT } from "./cli-command.ts";
 
 const END_SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"];
-/** Signals without a meaning of their own for `mosaik`. */
+/** Signals that `mosaik` itself does not use. */
 const OTHER_SIGNALS: readonly NodeJS.Signals[] = ["SIGUSR1", "SIGUSR2"];
-/** Signals that a program gets which `mosaik` runs. */
+/** Signals that `mosaik` forwards to a program that it runs. */
 export const PASSED_SIGNALS = [...END_SIGNALS, ...OTHER_SIGNALS];
 
-/** The exit code by which shells tell of a signal. */
+/** The exit code that shells report for a signal. */
 export function exitCodeOfSignal(name: NodeJS.Signals): number {
   return 128 + constants.signals[name];
 }
 
-/** Signals that ask this process to end. The first one ends the command in order, a second one at once. */
+/** Handles termination signals. The first starts a graceful shutdown, and the second exits immediately. */
 export class EndSignals {
   readonly #asked = new AbortController();
   #receiver: ((name: NodeJS.Signals) => void) | undefined;
@@ -33,12 +33,12 @@ export class EndSignals {
     return reason === "SIGPIPE" ? EXIT.done : exitCodeOfSignal(reason);
   }
 
-  /** Ends the command without a word, since nobody reads its output any more. */
+  /** Stops the command quietly, because its output is no longer read. */
   endQuietly(): void {
     this.#asked.abort("SIGPIPE");
   }
 
-  /** Gives all signals to `receiver` until the returned function is called. */
+  /** Forwards all signals to `receiver` until the returned function is called. */
   passTo(receiver: (name: NodeJS.Signals) => void): () => void {
     this.#receiver = receiver;
     for (const name of OTHER_SIGNALS) process.on(name, receiver);

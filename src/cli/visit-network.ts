@@ -10,9 +10,9 @@ export interface CommandSurvey extends OpenSurvey {
 }
 
 /**
- * Makes this process a visitor, with the secret and the tickets of its settings. The caller closes it.
+ * Creates an inspection client with the configured secret and tickets. The caller closes it.
  *
- * @param patienceMs - once a node has answered, each other one has so much time
+ * @param patienceMs - the timeout for the remaining nodes once one has answered
  * @throws `CliFailure`; `bad-option` if there is no ticket to be had
  */
 export async function visitNetwork(
@@ -34,13 +34,13 @@ export async function visitNetwork(
   return { ...survey, adviceIfRefused: adviceIfRefused(sources.length > 0) };
 }
 
-/** A node does not tell a stranger why it refuses, so the advice says where the reason is. */
+/** A node does not send its reason to an unauthenticated peer, so the advice points to its log. */
 export function adviceIfRefused(hasTickets: boolean): string {
   if (!hasTickets) return `The network has \`require\`, and this command shows no ticket: ${HOW_TO_SHOW}`;
   return "The log of the node says why. `mosaik ticket check` tries the ticket of this command, and MOSAIK_TAGS gives it tags";
 }
 
-/** Prints what the library says of tickets that cannot be renewed. Of nodes the command tells by itself. */
+/** Prints the library's warnings about ticket renewal. The command reports node problems itself. */
 function ticketLogger(output: Output): Logger {
   const warn = (fields: object, message: string): void => {
     if (Reflect.get(fields, "problem") === "ticket") output.note(`mosaik: ${message}`);

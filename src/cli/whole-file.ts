@@ -10,7 +10,7 @@ export interface WrittenBytes<T> {
 }
 
 /**
- * Writes a file that has its name only once it is whole and synced. Until then it is `PATH.part`, which is removed after a failure.
+ * Writes a file atomically: data goes to `PATH.part`, which is synced and renamed, or removed after a failure.
  *
  * @throws `CliFailure`; errors of `pieces`
  */
@@ -39,7 +39,7 @@ export async function writeWholeFile<T>(
     }
   } catch (error) {
     if (error instanceof CliFailure || (error as NodeJS.ErrnoException).syscall === undefined) throw error;
-    throw new CliFailure(EXIT.no, "not-written", `the file cannot be written: ${(error as Error).message}`);
+    throw new CliFailure(EXIT.no, "not-written", `cannot write the file: ${(error as Error).message}`);
   }
 }
 
@@ -61,17 +61,17 @@ export async function writeAll<T>(
   }
 }
 
-/** Refuses what a file must not replace, such as `/dev/null`. @throws `CliFailure` */
+/** Rejects a target that must not be replaced, such as `/dev/null`. @throws `CliFailure` */
 async function checkTarget(path: string): Promise<void> {
   const found = await files.stat(path).catch(() => undefined);
   if (found === undefined || found.isFile()) return;
-  throw wrongUsage("FILE is there already, and is no plain file: choose another name, or leave it out for a pipe");
+  throw wrongUsage("FILE exists and is not a regular file: choose a different name, or omit it to write to a pipe");
 }
 
-/** @throws `CliFailure` if another process has begun to write the same file */
+/** @throws `CliFailure` if a different process has started writing the same file */
 async function checkOwner(part: string, own: Stats): Promise<void> {
   if (await isAt(part, own)) return;
-  throw new CliFailure(EXIT.no, "not-written", "another process writes the same file, and this one gives way");
+  throw new CliFailure(EXIT.no, "not-written", "another process is writing the same file");
 }
 
 async function isAt(path: string, { dev, ino }: Stats): Promise<boolean> {

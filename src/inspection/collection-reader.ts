@@ -11,7 +11,7 @@ export type ReadFailure =
   | "unreachable"
   /** All nodes answer, and none of them is in the group. */
   | "no-group"
-  /** The group has a machine of its own. */
+  /** The group runs a custom state machine. */
   | "no-collections"
   /** The secret of the group is missing or wrong. */
   | "secret"
@@ -31,7 +31,7 @@ export class ReadError extends Error {
   }
 }
 
-/** A member has so much time for its answer to begin. It gives up by itself after 2 s, or after 22 s if it waits for a change, and may rest before. */
+/** The time allowed for a response to start. A member gives up after 2 s, or 22 s when waiting for a change, and may throttle the request first. */
 const ANSWER_MS = 3_000;
 const CHANGE_MS = 30_000;
 /** The time between two pieces of an answer. A large one on a slow line takes long. */
@@ -39,7 +39,7 @@ const PIECE_MS = 3_000;
 /** Nodes without an answer that a message names. */
 const NAMED_MAX = 5;
 
-/** Reads collections at the members of a group. If one does not answer in time, it asks the next one. */
+/** Reads collections from a group's members, trying the next member after a timeout. */
 export class CollectionReader {
   readonly #env: Env;
   readonly #surveyor: Surveyor;
@@ -79,12 +79,12 @@ export class CollectionReader {
         const final = finalFailureOf(error);
         if (final !== undefined) throw new ReadError(final, error.message);
         const isOld = error.code === REFUSAL.noAnswer;
-        const reason = isOld ? "is of an earlier version, which does not tell what collections hold" : error.message;
+        const reason = isOld ? "runs an older version that does not support reading collections" : error.message;
         reasons.push(`${this.nameOf(member.id)} ${reason}`);
         this.#members = others;
       }
     }
-    // The members that were found earlier are gone, and others may have come.
+    // The previously known members are gone, and others may have joined.
     if (!isNew) return this.read(request, signal);
     throw new ReadError("not-read", reasons.join("; "));
   }
@@ -122,7 +122,7 @@ export class CollectionReader {
     if (reports.length === 0) {
       const reasons = unasked.map(({ address, message }) => `${address} ${message}`).join("; ");
       const isRefused = unasked.some(({ failure }) => failure === "not-admitted");
-      throw new ReadError(isRefused ? "not-admitted" : "unreachable", `nobody could be asked: ${reasons}`);
+      throw new ReadError(isRefused ? "not-admitted" : "unreachable", `no node could be queried: ${reasons}`);
     }
     for (const report of reports) {
       for (const { id, name } of [...report.peers, report]) if (name !== "") this.#names.set(id, name);
@@ -131,7 +131,7 @@ export class CollectionReader {
       report.groups.find(({ id }) => id === this.#group)?.state;
     const members = reports.filter((report) => !["closed", undefined].includes(stateOf(report)));
     if (members.length === 0) throw nobodyIn(survey, (id) => this.nameOf(id));
-    // A member that has no leader can only say what it knew before.
+    // A member without a leader can only serve stale data.
     const isOnline = (report: ReceivedReport): boolean => stateOf(report) === "online";
     this.#members = [...members.filter(isOnline), ...members.filter((report) => !isOnline(report))];
   }
@@ -147,10 +147,10 @@ function nobodyIn({ reports, unasked, leftOut }: Survey, nameOf: (id: string) =>
     const name = id === undefined ? "" : `${nameOf(id)} at `;
     return `${name}${address} ${message}`;
   });
-  if (count > named.length) named.push(`${count - named.length} more gave no answer`);
+  if (count > named.length) named.push(`${count - named.length} more did not answer`);
   return new ReadError(
     "unreachable",
-    `no node that answered is in the group. Its members may be others: ${named.join("; ")}`,
+    `no node that answered is in the group. Its members may be among these nodes: ${named.join("; ")}`,
   );
 }
 

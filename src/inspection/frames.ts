@@ -3,9 +3,9 @@ import { LIMITS } from "../env/index.ts";
 import { UniqueId } from "../identity/index.ts";
 import { ByteReader, ByteWriter, cutText, DecodeError, type Link } from "../wire/index.ts";
 
-/** The protocol of visitors, who look at a node from outside. */
+/** The protocol that inspection clients use to query a node. */
 export const INSPECTION_PROTOCOL = "mosaik/inspect/1";
-/** Unknown kinds are ignored, since a later version may send more. */
+/** Unknown kinds are ignored, because a later version may add more. */
 export const INSPECTION_FRAME = { ask: 16, answer: 17, refused: 18, tickets: 19 } as const;
 
 /** The topics of a question. Each answer is a JSON document with a `version`. Later versions add fields and topics. */
@@ -32,12 +32,12 @@ export const REFUSAL = {
   notProved: 403,
   /** The node does not know the topic. */
   noAnswer: 404,
-  /** The group has a machine of its own, and no collections. */
+  /** The group runs a custom state machine, so it has no collections. */
   noCollections: 409,
   /** The node is not in the group. */
   notHere: 410,
   tooLarge: 413,
-  /** The member cannot read now, or nobody confirmed that it has all writes. */
+  /** The member cannot serve reads now, or could not confirm that it has all writes. */
   notCurrent: 503,
 } as const;
 
@@ -47,21 +47,21 @@ export interface Question {
   readonly topic: number;
   /** For `TOPIC.events`: the number of the first event that is wanted. For `TOPIC.history`: the time of the last known point. Otherwise 0. */
   readonly since: number;
-  /** For `TOPIC.content` alone. */
+  /** Only for `TOPIC.content`. */
   readonly read?: ReadRequest | undefined;
 }
 
 /** Which content of a collection is wanted. */
 export interface ReadRequest {
   readonly group: UniqueId;
-  /** Proves the group's own secret, for this link alone. Empty without one. */
+  /** Proof of the group secret, valid only for this link. Empty if there is no secret. */
   readonly proof: Uint8Array;
   readonly collection: string;
   /** Undefined: all items. */
   readonly key: string | undefined;
   /** The answer has all writes that had resolved before. Otherwise it has what the member knows. */
   readonly isCurrent: boolean;
-  /** The answer comes once the content has another position than this, or after a while. Undefined: it comes at once. */
+  /** The response waits until the position differs from this one, or until a timeout. Undefined: respond immediately. */
   readonly known: number | undefined;
 }
 
@@ -78,7 +78,7 @@ export interface QuestionRefusal {
   readonly reason: string;
 }
 
-/** What a visitor shows to the rules of a node: before its first question, and before the next one after a renewal. */
+/** The credentials that a client presents before its first request, and again after each renewal. */
 export interface ShownTickets {
   readonly tickets: readonly Ticket[];
   readonly tags: readonly string[];
@@ -92,8 +92,8 @@ export function encodeShown({ tickets, tags }: ShownTickets): Uint8Array {
 
 /** Fields that a later version appends are skipped. @throws DecodeError */
 export function decodeShown(payload: Uint8Array): ShownTickets {
-  // A rule keeps what a stranger has shown for a while. So it is no larger than the entry of a peer.
-  if (payload.length > LIMITS.entryBytesMax) throw new DecodeError("tickets above their size limit");
+  // A rule caches an unauthenticated peer's credentials, so they get the same size limit as a peer entry.
+  if (payload.length > LIMITS.entryBytesMax) throw new DecodeError("the tickets exceed the size limit");
   const reader = new ByteReader(payload);
   const tickets = decodeTickets(reader.bytes(LIMITS.entryBytesMax));
   const tags = Array.from({ length: reader.count(LIMITS.tagsMax, 1) }, () => reader.text(LIMITS.tagBytesMax));
@@ -169,7 +169,7 @@ export function parseAnswer(pieces: readonly Uint8Array[]): unknown {
   try {
     return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(Buffer.concat(pieces)));
   } catch (cause) {
-    throw new DecodeError("an answer that is not JSON", { cause });
+    throw new DecodeError("the response is not valid JSON", { cause });
   }
 }
 

@@ -13,7 +13,7 @@ export interface HistoryPoint {
   readonly callsMs: number;
 }
 
-/** A rate is taken from so many points, and over no shorter time than this. */
+/** A rate is computed from this many points, over at least this much time. */
 const RATE_POINTS = 6;
 const RATE_MS_MIN = 1_000;
 /** Numbers of one point. */
@@ -86,7 +86,7 @@ class Points {
     this.#added++;
   }
 
-  /** At most so many points, the oldest first. */
+  /** The last `count` points at most, oldest first. */
   last(count: number): readonly HistoryPoint[] {
     const length = Math.min(count, this.#added, LIMITS.historyPointsMax);
     return Array.from({ length }, (_, index) => {

@@ -1,8 +1,8 @@
 /**
- * Looking at a network from outside: the protocol by which a node answers visitors, and the picture that a visitor makes of all answers.
+ * Network inspection: the protocol that nodes use to answer inspection clients (visitors), and the `Picture` that merges their reports.
  *
- * A visitor proves the network's secret, and shows its tickets, on a link of its own. It is no peer: no node counts it, finds it or waits for it. It can only read. What it gets has no
- * payloads and no secrets, and keys and values only if it asks for a collection. `Visitor` asks, and `server/` answers on the side of the
+ * A client proves the network's secret and presents its tickets on a dedicated, read-only link. It is not a peer, so no node counts, discovers or waits for it. Responses have no
+ * payloads or secrets, and include keys and values only when a collection is requested. `Visitor` is the client, and `server/` runs in the
  * node. `docs/internals/inspection.md` has the frames and their limits.
  */
 export { CollectionReader, ReadError, type ReadFailure } from "./collection-reader.ts";

@@ -3,7 +3,7 @@ import { boolean, list, number, object, optional, peerId, text, texts } from "./
 export type ReportedProblem = ReturnType<typeof reportedProblem>;
 const reportedProblem = object({
   code: text,
-  /** Tells problems of one code apart. Equal on all nodes that report the same fact, such as the id of a silent voter. */
+  /** Distinguishes problems with the same code. Equal on all nodes that report the same fact, such as the id of an unreachable voter. */
   key: text,
   /** The id of the group concerned. */
   group: optional(text),
@@ -26,15 +26,15 @@ const lockReport = object({
   /** The id of the peer that holds it. Of several holders the first one. */
   holder: peerId,
   holders: number,
-  /** The token of the first holder's lease. It tells locks of one collection apart. */
+  /** The token of the first holder's lease, which distinguishes the locks of one collection. */
   token: number,
-  /** The lock is held since then at least. A node remembers a quarter of an hour, in steps of 5 s. */
+  /** The lock has been held at least since this time. A node keeps 15 minutes of history, in steps of 5 s. */
   sinceMs: number,
   /** Calls that wait for it. */
   waiting: number,
 });
 
-/** What a group of collections has, in numbers. No keys and no values are told. */
+/** Statistics of a collection group, without keys or values. */
 export type CollectionsReport = ReturnType<typeof collectionsReport>;
 const collectionsReport = object({
   /** The memory that all collections take, and the memory that they may take. */
@@ -44,13 +44,13 @@ const collectionsReport = object({
   /** Those with most entries, of `count`. */
   listed: list(collectionReport),
   lockCount: number,
-  /** Locks that somebody holds, of `lockCount`: first those that most calls wait for, then those that have been held for longest. */
+  /** Some of the `lockCount` held locks: most waiters first, then longest held. */
   locks: list(lockReport),
   /** Calls that wait for any lock. */
   waiting: number,
 });
 
-/** A group, as one member sees it. Of a group with a secret or a `require` of its own only the fields up to `votersConnected` are told. */
+/** One member's view of a group. A group with its own secret or `require` reports only the fields up to `votersConnected`. */
 export type GroupReport = ReturnType<typeof groupReport>;
 const groupReport = object({
   id: text,
@@ -68,9 +68,9 @@ const groupReport = object({
   position: optional(number),
   /** Commands applied in a second, over the last half minute. */
   perSecond: optional(number),
-  /** Of the leader alone: log entries that are committed, and that the slowest voter in sight has not confirmed yet. */
+  /** Only on the leader: committed log entries that the slowest reachable voter has not acknowledged yet. */
   lag: optional(number),
-  /** Undefined if the group has a machine of its own. */
+  /** Undefined if the group runs a custom state machine. */
   collections: optional(collectionsReport),
 });
 
@@ -79,9 +79,9 @@ const peerReport = object({
   id: peerId,
   name: text,
   addresses: texts,
-  /** The last sign of life of a silent voter. Undefined for other peers. */
+  /** When an unreachable voter was last heard from. Undefined for other peers. */
   heardMs: optional(number),
-  /** What the validators say of its tickets, and the end of these. Undefined if no rule has admitted it. */
+  /** The validators' descriptions of its tickets, and their expiry. Undefined if no rule has admitted it. */
   admitted: optional(object({ by: texts, untilMs: optional(number) })),
 });
 
@@ -118,7 +118,7 @@ const admissionReport = object({
     object({
       id: peerId,
       name: text,
-      /** A validator cannot judge now. Otherwise the peer is refused. */
+      /** True if a validator cannot decide right now, false if the peer is rejected. */
       isUndecided: boolean,
       reason: text,
     }),
@@ -137,7 +137,7 @@ const rotationReport = object({
   peersWithoutFirst: texts,
 });
 
-/** What one node tells a visitor. Plain JSON; a later version adds fields and changes none. */
+/** A node's report to an inspection client. Plain JSON; later versions only add fields. */
 export type NodeReport = ReturnType<typeof readReport>;
 
 /**
@@ -155,15 +155,15 @@ export const readReport = object({
   /** The version of mosaik. */
   software: text,
   isReady: boolean,
-  /** The time since the node began. */
+  /** The node's uptime. */
   upMs: number,
   /** The memory of the whole process. Undefined in a simulation. */
   memoryBytes: optional(number),
-  /** Room on the disk of the data directory. Undefined without one. */
+  /** Free space on the data directory's disk. Undefined without a data directory. */
   diskFreeBytes: optional(number),
   problems: list(reportedProblem),
   groups: list(groupReport),
-  /** Other nodes that this one knows, also silent ones that vote in its groups. */
+  /** Other nodes that this one knows, including unreachable voters of its groups. */
   peers: list(peerReport),
   /** Streams that the node produces or consumes: the first ones of `streamCount`. A stream that it does both with is there twice. */
   streams: optional(list(streamReport)),

@@ -15,7 +15,7 @@ export interface SurveyTarget {
   readonly addresses: string;
   readonly patienceMs: number;
   readonly timeoutMs: number;
-  /** Is told of tickets that cannot be renewed. */
+  /** Receives ticket renewal failures. */
   readonly logger?: Logger;
 }
 
@@ -23,7 +23,7 @@ export interface OpenSurvey {
   readonly surveyor: Surveyor;
   /** As `Visitor.present`. */
   readonly present: Visitor["present"];
-  /** The id of a group of this network, by which a group with a secret of its own is found, too. */
+  /** Returns a group's id, which also identifies a group whose name is hidden by a secret. */
   groupId(name: string): UniqueId;
   /** @param secret - that of the group, if it has one. @throws `bad-option` for a secret of wrong form */
   reader(group: string, secret: string | undefined): CollectionReader;
@@ -31,7 +31,7 @@ export interface OpenSurvey {
 }
 
 /**
- * Makes a visitor in a real process, with an identity that nobody has seen before.
+ * Creates an inspection client with a fresh identity, on the real network.
  *
  * @throws `bad-option` for a secret or an address of wrong form
  */

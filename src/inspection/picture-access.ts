@@ -1,12 +1,12 @@
 import type { ReceivedReport } from "./survey.ts";
 
-/** What the rules of the nodes say of one node. */
+/** A node's admission status across the network. */
 export interface PictureAdmission {
   readonly id: string;
   readonly name: string;
   /** What admits it, in the words of the validators. They quote tickets, so they may hold anything. Empty if no ticket does. */
   readonly by: readonly string[];
-  /** The earliest end of its admission at any node, by the wall clock of this machine. Null if there is none. */
+  /** The earliest expiry of its admission on any node, by this host's wall clock. Null if it never expires. */
   readonly untilMs: number | null;
   /** False if the node has no `require`. Null if it did not answer. */
   readonly hasRule: boolean | null;
@@ -17,13 +17,13 @@ export interface PictureAdmission {
 }
 
 export interface PictureObjection {
-  /** A validator cannot judge now. Otherwise the node is refused. */
+  /** True if a validator cannot decide right now, false if the peer is rejected. */
   readonly isUndecided: boolean;
   readonly reason: string;
   readonly nodes: readonly string[];
 }
 
-/** A report, and how far the clock of this machine is ahead of that of its node. */
+/** A report, and how far this host's clock is ahead of the node's. */
 type Told = readonly [report: ReceivedReport, aheadMs: number];
 
 /** Who is admitted by what, with the nodes that are not admitted first. Empty if no node has a rule. Pure. */

@@ -1,6 +1,6 @@
 import type { CollectionsReport, LockReport } from "./node-report.ts";
 
-/** What a group of collections has, in numbers. */
+/** Statistics of a collection group. */
 export interface PictureCollections extends Omit<CollectionsReport, "locks"> {
   /** The most wanted locks come first, then those that have been held for longest. There may be more: see `lockCount`. */
   readonly locks: readonly PictureLock[];
@@ -12,15 +12,15 @@ export interface PictureLock extends Omit<LockReport, "holder"> {
   readonly holder: string;
 }
 
-/** What one member tells. */
+/** One member's report. */
 interface MemberView {
   readonly collections: CollectionsReport | undefined;
-  /** How far the clock of this machine is ahead of that of the member. */
+  /** How far this host's clock is ahead of the member's. */
   readonly aheadMs: number;
 }
 
 /**
- * Takes the numbers of one member. A member that began anew remembers less of the past, so a lock has the earliest time that any member knows.
+ * Uses one member's statistics. A restarted member has less history, so each lock gets the earliest time that any member reports.
  *
  * @param views - the most credible one first
  */

@@ -15,9 +15,9 @@ const NAMED_MAX = 5;
 const LAST_STEP = "the secret is being rotated, and the last step";
 
 /**
- * Tells whether the last step of a rotation is safe. Null if no node has several secrets. Pure.
+ * Determines whether the last step of a rotation is safe. Null if no node has several secrets. Pure.
  *
- * Nodes send nothing that is computed from a secret. So secrets are compared by the one that the visitor has proved: each node says whether that is
+ * Nodes send nothing derived from a secret, so secrets are compared through the one that the client proved: each node reports whether that is
  * its first one.
  */
 export function pictureRotation(

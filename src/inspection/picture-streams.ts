@@ -16,7 +16,7 @@ export interface PictureStream {
 export interface PictureStreamLink extends Pick<StreamPeerReport, "missed" | "queued"> {
   readonly producer: string;
   readonly consumer: string;
-  /** Nodes of one machine have its name, unless they were given others. */
+  /** Nodes on the same host share its name by default. */
   readonly consumerId: string;
   readonly sent: number;
   /** The part of the values that the consumer got, over the last half minute, from 0 to 1. Null if there were none. */
@@ -25,13 +25,13 @@ export interface PictureStreamLink extends Pick<StreamPeerReport, "missed" | "qu
 
 const LINKS_MAX = 256;
 
-/** What one node tells of a stream. */
+/** One node's report on a stream. */
 interface Told {
   readonly by: string;
   readonly stream: StreamReport;
 }
 
-/** Joins what all nodes tell of their streams. */
+/** Merges the stream reports of all nodes. */
 export function pictureStreams(
   reports: readonly NodeReport[],
   nameOf: (id: string) => string,
@@ -64,7 +64,7 @@ export function pictureStreams(
     });
 }
 
-/** The links, with the ids of their ends. Producers know what waits for a consumer, so its own word counts only where a producer did not answer. */
+/** The links, with the ids of both ends. Only producers know the queue length, so a consumer's report is used only if the producer did not answer. */
 function linksOf(producers: readonly Told[], consumers: readonly Told[]): PictureStreamLink[] {
   const links = new Map<string, PictureStreamLink>();
   const add = (producer: string, consumer: string, { values, missed, queued, share }: StreamPeerReport): void => {

@@ -62,12 +62,12 @@ test("all is well", () => {
   deepEqual([groups[0]?.leader, groups[0]?.votersConnected], ["ada", 3]);
 });
 
-test("nobody answers, so nothing is known", () => {
+test("no node answers, so nothing is known", () => {
   const { verdict, problems, nodes } = pictureOf(survey([], ["a:1"]));
   deepEqual([verdict, problems, nodes.map(({ reason }) => reason)], ["unknown", [], ["does not answer"]]);
 });
 
-test("a lost voter is one problem, whoever reports it, with its name, address and last sign of life", () => {
+test("a lost voter is one problem, whichever node reports it, with its name, address and last sign of life", () => {
   const here = ["ada", "bob"].map((name) => report(name, [orders(["cyd"])], [lost("cyd")]));
   const { verdict, summary, problems, notes, groups, nodes } = pictureOf(survey(here, ["cyd"]));
   deepEqual([verdict, summary, notes], ["degraded", "works, but one more failure stops it", []]);
@@ -122,7 +122,7 @@ test("one fact that concerns several groups is told once", () => {
     survey([report("ada", groups, [lost("cyd"), lost("cyd", { group: jobs.id, message })])]),
   );
   equal(problems.length, 1);
-  match(problems[0]?.message ?? "", /stops the group `jobs`\. The same is true of `orders`$/);
+  match(problems[0]?.message ?? "", /stops the group `jobs`\. The same applies to `orders`$/);
   deepEqual(problems[0]?.groups, ["jobs", "orders"]);
 });
 
@@ -141,7 +141,7 @@ test("a group without a majority is down, and so is the verdict", () => {
   deepEqual([groups[0]?.leader, groups[0]?.takesWrites], [null, false]);
 });
 
-test("a strange address, a stranger and a node that joins are notes, and all is well", () => {
+test("an unknown address, an unauthenticated peer and a joining node are only notes", () => {
   const waiting = { code: "waiting", key: "", group: hash("orders"), message: "waits", sinceMs: NOW_MS };
   const nobody = { code: "no-bootstrap", key: "old:7000", message: "`old:7000` cannot be reached", sinceMs: NOW_MS };
   const joining = report("cyd", [orders([], { state: "joining" })], [waiting, nobody]);
@@ -188,9 +188,9 @@ test("an event that several nodes tell of is one event, by the clock of this mac
   deepEqual(
     pictureOf(survey([bob, ada])).events.map(({ atMs, message, group: name }) => [atMs - NOW_MS, message, name]),
     [
-      [-9_000, "cyd went silent", "orders"],
-      [-8_000, "bob leads", "orders"],
-      [-7_000, "ada: the disk refused writes", "orders"],
+      [-9_000, "cyd became unreachable", "orders"],
+      [-8_000, "bob became leader", "orders"],
+      [-7_000, "ada: the disk rejected writes", "orders"],
     ],
   );
 });
@@ -227,12 +227,12 @@ test("events are told in words, also those of later versions", () => {
     pictureOf(survey([{ ...report("ada", [orders([])]), events: told }])).events.map(({ message }) => message),
     [
       "ada: the clock differed from that of bob",
-      "ada: the member of the group stopped with an error",
-      "a second group of the same name came in sight",
+      "ada: the group member stopped with an error",
+      "split brain: a second group with the same name was detected",
       "ada: cyd can be reached again, or is gone",
       "`bootstrap` works again: old:7000",
-      "ada: moon-phase began",
-      "ada: constructor is over",
+      "ada: moon-phase started",
+      "ada: constructor was resolved",
       "ada: voter bob no longer met `require.vote`",
       "ada: voter cyd did not enforce the group's `require`",
       "command `pay` threw after a crash and may have been lost",

@@ -8,7 +8,7 @@ import { problemKind } from "./problem-kinds.ts";
 import type { ReportedEvent } from "./reported-events.ts";
 import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
 
-/** `down`: a group takes no writes. `degraded`: somebody should look. `unknown`: nobody could be asked. */
+/** `down`: a group cannot accept writes. `degraded`: something needs attention. `unknown`: no node could be queried. */
 export type NetworkVerdict = "well" | "degraded" | "down" | "unknown";
 
 /** A network, as all nodes that answered see it together. Plain JSON. */
@@ -16,9 +16,9 @@ export interface Picture {
   readonly verdict: NetworkVerdict;
   /** The verdict in a few words. */
   readonly summary: string;
-  /** What needs a person, the worst first. Empty only if all is well, or if nobody could be asked. */
+  /** Problems that need attention, worst first. Empty only if the network is healthy or no node could be queried. */
   readonly problems: readonly PictureProblem[];
-  /** What a person may want to know, and need not mend. */
+  /** Information that requires no action. */
   readonly notes: readonly string[];
   readonly groups: readonly PictureGroup[];
   readonly nodes: readonly PictureNode[];
@@ -33,7 +33,7 @@ export interface Picture {
 }
 
 export interface PictureEvent {
-  /** By the wall clock of this machine. */
+  /** By this host's wall clock. */
   readonly atMs: number;
   /** `began` and `over` are about the problem `code`, `leader` is a new leader. */
   readonly type: string;
@@ -49,40 +49,40 @@ export interface PictureProblem {
   readonly level: "down" | "degraded";
   /** What is wrong, and what to do. */
   readonly message: string;
-  /** By the wall clock of this machine. */
+  /** By this host's wall clock. */
   readonly sinceMs: number;
   /** Names of the groups concerned. */
   readonly groups: readonly string[];
 }
 
 export interface PictureGroup extends Pick<GroupReport, "id" | "voters" | "votersConnected"> {
-  /** The short id, if the group has a secret of its own. */
+  /** The short id if the group has its own secret. */
   readonly name: string;
   readonly takesWrites: boolean;
   /** The group has no leader, and enough voters for one. It takes about a second. */
   readonly isElecting: boolean;
-  /** The name of the leader. Null if there is none, or if the group has a secret of its own. */
+  /** The leader's name. Null if there is no leader, or if the group has its own secret. */
   readonly leader: string | null;
-  /** Names of the voters that are silent. */
+  /** Names of the unreachable voters. */
   readonly missing: readonly string[];
-  /** Log entries that the slowest voter in sight lacks. Null if no leader answered. */
+  /** Log entries that the slowest reachable voter is missing. Null if no leader answered. */
   readonly lag: number | null;
   /** Commands applied so far. */
   readonly position: number | null;
   readonly perSecond: number | null;
-  /** Null if the group has a machine of its own, or a secret of its own. */
+  /** Null if the group runs a custom state machine or has its own secret. */
   readonly collections: PictureCollections | null;
 }
 
 export interface PictureNode {
-  /** Null for an address where nobody proved an id. */
+  /** Null for an address where no node proved its id. */
   readonly id: string | null;
   readonly name: string;
   readonly address: string | null;
   readonly hasAnswered: boolean;
   /** Why there is no answer. Null if there is one. */
   readonly reason: string | null;
-  /** The last sign of life that any node knows of. Null if nobody remembers one. */
+  /** When any node last heard from it. Null if unknown. */
   readonly heardMs: number | null;
   readonly upMs: number | null;
   readonly memoryBytes: number | null;
@@ -93,10 +93,10 @@ export interface PictureNode {
   readonly groups: readonly { readonly id: string; readonly role: PictureRole }[];
 }
 
-/** What a node does in a group. `silent`: it votes, and the leader does not hear it. `member`: the group has a secret of its own, and does not tell. */
+/** A node's role in a group. `silent`: a voter that the leader cannot reach. `member`: the role is hidden because the group has its own secret. */
 export type PictureRole = "leads" | "votes" | "follows" | "silent" | "member";
 
-/** A problem with the node that reported it, on the clock of this machine. */
+/** A problem and the node that reported it, with times on this host's clock. */
 interface Told extends ReportedProblem {
   readonly by: NodeReport;
 }
@@ -109,9 +109,9 @@ const EVENTS_MAX = 256;
 const CLOCK_SLACK_MS = 2_000;
 
 /**
- * Makes one picture of what many nodes told. Pure.
+ * Merges the reports of all nodes into one picture. Pure.
  *
- * @param only - a group: the picture then has this one alone, with its nodes
+ * @param only - restricts the picture to this group and its nodes
  */
 export function pictureOf(survey: Survey, only?: { readonly id: string; readonly name: string }): Picture {
   if (survey.reports.length === 0) {
@@ -163,7 +163,7 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
 
 type View = { readonly by: ReceivedReport; readonly view: GroupReport };
 
-/** All members' views of each group, by its name. A member that closes says nothing of its group. */
+/** All members' views of each group, sorted by group name. Closed members are skipped. */
 function viewsOf(reports: readonly ReceivedReport[]): readonly (readonly [id: string, views: readonly View[]])[] {
   const groups = new Map<string, View[]>();
   for (const by of reports) {
@@ -176,7 +176,7 @@ function viewsOf(reports: readonly ReceivedReport[]): readonly (readonly [id: st
   return [...groups].sort(([a, [one]], [b, [two]]) => compare(one?.view.name ?? a, two?.view.name ?? b));
 }
 
-/** The leader is believed. Without its answer, the member that sees most voters is. */
+/** Prefers the leader's view, then that of the member connected to the most voters. */
 function mostCredible(views: readonly View[]): View | undefined {
   const rank = ({ view }: View): number => (view.state === "online" ? 1_000 : 0) + view.votersConnected;
   return leaderAmong(onlineAmong(views)) ?? [...views].sort((a, b) => rank(b) - rank(a))[0];
@@ -243,7 +243,7 @@ function leaderAmong(views: readonly View[]): View | undefined {
   return leaders.sort((a, b) => (b.view.term ?? 0) - (a.view.term ?? 0))[0];
 }
 
-/** All problems, with times by the clock of this machine. Only the leader's word counts for lost voters, if it answered. */
+/** All problems, with times on this host's clock. For lost voters, only the leader's report counts if it answered. */
 function toldBy({ reports }: Survey): readonly Told[] {
   const leaders = new Map(viewsOf(reports).map(([id, views]) => [id, leaderAmong(onlineAmong(views))?.by.id]));
   return reports.flatMap((by) =>
@@ -256,13 +256,13 @@ function toldBy({ reports }: Survey): readonly Told[] {
   );
 }
 
-/** While a group works, a member that waits for it or misses its voters has a problem of its own. */
+/** While a group is available, a member that waits for it or cannot reach its voters has a local problem. */
 function isShared({ code }: ReportedProblem, group: PictureGroup | undefined): boolean {
   const { shared } = problemKind(code);
   return shared === "while-down" ? group?.takesWrites === false : shared === "always";
 }
 
-/** Joins what several nodes or groups report of one fact, and puts aside what nobody has to mend. */
+/** Merges reports of the same fact, and separates the notes, which need no action. */
 function sortOut(
   all: readonly Told[],
   groups: readonly PictureGroup[],
@@ -300,7 +300,7 @@ function sentenceWithout({ message }: ReportedProblem, group: PictureGroup | und
 
 function messageOf(told: Told, groups: readonly PictureGroup[]): string {
   const others = groups.filter(({ id }) => id !== told.group).map(({ name }) => `\`${name}\``);
-  const same = others.length === 0 ? "" : `. The same is true of ${listed(others)}`;
+  const same = others.length === 0 ? "" : `. The same applies to ${listed(others)}`;
   return `${isShared(told, groups[0]) ? "" : `${nameOf(told.by)}: `}${told.message}${same}`;
 }
 
@@ -313,7 +313,7 @@ function summaryOf(verdict: NetworkVerdict, groups: readonly PictureGroup[]): st
   return groups.some(isFragile) ? "works, but one more failure stops it" : "works, but somebody should look";
 }
 
-/** Each event once, though several nodes tell of it. */
+/** Deduplicates events that several nodes report. */
 function eventsOf(
   reports: readonly ReceivedReport[],
   groups: readonly PictureGroup[],
@@ -328,7 +328,7 @@ function eventsOf(
     const isOwn = code !== undefined && problemKind(code).shared !== "always";
     const fact = JSON.stringify([code, key, event.group, term, isOwn ? event.by.id : ""]);
     const last = latest.get(fact);
-    // A voter in a crash loop is lost and back within seconds. Each change is shown, so the latest event tells its state.
+    // A voter in a crash loop is lost and back within seconds. Each change is shown, so the latest event reflects its state.
     const isNew = last?.type !== type || atMs - last.atMs > SAME_EVENT_MS;
     latest.set(fact, { type, atMs });
     const message = `${isOwn ? `${nameOf(event.by)}: ` : ""}${eventText(event, names)}`;
@@ -338,7 +338,7 @@ function eventsOf(
 }
 
 function eventText({ type, code, key = "", leader }: ReportedEvent, names: Names): string {
-  if (type === "leader") return leader === undefined ? "there is a new leader" : `${names.of(leader)} leads`;
+  if (type === "leader") return leader === undefined ? "there is a new leader" : `${names.of(leader)} became leader`;
   const [began, over] = problemKind(code).timeline(key, (id) => names.of(id));
   return type === "over" ? over : began;
 }
@@ -420,7 +420,7 @@ class Names {
   }
 }
 
-/** How far the clock of this machine is ahead of that of a node. */
+/** How far this host's clock is ahead of a node's. */
 export function aheadMs({ atMs, receivedMs }: ReceivedReport): number {
   const ms = receivedMs - atMs;
   return Math.abs(ms) < CLOCK_SLACK_MS ? 0 : ms;

@@ -19,17 +19,17 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   "voter-lost": {
     severity: "problem",
     shared: "always",
-    timeline: (key, nameOf) => [`${nameOf(key)} went silent`, `${nameOf(key)} is back, or was replaced`],
+    timeline: (key, nameOf) => [`${nameOf(key)} became unreachable`, `${nameOf(key)} is back, or was replaced`],
   },
   "no-quorum": {
     severity: "problem",
     shared: "while-down",
-    timeline: () => ["a majority of the voters went silent", "a majority of the voters is back"],
+    timeline: () => ["the group lost its quorum", "the group regained its quorum"],
   },
   "no-candidate": {
     severity: "problem",
     shared: "always",
-    timeline: () => ["no voter was left that may lead", "a voter may lead again"],
+    timeline: () => ["no remaining voter was eligible to lead", "a voter is eligible to lead again"],
   },
   "unfit-voter": {
     severity: "problem",
@@ -51,14 +51,14 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     severity: "problem",
     shared: "always",
     timeline: () => [
-      "a second group of the same name came in sight",
-      "the second group of the same name is out of sight",
+      "split brain: a second group with the same name was detected",
+      "the second group with the same name is no longer reachable",
     ],
   },
   "replicas-differ": {
     severity: "problem",
     shared: "always",
-    timeline: () => ["members had different states", "members no longer differ"],
+    timeline: () => ["replicas diverged", "replicas match again"],
   },
   "command-in-doubt": {
     severity: "problem",
@@ -71,22 +71,22 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   "storage-full": {
     severity: "problem",
     shared: "never",
-    timeline: () => ["the disk refused writes", "the disk takes writes again"],
+    timeline: () => ["the disk rejected writes", "the disk accepts writes again"],
   },
   "group-full": {
     severity: "problem",
     shared: "always",
-    timeline: () => ["the group was nearly full", "the group has room again"],
+    timeline: () => ["the group was nearly full", "the group has free space again"],
   },
   "restore-failed": {
     severity: "problem",
     shared: "never",
-    timeline: () => ["a backup could not be restored", "no backup waits any more that could not be restored"],
+    timeline: () => ["a backup could not be restored", "the failed restore is no longer pending"],
   },
   ended: {
     severity: "problem",
     shared: "never",
-    timeline: () => ["the member of the group stopped with an error", "the member of the group works again"],
+    timeline: () => ["the group member stopped with an error", "the group member is running again"],
   },
   refused: {
     severity: "note",
@@ -99,20 +99,20 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     timeline: (key) =>
       key.startsWith("own/")
         ? ["a ticket of this node could not be renewed", "the ticket of this node was renewed"]
-        : ["tickets could not be judged", "tickets can be judged again"],
+        : ["tickets could not be validated", "tickets can be validated again"],
   },
   unreachable: {
     severity: "problem",
     shared: "never",
     timeline: (key, nameOf) =>
       key === ""
-        ? ["hardly any neighbour could connect to this node", "neighbours can connect to this node again"]
+        ? ["almost no peer could connect to this node", "peers can connect to this node again"]
         : [`${nameOf(key)} could not be reached`, `${nameOf(key)} can be reached again, or is gone`],
   },
   "no-bootstrap": {
     severity: "note",
     shared: "always",
-    timeline: (key) => [`\`bootstrap\` led to nobody: ${key}`, `\`bootstrap\` works again: ${key}`],
+    timeline: (key) => [`no node was reachable through \`bootstrap\`: ${key}`, `\`bootstrap\` works again: ${key}`],
   },
   clock: {
     severity: "problem",
@@ -125,12 +125,12 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   "duplicate-identity": {
     severity: "problem",
     shared: "never",
-    timeline: () => ["another node used the same identity", "no other node uses the same identity any more"],
+    timeline: () => ["another node used the same identity", "the identity is no longer used by another node"],
   },
 };
 
 /** A newer node may report a code that this version does not know. Such a problem is shown by its code. */
 export function problemKind(code = "a problem"): ProblemKind {
   if (Object.hasOwn(PROBLEM_KINDS, code)) return PROBLEM_KINDS[code as ProblemCode];
-  return { severity: "problem", shared: "never", timeline: () => [`${code} began`, `${code} is over`] };
+  return { severity: "problem", shared: "never", timeline: () => [`${code} started`, `${code} was resolved`] };
 }

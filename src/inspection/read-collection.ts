@@ -1,7 +1,7 @@
 import { DecodeError, decodeMessagePack } from "../wire/index.ts";
 import { list, number, object, optional, optionalBase64, optionalFinite, text, texts } from "./schema.ts";
 
-/** What a collection holds, as one member told it. */
+/** A collection's contents, as reported by one member. */
 export type ReadCollection = ReturnType<typeof readCollection>;
 export type ReadItem = ReturnType<typeof readItem>;
 
@@ -41,7 +41,7 @@ export const readCollection = object({
   items: list(readItem),
 });
 
-/** Decodes a value as `mosaik` stores it by default. Undefined if the collection has a codec of its own. */
+/** Decodes a value with the default codec. Undefined if the collection has a custom codec. */
 export function storedValue(bytes: Uint8Array): { readonly value: unknown } | undefined {
   try {
     return { value: decodeMessagePack(bytes, 2) };
@@ -55,5 +55,5 @@ function keyOf(text: string | undefined, type: string | undefined): string | num
   if (text === undefined || type === undefined) return text;
   if (type === "number" && Number.isFinite(Number(text))) return Number(text);
   if (type === "bigint" && /^-?\d+$/.test(text)) return BigInt(text);
-  throw new DecodeError("a key that is not of its type");
+  throw new DecodeError("a key does not match its declared type");
 }

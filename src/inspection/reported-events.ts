@@ -1,6 +1,6 @@
 import { list, number, object, optional, text } from "./schema.ts";
 
-/** An event that a node remembers. Of a group with a secret of its own, only the first fields are told. */
+/** An event from a node's event log. A group with its own secret reports only the first fields. */
 export type ReportedEvent = ReturnType<typeof reportedEvent>;
 const reportedEvent = object({
   atMs: number,
@@ -8,7 +8,7 @@ const reportedEvent = object({
   type: text,
   /** The id of the group concerned. */
   group: optional(text),
-  /** The code of the problem, and what tells it from others, such as the id of a lost voter. */
+  /** The problem's code, and the key that distinguishes it from others, such as the id of a lost voter. */
   code: optional(text),
   key: optional(text),
   leader: optional(text),

@@ -1,7 +1,7 @@
 import { type HistoryPoint, POINT_NUMBERS } from "./history.ts";
 import { list, numbers, object, text } from "./schema.ts";
 
-/** The points of a group, as a node sends them: the numbers of each point in a row, since names would take most of the answer. */
+/** A group's history on the wire: a flat array of numbers, because field names would dominate the response. */
 export type ReportedHistory = ReturnType<typeof reportedHistory>;
 const reportedHistory = object({ id: text, points: numbers });
 const answer = object({ groups: list(reportedHistory) });

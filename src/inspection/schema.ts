@@ -26,8 +26,8 @@ const items = checked(`a list of at most ${ITEMS_MAX}`, isList);
 export const text = checked("short text", isText);
 export const texts = listWhere("a list of short texts", isText);
 /** A finite number that is not negative. */
-export const number = checked("a number from 0 on", isNumber);
-export const numbers = listWhere("a list of numbers from 0 on", isNumber);
+export const number = checked("a non-negative number", isNumber);
+export const numbers = listWhere("a list of non-negative numbers", isNumber);
 export const boolean = checked("true or false", (value) => typeof value === "boolean");
 export const peerId = checked("an id", (value): value is PeerId => UniqueId.is(value));
 /** Any finite number. The field may be missing, but not null. */
@@ -48,7 +48,7 @@ export function list<T>(item: Schema<T>): Schema<readonly T[]> {
 export function object<S extends Shape>(shape: S): Schema<ObjectOf<S>> {
   const fields = Object.entries(shape);
   return (value) => {
-    if (typeof value !== "object" || value === null) throw new DecodeError("an answer without fields");
+    if (typeof value !== "object" || value === null) throw new DecodeError("the response is not an object");
     const own = (field: string): unknown => (Object.hasOwn(value, field) ? Reflect.get(value, field) : undefined);
     return Object.fromEntries(fields.map(([field, schema]) => [field, schema(own(field), field)])) as ObjectOf<S>;
   };
@@ -61,7 +61,7 @@ function listWhere<T>(wanted: string, isValid: (value: unknown) => value is T): 
 
 function checked<T>(wanted: string, isValid: (value: unknown) => value is T): Schema<T> {
   return (value, field) => {
-    if (!isValid(value)) throw new DecodeError(`\`${field}\` of an answer is not ${wanted}`);
+    if (!isValid(value)) throw new DecodeError(`\`${field}\` in the response is not ${wanted}`);
     return value;
   };
 }

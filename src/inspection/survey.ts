@@ -6,12 +6,12 @@ import { type ReportedEvent, readEvents } from "./reported-events.ts";
 import { type GroupHistory, readHistory } from "./reported-history.ts";
 import { type Visit, VisitError, type VisitFailure, type Visitor } from "./visit.ts";
 
-/** The reports of all nodes of a network, and the reasons of those that gave none. */
+/** The reports of all nodes of a network, and the reason for each missing report. */
 export interface Survey {
   /** The wall clock of the visitor. */
   readonly atMs: number;
   readonly reports: readonly ReceivedReport[];
-  /** Nodes and addresses that gave no report. */
+  /** Nodes and addresses that sent no report. */
   readonly unasked: readonly Unasked[];
   /** Nodes that were not asked, since there are more than `LIMITS.surveyNodesMax`. */
   readonly leftOut: number;
@@ -26,7 +26,7 @@ export interface ReceivedReport extends NodeReport {
   readonly history?: readonly GroupHistory[];
 }
 
-/** What a look asks for beside the reports. */
+/** What a survey requests in addition to the reports. */
 export interface LookOptions {
   /** Ask for the events that nodes remember. */
   readonly hasEvents?: boolean;
@@ -35,7 +35,7 @@ export interface LookOptions {
 }
 
 export interface Unasked {
-  /** Undefined for an address that was given, and where nobody proved an id. */
+  /** Undefined for a configured address where no node proved its id. */
   readonly id: string | undefined;
   readonly name: string;
   readonly address: string;
@@ -55,24 +55,24 @@ export interface SurveyorOptions {
   readonly visitor: Visitor;
   /** `host:port` of some nodes. One that answers is enough to find the others. */
   readonly addresses: readonly string[];
-  /** Once a node has answered, each other one is left out after this time. */
+  /** The timeout for the remaining nodes once one has answered. */
   readonly patienceMs: number;
-  /** As long as no node has answered, all of them have so much time. */
+  /** The timeout while no node has answered. */
   readonly timeoutMs: number;
 }
 
-/** Asks all nodes of a network for their reports, again and again over the same links. */
+/** Collects reports from all nodes of a network, reusing its links between surveys. */
 export class Surveyor {
   readonly #o: SurveyorOptions;
   readonly #visits = new Map<string, Visit>();
-  /** The node that answered at each given address. A host name is no address of a link, so the link alone does not tell. */
+  /** The node that answered at each configured address. A link only knows its IP address, not the host name. */
   readonly #found = new Map<string, PeerId>();
 
   constructor(options: SurveyorOptions) {
     this.#o = options;
   }
 
-  /** The open link to a node that gave a report. No look may be under way while it is used. */
+  /** The open link to a node that sent a report. Must not be used while a survey is in flight. */
   visitOf(id: string): Visit | undefined {
     const visit = this.#visits.get(id);
     return visit?.isOpen === true ? visit : undefined;
@@ -91,16 +91,16 @@ export class Surveyor {
   }
 }
 
-/** What is kept from one look to the next. */
+/** State kept between surveys. */
 interface Kept {
   readonly visits: Map<string, Visit>;
   readonly found: Map<string, PeerId>;
 }
 
-/** One look at each node. */
+/** Queries each node once. */
 class Round {
   readonly reports = new Map<string, ReceivedReport>();
-  /** By id, or by address if nobody proved an id there. */
+  /** By id, or by address if no node proved its id there. */
   readonly unasked = new Map<string, Unasked>();
   leftOut = 0;
   readonly #o: SurveyorOptions;
@@ -196,7 +196,7 @@ class Round {
   /**
    * Returns undefined if the node is asked over another link.
    *
-   * The first link to a node is used, whether it leads to an address that was given or to one that the node announces. Behind a published port only the
+   * The first link to a node is used, whether it goes to a configured or an advertised address. Behind a published port, only the
    * former can be reached.
    */
   async #visit({ id, addresses }: Target, signal: AbortSignal): Promise<Visit | undefined> {
@@ -220,7 +220,7 @@ class Round {
     const endListening = whenAborted(signal, () => visit.destroy());
     try {
       const report = readReport(await visit.ask(TOPIC.report));
-      // A node speaks for itself alone.
+      // A node may only report under its own id.
       const receivedMs = this.#o.env.clock.wallMs();
       const { hasEvents, historySince } = this.#wanted;
       const events = hasEvents ? readEvents(await visit.ask(TOPIC.events)) : [];

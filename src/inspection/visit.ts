@@ -25,13 +25,13 @@ export interface VisitorOptions {
   readonly transport: Transport;
   readonly network: UniqueId;
   readonly secrets: readonly Secret[];
-  /** Is told of tickets that cannot be renewed. Default: none. */
+  /** Receives ticket renewal failures. Default: none. */
   readonly logger?: Logger;
 }
 
 /** Why a node could not be asked. */
 export type VisitFailure =
-  /** Nobody answers there, or not in time. */
+  /** No node answered in time. */
   | "silent"
   /** The node has another secret. */
   | "secret"
@@ -43,14 +43,14 @@ export type VisitFailure =
   | "cannot-be-asked"
   /** Another node has its address now, as after a restart without `dataDir`. */
   | "replaced"
-  /** The node closed the link, or its answer is no answer. */
+  /** The node closed the link or sent an invalid response. */
   | "refused";
 
-/** A node could not be asked. The message is for people. */
+/** A node could not be queried. The message is shown to users. */
 export class VisitError extends Error {
   override readonly name = "VisitError";
   readonly failure: VisitFailure;
-  /** Why the node refused a question (`REFUSAL`). Undefined for other failures. */
+  /** Why the node rejected a request (`REFUSAL`). Undefined for other failures. */
   readonly code: number | undefined;
   constructor(failure: VisitFailure, message: string, cause?: unknown, code?: number) {
     super(message, { cause });
@@ -69,7 +69,7 @@ interface Waiting {
 }
 
 /**
- * Looks at nodes of a network from outside. It proves the network's secret and is no peer: it is in no catalog and in no group, and does not listen, so no
+ * An inspection client. It proves the network's secret but is not a peer: it is in no catalog or group and does not listen, so no
  * node counts it.
  */
 export class Visitor {
@@ -81,7 +81,7 @@ export class Visitor {
   #shown: Uint8Array | undefined;
 
   constructor({ env, identity, transport, network, secrets, logger = silentLogger }: VisitorOptions) {
-    const onBug = (cause: unknown): void => logger.error({ cause }, "a visit failed, because of a bug");
+    const onBug = (cause: unknown): void => logger.error({ cause }, "an inspection failed because of a bug");
     this.#selfId = identity.peerId;
     this.#renewal = new TicketRenewal({
       ...{ env, logger, selfId: identity.peerId, problems: new Problems(env.clock, logger), onFailure: onBug },
@@ -93,13 +93,13 @@ export class Visitor {
       versionMin: 1,
       versionMax: 1,
       features: 0,
-      accept: () => ({ refuse: CLOSE.unknownPeer, reason: "a visitor answers nothing" }),
+      accept: () => ({ refuse: CLOSE.unknownPeer, reason: "an inspection client accepts no connections" }),
       onLink: (link) => link.destroy(),
     });
   }
 
   /**
-   * Gets a ticket of each source, shows them to all nodes from now on, and renews them in good time.
+   * Gets a ticket from each source, presents them to all nodes from now on, and renews them before they expire.
    *
    * @throws `bad-option`, `too-large`
    */
@@ -114,7 +114,7 @@ export class Visitor {
   #show(shown: ShownTickets): void {
     const payload = encodeShown(shown);
     if (payload.length > LIMITS.entryBytesMax)
-      throw mosaikError("too-large", `tickets and tags have more than ${LIMITS.entryBytesMax} bytes`);
+      throw mosaikError("too-large", `tickets and tags exceed ${LIMITS.entryBytesMax} bytes`);
     this.#shown = payload;
   }
 
@@ -152,7 +152,7 @@ export class Visit {
   #close: LinkClose | undefined;
 
   /**
-   * Must be called in the turn in which the link came up.
+   * Must be called in the same event-loop tick in which the link opened.
    *
    * @param toShow - returns the payload with the visitor's latest tickets
    */
@@ -213,7 +213,7 @@ export class Visit {
     await this.#link.close(CLOSE.success, "seen enough");
   }
 
-  /** Ends the link at once. */
+  /** Closes the link immediately. */
   destroy(): void {
     this.#link.destroy();
   }
@@ -229,11 +229,12 @@ export class Visit {
     }
     if (kind !== INSPECTION_FRAME.answer) return;
     const { id, isLast, bytes } = decodeAnswer(payload);
-    if (waiting === undefined || id !== waiting.id) throw new DecodeError("an answer to no question");
-    // Each piece gives the node more time, so an answer without an end must not go on for ever.
-    if (!isLast && bytes.length === 0) throw new DecodeError("a piece without bytes");
+    if (waiting === undefined || id !== waiting.id)
+      throw new DecodeError("received a response without a matching request");
+    // Each chunk extends the timeout, so empty chunks could keep a response open forever.
+    if (!isLast && bytes.length === 0) throw new DecodeError("received an empty response chunk");
     waiting.bytes += bytes.length;
-    if (waiting.bytes > LIMITS.inspectionAnswerBytesMax) throw new DecodeError("an answer that is too long");
+    if (waiting.bytes > LIMITS.inspectionAnswerBytesMax) throw new DecodeError("the response is too large");
     waiting.pieces.push(bytes.slice());
     waiting.onPiece();
     if (!isLast) return;

@@ -148,8 +148,8 @@ check("what has no answer is refused, and the node goes on", async ({ node, visi
     return topic === 1 ? {} : undefined;
   });
   const visit = await visitor().visit(undefined, [address], never());
-  await rejects(visit.ask(9), { message: new RegExp(`${REFUSAL.noAnswer} there is no answer on topic 9`) });
-  await rejects(visit.ask(2), { message: new RegExp(`${REFUSAL.tooLarge} the answer has`) });
+  await rejects(visit.ask(9), { message: new RegExp(`${REFUSAL.noAnswer} cannot answer topic 9`) });
+  await rejects(visit.ask(2), { message: new RegExp(`${REFUSAL.tooLarge} the response is too large`) });
   await rejects(visit.ask(3), failure("refused"));
   deepEqual(bugs, [bug]);
   deepEqual(await visit.ask(1), {});
@@ -266,7 +266,7 @@ check("for the ninth visitor the one goes that was silent for longest", async ({
   await first.ask(1);
   const ninth = await visitor().visit(undefined, [address], never());
   deepEqual(await ninth.ask(1), {});
-  await rejects(second.ask(1), { message: /429 other visitors came/ });
+  await rejects(second.ask(1), { message: /429 too many inspection clients/ });
   deepEqual(await first.ask(1), {});
 });
 

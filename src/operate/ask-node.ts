@@ -18,7 +18,7 @@ const IDENTITY = "identity";
 const LOCK = /^lock-[0-9a-f]{8}\.sock$/;
 
 /**
- * Asks the node that runs in a data directory of this machine. Yields the bytes of its answer, and returns the result.
+ * Sends a request to the node in a local data directory. Yields the response's bytes and returns its result.
  *
  * @throws OperatorError; the reason of `signal`
  */
@@ -29,11 +29,11 @@ export async function* askNode(
 ): AsyncGenerator<Uint8Array, unknown, void> {
   const socket = await connectTo(dataDir, signal);
   try {
-    // A node that was stopped still takes connections, and never answers.
+    // A suspended node still accepts connections, but never answers.
     socket.setTimeout(LIMITS.operatorIdleMs, () => {
       const seconds = LIMITS.operatorIdleMs / 1_000;
       socket.destroy(
-        new OperatorError("silent", `the node has not answered for ${seconds} s: it hangs, or was stopped`, "unknown"),
+        new OperatorError("silent", `the node has not answered for ${seconds} s: it is hung or suspended`, "unknown"),
       );
     });
     socket.write(encodeRequest(request));
@@ -48,12 +48,16 @@ export async function* askNode(
     signal.throwIfAborted();
     if (cause instanceof OperatorError) throw cause;
     if (cause instanceof DecodeError)
-      throw new OperatorError("bad-answer", `the node's answer is none: ${cause.message}`);
+      throw new OperatorError("bad-answer", `the node sent an invalid response: ${cause.message}`);
   } finally {
     socket.destroy();
   }
   signal.throwIfAborted();
-  throw new OperatorError("ended", "the node ended, or closed the connection, before its answer was whole", "unknown");
+  throw new OperatorError(
+    "ended",
+    "the node exited or closed the connection before its response was complete",
+    "unknown",
+  );
 }
 
 /** @throws OperatorError; the reason of `signal` */
@@ -83,22 +87,22 @@ async function connectIn(folder: string, name: string): Promise<Socket> {
   }
 }
 
-/** Says why no node answers in a data directory, and what to do. */
+/** Explains why no node answers in a data directory, and how to fix it. */
 async function whyNobody(dataDir: string, code: string | undefined): Promise<string> {
-  if (process.platform === "win32") return "a node on Windows has no socket for operators";
+  if (process.platform === "win32")
+    return "this command is not supported on Windows, where nodes have no operator socket";
   if (code === "EACCES" || code === "EPERM") {
-    return `only the user of the service may operate the node in ${dataDir}: run this as that user, as with \`sudo -u\``;
+    return `only the service's user may operate the node in ${dataDir}: run this command as that user, for example with \`sudo -u\``;
   }
-  if (!existsSync(dataDir)) return `there is no folder ${dataDir}`;
+  if (!existsSync(dataDir)) return `directory ${dataDir} does not exist`;
   const names = readdirSync(dataDir);
-  if (!names.includes(IDENTITY))
-    return `${dataDir} is no data directory of a node: name the one that the service has as \`dataDir\``;
+  if (!names.includes(IDENTITY)) return `${dataDir} is not a node's data directory: pass the service's \`dataDir\``;
   for (const name of names.filter((one) => LOCK.test(one))) {
     const lock = await connectIn(dataDir, name).catch(() => undefined);
     lock?.destroy();
     if (lock !== undefined) {
-      return `the node in ${dataDir} runs, and answers no operators: it is of an earlier version, or its log says why`;
+      return `the node in ${dataDir} is running but has no operator socket: upgrade it, or see its log for the reason`;
     }
   }
-  return `no node runs in ${dataDir}: start the service first`;
+  return `no node is running in ${dataDir}: start the service first`;
 }

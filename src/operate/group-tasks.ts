@@ -44,7 +44,7 @@ function findGroup({ groups }: OperatedNode, name: string): JoinedMember {
   if (joined !== undefined) return joined;
   const names = members.map((one) => `\`${one.name}\``).join(", ");
   const those = names === "" ? "it has joined none" : `it has joined ${names}`;
-  throw new OperatorError("no-group", `this node is in no group \`${name}\`: ${those}`);
+  throw new OperatorError("no-group", `this node is not a member of group \`${name}\`: ${those}`);
 }
 
 async function* backUp({ name, member }: JoinedMember, signal: AbortSignal): AsyncGenerator<Uint8Array, object, void> {

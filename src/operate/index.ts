@@ -1,8 +1,8 @@
 /**
- * Operating a node from its own machine, through a socket in its data directory.
+ * Administers a node from its own host, through a socket in its data directory.
  *
- * Whoever may open that socket may operate the node, so `ssh` and `kubectl exec` are the login. `OperatorDesk` listens in the node, and `askNode` asks it from
- * another process. `messages.ts` has what they say, and `group-tasks.ts` does what is asked.
+ * Any process that can open the socket may operate the node, so `ssh` or `kubectl exec` is the login. `OperatorDesk` listens in the node, and `askNode` connects from
+ * a different process. `messages.ts` defines the protocol, and `group-tasks.ts` runs the tasks.
  */
 export { askNode } from "./ask-node.ts";
 export { type OperatedNode, performTask } from "./group-tasks.ts";

@@ -6,7 +6,7 @@ import { findVoter, nameOf, reportVoters, type VoterReport, type Voters } from "
 const TIMEOUT_MS = 10_000;
 
 /**
- * Has the leader hand over to a voter, by default to the one with the longest log.
+ * Transfers leadership to a voter, by default the one with the longest log.
  *
  * @returns the new leader
  * @throws OperatorError
@@ -22,22 +22,22 @@ export async function lead(
   const target = to === undefined ? undefined : findVoter(voters, to);
   const before = member.leader;
   if (before === undefined)
-    throw new OperatorError("no-leader", `group \`${name}\` has no leader that could hand over`);
+    throw new OperatorError("no-leader", `group \`${name}\` has no leader, so leadership cannot be transferred`);
   if (target?.id !== before) {
     checkTarget(joined, voters, target);
     try {
       await member.leaveProtocol.transfer(target?.id, TIMEOUT_MS, signal);
     } catch (cause) {
-      // If the leader was never asked, the cause says why.
+      // If the request never reached the leader, the cause has the reason.
       if (!MosaikError.is(cause, "group-offline") || cause.outcome === "not-applied") throw cause;
-      const text = `the leader was asked to hand over, and had not done so after ${TIMEOUT_MS / 1_000} s`;
+      const text = `the leadership transfer was requested but did not complete within ${TIMEOUT_MS / 1_000} s`;
       throw new OperatorError("no-answer", text, "unknown");
     }
   }
   return { group: name, leader: reportVoters(node, joined).find(({ id }) => id === member.leader) };
 }
 
-/** Refuses what the leader would silently not do. @throws OperatorError */
+/** Rejects a transfer that the leader would silently ignore. @throws OperatorError */
 function checkTarget(
   { name, member }: JoinedMember,
   voters: readonly VoterReport[],

@@ -1,8 +1,8 @@
 import { LIMITS, type Outcome } from "../env/index.ts";
 import { DecodeError } from "../wire/index.ts";
 
-// A connection carries one request and its answer. Both are lines of JSON. In an answer a line `{"bytes": 5}` has so many bytes behind it. The last line is
-// `{"done": ...}` or `{"error": ...}`: without it the answer is not whole.
+// The operator protocol: one request and one response per connection, as lines of JSON. In a response, `{"bytes": 5}` precedes that many raw bytes. The last line is
+// `{"done": ...}` or `{"error": ...}`: without it, the response is incomplete.
 
 const VERSION = 1;
 const TASKS = ["backup", "find-for-restore", "lead", "plan-recovery", "recover", "plan-removal", "remove"] as const;
@@ -18,14 +18,14 @@ export interface OperatorRequest {
   readonly group: string;
   /** For `lead` and `remove`: the name, address or id of a voter. Default of `lead`: the one with the longest log. */
   readonly node?: string | undefined;
-  /** For `recover`: also if nobody answered who could say that the others are gone. */
+  /** For `recover`: proceed even if no node could confirm that the other voters are gone. */
   readonly isForced?: boolean;
 }
 
-/** The node refused a task, or could not be asked. The message is for people. */
+/** The node rejected a task or could not be reached. The message is shown to users. */
 export class OperatorError extends Error {
   override readonly name = "OperatorError";
-  /** `no-node` if nobody could be asked. */
+  /** `no-node` if no node could be reached. */
   readonly code: string;
   readonly outcome: Outcome;
   constructor(code: string, message: string, outcome: Outcome = "not-applied") {
@@ -46,7 +46,7 @@ export function decodeRequest(line: string): OperatorRequest {
   if (version !== VERSION || known === undefined) {
     throw new OperatorError(
       "unknown-task",
-      "this node is of an earlier version, which cannot do that: upgrade it first",
+      "this node runs an older version that does not support this command: upgrade it first",
     );
   }
   return {
@@ -75,7 +75,7 @@ function textOf(value: unknown): string {
 }
 
 function malformed(): OperatorError {
-  return new OperatorError("bad-request", "that is no request");
+  return new OperatorError("bad-request", "malformed request");
 }
 
 /** The line before `length` bytes of an answer. */
@@ -106,7 +106,7 @@ export class AnswerReader {
   /** Bytes that follow before the next line. */
   #bytesLeft = 0;
 
-  /** @throws OperatorError if the node refused; DecodeError */
+  /** @throws OperatorError if the node rejected the task; DecodeError */
   *push(chunk: Buffer): Generator<Piece, void, void> {
     let left: Buffer = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     while (left.length > 0) {
@@ -134,14 +134,15 @@ export class AnswerReader {
     const { bytes, done, error } = fieldsOf(line);
     if (typeof error === "object" && error !== null) throw errorOf(error);
     if (done !== undefined) return { type: "done", result: done };
-    if (!Number.isSafeInteger(bytes) || (bytes as number) < 0) throw new DecodeError("a line is neither head nor end");
+    if (!Number.isSafeInteger(bytes) || (bytes as number) < 0)
+      throw new DecodeError("a line is neither a chunk header nor a result");
     this.#bytesLeft = bytes as number;
     return undefined;
   }
 }
 
 function errorOf(error: { readonly code?: unknown; readonly message?: unknown; readonly outcome?: unknown }): Error {
-  // Whoever is told that nothing happened may try the same on another node.
+  // Default to `unknown`, because a caller that gets `not-applied` may retry on a different node.
   const outcome = error.outcome === "not-applied" ? "not-applied" : "unknown";
   return new OperatorError(String(error.code), String(error.message), outcome);
 }

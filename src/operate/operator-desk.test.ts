@@ -124,7 +124,7 @@ describe("the socket of a data directory", () => {
     };
     open({ perform });
     await rejects(ask(directory, leaving.signal), /enough/);
-    equal(await ended, "the operator is gone (closed)");
+    equal(await ended, "the operator disconnected (closed)");
   });
 
   const hostile: readonly (readonly [what: string, text: string, code: string])[] = [
@@ -200,7 +200,7 @@ describe("the socket of a data directory", () => {
   it("is not opened if a file has its place", () => {
     writeFileSync(join(directory, "operate"), "");
     open();
-    match(warnings.join(), /is no folder: remove it/);
+    match(warnings.join(), /is not a directory: remove it/);
   });
 
   it("takes the place of a killed node's socket", async () => {

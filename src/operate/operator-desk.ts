@@ -14,12 +14,12 @@ import {
   type OperatorRequest,
 } from "./messages.ts";
 
-/** The socket is made again if a cleanup deleted it, or once a full disk has room. */
+/** How often the socket is re-created if it was deleted, or could not be created on a full disk. */
 const LOOK_EVERY_MS = 5_000;
-/** An operator gives up after `LIMITS.operatorIdleMs` without a sign of life. It gets so many in that time. */
+/** The number of keep-alives per `LIMITS.operatorIdleMs`, after which an operator gives up. */
 const ALIVE_PER_IDLE = 6;
 const LINE_END = 0x0a;
-/** Tasks that may have had an effect, unless their error says that they had none. */
+/** Tasks that may have taken effect, unless their error states otherwise. */
 const CHANGING: ReadonlySet<OperatorRequest["task"]> = new Set(["lead", "recover", "remove"]);
 
 export interface OperatorDeskOptions {
@@ -40,9 +40,9 @@ export interface OperatorDeskOptions {
 }
 
 /**
- * Answers operators: processes on this machine that may open the socket in the node's data directory.
+ * Serves operators: local processes that can open the socket in the node's data directory.
  *
- * The node does not depend on it. If the socket cannot be made, the log says why, and the node goes on.
+ * The node does not depend on it. If the socket cannot be created, the node logs the reason and keeps running.
  */
 export class OperatorDesk {
   readonly #o: OperatorDeskOptions;
@@ -58,24 +58,24 @@ export class OperatorDesk {
     this.#folder = `${options.directory.path}/${OPERATOR_FOLDER}`;
   }
 
-  /** Never throws. Operators can connect once it returns, unless the log says why not. */
+  /** Never throws. Operators can connect once it returns, unless a failure was logged. */
   open(): void {
-    // A named pipe would be open to all users of the machine.
+    // A named pipe would be open to all users on the host.
     if (process.platform === "win32") return;
     this.#look();
     this.#timer = this.#o.scope.every(this.#o.lookEveryMs ?? LOOK_EVERY_MS, () => this.#look());
   }
 
-  /** Ends all answers at once. Never throws. */
+  /** Aborts all responses immediately. Never throws. */
   close(): void {
     this.#timer?.cancel();
     this.#stopListening();
     for (const socket of this.#sockets) socket.destroy();
     try {
-      // The folder is made anew at each start, since a volume that is mounted again may have given it another mode.
+      // The directory is re-created on each start, because remounting a volume may change its mode.
       rmdirSync(this.#folder);
     } catch {
-      // It is missing, or somebody has put a file there.
+      // It is missing or not empty.
     }
   }
 
@@ -96,11 +96,11 @@ export class OperatorDesk {
   }
 
   #listen(): void {
-    // Another process cannot listen there, since this one has locked the directory.
+    // No other process can be listening there, because this one has locked the directory.
     rmSync(`${this.#folder}/${OPERATOR_SOCKET}`, { force: true });
     const at = socketFolder(this.#folder);
     const server = createServer((socket) => this.#receive(socket));
-    // Some more may connect, so that they can be told to wait.
+    // Accept extra connections, so that they get a `busy` error.
     server.maxConnections = 2 * LIMITS.operatorsMax;
     server.on("error", (cause) => {
       this.#stopListening();
@@ -128,7 +128,7 @@ export class OperatorDesk {
     const reason = cause instanceof Error ? cause.message : String(cause);
     if (reason === this.#told) return;
     this.#told = reason;
-    const text = "`mosaik backup` and its siblings cannot reach this node, which goes on without them";
+    const text = "cannot open the operator socket, so commands such as `mosaik backup` cannot reach this node";
     this.#o.logger.warn({ folder: this.#folder }, `${text}: ${reason}`);
   }
 
@@ -140,7 +140,7 @@ export class OperatorDesk {
     socket.on("error", () => {});
     socket.on("close", () => {
       this.#sockets.delete(socket);
-      gone.abort(mosaikError("closed", "the operator is gone"));
+      gone.abort(mosaikError("closed", "the operator disconnected"));
     });
     socket.setTimeout(idleMs, () => socket.destroy());
     let received: Buffer = Buffer.alloc(0);
@@ -165,13 +165,14 @@ export class OperatorDesk {
     let alive: Timer | undefined;
     let mayChange = false;
     try {
-      // The node may work for long before it has something to send. Meanwhile it shows that it lives.
+      // A task may run for a long time without output, so send keep-alives.
       socket.setTimeout(0);
       alive = this.#o.scope.every(LIMITS.operatorIdleMs / ALIVE_PER_IDLE, () => socket.write(encodeBytesHead(0)));
-      if (line === undefined) throw new OperatorError("busy", "the node serves other operators: try again later");
+      if (line === undefined)
+        throw new OperatorError("busy", "the node is busy with other operator commands: try again later");
       const request = decodeRequest(line);
       mayChange = CHANGING.has(request.task);
-      logger.info({ ...request }, `an operator on this machine asked for: ${request.task}`);
+      logger.info({ ...request }, `an operator on this host requested: ${request.task}`);
       end = encodeDone(await this.#sendAll(socket, request, signal));
     } catch (cause) {
       if (signal.aborted) return;
@@ -205,12 +206,12 @@ export class OperatorDesk {
 
   #errorOf(cause: unknown): Pick<MosaikError, "code" | "message" | "outcome"> | OperatorError {
     if (cause instanceof OperatorError || MosaikError.is(cause)) return cause;
-    this.#o.logger.error({ cause }, "an operator got no answer, because of a bug");
-    return new OperatorError("failed", "the node met a bug, and its log has the cause", "unknown");
+    this.#o.logger.error({ cause }, "an operator command failed because of a bug");
+    return new OperatorError("failed", "the node hit a bug: see its log for the cause", "unknown");
   }
 }
 
-/** Creates the folder for this user alone. @throws if another user has made it; errors of the file system */
+/** Creates an owner-only directory. @throws if a different user owns it; errors of the file system */
 function prepareFolder(folder: string): void {
   try {
     mkdirSync(folder, { mode: 0o700 });
@@ -218,7 +219,7 @@ function prepareFolder(folder: string): void {
     if ((cause as NodeJS.ErrnoException).code !== "EEXIST") throw cause;
   }
   const found = lstatSync(folder);
-  if (!found.isDirectory()) throw new Error(`${folder} is no folder: remove it`);
+  if (!found.isDirectory()) throw new Error(`${folder} is not a directory: remove it`);
   if (found.uid !== process.geteuid?.()) throw new Error(`${folder} belongs to another user: remove it`);
   // A volume that was mounted again may have given it another mode, as Kubernetes does by `fsGroup`.
   if ((found.mode & 0o077) !== 0) chmodSync(folder, 0o700);

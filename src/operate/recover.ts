@@ -4,7 +4,7 @@ import { reportVoters, type VoterReport, type Voters } from "./voter-lookup.ts";
 /** The time to read the store and to look for other members. */
 const TIMEOUT_MS = 10_000;
 
-/** What `recover` would begin with, and what speaks against it. */
+/** What `recover` would start from, and what prevents it. */
 export interface RecoveryPlan {
   readonly group: string;
   /** The commands that this member has applied. */
@@ -12,7 +12,7 @@ export interface RecoveryPlan {
   readonly voters: readonly VoterReport[];
   /** Voters that have to be connected before the group takes writes. */
   readonly votersNeeded: number;
-  /** Why it would be refused now. `peers` are the members that speak against it. */
+  /** Why it would be rejected now. `peers` are the members that prevent it. */
   readonly refusal:
     | { readonly reason: string; readonly message: string; readonly peers: readonly string[] }
     | undefined;
@@ -32,9 +32,9 @@ export function planRecovery(node: Voters, joined: JoinedMember): RecoveryPlan {
 }
 
 /**
- * Begins the group anew from this member's log.
+ * Recovers the group from this member's log.
  *
- * @param isForced - also if nobody answered who could say that the others are gone. Other reasons against it still count
+ * @param isForced - proceed even if no node could confirm that the other voters are gone. All other checks still apply
  * @throws MosaikError, as `Group.recover`
  */
 export async function recover(

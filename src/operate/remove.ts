@@ -12,7 +12,7 @@ export interface RemovalPlan {
   /** The voter that would lose its vote. */
   readonly voter: VoterReport;
   readonly voters: readonly VoterReport[];
-  /** Why it would be refused now. */
+  /** Why it would be rejected now. */
   readonly refusal: string | undefined;
 }
 
@@ -24,7 +24,7 @@ export function planRemoval(node: Voters, joined: JoinedMember, text: string): R
 }
 
 /**
- * Has the leader remove a voter that is lost for good.
+ * Asks the leader to remove a permanently lost voter.
  *
  * @returns the removed voter, and those that are left
  * @throws OperatorError
@@ -46,8 +46,8 @@ export async function remove(
       throw new OperatorError("refused", TEXTS[reason](nameOf(voter), name, Math.ceil(waitMs / 1_000)));
     }
     if (!MosaikError.is(cause, "group-offline") || cause.outcome === "not-applied") throw cause;
-    const late = `the leader was asked, and had not removed ${nameOf(voter)} after ${TIMEOUT_MS / 1_000} s`;
-    throw new OperatorError("no-answer", `${late}: see who votes with \`mosaik status\``, "unknown");
+    const late = `the removal of ${nameOf(voter)} was requested but did not complete within ${TIMEOUT_MS / 1_000} s`;
+    throw new OperatorError("no-answer", `${late}: check the voters with \`mosaik status\``, "unknown");
   }
   return { group: name, voter, voters: reportVoters(node, joined) };
 }
@@ -74,11 +74,12 @@ function refusalOf(
 const TEXTS: Readonly<Record<RemoveRefusal, (who: string, group: string, seconds: number) => string>> = {
   answers: (who) => `${who} answers, and only a lost voter can be removed: stop it first if it has to go`,
   "heard-lately": (who, _group, seconds) =>
-    `${who} was heard a moment ago, and may come back: if it stays silent, try again in ${seconds} s`,
+    `${who} was reachable a moment ago and may come back: if it stays down, try again in ${seconds} s`,
   needed: (who) =>
     `${who} answers, and without it the other voters would be no majority: start the lost ones again, or others in their place`,
-  "no-voter": (who, group) => `${who} has no vote in group \`${group}\` any more: see who has with \`mosaik status\``,
+  "no-voter": (who, group) =>
+    `${who} is no longer a voter of group \`${group}\`: check the voters with \`mosaik status\``,
   "last-voter": (who, group) => `${who} is the last voter of group \`${group}\`: start another node before it goes`,
   "earlier-version": (_who, group) =>
-    `the leader runs an earlier version, which cannot remove a voter: hand over to this node with \`mosaik lead ${group}\` and its name, then try again`,
+    `the leader runs an older version that cannot remove voters: transfer leadership to this node with \`mosaik lead ${group}\` and its name, then try again`,
 };

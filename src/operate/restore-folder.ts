@@ -4,7 +4,7 @@ import { hash } from "../identity/index.ts";
 import type { FileSystem, OpenFile } from "../storage/index.ts";
 
 const FOLDER = "restore";
-/** The end of a backup is its hash, which tells it from others. */
+/** A backup ends with its hash, which identifies it. */
 const END_BYTES = 32;
 const READ_BYTES = 256 * 1_024;
 /** File systems allow 255 bytes, and endings are added. */
@@ -12,7 +12,7 @@ const NAME_LENGTH_MAX = 200;
 const PLAIN = /^[a-z0-9_-]$/;
 const MISSING = new Set<unknown>(["ENOENT", "ENOTDIR"]);
 
-/** The backups that `mosaik restore` puts into a data directory, one for each group. The next founding of the group takes it. */
+/** The backups that `mosaik restore` puts into a data directory, one per group. A backup is restored when its group next forms. */
 export class RestoreFolder implements PendingRestores {
   readonly path: string;
   readonly #files: FileSystem;
@@ -35,7 +35,7 @@ export class RestoreFolder implements PendingRestores {
       version = await endOf(files, path);
     } catch (cause) {
       if (MISSING.has((cause as { readonly code?: unknown }).code)) return undefined;
-      // Something is there, so the group must not begin without it. Reading it will tell the reason.
+      // A file exists, so the group must not form without it. Reading it will report the error.
       version = "";
     }
     return {
@@ -62,7 +62,7 @@ export async function* readPieces(files: FileSystem, path: string): AsyncGenerat
   try {
     const size = await file.size();
     const sizeMax = LIMITS.snapshotChunksMax * LIMITS.snapshotChunkBytes;
-    if (size > sizeMax) throw new RangeError(`it has ${size} bytes, and a state at most ${sizeMax}`);
+    if (size > sizeMax) throw new RangeError(`it is ${size} bytes, but the limit is ${sizeMax}`);
     for (let at = 0; at < size; at += READ_BYTES) yield await readAt(file, at, READ_BYTES);
   } finally {
     await file.close();
@@ -86,7 +86,7 @@ async function endOf(files: FileSystem, path: string): Promise<string> {
 }
 
 /**
- * The name of a group as the name of a file. Only lower-case letters, digits, `-` and `_` stay, since some file systems do not tell upper from lower case. All
+ * Encodes a group name as a file name. Only lower-case letters, digits, `-` and `_` are kept, because some file systems are case-insensitive. All
  * other bytes become `%` and two digits. A name that gets too long is replaced by its hash.
  *
  * @internal

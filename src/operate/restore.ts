@@ -9,13 +9,13 @@ import { readPieces } from "./restore-folder.ts";
 /** A group, as the node in a data directory knows it. */
 export interface FoundGroup {
   readonly id: UniqueId;
-  /** The node has joined the group, and the group has begun there. Otherwise only the data directory tells. */
+  /** The node has joined the group, and the group has formed. If false, check the data directory. */
   readonly hasBegun: boolean;
   /** The node has a backup of the group already. It looks every few seconds whether there is another one. */
   readonly isRestoring: boolean;
 }
 
-/** Tells what this node knows of a group, which it need not have joined. @throws `not-allowed` if it has joined, and may not vote */
+/** Reports what this node knows about a group, joined or not. @throws `not-allowed` if it has joined but may not vote */
 export function findForRestore({ groups, networkId }: OperatedNode, name: string): FoundGroup {
   const joined = groups.members.find((one) => one.name === name);
   joined?.member.roles.assertOwn("vote", `restore group \`${name}\``);
@@ -27,7 +27,7 @@ export function findForRestore({ groups, networkId }: OperatedNode, name: string
 }
 
 /**
- * Reads a whole backup, and checks it as far as that goes without the program that it is of.
+ * Reads a whole backup and verifies it as far as possible without the application's state machine.
  *
  * @returns the number of commands that led to its state, and the name of its group unless 0.1.0 or 0.2.0 wrote it
  * @throws OperatorError if the file cannot be read; `snapshot-refused`; the reason of `signal`
@@ -45,16 +45,16 @@ export async function checkBackup(
   } catch (cause) {
     if (!MosaikError.is(cause, "snapshot-refused") || cause.details.reason !== "source-failed") throw cause;
     const reason = isError(cause.cause) ? cause.cause.message : String(cause.cause);
-    throw new OperatorError("not-readable", `the backup cannot be read: ${reason}`);
+    throw new OperatorError("not-readable", `cannot read the backup: ${reason}`);
   } finally {
     signal.removeEventListener("abort", end);
   }
 }
 
 /**
- * Refuses a data directory in which the group has begun. Changes nothing there.
+ * Rejects a data directory in which the group already exists. Changes nothing.
  *
- * @param found - what the node says that runs there. Undefined if none runs
+ * @param found - the report of the node that runs there. Undefined if none does
  * @param networkOf - the name of the network, which is needed if other groups are there and no node runs
  * @throws OperatorError; errors of `networkOf` and of the file system
  */
@@ -69,6 +69,6 @@ export async function checkRoomFor(
   if (isEmpty) return;
   const id = found?.id ?? groupIdOf(UniqueId.from(networkOf()), group);
   if (found?.hasBegun !== true && !(await hasBegun(files, dataDir, id))) return;
-  const text = `group \`${group}\` exists in ${dataDir}, and a backup never replaces a group`;
+  const text = `group \`${group}\` already exists in ${dataDir}, and a restore never overwrites a group`;
   throw new OperatorError("group-exists", `${text}: stop all its nodes, and move their data directories away first`);
 }

@@ -3,7 +3,7 @@ import { type JoinedMember, type KnownVoters, peerOf } from "../groups/index.ts"
 import type { PeerId } from "../identity/index.ts";
 import { OperatorError } from "./messages.ts";
 
-/** Operators may type the beginning of an id, if it has so many digits. */
+/** The minimum length of an id prefix. */
 const ID_DIGITS_MIN = 6;
 
 export interface Voters {

@@ -117,7 +117,7 @@ check("a ticket opens a node without a secret, and no topic is answered without 
   await rejects((await guests.come({ tickets: () => issuer.ticket(ada.peerId) })).ask(), NOT_ADMITTED);
   const { verdict, notes, admissions = [] } = await (await guests.come({ tickets: (id) => issuer.ticket(id) })).look();
   equal(verdict, "well");
-  match(notes.join(), /^ada: a visitor from 127.0.0.1.* is not admitted \(it shows no ticket/);
+  match(notes.join(), /^ada: an inspection client from 127.0.0.1.* is not admitted \(it shows no ticket/);
   deepEqual(
     admissions.map(({ name, by, admittedAt, objections }) => [name, by, admittedAt, objections]),
     ["ada", "bob", "cyd"].map((name) => [name, ["a test ticket"], 2, []]),
@@ -130,7 +130,7 @@ check("a secret is needed as well, and tags alone open nothing to other machines
   const ada = await nodes.start("ada", { tags: ["shop"], require: { tags: "shop" } });
   const tickets = (id: PeerId) => issuer.ticket(id);
   const far = await guests.come({ tags: ["shop"], tickets });
-  await rejects(far.ask(), /only this machine may look/);
+  await rejects(far.ask(), /only local clients may inspect this node/);
   await rejects((await guests.come({ host: "127.0.0.1" })).ask(), NOT_ADMITTED);
   await (await guests.come({ host: "127.0.0.1", tags: ["shop"] })).ask();
   await ada.update({ require: { tags: "shop", ticket: issuer.validator() } });

@@ -74,11 +74,11 @@ describe("mosaik get", () => {
     const Counter = defineMachine("counter", { state: () => ({}), commands: { add: () => {} } });
     await service.groups.join("counters", { expect: 1, machine: Counter }).when.online();
     for (const [name = "", key, exitCode, problem] of [
-      ["shop/flags", "nothing", 1, /there is no such key in `shop\/flags`/],
-      ["shop/nothing", undefined, 1, /there is no/],
-      ["nothing/flags", undefined, 1, /no node that answered is in a group `nothing`/],
-      ["counters/flags", undefined, 1, /has a machine of its own/],
-      ["shop", undefined, 2, /name the collection/],
+      ["shop/flags", "nothing", 1, /key not found in `shop\/flags`/],
+      ["shop/nothing", undefined, 1, /is empty or does not exist/],
+      ["nothing/flags", undefined, 1, /no node that answered is a member of group `nothing`/],
+      ["counters/flags", undefined, 1, /runs a custom state machine/],
+      ["shop", undefined, 2, /expected GROUP\/COLLECTION/],
       ["shop/log", "1", 2, /has no keys/],
       ["shop/flags", "k".repeat(1_025), 2, /`key` has 1025 bytes, and at most 1024 are allowed/],
       [`shop/${"x".repeat(257)}`, undefined, 2, /`collection` has 257 bytes/],
@@ -99,7 +99,7 @@ describe("mosaik get", () => {
     for (const wrong of [{}, { MOSAIK_GROUP_SECRET: `${OWN_SECRET}, or not` }]) {
       const { exitCode, stdout, stderr } = await mosaik(args, { ...env, ...wrong });
       deepEqual([exitCode, stdout], [3, ""]);
-      match(stderr, /secret of its own, which is missing or wrong: set MOSAIK_GROUP_SECRET_FILE/);
+      match(stderr, /requires a group secret, which is missing or wrong: set MOSAIK_GROUP_SECRET_FILE/);
     }
     equal((await mosaik(args, { ...env, MOSAIK_GROUP_SECRET: `${OWN_SECRET}\n` })).stdout, "1\n");
   });
@@ -177,7 +177,7 @@ it("mosaik get asks who is left, and without a majority tells only with --weak w
     await kill(cyd);
     const { exitCode, stderr } = await get("stock/amounts", "tea");
     equal(exitCode, 3, stderr);
-    match(stderr, /no member could tell: ada .* Missing: .*`--weak` /s);
+    match(stderr, /no member could serve the read: ada .* Missing: .*`--weak` /s);
     equal((await get("stock/amounts", "tea", "--weak")).stdout, "5\n");
   } finally {
     await Promise.all(members.map((member) => kill(member)));

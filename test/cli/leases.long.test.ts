@@ -52,14 +52,14 @@ describe("mosaik lock", () => {
 
   it("ends with 127 if there is no such command", async () => {
     const { exitCode, stderr } = await mosaik(["lock", "shop", "a", "--", "no-such-command"], env);
-    deepEqual([exitCode, stderr], [127, "mosaik: the command cannot run: ENOENT\n"]);
+    deepEqual([exitCode, stderr], [127, "mosaik: cannot run the command: ENOENT\n"]);
   });
 
   it("shares its locks with the service, and ends with 75 if one is not free in time", async () => {
     const lease = await group.collection(defineLocks("orders")).acquire("o-1");
     for (const wait of ["0s", "10ms"]) {
       const { exitCode, stderr } = await mosaik(["lock", "shop/orders", "o-1", "--wait", wait, "--", "echo"], env);
-      deepEqual([exitCode, stderr], [75, "mosaik: others hold the lock\n"]);
+      deepEqual([exitCode, stderr], [75, "mosaik: the lock is held by another process\n"]);
     }
     const waiting = mosaik(["lock", "shop/orders", "o-1", "--wait", "60s", "--", "echo", "mine"], env);
     await lease.release();
@@ -152,7 +152,7 @@ describe("mosaik leader", () => {
     const third = nodes.find((node) => node !== leader && node !== second)!;
     // It also names each voter that it misses.
     const told = new Promise<void>((resolve) => {
-      second.stderr!.on("data", (text) => String(text).includes("no longer leads") && resolve());
+      second.stderr!.on("data", (text) => String(text).includes("lost leadership") && resolve());
     });
     third.kill("SIGKILL");
     await told;

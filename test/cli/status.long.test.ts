@@ -84,7 +84,7 @@ describe("mosaik status", () => {
     deepEqual([exitCode, groups.map(({ name }) => name)], [0, ["jobs"]]);
     const unknown = await status(["job"]);
     equal(unknown.exitCode, 1);
-    match(unknown.stderr, /no node that answered is in a group `job`/);
+    match(unknown.stderr, /no node that answered is a member of group `job`/);
   });
 
   it("names a killed voter at once, with its address and since when; the others are there, too", async () => {
@@ -113,7 +113,7 @@ describe("mosaik status", () => {
       ],
     );
     equal((await status(["--allow-degraded"])).exitCode, 0);
-    match((await status(["orders"])).stdout, /^WHEN +WHAT HAPPENED\n(.* ago .*\n)*\d+ s ago +cyd went silent$/m);
+    match((await status(["orders"])).stdout, /^WHEN +WHAT HAPPENED\n(.* ago .*\n)*\d+ s ago +cyd became unreachable$/m);
   });
 
   it("answers without a majority, with what is left, and what to do", async () => {
@@ -126,7 +126,7 @@ describe("mosaik status", () => {
       sentence,
       /✗ group `jobs` has 1 of its 3 voters here, and needs 2\. Missing: `bob` at .*, `cyd` at .*; start them/,
     );
-    match(sentence, /The same is true of `orders`/);
+    match(sentence, /The same applies to `orders`/);
   });
 
   it("ends with 3 if the last node is gone", async () => {

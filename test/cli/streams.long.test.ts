@@ -81,7 +81,7 @@ describe("mosaik send", () => {
     equal((await mosaik(["send", "unheard", "1", "--wait", "10ms"], env)).exitCode, 1);
     const { exitCode, stderr } = await mosaik(["send", "unheard", "hunter2"], env);
     equal(exitCode, 2);
-    match(stderr, /^mosaik: the value is not JSON: write a text as '"text"'/);
+    match(stderr, /^mosaik: the value is not valid JSON: write a string as '"text"'/);
   });
 });
 

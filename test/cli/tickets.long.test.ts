@@ -71,7 +71,7 @@ console.log(signed + "." + require("node:crypto").sign(null, Buffer.from(signed)
     const env = { ...NOWHERE, MOSAIK_TICKET_PROGRAM: JSON.stringify([process.execPath, script]) };
     deepEqual(await mosaik(["get", "shop/levels", "nails"], env), { exitCode: 0, stdout: "7\n", stderr: "" });
     const failed = await mosaik(["status"], { ...NOWHERE, MOSAIK_TICKET_PROGRAM: "false" });
-    fails(failed, 3, /^mosaik: MOSAIK_TICKET_PROGRAM gives no ticket: it ended with exit code 1/);
+    fails(failed, 3, /^mosaik: MOSAIK_TICKET_PROGRAM did not provide a ticket: it exited with code 1/);
   });
 
   it("shows a certificate and tags, and `doctor` tries them", async () => {
@@ -94,18 +94,18 @@ console.log(signed + "." + require("node:crypto").sign(null, Buffer.from(signed)
 
   it("does not print a key that was given in place of its path", async () => {
     const ended = await mosaik(["status"], { ...NOWHERE, MOSAIK_ISSUER_KEY_FILE: key });
-    fails(ended, 2, /MOSAIK_ISSUER_KEY_FILE must be the path of a file/);
+    fails(ended, 2, /MOSAIK_ISSUER_KEY_FILE must be the path of a readable file/);
     doesNotMatch(ended.stderr, /PRIVATE/);
   });
 });
 
 describe("a command that is a peer", { concurrency: 2 }, () => {
   it("refuses to be an open door", async () => {
-    fails(await mosaik(["listen", "prices"], SIGNS), 2, /let in peers that have none.*MOSAIK_REQUIRE_ROOTS_FILE/);
+    fails(await mosaik(["listen", "prices"], SIGNS), 2, /admit peers that have none.*MOSAIK_REQUIRE_ROOTS_FILE/);
     const withSecret = { ...SIGNS, MOSAIK_SECRET: "a secret of this test only" };
-    fails(await mosaik(["beacon"], withSecret), 2, /let in peers that have none/);
+    fails(await mosaik(["beacon"], withSecret), 2, /admit peers that have none/);
     const anybody = { ...SIGNS, MOSAIK_REQUIRE_ISSUER: "http://127.0.0.1:1" };
-    fails(await mosaik(["beacon"], anybody), 2, /everybody who gets a token/);
+    fails(await mosaik(["beacon"], anybody), 2, /any peer with a token/);
   });
 
   it("is told what to set if it is refused, and writes with a ticket", async () => {
@@ -134,7 +134,7 @@ describe("a command that is a peer", { concurrency: 2 }, () => {
 describe("mosaik ticket", { concurrency: 2 }, () => {
   it("makes a key that only its owner reads, and overwrites none", async () => {
     deepEqual([made.exitCode, statSync(at("issuer.key")).mode & 0o777], [0, 0o600]);
-    fails(await mosaik(["ticket", "keys", at("issuer")]), 1, /is there already/);
+    fails(await mosaik(["ticket", "keys", at("issuer")]), 1, /already exists/);
     equal(readFileSync(at("issuer.key"), "utf8"), key);
   });
 
@@ -171,7 +171,7 @@ describe("mosaik ticket", { concurrency: 2 }, () => {
     } finally {
       await issuer[Symbol.asyncDispose]();
     }
-    fails(await mosaik(args), 3, /cannot be judged/);
+    fails(await mosaik(args), 3, /cannot validate the ticket/);
   });
 });
 
@@ -180,6 +180,6 @@ it("a public key in an unknown form is no shared secret, and a JWK of the type `
   writeFileSync(at("shared.json"), JSON.stringify({ kty: "oct", k: Buffer.alloc(32, 7).toString("base64url") }));
   const check = (name: string): Promise<Ended> =>
     mosaik(["ticket", "check"], { MOSAIK_ISSUER_KEY_FILE: at(name), MOSAIK_REQUIRE_KEYS_FILE: at(name) });
-  fails(await check("ssh.pub"), 2, /must have a key as PEM or as a JWK/);
+  fails(await check("ssh.pub"), 2, /must contain a PEM or JWK key/);
   equal((await check("shared.json")).exitCode, 0);
 });

@@ -30,11 +30,11 @@ describe("help", () => {
 
 describe("wrong usage", () => {
   const rows: readonly (readonly [args: readonly string[], said: RegExp])[] = [
-    [[], /which command/],
+    [[], /no command specified/],
     [["secrt"], /did you mean `mosaik secret`/],
     [["secret", "more"], /too many arguments: mosaik secret/],
     [["secret", "--jsno"], /did you mean `--json`/],
-    [["--json", "secret"], /command comes first/],
+    [["--json", "secret"], /options must come after the command/],
   ];
   for (const [args, said] of rows) {
     it(`ends with 2: mosaik ${args.join(" ")}`, async () => {

@@ -149,7 +149,7 @@ export class Drill {
     const left = this.#members.find((member) => member.isRunning) as Member;
     await this.#until("a majority is missed", async () => (await this.#views.status()).verdict === "down");
     const plan = this.#views.type(`mosaik recover stock --data-dir '${left.options.dataDir}'`, 2);
-    const [, advice = ""] = /To do it: (.*)$/m.exec(plan) ?? [];
+    const [, advice = ""] = /To proceed, run: (.*)$/m.exec(plan) ?? [];
     this.#say(`typed as advised: ${advice}`);
     this.#say(this.#views.type(advice).trim());
     await Promise.all(lost.map((member) => member.start()));

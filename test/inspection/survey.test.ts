@@ -243,7 +243,7 @@ describe("a visitor", () => {
     simulation.node("cyd").crash();
     await rejects(read(group.id), {
       failure: "unreachable",
-      message: /Its members may be others: cyd at /,
+      message: /Its members may be among these nodes: cyd at /,
     });
   });
 

@@ -75,7 +75,7 @@ describe("mosaik backup", () => {
         failure = error as typeof failure;
       }
       equal(failure.status, 1);
-      match(String(failure.stderr), /^mosaik: the file cannot be written: /);
+      match(String(failure.stderr), /^mosaik: cannot write the file: /);
     }
     deepEqual(readdirSync(folder), ["orders.backup"]);
     equal(readFileSync(join(folder, "orders.backup"), "utf8"), "the backup of yesterday");
@@ -85,14 +85,14 @@ describe("mosaik backup", () => {
     const path = join(services.folder, "none.backup");
     const { exitCode, stderr } = await backup(["jobs", path]);
     equal(exitCode, 1);
-    equal(stderr, "mosaik: this node is in no group `jobs`: it has joined `orders`\n");
+    equal(stderr, "mosaik: this node is not a member of group `jobs`: it has joined `orders`\n");
     ok(!existsSync(path) && !existsSync(`${path}.part`));
   });
 
-  it("does not replace what is no plain file", async () => {
+  it("does not replace what is not a regular file", async () => {
     const { exitCode, stderr } = await backup(["orders", "/dev/null"]);
     equal(exitCode, 2);
-    match(stderr, /no plain file/);
+    match(stderr, /not a regular file/);
     ok(statSync("/dev/null").isCharacterDevice());
   });
 
@@ -100,9 +100,9 @@ describe("mosaik backup", () => {
     const other = join(services.folder, "other");
     mkdirSync(other);
     const rows: readonly (readonly [args: readonly string[], exitCode: number, said: RegExp])[] = [
-      [[], 2, /--data-dir DIR.*A node without one cannot be operated/],
-      [["--data-dir", join(services.folder, "none")], 3, /there is no folder/],
-      [["--data-dir", other], 3, /is no data directory of a node/],
+      [[], 2, /--data-dir DIR.*This command only works on nodes that have one/],
+      [["--data-dir", join(services.folder, "none")], 3, /directory .* does not exist/],
+      [["--data-dir", other], 3, /is not a node's data directory/],
     ];
     for (const [args, expected, said] of rows) {
       const { exitCode, stderr } = await mosaik(["backup", "orders", "file", ...args]);
@@ -112,7 +112,7 @@ describe("mosaik backup", () => {
     const bob = await services.start("bob");
     await bob.kill();
     const { exitCode, stderr } = await mosaik(["backup", "orders", "file"], { MOSAIK_DATA_DIR: bob.dataDir });
-    match(stderr, /no node runs in/);
+    match(stderr, /no node is running in/);
     equal(exitCode, 3);
   });
 });

@@ -21,8 +21,8 @@ describe("mosaik recover", () => {
 
   it("is refused while the group has a leader, and says so in the plan", async () => {
     const { stdout } = await recover([]);
-    match(stdout, /^orders: 3 of 3 voters are here, 2 needed\n/);
-    match(stdout, /\n\nIt would be refused here: the group has a leader/);
+    match(stdout, /^orders: 3 of 3 voters are connected, 2 needed\n/);
+    match(stdout, /\n\nRecovery would be rejected on this node: the group has a leader/);
     const done = await recover(["--accept-data-loss", "orders"]);
     equal(done.exitCode, 1);
     match(done.stderr, /^mosaik: the group has a leader/);
@@ -33,10 +33,10 @@ describe("mosaik recover", () => {
     await ada.call("lost");
     const { exitCode, stdout, stderr } = await recover([]);
     equal(exitCode, 2);
-    match(stdout, /^orders: 1 of 3 voters is here, 2 needed\n/);
-    match(stdout, /\n {2}ada {3}log ends at entry \d+ of Raft term \d+, the newest here \(this node\)\n/);
-    match(stdout, /\n {2}bob {3}silent for \d+ s\n/);
-    match(stdout, /\n- Commands that bob and cyd alone held are lost.\n/);
+    match(stdout, /^orders: 1 of 3 voters is connected, 2 needed\n/);
+    match(stdout, /\n {2}ada {3}log ends at entry \d+ of Raft term \d+, the newest available \(this node\)\n/);
+    match(stdout, /\n {2}bob {3}unreachable for \d+ s\n/);
+    match(stdout, /\n- Commands stored only on bob and cyd will be lost.\n/);
     match(stderr, /nothing was changed/);
     for (const args of [["--accept-data-loss"], ["--accept-data-loss", "jobs"]]) {
       equal((await recover(args)).exitCode, 2);
@@ -50,16 +50,16 @@ describe("mosaik recover", () => {
     const dataDir = join(services.folder, "ada's data");
     symlinkSync(ada.dataDir, dataDir);
     const plan = await mosaik(["recover", "orders", "--data-dir", dataDir]);
-    const [, command = ""] = /^Nothing is changed yet\. To do it: (mosaik .+)$/m.exec(plan.stdout) ?? [];
+    const [, command = ""] = /^Nothing has been changed\. To proceed, run: (mosaik .+)$/m.exec(plan.stdout) ?? [];
     const typed = execFileSync("sh", ["-c", `mosaik() { printf '%s\\n' "$@"; }; ${command}`], { encoding: "utf8" });
     const { exitCode, stdout, stderr } = await mosaik(typed.trimEnd().split("\n"));
     equal(stderr, "");
     equal(exitCode, 0);
-    match(stdout, /^orders begins anew from this node, at position 1\./);
+    match(stdout, /^orders was recovered from this node, at position 1\./);
     await ada.call("ready");
     equal(await ada.call("voters"), 1);
     await ada.call("add", "second");
     deepEqual(await ada.call("all"), ["first", "second"]);
-    ok((await recover([])).stdout.includes("refused here"));
+    ok((await recover([])).stdout.includes("rejected on this node"));
   });
 });

@@ -27,13 +27,13 @@ describe("mosaik remove", () => {
     await Promise.all([dan?.kill(), eve?.kill()]);
     const { exitCode, stdout, stderr } = await remove(["dan"]);
     equal(exitCode, 2);
-    match(stdout, /^orders: 3 of 5 voters are here, 3 needed\n/);
-    match(stdout, /\n {2}dan {3}silent for \d+ s\n/);
+    match(stdout, /^orders: 3 of 5 voters are connected, 3 needed\n/);
+    match(stdout, /\n {2}dan {3}unreachable for \d+ s\n/);
     match(
       stdout,
-      /\nWithout dan: 3 of 4 voters are here, 3 needed.\nWithout eve, too: 3 of 3 voters are here, 2 needed.\n/,
+      /\nWithout dan: 3 of 4 voters are connected, 3 needed.\nWithout eve as well: 3 of 3 voters are connected, 2 needed.\n/,
     );
-    match(stdout, /\nNothing is changed yet. To do it: mosaik remove orders dan --yes orders\n$/);
+    match(stdout, /\nNothing has been changed. To proceed, run: mosaik remove orders dan --yes orders\n$/);
     match(stderr, /nothing was changed/);
     for (const args of [["dan", "--yes"], ["dan", "--yes", "jobs"], []]) equal((await remove(args)).exitCode, 2);
     const { version, voter, voters } = JSON.parse((await remove(["dan", "--json"])).stdout);
@@ -44,7 +44,7 @@ describe("mosaik remove", () => {
   it("removes lost voters one by one, from any node, so that the group survives one more loss", async () => {
     const first = await remove(["dan", "--yes", "orders"], bob);
     deepEqual([first.exitCode, first.stderr], [0, ""]);
-    match(first.stdout, /^dan has no vote in orders any more: 3 of 4 voters are here, 3 needed.\n/);
+    match(first.stdout, /^dan is no longer a voter of orders: 3 of 4 voters are connected, 3 needed.\n/);
     const second = await remove(["eve", "--yes", "orders", "--json"], cyd);
     equal(second.exitCode, 0);
     deepEqual(

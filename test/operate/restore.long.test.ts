@@ -39,7 +39,7 @@ describe("mosaik restore", () => {
     const dan = await services.start("dan");
     await dan.call("ready");
     await dan.call("add", "of another group");
-    const said = /^mosaik: group `orders` exists in .* a backup never replaces a group/;
+    const said = /^mosaik: group `orders` already exists in .* a restore never overwrites a group/;
     const running = await restore(dan.dataDir);
     match(running.stderr, said);
     equal(running.exitCode, 1);
@@ -51,7 +51,7 @@ describe("mosaik restore", () => {
     match(stopped.stderr, said);
     equal(stopped.exitCode, 1);
     const unnamed = await restore(dan.dataDir);
-    match(unnamed.stderr, /say which network/);
+    match(unnamed.stderr, /no network specified/);
     equal(unnamed.exitCode, 2);
     deepEqual(contentOf(dan.dataDir), before);
   });
@@ -71,7 +71,7 @@ describe("mosaik restore", () => {
       deepEqual(readdirSync(folder), []);
     }
     const missing = await mosaik(["restore", "orders", join(services.folder, "none"), "--data-dir", folder]);
-    match(missing.stderr, /^mosaik: the backup cannot be read: ENOENT/);
+    match(missing.stderr, /^mosaik: cannot read the backup: ENOENT/);
     equal(missing.exitCode, 1);
   });
 
@@ -92,7 +92,7 @@ describe("mosaik restore", () => {
     const { position, file: copy } = JSON.parse(stdout);
     equal(position, 2);
     deepEqual(readFileSync(copy), readFileSync(file));
-    match((await restore(eve.dataDir)).stdout, /: restart the service, which takes it then\n$/);
+    match((await restore(eve.dataDir)).stdout, /: restart the service to restore it\n$/);
     await eve.kill();
     equal((await restore(eve.dataDir, "--network", "shop")).exitCode, 0);
   });
@@ -102,7 +102,7 @@ describe("mosaik restore", () => {
     mkdirSync(join(fay, "restore"), { recursive: true, mode: 0o700 });
     writeFileSync(join(fay, "restore", "orders"), "damaged");
     const service = await services.start("fay");
-    match((await restore(fay)).stdout, /: the service takes it within some seconds\n$/);
+    match((await restore(fay)).stdout, /: the service will restore it within a few seconds\n$/);
     await service.call("ready");
     deepEqual(await service.call("all"), TEXTS);
     await service.kill();
@@ -112,7 +112,7 @@ describe("mosaik restore", () => {
     const folder = folderOf("new");
     const { exitCode, stderr } = await restore(folder);
     if (process.geteuid?.() !== 0) return equal(exitCode, 0);
-    match(stderr, /^mosaik: there is no .*new, .*: create it for the user of the service/);
+    match(stderr, /^mosaik: .*new does not exist, .*: create it as the service's user/);
     deepEqual([exitCode, existsSync(folder)], [1, false]);
   });
 
@@ -123,7 +123,7 @@ describe("mosaik restore", () => {
 
     const { exitCode, stdout, stderr } = await restore(folderOf("bob"));
     equal(stderr, "");
-    match(stdout, /^orders at position 2, \d+ bytes: the next start of the service takes it\n$/);
+    match(stdout, /^orders at position 2, \d+ bytes: it will be restored when the service next starts\n$/);
     equal(exitCode, 0);
     const path = join(folderOf("bob"), "restore", "orders");
     equal(statSync(path).mode & 0o777, 0o600);

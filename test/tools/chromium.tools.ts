@@ -141,7 +141,7 @@ describe("the page of a group that is well", () => {
       .filter({ hasText: /stock.*1 MiB of.*levels map 50.*counts locks 1/ })
       .waitFor();
     const stock = page.locator("figure", { hasText: "stock" });
-    match((await stock.textContent()) ?? "", /Writes\/slatest \d+, highest \d+.*Mean delaylatest .* ms?, highest/);
+    match((await stock.textContent()) ?? "", /Writes\/slatest \d+, highest \d+.*Mean latencylatest .* ms?, highest/);
     match((await stock.locator("path:not([class])").first().getAttribute("d")) ?? "", /^M[\d.]+ [\d.]+[Lh]/);
     await examine(page, "healthy");
   });
@@ -188,7 +188,7 @@ describe("the page of a group that loses its nodes", () => {
     match((await rowsOf(HOSTILE).textContent()) ?? "", /votes/);
     const events = page.locator("section[aria-labelledby=events] tr");
     await events
-      .filter({ hasText: `${HOSTILE} went silent` })
+      .filter({ hasText: `${HOSTILE} became unreachable` })
       .first()
       .waitFor();
   });
@@ -210,7 +210,7 @@ describe("the page of a group that loses its nodes", () => {
 
   it("says that it is old once the command has ended", async () => {
     ui.kill("SIGTERM");
-    await headline("What you see is old");
+    await headline("This data is out of date");
     await examine(page, "old");
   });
 });

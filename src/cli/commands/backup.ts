@@ -7,12 +7,11 @@ import { type WrittenBytes, writeAll, writeWholeFile } from "../whole-file.ts";
 export const backup = defineCommand({
   name: "backup",
   parameters: "GROUP [FILE]",
-  summary: "writes the state of a group to a file, while the group goes on",
+  summary: "writes the state of a running group to a file",
   details: `
-Run it on the machine of a node, as the user of the service. The file has its
-name only once it is whole. Without FILE the bytes go to standard output.
-
-It works without a majority, too. Nothing is encrypted.`,
+Run it on a node's host, as the service's user. FILE appears only once it is
+complete. Without FILE, the backup goes to standard output.
+It also works without a quorum. The backup is not encrypted.`,
   example: "mosaik backup orders orders.backup --data-dir data",
   usesNetwork: false,
   options: DATA_DIR_OPTION,
@@ -20,9 +19,10 @@ It works without a majority, too. Nothing is encrypted.`,
     const { output } = call;
     const [group = "", path] = call.arguments;
     if (path === undefined && output.isJson) {
-      throw wrongUsage("name a FILE with `--json`, since without one the output is the backup itself");
+      throw wrongUsage("`--json` requires a FILE, because otherwise the backup itself goes to standard output");
     }
-    if (path === undefined && process.stdout.isTTY) throw wrongUsage("a backup is no text: name a FILE, or use a pipe");
+    if (path === undefined && process.stdout.isTTY)
+      throw wrongUsage("cannot write a binary backup to a terminal: pass a FILE, or use a pipe");
     const pieces = operateNode(call, { task: "backup", group });
     const written = path === undefined ? await writeToPipe(call, pieces) : await writeWholeFile(path, pieces);
     if (written === undefined) return EXIT.no;
@@ -40,7 +40,7 @@ It works without a majority, too. Nothing is encrypted.`,
   },
 });
 
-/** @returns undefined if the reader went away, which is no success: the backup is not whole */
+/** @returns undefined if the pipe was closed early, which leaves the backup incomplete */
 async function writeToPipe(
   { signals, output }: Pick<CliCall, "signals" | "output">,
   pieces: AsyncGenerator<Uint8Array, unknown, void>,
@@ -53,7 +53,7 @@ async function writeToPipe(
     return await writeAll(pieces, write);
   } catch (error) {
     if (signals.asked.reason !== "SIGPIPE" && (error as NodeJS.ErrnoException).code !== "EPIPE") throw error;
-    output.note("mosaik: the reader went away before the backup was whole");
+    output.note("mosaik: the pipe was closed before the backup was complete");
     return undefined;
   }
 }

@@ -5,15 +5,15 @@ import { asPeer } from "../join-network.ts";
 export const beacon = defineCommand({
   name: "beacon",
   parameters: "",
-  summary: "runs a node that others can start from",
+  summary: "runs a bootstrap node for other nodes to connect to",
   details: `
-The node is in no group and keeps nothing: it tells nodes of each other. Start it
-where the address stays the same, and name that address in MOSAIK_BOOTSTRAP of
-all others. It runs until it is stopped.`,
+The node joins no group and stores nothing: it only helps nodes discover each
+other. Start it at a stable address, and set MOSAIK_BOOTSTRAP to that address on
+all other nodes. It runs until you stop it.`,
   example: "mosaik beacon --listen 127.0.0.1:7000",
   usesNetwork: true,
   options: {
-    listen: { type: "string", value: "HOST:PORT", help: "where to listen, else MOSAIK_LISTEN or a free port" },
+    listen: { type: "string", value: "HOST:PORT", help: "default: MOSAIK_LISTEN, or a free port" },
   },
   async run(call) {
     return asPeer(call, { listen: call.settings.listen, needsPeers: false }, async (network) => {

@@ -3,21 +3,21 @@ import { wrongUsage } from "../failure.ts";
 import { optionsOf } from "../parse.ts";
 import { shellQuoted } from "../shell-word.ts";
 
-/** @param commands - asked later, since this command is one of them */
+/** @param commands - a function, because the list includes this command */
 export function completionFor(commands: () => readonly CliCommand[]): CliCommand {
   return defineCommand({
     name: "completion",
     parameters: "SHELL",
-    summary: "prints a script by which bash, zsh or fish complete mosaik",
+    summary: "prints a completion script for bash, zsh or fish",
     details: `
-Load it where your shell starts: in ~/.bashrc as in the example, and in ~/.zshrc
-after \`compinit\`. For fish write it to ~/.config/fish/completions/mosaik.fish.`,
+Load it in your shell's startup file: in ~/.bashrc as in the example, or in ~/.zshrc
+after \`compinit\`. For fish, write it to ~/.config/fish/completions/mosaik.fish.`,
     example: 'eval "$(mosaik completion bash)"',
     usesNetwork: false,
     options: {},
     async run({ arguments: [shell = ""], output }) {
       const script = SCRIPTS[shell];
-      if (script === undefined) throw wrongUsage("the shell is bash, zsh or fish");
+      if (script === undefined) throw wrongUsage("SHELL must be bash, zsh or fish");
       const text = script(commands());
       output.print({ script: text }, text);
       return EXIT.done;
@@ -36,7 +36,7 @@ function bashScript(commands: readonly CliCommand[]): string {
     const options = Object.keys(optionsOf(command)).map((name) => `--${name}`);
     return `    ${command.name}) words="${[...(command.choices ?? []), ...options].join(" ")}" ;;`;
   });
-  // After `--` comes a program with words of its own.
+  // Everything after `--` belongs to a different program.
   return `_mosaik() {
   local word="\${COMP_WORDS[COMP_CWORD]}" words="" at
   COMPREPLY=()

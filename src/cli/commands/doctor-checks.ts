@@ -6,7 +6,7 @@ import { ticketSources, ticketValidators } from "../ticket-settings.ts";
 import { endText } from "./status-text.ts";
 import { ownTickets, verdictOn } from "./ticket-checks.ts";
 
-/** One thing that was looked at. */
+/** The result of one `mosaik doctor` check. */
 export interface Check {
   readonly name: string;
   readonly isGood: boolean;
@@ -17,10 +17,10 @@ export interface Check {
 const OPEN_FILES_MIN = 4_096;
 const ROOM_BYTES_MIN = 2 ** 30;
 const SYNC = { count: 100, bytes: 4_096, slowMs: 100, endAfterMs: 5_000 } as const;
-/** Nodes refuse each other's news from `LIMITS.clockSkewMsMax` on. */
+/** Nodes reject each other's updates once the skew reaches `LIMITS.clockSkewMsMax`. */
 const CLOCK_MS_MAX = 10_000;
 
-/** The limits of this machine. A service may run with others. */
+/** Checks this shell's resource limits. A service may run with different ones. */
 export function machineChecks(): readonly Check[] {
   const files = openFilesMax();
   if (files === undefined) return [];
@@ -29,7 +29,7 @@ export function machineChecks(): readonly Check[] {
   return [{ name: "Open files", isGood, text: isGood ? `${files} allowed` : `only ${files} allowed, so ${advice}` }];
 }
 
-/** Linux alone tells it without a shell. */
+/** Only Linux exposes the limit without a shell. */
 function openFilesMax(): number | undefined {
   try {
     const [, soft] = /^Max open files\s+(\d+|unlimited)/m.exec(readFileSync("/proc/self/limits", "utf8")) ?? [];
@@ -39,7 +39,7 @@ function openFilesMax(): number | undefined {
   }
 }
 
-/** How fast the disk of a data directory is, and how much room it has. Writes a small file there, and deletes it. */
+/** Checks a data directory's sync latency and free space by writing and deleting a small file. */
 export function diskChecks(dataDir: string): readonly Check[] {
   try {
     const times = syncTimes(dataDir);
@@ -66,7 +66,7 @@ export function diskChecks(dataDir: string): readonly Check[] {
   }
 }
 
-/** The milliseconds of single writes with their syncs, the shortest first. */
+/** The duration of each write and sync in milliseconds, in ascending order. */
 function syncTimes(dataDir: string): readonly number[] {
   const folder = mkdtempSync(join(dataDir, ".mosaik-doctor-"));
   try {
@@ -90,7 +90,7 @@ function syncTimes(dataDir: string): readonly number[] {
   }
 }
 
-/** Gets the tickets that the variables name, and tries them if the variables also say whom to trust. @throws `CliFailure` for wrong variables */
+/** Gets the configured tickets, and validates them if validators are configured too. @throws `CliFailure` for invalid variables */
 export async function ticketChecks(settings: Settings): Promise<{ checks: readonly Check[]; hasTickets: boolean }> {
   const [sources, validators] = [await ticketSources(settings), await ticketValidators(settings)];
   const checks: Check[] = [];
@@ -113,7 +113,7 @@ export async function ticketChecks(settings: Settings): Promise<{ checks: readon
   return { checks, hasTickets };
 }
 
-/** Makes a check of each node that was asked, and of each address that was given. */
+/** Returns a check for each queried node and each configured address. */
 export function nodeChecks({ reports, unasked }: Survey, adviceIfRefused: string): readonly Check[] {
   const answered = reports.map(({ name, id, addresses, atMs, receivedMs }): Check => {
     const offMs = Math.abs(receivedMs - atMs);
@@ -126,7 +126,7 @@ export function nodeChecks({ reports, unasked }: Survey, adviceIfRefused: string
     };
   });
   const silent = unasked.map(({ id, name, address, failure, message }): Check => {
-    // A node that others know told them this address itself.
+    // A node known to its peers advertised this address itself.
     const isAdvertised = id !== undefined && failure === "silent";
     const who = id === undefined ? "" : `${name || id.slice(0, 8)} `;
     const advice = isAdvertised ? ". If it runs, others may not reach it either: set its option `advertise`" : "";

@@ -3,21 +3,21 @@ import { oneLine } from "../output.ts";
 import { visitNetwork } from "../visit-network.ts";
 import { type Check, diskChecks, machineChecks, nodeChecks, ticketChecks } from "./doctor-checks.ts";
 
-/** Once a node has answered, each other one has so much time. */
+/** The timeout for the remaining nodes once one has answered. */
 const PATIENCE_MS = 3_000;
 
 export const doctor = defineCommand({
   name: "doctor",
   parameters: "",
-  summary: "looks for what keeps a node from working on this machine",
+  summary: "checks whether a node can run properly on this host",
   details: `
-Looks at the limits of this machine, at the disk if you name a data directory,
-at the tickets of this shell, and at every node: does it answer here, and is its
-clock right? Run it where the service runs. Exit codes: 0 all is good, 1 something is not.`,
+Checks this host's limits, the disk (with --data-dir), the tickets configured in
+this shell, and whether every node is reachable and has an accurate clock. Run it
+where the service runs. Exit codes: 0 all checks passed, 1 a check failed.`,
   example: "mosaik doctor --data-dir .",
   usesNetwork: true,
   options: {
-    "data-dir": { type: "string", value: "DIR", help: "the service's `dataDir`, or a folder on its disk" },
+    "data-dir": { type: "string", value: "DIR", help: "the service's `dataDir`, or a path on the same disk" },
   },
   async run({ settings, values, output }) {
     const { checks: tickets, hasTickets } = await ticketChecks(settings);

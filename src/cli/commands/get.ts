@@ -6,35 +6,35 @@ import { jsonText, oneLine } from "../output.ts";
 import { HOW_TO_SHOW } from "../ticket-settings.ts";
 import { visitNetwork } from "../visit-network.ts";
 
-/** Once a node has answered, each other one is left out after this time. */
+/** The timeout for the remaining nodes once one has answered. */
 const PATIENCE_MS = 500;
-/** The command looks for members again after this time, since with `--watch` all may be gone for a while. */
+/** The retry delay for `--watch`, during which all members may be down for a while. */
 const AGAIN_MS = 2_000;
 
 const OPTIONS = {
-  watch: { type: "boolean", help: "goes on with each change" },
-  weak: { type: "boolean", help: "what one member has now, also without a majority" },
-  bytes: { type: "boolean", help: "values as they are stored, in base64" },
+  watch: { type: "boolean", help: "keep running and print each change" },
+  weak: { type: "boolean", help: "read one member's copy, even without a quorum" },
+  bytes: { type: "boolean", help: "print the stored bytes in base64" },
 } as const;
 
 export const get = defineCommand({
   name: "get",
   parameters: "GROUP/COLLECTION [KEY]",
-  summary: "prints what a collection holds, one entry a line",
+  summary: "prints the entries of a collection, one per line",
   details: `
-Asks a member of the group, without joining it. Prints keys as they are, and
-values as JSON. If the service gave the collection a codec of its own, the JSON
-may be wrong: use \`--bytes\`.
+Reads from a member of the group without joining it. Prints keys as they are and
+values as JSON. If the collection has a custom codec, the JSON may be wrong: use
+\`--bytes\`.
 
-Exit codes: 0 printed, 1 not there or too large to print whole, 3 nobody could
-tell.`,
+Exit codes: 0 printed, 1 not found or too large to print in full, 3 no member
+could answer.`,
   example: "mosaik get shop/flags checkout",
   usesNetwork: true,
   options: OPTIONS,
   async run(call) {
     const [name = "", key] = call.arguments;
     const slash = name.indexOf("/");
-    if (slash < 1 || slash === name.length - 1) throw wrongUsage("name the collection, too, as in `shop/flags`");
+    if (slash < 1 || slash === name.length - 1) throw wrongUsage("expected GROUP/COLLECTION, such as `shop/flags`");
     const { groupSecret } = call.settings;
     const { storedValue } = await import("../../inspection/index.ts");
     const survey = await visitNetwork(call, PATIENCE_MS);
@@ -75,21 +75,25 @@ async function watch(
       before = now;
       isLost = false;
     } catch (error) {
-      // The first answer tells whether there is anything to watch.
+      // Only retry after a first successful read.
       const isPassing = before !== undefined && PASSING.has((error as ReadError).failure);
       if (signals.asked.aborted || !isPassing) throw error;
-      if (!isLost) output.note(`nobody tells of changes now: ${(error as ReadError).message}`);
+      if (!isLost) output.note(`the watch was interrupted, retrying: ${(error as ReadError).message}`);
       isLost = true;
       await sleep(AGAIN_MS, undefined, { signal: signals.asked });
     }
   }
 }
 
-/** Failures that end by themselves, such as a restart of all nodes. */
+/** Transient failures, such as a restart of all nodes. */
 const PASSING: ReadonlySet<unknown> = new Set<ReadError["failure"]>(["unreachable", "no-group", "not-read"]);
 
 function tooMany({ size, items }: ReadCollection): CliFailure {
-  return new CliFailure(EXIT.no, "too-large", `it has ${size} entries, and ${items.length} can be watched: name a KEY`);
+  return new CliFailure(
+    EXIT.no,
+    "too-large",
+    `the collection has ${size} entries, but only ${items.length} can be watched: pass a KEY`,
+  );
 }
 
 /** Prints items as lines of text, or as documents. */
@@ -113,8 +117,9 @@ class Printer {
   all({ kind, position, size, items }: ReadCollection, name: string): boolean {
     this.#checkKey(kind);
     if (size === 0) {
-      const what = this.#hasKey && kind !== undefined ? `such key in \`${name}\`` : `\`${name}\`, or it is empty`;
-      throw new CliFailure(EXIT.no, "not-there", `there is no ${what}`);
+      const what =
+        this.#hasKey && kind !== undefined ? `key not found in \`${name}\`` : `\`${name}\` is empty or does not exist`;
+      throw new CliFailure(EXIT.no, "not-there", what);
     }
     const documents = items.map((item) => this.#documentOf(item));
     if (this.#output.isJson) {
@@ -124,12 +129,12 @@ class Printer {
     if (items.length === size) return true;
     const rest = this.#hasKey
       ? "the value is too large"
-      : `${size - items.length} more entries do not fit in the answer`;
-    this.#output.note(`${rest}: name a KEY, or read them in a program that joins the group`);
+      : `${size - items.length} more entries do not fit in the response`;
+    this.#output.note(`${rest}: pass a KEY, or read the data from an application that joins the group`);
     return false;
   }
 
-  /** Prints what is new, and what is gone. Of a list, only what is new. Of a lock only its holders: calls that begin to wait are no change. */
+  /** Prints additions and deletions. Lists only report additions, and locks only report holders, not waiters. */
   changes(before: ReadCollection | undefined, now: ReadCollection): void {
     this.#checkKey(now.kind);
     const isReset = before?.history !== undefined && now.history !== undefined && before.history !== now.history;
@@ -157,13 +162,13 @@ class Printer {
   #reset(): void {
     this.#printedTo = 0;
     if (this.#output.isJson) this.#output.print({ type: "reset" }, "");
-    else this.#output.note("the group was restored or has started again, so its whole content follows");
+    else this.#output.note("the group was restored or re-created, so all entries are printed again");
   }
 
   /** @throws CliFailure if the user named a key, and there are none */
   #checkKey(kind: string | undefined): void {
     const isWithout = kind === "cell" || kind === "once" || kind === "list";
-    if (this.#hasKey && isWithout) throw wrongUsage(`a ${kind} has no keys: leave out KEY`);
+    if (this.#hasKey && isWithout) throw wrongUsage(`a ${kind} has no keys: omit KEY`);
   }
 
   #documentOf({ key, position, value, priority, holders, waiting }: ReadItem): object {
@@ -189,35 +194,39 @@ function idOf({ key }: ReadItem): string {
   return `${typeof key} ${key}`;
 }
 
-/** Translates what the reader throws. This file does not load the library, so its errors are told by their fields. */
+/** Translates the reader's errors. They are recognized by their fields, because this file does not load the library. */
 function failureOf(error: unknown, name: string, isWeak: boolean, adviceIfRefused: string): unknown {
   const { failure, message } = error as ReadError;
   const group = name.slice(0, name.indexOf("/"));
   switch (failure) {
     case "no-group":
-      return new CliFailure(EXIT.no, failure, `no node that answered is in a group \`${group}\``);
+      return new CliFailure(EXIT.no, failure, `no node that answered is a member of group \`${group}\``);
     case "no-collections":
-      return new CliFailure(EXIT.no, failure, `group \`${group}\` has a machine of its own, and no collections`);
+      return new CliFailure(
+        EXIT.no,
+        failure,
+        `group \`${group}\` runs a custom state machine, so it has no collections`,
+      );
     case "secret": {
       const mend = "set MOSAIK_GROUP_SECRET_FILE, or MOSAIK_GROUP_SECRET";
       return new CliFailure(
         EXIT.unreachable,
         failure,
-        `group \`${group}\` has a secret of its own, which is missing or wrong: ${mend}`,
+        `group \`${group}\` requires a group secret, which is missing or wrong: ${mend}`,
       );
     }
     case "not-admitted":
       return new CliFailure(EXIT.unreachable, failure, `${message}. ${adviceIfRefused}`);
     case "group-not-admitted": {
-      const mend = `show a ticket that a member could show: ${HOW_TO_SHOW}. MOSAIK_TAGS gives it tags`;
+      const mend = `present a ticket that the group accepts: ${HOW_TO_SHOW}. Set MOSAIK_TAGS to add tags`;
       const reason = `the \`require\` of group \`${group}\` does not admit this command`;
       return new CliFailure(EXIT.unreachable, "not-admitted", `${reason}; ${mend}`);
     }
     case "unreachable":
       return new CliFailure(EXIT.unreachable, failure, message);
     case "not-read": {
-      const mend = isWeak ? "" : ". `--weak` tells what a member had, if that is enough";
-      return new CliFailure(EXIT.unreachable, failure, `no member could tell: ${message}${mend}`);
+      const mend = isWeak ? "" : ". Use `--weak` if a possibly stale value is acceptable";
+      return new CliFailure(EXIT.unreachable, failure, `no member could serve the read: ${message}${mend}`);
     }
     default:
       return error;

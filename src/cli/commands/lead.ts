@@ -6,13 +6,13 @@ import { DATA_DIR_OPTION } from "../settings.ts";
 export const lead = defineCommand({
   name: "lead",
   parameters: "GROUP [NODE]",
-  summary: "hands the leadership of a group over, and prints the new leader",
+  summary: "transfers a group's leadership and prints the new leader",
   details: `
-Run it on the machine of any node that has joined the group, as the user of the
-service. NODE is the name, the address or the id of a voter. Without it the
-leader chooses the voter that has most of the log.
+Run it as the service's user, on the host of any member of the group. NODE is the
+name, address or id of a voter. Without NODE, the leader picks the voter with
+the most up-to-date log.
 
-Exit codes: 0 done, 1 refused, 4 asked, but there was no new leader in time.`,
+Exit codes: 0 done, 1 rejected, 4 timed out waiting for the new leader.`,
   example: "mosaik lead orders orders-0 --data-dir data",
   usesNetwork: false,
   options: DATA_DIR_OPTION,

@@ -9,8 +9,8 @@ import { countOf, durationMs } from "../settings.ts";
 const EXPECT_MAX = 5;
 const GRACE_MS = 300;
 /**
- * A leader that is stopped leads for so long at least: others elect one after a second at the earliest, and that one waits
- * for the former lease of another second.
+ * The minimum time that a suspended leader keeps its leadership: an election takes at least a second, and the new leader waits
+ * another second for the previous lease to expire.
  */
 const LEFT_MS = 1_500;
 
@@ -20,21 +20,20 @@ export const leader = defineCommand({
   summary: "runs a command on one node at a time",
   details: `
 Start it on several nodes with the same GROUP: one runs the command, and another
-one takes over if that node is lost. GROUP needs no service that knows it.
-
-The command gets SIGTERM when its node no longer leads, and SIGKILL after --grace.
-When it ends by itself, so does this node, with the command's exit code.
-MOSAIK_TERM grows with each leader: let a database refuse the lower one.`,
+takes over if that node fails. GROUP is independent of your service's groups.
+The command gets SIGTERM if its node loses leadership, and SIGKILL after --grace.
+When the command exits, this node exits with the same code.
+MOSAIK_TERM increases with each leader: use it as a fencing token.`,
   example: "mosaik leader reports --expect 1 -- sh -c 'echo term $MOSAIK_TERM'",
   usesNetwork: true,
   options: {
-    expect: { type: "string", value: "3", help: "how many nodes found the group" },
-    grace: { type: "string", value: "300ms", help: "time to end, the same on all nodes" },
-    listen: { type: "string", value: "HOST:PORT", help: "where to listen, else MOSAIK_LISTEN or a free port" },
+    expect: { type: "string", value: "3", help: "number of nodes needed to form the group" },
+    grace: { type: "string", value: "300ms", help: "time allowed to exit; same on all nodes" },
+    listen: { type: "string", value: "HOST:PORT", help: "default: MOSAIK_LISTEN, or a free port" },
   },
   async run(call) {
     const { expect, grace } = call.values;
-    if (expect === undefined) throw wrongUsage("say how many nodes found the group, such as `--expect 3`");
+    if (expect === undefined) throw wrongUsage("pass the number of nodes that form the group, such as `--expect 3`");
     const options = { expect: countOf("expect", expect, EXPECT_MAX) };
     const graceMs = durationMs("grace", grace) ?? GRACE_MS;
     return asPeer(call, { listen: call.settings.listen, needsPeers: false }, async (network) => {
@@ -46,28 +45,28 @@ MOSAIK_TERM grows with each leader: let a database refuse the lower one.`,
   },
 });
 
-/** Runs the program whenever this node leads, until it ends by itself. */
+/** Runs the program whenever this node is the leader, until the program exits. */
 async function lead(
   network: Network,
   options: { readonly expect: number },
   graceMs: number,
   call: CliCall,
 ): Promise<{ readonly term: number; readonly end: ProgramEnd }> {
-  // The name has a prefix, so it never meets a group of the service.
+  // The prefix avoids collisions with the service's groups.
   const group = network.groups.join(`leader:${call.arguments[0]}`, options);
   const done = new AbortController();
   let result: { readonly term: number; readonly end: ProgramEnd } | undefined;
   const work = async ({ term, signal }: { readonly term: number; readonly signal: AbortSignal }): Promise<void> => {
     while (!signal.aborted) {
       const end = await runGuarded(call, {
-        // The former leader's command may take so long to end.
+        // The previous leader's command may take this long to exit.
         startAfterMs: graceMs,
         lost: signal,
         killAfterMs: graceMs * KILL_PART,
         leftMs: () => (signal.aborted ? 0 : LEFT_MS),
         variables: { MOSAIK_TERM: String(term) },
       });
-      if (end.isCutShort) call.output.note("mosaik: this node no longer leads, and has ended the command");
+      if (end.isCutShort) call.output.note("mosaik: this node lost leadership, so the command was stopped");
       else {
         result = { term, end };
         done.abort();
@@ -81,5 +80,5 @@ async function lead(
   return result;
 }
 
-/** The command is gone before the next leader has waited for the whole grace. */
+/** Kills the command before the next leader's grace period is over. */
 const KILL_PART = 0.8;

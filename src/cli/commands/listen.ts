@@ -7,17 +7,16 @@ import { countOf } from "../settings.ts";
 export const listen = defineCommand({
   name: "listen",
   parameters: "STREAM",
-  summary: "prints the values of a stream, one a line",
+  summary: "prints the values of a stream, one per line",
   details: `
-Prints each value as JSON, from now on. Standard error tells who sends, and how
-many values were missed. With --json each line has the sender, too.
-
-It cannot read a stream that has a codec of its own.`,
+Prints each new value as JSON. Senders and missed values are reported on standard
+error. With --json, each line also includes the sender.
+It cannot read a stream that has a custom codec.`,
   example: "mosaik listen prices --count 1",
   usesNetwork: true,
   options: {
-    count: { type: "string", value: "N", help: "ends after so many values" },
-    where: { type: "string", value: "JSON", help: "the criteria, as `consume` takes them" },
+    count: { type: "string", value: "N", help: "exit after N values" },
+    where: { type: "string", value: "JSON", help: "filter criteria, as passed to `consume`" },
   },
   async run(call) {
     const {
@@ -54,7 +53,7 @@ async function printValues(
     else {
       const sender = address ?? from;
       if (!senders.has(from)) output.note(`from ${sender}:`);
-      if (missed > 0) output.note(`${missed} values of ${sender} were missed here`);
+      if (missed > 0) output.note(`missed ${missed} values from ${sender}`);
       output.line(jsonText(value));
     }
     if (senders.size >= SENDERS_MAX) senders.clear();
@@ -63,5 +62,5 @@ async function printValues(
   }
 }
 
-/** A list of senders that come and go must not grow for ever. */
+/** Bounds the set of known senders. */
 const SENDERS_MAX = 1_000;

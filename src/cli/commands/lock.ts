@@ -17,19 +17,18 @@ const COLLECTION = "locks";
 export const lock = defineCommand({
   name: "lock",
   parameters: "NAME KEY -- COMMAND",
-  summary: "runs a command while nobody else has the lock",
+  summary: "runs a command while holding a distributed lock",
   details: `
-NAME is a group of collections of your service, or GROUP/COLLECTION for locks that
-the service takes, too. This process holds a copy of that group meanwhile.
-
-If the lock is lost, the command gets SIGTERM, and SIGKILL before others may have
-the lock. The exit code is the command's, or 75 if the lock was not free in time.
-MOSAIK_TOKEN grows with each lock: let a database refuse the lower one.`,
+NAME is one of your service's collection groups, or GROUP/COLLECTION to share locks
+with the service. This process replicates that group while it runs.
+If the lock is lost, the command gets SIGTERM, then SIGKILL before another holder can
+acquire it. Exits with the command's code, or 75 if the lock was not free in time.
+MOSAIK_TOKEN increases with each acquisition: use it as a fencing token.`,
   example: "mosaik lock shop nightly -- echo done",
   usesNetwork: true,
   options: {
     wait: { type: "string", value: "10s", help: "how long to wait for the lock" },
-    lease: { type: "string", value: "15s", help: "how long others wait if this machine dies" },
+    lease: { type: "string", value: "15s", help: "how long the lock stays held if this host dies" },
   },
   async run(call) {
     const waitMs = durationMs("wait", call.values.wait) ?? WAIT_MS;
@@ -44,7 +43,7 @@ MOSAIK_TOKEN grows with each lock: let a database refuse the lower one.`,
         variables: { MOSAIK_TOKEN: String(lease.token) },
       });
       await lease.release();
-      if (end.isCutShort) call.output.note("mosaik: the lock was lost, and the command ended");
+      if (end.isCutShort) call.output.note("mosaik: the lock was lost, so the command was stopped");
       const exitCode = exitCodeOf(end);
       if (call.output.isJson) call.output.print({ exitCode, token: lease.token }, "");
       return exitCode;
@@ -67,6 +66,6 @@ async function acquire(
     waitMs === 0
       ? await locks.tryAcquire(key, { signal: limit.signal, leaseMs })
       : await tryWithin(realEnv(), limit, (signal) => locks.acquire(key, { signal, leaseMs }));
-  if (lease === undefined) throw new CliFailure(NOT_IN_TIME, "not-in-time", "others hold the lock");
+  if (lease === undefined) throw new CliFailure(NOT_IN_TIME, "not-in-time", "the lock is held by another process");
   return lease;
 }

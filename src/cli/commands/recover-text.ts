@@ -3,7 +3,7 @@ import { shellOptions, shellWord } from "../shell-word.ts";
 import { nameOf, silenceOf } from "./voter-text.ts";
 
 /**
- * The plan for people. Texts of nodes stay in their lines, whatever they hold.
+ * Formats the plan as text. Line breaks in text from nodes are escaped.
  *
  * @param dataDir - `--data-dir`, if it was given: the next command needs it, too
  */
@@ -12,25 +12,25 @@ export function planText(plan: RecoveryPlan, nowMs: number, dataDir: string | un
   const here = voters.filter(({ isConnected }) => isConnected);
   const lost = voters.filter(({ isConnected }) => !isConnected).map(nameOf);
   const parts = [
-    `${group}: ${here.length} of ${voters.length} voters ${here.length === 1 ? "is" : "are"} here, ${votersNeeded} needed`,
+    `${group}: ${here.length} of ${voters.length} voters ${here.length === 1 ? "is" : "are"} connected, ${votersNeeded} needed`,
     voterLines(voters, nowMs).join("\n"),
   ];
   if (refusal !== undefined) {
     const peers = refusal.peers.map((peer) => nameOf(voters.find(({ id }) => id === peer) ?? { id: peer, name: "" }));
     const those = peers.length === 0 ? "" : ` (${peers.join(", ")})`;
-    return [...parts, `It would be refused here: ${refusal.message}${those}`].join("\n\n");
+    return [...parts, `Recovery would be rejected on this node: ${refusal.message}${those}`].join("\n\n");
   }
   const names = lost.join(" and ");
   const word = shellWord(group) ?? "GROUP";
   return [
     ...parts,
-    `If ${lost.join(" or ")} can come back with its disk, start it: nothing is lost then.`,
+    `If ${lost.join(" or ")} can be restarted with its data, do that instead: no data will be lost.`,
     [
-      `Else the group can begin anew from this node, at position ${position} or later.`,
-      `- Commands that ${names} alone held are lost.`,
-      "- Commands that ended with `outcome-unknown` may be applied.",
+      `Otherwise, the group can be recovered from this node, at position ${position} or later.`,
+      `- Commands stored only on ${names} will be lost.`,
+      "- Commands that failed with `outcome-unknown` may be applied.",
     ].join("\n"),
-    `Nothing is changed yet. To do it: mosaik recover ${word} --accept-data-loss ${word}${shellOptions({ "data-dir": dataDir })}`,
+    `Nothing has been changed. To proceed, run: mosaik recover ${word} --accept-data-loss ${word}${shellOptions({ "data-dir": dataDir })}`,
   ].join("\n\n");
 }
 
@@ -46,7 +46,7 @@ function voterLines(voters: readonly VoterReport[], nowMs: number): readonly str
       return `  ${name}   ${silenceOf(voter, nowMs)}`;
     }
     const isNewest = last.term === newest?.term && last.index === newest.index;
-    const log = `log ends at entry ${last.index} of Raft term ${last.term}${isNewest ? ", the newest here" : ""}`;
+    const log = `log ends at entry ${last.index} of Raft term ${last.term}${isNewest ? ", the newest available" : ""}`;
     return `  ${name}   ${log}${isThisNode ? " (this node)" : ""}`;
   });
 }

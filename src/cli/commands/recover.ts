@@ -9,19 +9,19 @@ import { planText } from "./recover-text.ts";
 export const recover = defineCommand({
   name: "recover",
   parameters: "GROUP",
-  summary: "begins a group anew after a majority of its voters is lost for good",
+  summary: "recovers a group that has permanently lost its quorum",
   details: `
-Prints who is left, whose log is newest and what may be lost, and changes
-nothing. Then run it with \`--accept-data-loss GROUP\` on one node alone, as the
-user of its service.
+By default it changes nothing, and shows which voters remain, whose log is newest
+and what may be lost. To recover, run it with \`--accept-data-loss GROUP\` on exactly
+one node, as the service's user.
 
-Exit codes: 0 done, 1 refused, 2 no terminal and no \`--accept-data-loss\`, 4 the
-outcome is unknown: look again.`,
+Exit codes: 0 done, 1 rejected, 2 no terminal and no \`--accept-data-loss\`, 4 the
+outcome is unknown: check again.`,
   example: "mosaik recover orders --data-dir data",
   usesNetwork: false,
   options: {
-    "accept-data-loss": { type: "string", value: "GROUP", help: "do it: what lost voters alone held is gone" },
-    force: { type: "boolean", help: "also if no node answers: see first that all are gone" },
+    "accept-data-loss": { type: "string", value: "GROUP", help: "recover, losing data that only dead voters had" },
+    force: { type: "boolean", help: "even if no node answers; check that all are dead" },
     ...DATA_DIR_OPTION,
   },
   async run(call) {
@@ -29,19 +29,19 @@ outcome is unknown: look again.`,
     const [group = ""] = call.arguments;
     const accepted = values["accept-data-loss"];
     if (accepted !== undefined && accepted !== group) {
-      throw wrongUsage("`--accept-data-loss` names another group: nothing was changed");
+      throw wrongUsage("`--accept-data-loss` does not match GROUP: nothing was changed");
     }
     if (accepted === undefined) {
       const plan = (await operateGroup(call, { task: "plan-recovery", group })) as RecoveryPlan;
       output.print(plan, planText(plan, realEnv().clock.wallMs(), values["data-dir"]));
       if (process.stdin.isTTY) return plan.refusal === undefined ? EXIT.done : EXIT.no;
-      // A script that forgot the option must not take the plan for the deed.
-      if (!output.isJson) output.note("mosaik: nothing was changed, since `--accept-data-loss` is missing");
+      // A script that omits the option must not mistake the plan for success.
+      if (!output.isJson) output.note("mosaik: nothing was changed, because `--accept-data-loss` is missing");
       return EXIT.usage;
     }
     const request = { task: "recover", group, isForced: values.force } as const;
     const { position } = (await operateGroup(call, request)) as { readonly position?: number };
-    const text = `${group} begins anew from this node, at position ${position}. Other nodes join it by themselves`;
+    const text = `${group} was recovered from this node, at position ${position}. Other nodes will rejoin automatically`;
     output.print({ group, position }, text);
     return EXIT.done;
   },

@@ -3,7 +3,7 @@ import { shellOptions, shellWord } from "../shell-word.ts";
 import { nameOf, silenceOf } from "./voter-text.ts";
 
 /**
- * The plan for people. Texts of nodes stay in their lines, whatever they hold.
+ * Formats the plan as text. Line breaks in text from nodes are escaped.
  *
  * @param node - as it was typed
  * @param dataDir - `--data-dir`, if it was given: the next command needs it, too
@@ -11,39 +11,39 @@ import { nameOf, silenceOf } from "./voter-text.ts";
 export function removalPlanText(plan: RemovalPlan, nowMs: number, node: string, dataDir: string | undefined): string {
   const { group, voter, voters, refusal } = plan;
   const parts = [`${group}: ${countText(voters)}`, voterLines(voters, nowMs).join("\n")];
-  if (refusal !== undefined) return [...parts, `It would be refused now: ${refusal}.`].join("\n\n");
+  if (refusal !== undefined) return [...parts, `The removal would be rejected: ${refusal}.`].join("\n\n");
   const [name, left] = [nameOf(voter), without(voters, [voter])];
   const silent = left.filter(({ isConnected }) => !isConnected);
   const lines = [`Without ${name}: ${countText(left)}.`];
   if (silent.length > 0) {
     const names = silent.map(nameOf).join(" and ");
-    lines.push(`Without ${names}, too: ${countText(without(left, silent))}.`);
+    lines.push(`Without ${names} as well: ${countText(without(left, silent))}.`);
   }
   if (sparedOf(without(left, silent)) <= sparedOf(voters))
     lines.push(
-      "The group survives no more failures then than now. Another node that joins takes the vote of a lost one.",
+      "This would not let the group tolerate more failures. A new node that joins replaces a dead voter automatically.",
     );
   const word = shellWord(group) ?? "GROUP";
   const command = `mosaik remove ${word} ${shellWord(node) ?? "NODE"} --yes ${word}${shellOptions({ "data-dir": dataDir })}`;
   return [
     ...parts,
     lines.join("\n"),
-    `If ${name} can come back with its disk, start it instead.`,
-    `Nothing is changed yet. To do it: ${command}`,
+    `If ${name} can be restarted with its data, do that instead.`,
+    `Nothing has been changed. To proceed, run: ${command}`,
   ].join("\n\n");
 }
 
 export function removedText({ group, voter, voters }: Omit<RemovalPlan, "refusal">): string {
   const name = nameOf(voter);
   return [
-    `${name} has no vote in ${group} any more: ${countText(voters)}.`,
-    `If it comes back, it follows without a vote, and gets one by the usual rules.`,
+    `${name} is no longer a voter of ${group}: ${countText(voters)}.`,
+    `If it returns, it rejoins as a learner and can be promoted as usual.`,
   ].join("\n");
 }
 
 function countText(voters: readonly VoterReport[]): string {
   const here = voters.length - silentOf(voters);
-  return `${here} of ${voters.length} voters ${here === 1 ? "is" : "are"} here, ${majorityOf(voters)} needed`;
+  return `${here} of ${voters.length} voters ${here === 1 ? "is" : "are"} connected, ${majorityOf(voters)} needed`;
 }
 
 function voterLines(voters: readonly VoterReport[], nowMs: number): readonly string[] {
@@ -55,7 +55,7 @@ function voterLines(voters: readonly VoterReport[], nowMs: number): readonly str
   });
 }
 
-/** How many voters that are here may fail before the group stops. */
+/** How many connected voters can fail before the group loses its quorum. */
 function sparedOf(voters: readonly VoterReport[]): number {
   return voters.length - silentOf(voters) - majorityOf(voters);
 }

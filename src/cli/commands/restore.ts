@@ -11,16 +11,15 @@ import { writeWholeFile } from "../whole-file.ts";
 export const restore = defineCommand({
   name: "restore",
   parameters: "GROUP FILE",
-  summary: "lets a lost group begin with a backup, at the next start of its service",
+  summary: "restores a lost group from a backup when the service next starts",
   details: `
-Run it beside one node, as the user of the service. It checks all of FILE, and
-puts a copy into the data directory. Then start \`expect\` nodes, including this
-one. The group serves once they all have the state.
-
+Run it on one node's host, as the service's user. It verifies FILE and copies it
+into the data directory. Then start \`expect\` nodes, including this
+one. The group becomes available once they all have the state.
 It changes nothing if the group exists there, or if FILE is a backup of a group
 with a different name.
 
-Exit codes: 0 done, 1 refused.`,
+Exit codes: 0 done, 1 rejected.`,
   example: "mosaik restore orders orders.backup --data-dir new-data",
   usesNetwork: false,
   options: {
@@ -64,8 +63,8 @@ function checkSource(file: string, source: string | undefined, expected: string)
 }
 
 function whenTaken(found: FoundGroup | undefined): string {
-  if (found === undefined) return "the next start of the service takes it";
-  return found.isRestoring ? "the service takes it within some seconds" : "restart the service, which takes it then";
+  if (found === undefined) return "it will be restored when the service next starts";
+  return found.isRestoring ? "the service will restore it within a few seconds" : "restart the service to restore it";
 }
 
 /** Asks the node in the data directory. @returns undefined if none runs there @throws `CliFailure` */
@@ -78,20 +77,20 @@ async function findGroup(call: Pick<CliCall, "settings" | "signals">, group: str
   }
 }
 
-/** A data directory that root makes is closed to the user of the service. @throws `CliFailure` */
+/** The service's user could not open a data directory created by root. @throws `CliFailure` */
 async function checkOwner(dataDir: string): Promise<void> {
   if (process.geteuid?.() !== 0 || existsSync(dataDir)) return;
-  const text = `there is no ${dataDir}, and the service could not open one that root makes`;
-  throw new CliFailure(EXIT.no, "not-written", `${text}: create it for the user of the service, then try again`);
+  const text = `${dataDir} does not exist, and the service could not open it if root created it`;
+  throw new CliFailure(EXIT.no, "not-written", `${text}: create it as the service's user, then try again`);
 }
 
-/** Creates a folder for its owner alone, unless it is there, and makes its name durable. The folder above it must exist. */
+/** Durably creates an owner-only directory unless it exists. The parent must exist. */
 async function makeFolder(path: string): Promise<void> {
   try {
     await files.mkdir(path, { mode: 0o700 });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EEXIST") return;
-    throw new CliFailure(EXIT.no, "not-written", `the folder cannot be made: ${(error as Error).message}`);
+    throw new CliFailure(EXIT.no, "not-written", `cannot create the directory: ${(error as Error).message}`);
   }
   if (process.platform === "win32") return;
   const above = await files.open(dirname(path), "r");

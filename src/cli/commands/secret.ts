@@ -6,10 +6,10 @@ const SECRET_BYTES = 32;
 export const secret = defineCommand({
   name: "secret",
   parameters: "",
-  summary: "prints a new secret for a network",
+  summary: "generates a secret for a network",
   details: `
-All nodes of a network share one secret, which keeps strangers out. Write it to
-a file that only your service can read, and name it in MOSAIK_SECRET_FILE.`,
+All nodes of a network share one secret, and peers without it cannot connect. Write it to
+a file that only your service can read, and set MOSAIK_SECRET_FILE to its path.`,
   example: "(umask 077 && mosaik secret > secret)",
   usesNetwork: false,
   options: {},

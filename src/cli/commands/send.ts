@@ -10,13 +10,13 @@ const WAIT_MS = 1_000;
 export const send = defineCommand({
   name: "send",
   parameters: "STREAM [VALUE]",
-  summary: "sends a value to all who listen to a stream",
+  summary: "sends a value to all consumers of a stream",
   details: `
-VALUE is JSON. Without it, each line of standard input is a value.
+VALUE is JSON. Without VALUE, each line of standard input is sent as a value.
+Consumers need time to discover a new producer, so the command first waits a second.
+It ignores their criteria, and prints which ones received the value.
 
-Consumers find a new producer, not the other way round. So it waits a second for
-them, and then says who got the value. They get it whatever their criteria are.
-Exit code 1: nobody listens.`,
+Exit code 1: the stream has no consumers.`,
   example: `mosaik send prices '{"symbol": "ACME", "cents": 1200}'`,
   usesNetwork: true,
   options: {
@@ -25,14 +25,14 @@ Exit code 1: nobody listens.`,
   async run(call) {
     const [name = "", text] = call.arguments;
     const waitMs = durationMs("wait", call.values.wait) ?? WAIT_MS;
-    if (text === undefined && process.stdin.isTTY) throw wrongUsage("give a value, or pipe some into this command");
+    if (text === undefined && process.stdin.isTTY) throw wrongUsage("pass a VALUE, or pipe values into this command");
     const values = text === undefined ? linesOf(process.stdin) : [parseJson("the value", text)];
     return asPeer(call, {}, async (network) => {
       const { defineStream } = await import("../../index.ts");
       const producer = network.streams.produce(defineStream<unknown>(name), { lagging: "wait" });
       await network.clock.sleep(waitMs, { signal: call.signals.asked });
       if (producer.consumers.length === 0) {
-        throw new CliFailure(EXIT.no, "no-consumer", "nobody listens to this stream");
+        throw new CliFailure(EXIT.no, "no-consumer", "this stream has no consumers");
       }
       await producer.sendMany(values, { signal: call.signals.asked });
       return report(await received(producer, network, call), call);
@@ -55,7 +55,7 @@ interface Receiver {
   readonly values: number;
 }
 
-/** Waits until each link has taken its values, at most as long as `--timeout` says. */
+/** Waits up to `--timeout` for each link to accept its values. */
 async function received(
   producer: Producer<unknown>,
   network: Network,
@@ -72,6 +72,6 @@ async function received(
 
 function report(receivers: readonly Receiver[], { output }: Pick<CliCall, "output">): number {
   const names = receivers.map(({ peer, address }) => address ?? peer);
-  output.print({ receivers }, names.length === 0 ? "nobody got it" : `sent to ${names.join(", ")}`);
+  output.print({ receivers }, names.length === 0 ? "no consumer received the value" : `sent to ${names.join(", ")}`);
   return receivers.length === 0 ? EXIT.no : EXIT.done;
 }

@@ -8,24 +8,24 @@ import { durationMs } from "../settings.ts";
 const IF_POSITION = {
   type: "string",
   value: "N",
-  help: "only if it was last written there; 0: if absent",
+  help: "only if the entry is at position N; 0: if absent",
 } as const;
 
 export const set = defineCommand({
   name: "set",
   parameters: "GROUP/MAP KEY VALUE",
-  summary: "writes an entry of a map, and prints its position",
+  summary: "writes a map entry and prints its position",
   details: `
-VALUE is JSON. No schema checks it, so it has to be as the service writes it. This
-process holds a copy of the group meanwhile.
+VALUE is JSON. It is not validated, so it must match what the service writes. This
+process replicates the group while it runs.
 
-Exit code 1: the condition did not hold. 4: it was sent, and may have been
-written.`,
+Exit codes: 1 the condition was not met, 4 the write was sent but its outcome is
+unknown.`,
   example: `mosaik set shop/flags checkout '{"on": true}'`,
   usesNetwork: true,
   options: {
     "if-position": IF_POSITION,
-    ttl: { type: "string", value: "1h", help: "the entry goes after this time" },
+    ttl: { type: "string", value: "1h", help: "expire the entry after this time" },
   },
   async run(call) {
     const [, key = "", text = ""] = call.arguments;
@@ -36,16 +36,16 @@ written.`,
   },
 });
 
-// The name `delete` belongs to the language.
+// `delete` is a reserved word.
 export const deleteKey = defineCommand({
   name: "delete",
   parameters: "GROUP/MAP KEY",
-  summary: "deletes an entry of a map",
+  summary: "deletes a map entry",
   details: `
-This process holds a copy of the group meanwhile.
+This process replicates the group while it runs.
 
-Exit code 1: there is no such key, or the condition did not hold. 4: it was sent,
-and may have been deleted.`,
+Exit codes: 1 the key was not found or the condition was not met, 4 the delete was
+sent but its outcome is unknown.`,
   example: "mosaik delete shop/flags checkout",
   usesNetwork: true,
   options: { "if-position": IF_POSITION },
@@ -60,13 +60,17 @@ async function write(
   call: Pick<CliCall, "arguments" | "settings" | "signals" | "output">,
   change: (map: ReplicatedMap<string, unknown>) => ReturnType<ReplicatedMap<string, unknown>["delete"]>,
 ): Promise<number> {
-  if (!/^[^/]+\/./.test(call.arguments[0] ?? "")) throw wrongUsage("name the map, too, as in `shop/flags`");
+  if (!/^[^/]+\/./.test(call.arguments[0] ?? "")) throw wrongUsage("expected GROUP/MAP, such as `shop/flags`");
   return asPeer(call, {}, async (network) => {
     const { defineMap } = await import("../../index.ts");
     const { group, collection = "" } = await openCollections(network, call);
     const { result, position } = await change(group.collection(defineMap<string, unknown>(collection)));
     if (!result)
-      throw new CliFailure(EXIT.no, "unchanged", "nothing was changed: the key or its position is another one");
+      throw new CliFailure(
+        EXIT.no,
+        "unchanged",
+        "nothing was changed: key not found, or `--if-position` does not match",
+      );
     call.output.print({ position }, String(position));
     return EXIT.done;
   });
@@ -74,6 +78,6 @@ async function write(
 
 function positionOf(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  if (!/^\d{1,15}$/.test(text)) throw wrongUsage("`--if-position` is the position of an entry, or 0");
+  if (!/^\d{1,15}$/.test(text)) throw wrongUsage("`--if-position` must be the position of an entry, or 0");
   return Number(text);
 }

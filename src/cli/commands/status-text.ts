@@ -2,13 +2,13 @@ import type { Picture, PictureAdmission, PictureGroup, PictureNode } from "../..
 import { oneLine } from "../output.ts";
 import { admittedText, objectionTexts } from "./admission-text.ts";
 
-/** Longer sentences go on in the next line, indented. */
+/** Longer lines wrap, with an indent. */
 const WIDTH = 100;
 /** The latest events are shown. `--json` has all of them. */
 const EVENTS_MAX = 12;
 const MARK: Readonly<Record<"down" | "degraded", string>> = { down: "✗", degraded: "!" };
 
-/** The picture of a network for people. Texts of nodes stay in their lines and cells, whatever they hold. */
+/** Formats the output of `mosaik status`. Line breaks in text from nodes are escaped. */
 export function statusText(network: string, picture: Picture, atMs: number): string {
   const { summary, problems, notes, groups, nodes, admissions = [], events } = picture;
   const answered = nodes.filter(({ hasAnswered }) => hasAnswered).length;
@@ -39,7 +39,7 @@ function groupRow({
   lag,
   perSecond,
 }: PictureGroup): readonly string[] {
-  const without = missing.length === 0 ? "" : `, without ${missing.join(", ")}`;
+  const without = missing.length === 0 ? "" : `, missing ${missing.join(", ")}`;
   const rate = perSecond === null ? "" : perSecond.toFixed(0);
   return [
     name,
@@ -54,7 +54,7 @@ function nodeRow(
   { name, address, hasAnswered, reason, heardMs, upMs, memoryBytes, diskFreeBytes }: PictureNode,
   atMs: number,
 ): readonly string[] {
-  const silence = heardMs === null ? (reason ?? "") : `silent for ${lengthOf(atMs - heardMs)}`;
+  const silence = heardMs === null ? (reason ?? "") : `unreachable for ${lengthOf(atMs - heardMs)}`;
   return [name, address ?? "", hasAnswered ? lengthOf(upMs ?? 0) : silence, sizeOf(memoryBytes), sizeOf(diskFreeBytes)];
 }
 
@@ -68,7 +68,7 @@ function admissionRows(admission: PictureAdmission, atMs: number): readonly (rea
   return texts.map((text, at) => (at === 0 ? [name, endText(untilMs, atMs), text] : ["", "", text]));
 }
 
-/** The time to a ticket's end, as in `in 59 min` and `3 s ago`. Empty if there is no end. */
+/** The time until a ticket expires, such as `in 59 min` or `3 s ago`. Empty if it never expires. */
 export function endText(endMs: number | null, atMs: number): string {
   if (endMs === null) return "";
   return endMs >= atMs ? `in ${lengthOf(endMs - atMs)}` : `${lengthOf(atMs - endMs)} ago`;
@@ -97,7 +97,7 @@ function table(texts: readonly (readonly string[])[]): string {
     .join("\n");
 }
 
-/** The longest unit that has at least two of its kind, as in `90 s` and `2 min`. */
+/** Formats a duration in the largest unit that fits at least twice, such as `90 s` or `2 min`. */
 export function lengthOf(ms: number): string {
   const units = [
     ["d", 86_400_000],

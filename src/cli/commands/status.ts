@@ -5,26 +5,26 @@ import { CliFailure } from "../failure.ts";
 import { type CommandSurvey, visitNetwork } from "../visit-network.ts";
 import { statusText } from "./status-text.ts";
 
-/** Once a node has answered, each other one is shown without an answer after this time. */
+/** The timeout for the remaining nodes once one has answered. */
 const PATIENCE_MS = 1_500;
 const WATCH_EVERY_MS = 2_000;
-/** An election takes about a second, and is no reason to call anybody. So the command looks again a few times. */
+/** An election takes about a second and should not raise an alarm, so the command retries a few times. */
 export const ELECTION = { looks: 4, everyMs: 300 };
 /** Also moves to the first line. */
 const CLEAR_SCREEN = "\u001b[2J\u001b[H";
 
 const OPTIONS = {
-  watch: { type: "boolean", help: "look again every 2 seconds" },
-  "allow-degraded": { type: "boolean", help: "exit code 0 as long as all groups take writes" },
+  watch: { type: "boolean", help: "refresh every 2 seconds" },
+  "allow-degraded": { type: "boolean", help: "exit with 0 as long as all groups accept writes" },
 } as const;
 
 export const status = defineCommand({
   name: "status",
   parameters: "[GROUP]",
-  summary: "says what is wrong with a network, since when, and what to do",
+  summary: "shows a network's health, its problems and how to fix them",
   details: `
-Asks every node that answers, without joining the network. Exit codes: 0 all is
-well, 1 something needs a person, 3 nobody could be asked.`,
+Queries every reachable node without joining the network. Exit codes: 0 healthy,
+1 something needs attention, 3 no node could be queried.`,
   example: "mosaik status orders",
   usesNetwork: true,
   options: OPTIONS,
@@ -81,11 +81,11 @@ function failureOf(
 ): CliFailure | undefined {
   if (verdict === "unknown") {
     const reasons = nodes.map(({ address, reason }) => `${address} ${reason}`).join("; ");
-    const message = [`nobody could be asked: ${reasons}`, ...notes].join(". ");
+    const message = [`no node could be queried: ${reasons}`, ...notes].join(". ");
     return new CliFailure(EXIT.unreachable, isNotAdmitted ? "not-admitted" : "unreachable", message);
   }
   if (group === undefined || groups.length > 0) return undefined;
-  return new CliFailure(EXIT.no, "no-group", `no node that answered is in a group \`${group}\``);
+  return new CliFailure(EXIT.no, "no-group", `no node that answered is a member of group \`${group}\``);
 }
 
 function exitCodeOf({ verdict }: Picture, allowsDegraded: boolean): number {

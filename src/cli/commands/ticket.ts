@@ -10,15 +10,15 @@ import { checkPeerId, type HeldTickets, ownTickets, tokenIn, verdictOn } from ".
 const LIFE_MS = 3_600_000;
 
 const OPTIONS = {
-  key: { type: "string", value: "FILE", help: "issue: the private key, else MOSAIK_ISSUER_KEY_FILE" },
-  for: { type: "string", value: "1h", help: "issue: the life of the token" },
+  key: { type: "string", value: "FILE", help: "issue: private key (default: MOSAIK_ISSUER_KEY_FILE)" },
+  for: { type: "string", value: "1h", help: "issue: token lifetime" },
   issuer: { type: "string", value: "NAME", help: "`iss`. check without --keys: the URL of an OpenID issuer" },
   subject: { type: "string", value: "NAME", help: "`sub`" },
   audience: { type: "string", value: "A,B", help: "`aud`" },
-  claims: { type: "string", value: "JSON", help: "further claims" },
-  keys: { type: "string", value: "FILE", help: "check: public keys, else MOSAIK_REQUIRE_KEYS_FILE" },
-  roots: { type: "string", value: "FILE", help: "check: CA certificates, else MOSAIK_REQUIRE_ROOTS_FILE" },
-  peer: { type: "string", value: "ID", help: "check: who shows the token, else the peer that it names" },
+  claims: { type: "string", value: "JSON", help: "additional claims" },
+  keys: { type: "string", value: "FILE", help: "check: public keys (default: MOSAIK_REQUIRE_KEYS_FILE)" },
+  roots: { type: "string", value: "FILE", help: "check: CA certificates (default: MOSAIK_REQUIRE_ROOTS_FILE)" },
+  peer: { type: "string", value: "ID", help: "check: the presenting peer (default: the one in the token)" },
 } as const;
 
 type Call = CliCall<typeof OPTIONS>;
@@ -34,20 +34,20 @@ export const ticket = defineCommand({
   name: "ticket",
   parameters: "ACTION [WHAT]",
   choices: Object.keys(ACTIONS),
-  summary: "makes keys, issues a token, shows or checks a ticket",
+  summary: "generates keys, issues tokens, and shows or checks tickets",
   details: `
-\`keys NAME\` writes the key pair of an issuer to NAME.key and NAME.pub. \`issue
-PEER\` prints a token for the id of a peer. \`show FILE\` prints what a token says,
-unchecked. \`check FILE\` says whether a token is accepted, or why it is not.
-The FILE \`-\` is stdin. Without FILE both take the tickets that the variables
-of this shell give a command.`,
+\`keys NAME\` writes an issuer's key pair to NAME.key and NAME.pub. \`issue
+PEER\` prints a token for a peer id. \`show FILE\` decodes a token without verifying
+it. \`check FILE\` reports whether a token is accepted, and if not, why.
+Pass \`-\` as FILE to read stdin. Without FILE, both use the tickets configured
+in this shell's environment.`,
   example: "mosaik ticket keys issuer",
   usesNetwork: false,
   options: OPTIONS,
   async run(call) {
     const [name = ""] = call.arguments;
     const action = Object.hasOwn(ACTIONS, name) ? ACTIONS[name] : undefined;
-    if (action === undefined) throw wrongUsage("the action is keys, issue, show or check");
+    if (action === undefined) throw wrongUsage("ACTION must be keys, issue, show or check");
     const isStray = (option: string): boolean =>
       Reflect.get(call.values, option) !== undefined && !action.options.includes(option);
     const stray = Object.keys(OPTIONS).find(isStray);
@@ -70,7 +70,7 @@ async function makeKeys({ arguments: [, name], output }: Call): Promise<number> 
     rmSync(privateKeyFile);
     throw error;
   }
-  const text = `${privateKeyFile} signs tokens: keep it secret\n${publicKeyFile} checks them: give it to all nodes`;
+  const text = `${privateKeyFile} signs tokens: keep it secret\n${publicKeyFile} verifies them: copy it to all nodes`;
   output.print({ privateKeyFile, publicKeyFile }, text);
   return EXIT.done;
 }
@@ -81,7 +81,7 @@ function writeNew(path: string, text: string, mode: number): void {
     writeFileSync(path, text, { flag: "wx", mode });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (code === "EEXIST") throw new CliFailure(EXIT.no, "exists", `${path} is there already: choose another NAME`);
+    if (code === "EEXIST") throw new CliFailure(EXIT.no, "exists", `${path} already exists: choose a different NAME`);
     throw new CliFailure(EXIT.no, "not-written", `${path} cannot be written (${code})`);
   }
 }
@@ -89,11 +89,12 @@ function writeNew(path: string, text: string, mode: number): void {
 async function issue({ arguments: [, id], values, settings, output }: Call): Promise<number> {
   const peer = checkPeerId("PEER", id);
   const file = settings.given("MOSAIK_ISSUER_KEY_FILE", "key");
-  if (file === undefined) throw wrongUsage("say which key signs: `--key FILE`, or set MOSAIK_ISSUER_KEY_FILE");
+  if (file === undefined)
+    throw wrongUsage("no signing key specified: pass `--key FILE`, or set MOSAIK_ISSUER_KEY_FILE");
   const expiresInMs = durationMs("for", values.for) ?? LIFE_MS;
   const options = { ...claimsOf(settings, "MOSAIK_TICKET", true), key: readKey(file), peer, expiresInMs };
   const { issueJwt } = await import("../../tickets/index.ts");
-  const { data, expires } = blaming([{ name: "no token is issued" }], () => issueJwt(options));
+  const { data, expires } = blaming([{ name: "cannot issue the token" }], () => issueJwt(options));
   const token = Buffer.from(data).toString();
   output.print({ token, peer, endMs: expires?.getTime() }, token);
   return EXIT.done;
@@ -101,14 +102,14 @@ async function issue({ arguments: [, id], values, settings, output }: Call): Pro
 
 function ticketsOf({ arguments: [, file], values, settings }: Call): Promise<HeldTickets> {
   if (file !== undefined) return tokenIn(file, values.peer);
-  if (values.peer !== undefined) throw wrongUsage("`--peer` is for a token in a FILE");
+  if (values.peer !== undefined) throw wrongUsage("`--peer` requires a token FILE");
   return ownTickets(settings);
 }
 
 async function show(call: Call): Promise<number> {
   const { contents } = await ticketsOf(call);
   const texts = contents.map(({ kind, peer, endMs, header, claims }) => {
-    const end = endMs === null ? "never" : `${timeOf(endMs)}${endMs <= Date.now() ? ", which is over" : ""}`;
+    const end = endMs === null ? "never" : `${timeOf(endMs)}${endMs <= Date.now() ? " (expired)" : ""}`;
     const fields = Object.entries({ ...header, ...claims }).map(([name, value]) => [name, jsonText(value)]);
     const rows = [["kind", kind], ...(kind === "token" ? [["peer", peer ?? "none"]] : []), ["ends", end], ...fields];
     return rows.map(([name = "", text = ""]) => oneLine(`${name.padEnd(6)} ${text}`)).join("\n");
@@ -119,7 +120,8 @@ async function show(call: Call): Promise<number> {
 
 async function check(call: Call): Promise<number> {
   const validators = await ticketValidators(call.settings);
-  if (validators.length === 0) throw wrongUsage("say whom to trust: `--keys FILE`, `--issuer URL` or `--roots FILE`");
+  if (validators.length === 0)
+    throw wrongUsage("no trusted issuer specified: pass `--keys FILE`, `--issuer URL` or `--roots FILE`");
   const { by, untilMs } = await verdictOn(await ticketsOf(call), validators, call.settings.timeoutMs);
   const until = untilMs === null ? "" : `, until ${timeOf(untilMs)}`;
   call.output.print({ isAccepted: true, by, untilMs }, oneLine(`accepted: ${by.join(" and ")}${until}`));

@@ -2,7 +2,7 @@ import { defineCommand, EXIT } from "../cli-command.ts";
 import { countOf } from "../settings.ts";
 import { visitNetwork } from "../visit-network.ts";
 
-/** Once a node has answered, each other one is shown without an answer after this time. */
+/** The timeout for the remaining nodes once one has answered. */
 const PATIENCE_MS = 1_500;
 /** The time between the answers and the next questions. */
 const EVERY_MS = 1_000;
@@ -11,15 +11,15 @@ const PORT_MAX = 65_535;
 export const ui = defineCommand({
   name: "ui",
   parameters: "",
-  summary: "shows the state of a network in a browser",
+  summary: "serves a read-only dashboard for a network",
   details: `
-Prints an address for a browser on this machine. The page says what \`mosaik
-status\` says, with a new look every second. Nothing can be changed there. Whoever
-has the address can read the page until this command is stopped.`,
+Prints a URL to open in a browser on this host. The dashboard shows the same data as
+\`mosaik status\`, refreshed every second, and cannot change anything. Anyone with
+the URL can view it until you stop this command.`,
   example: "mosaik ui",
   usesNetwork: true,
   options: {
-    port: { type: "string", value: "PORT", help: "where to listen on 127.0.0.1, else a free port" },
+    port: { type: "string", value: "PORT", help: "port on 127.0.0.1 (default: a free port)" },
   },
   async run({ settings, values, output, signals }) {
     const { network, networkOptions: statusOptions } = settings;

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure } from "../failure.ts";
 
-/** Beside the built command, or in the `dist/` of a checkout. `scripts/build-page.mjs` writes it. */
+/** Next to the built command, or in a checkout's `dist/`. `scripts/build-page.mjs` writes it. */
 const PLACES = ["./ui.html", "../../../dist/ui.html"];
 
 /** @throws `CliFailure` in a checkout that was not built */
@@ -15,10 +15,10 @@ export function readPage(): string {
       // The next place.
     }
   }
-  throw new CliFailure(EXIT.no, "not-built", "the page is missing: run `npm run build` in this checkout");
+  throw new CliFailure(EXIT.no, "not-built", "the dashboard has not been built: run `npm run build` in this checkout");
 }
 
-/** Lets the page run its own script and style, and talk to its own server. Everything else is refused, also if a name of a user became part of the page. */
+/** Allows only the page's own script, style and server, even if user-supplied text ends up in the page. */
 export function securityPolicyOf(page: string): string {
   const sources = (tag: string): string => {
     const texts = [...page.matchAll(new RegExp(`<${tag}>(.*?)</${tag}>`, "gs"))].map(([, text = ""]) => text);

@@ -42,7 +42,7 @@ describe("the history on the page", () => {
     deepEqual(historyOf(later)?.groups[0]?.writes, [10, 10, 10]);
   });
 
-  it("leaves out what nobody knows, and takes what others know of a node that began anew", () => {
+  it("leaves gaps without data, and fills in a restarted node from the others", () => {
     const before = points([[50, 5, 5], [50]], 6);
     const after = points([[5], [5, 1, 9]], 0, 1_000);
     const alone = historyOf([...before, ...after])?.groups[0];

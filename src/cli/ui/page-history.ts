@@ -3,24 +3,24 @@ import type { Point } from "./remembered-history.ts";
 
 /** The last quarter of an hour, in steps of equal length. */
 export interface PageHistory {
-  /** When the first step began, by the wall clock of this machine. */
+  /** The start of the first step, by this host's wall clock. */
   readonly fromMs: number;
   readonly stepMs: number;
   /** The groups are sorted by name. */
   readonly groups: readonly PageGroupHistory[];
-  /** Groups that took writes, too, and fewer of them. */
+  /** The number of less busy groups that were omitted. */
   readonly leftOut: number;
 }
 
 export interface PageGroupHistory {
   readonly name: string;
-  /** Commands in a second, for each step. Null where nobody knows. */
+  /** Commands per second for each step. Null if unknown. */
   readonly writes: readonly (number | null)[];
   /** The mean time of a call, from `execute` to the result. Null without calls, too. */
   readonly callMs: readonly (number | null)[];
 }
 
-/** Nodes note a point in so much time. */
+/** The interval at which nodes record a point. */
 const STEP_MS = 5_000;
 const STEPS = 180;
 /** Between two points that are further apart, nothing is known. */
@@ -63,10 +63,10 @@ function stepsOf(nodes: readonly (readonly Point[])[], edges: readonly number[])
   for (let at = 0; at + 1 < edges.length; at++) {
     const steps = known.flatMap((points) => {
       const [from, to] = [points[at], points[at + 1]];
-      // A node that began anew counts its calls from 0 on.
+      // A restarted node counts its calls from 0.
       return from === undefined || to === undefined || to.calls < from.calls ? [] : [{ from, to }];
     });
-    // A member that catches up applies old commands. The one that is furthest tells what was new.
+    // A member that is catching up applies old commands, so use the highest position.
     const position = (end: "from" | "to"): number => Math.max(...steps.map((step) => step[end].position));
     const count = steps.reduce((sum, { from, to }) => sum + to.calls - from.calls, 0);
     const ms = steps.reduce((sum, { from, to }) => sum + to.callsMs - from.callsMs, 0);

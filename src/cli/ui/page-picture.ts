@@ -1,12 +1,12 @@
 import type { Picture } from "../../inspection/index.ts";
 import type { PageHistory } from "./page-history.ts";
 
-/** The server sends the page a line of JSON for each picture. Empty lines are signs of life. */
+/** The dashboard's data, sent as one line of JSON per update. Empty lines are keep-alives. */
 export interface PagePicture extends Picture {
   readonly network: string;
   /** The options that `mosaik status` needs in a shell, each with a space before it. */
   readonly statusOptions: string;
-  /** The wall clock of this machine when the nodes had answered. */
+  /** This host's wall clock when the nodes had answered. */
   readonly atMs: number;
   /** Undefined if no group has taken writes lately. */
   readonly history?: PageHistory | undefined;

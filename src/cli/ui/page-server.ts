@@ -9,12 +9,12 @@ import { securityPolicyOf } from "./page-file.ts";
 import type { PagePicture } from "./page-picture.ts";
 
 const HOST = "127.0.0.1";
-/** The names by which a browser on this machine reaches this server. Any port is right, since it may be forwarded. */
+/** The host names that a local browser may use. Any port is accepted, because it may be forwarded. */
 const OWN_NAME = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
 /** Open pages. Each has one request that does not end. */
 const READERS_MAX = 32;
 const CONNECTIONS_MAX = 128;
-/** A look may take as long as `--timeout` says. Empty lines in between show the page that this command still runs. */
+/** The keep-alive interval. A survey can take up to `--timeout`, and the page must know that this command is still running. */
 const SIGN_OF_LIFE_MS = 5_000;
 
 interface Refusal {
@@ -23,9 +23,9 @@ interface Refusal {
 }
 
 /**
- * Serves the page, and a stream of pictures to each browser window that shows it. There is nothing else to ask for, and nothing to change.
+ * Serves the read-only dashboard, and a stream of updates to each browser window that shows it.
  *
- * It listens on loopback, which other users of the machine and all web sites in the browser reach as well. So each request for pictures needs the token, and
+ * It listens on loopback, which other local users and any website in the browser can reach. So each request for data needs the token, and
  * no request may come from another site.
  */
 export class PageServer {
@@ -36,7 +36,7 @@ export class PageServer {
   readonly #token = randomBytes(24).toString("base64url");
   readonly #readers = new Set<ServerResponse>();
   #onReader: () => void = () => {};
-  /** The last picture. Undefined without readers, since it would be old for the next one. */
+  /** The last picture. Cleared when there are no readers, because it would be stale for the next one. */
   #line: string | undefined;
 
   private constructor(page: string, signsEveryMs: number) {
@@ -70,16 +70,16 @@ export class PageServer {
     return server;
   }
 
-  /** The address of the page. The token is behind `#`, so browsers send it to nobody, and it is in no log. */
+  /** The page's URL. The token is in the fragment, so browsers do not send it and it stays out of logs. */
   get url(): string {
     const { port } = this.#server.address() as { readonly port: number };
     return `http://${HOST}:${port}/#${this.#token}`;
   }
 
   /**
-   * Shows picture after picture on all open pages until `signal` aborts. While no page is open, it looks at nothing.
+   * Updates all open pages until `signal` aborts. No node is queried while no page is open.
    *
-   * A look ends before the next one begins. So a slow node has one question at a time, however many pages are open.
+   * Surveys never overlap, so a slow node has one request in flight, however many pages are open.
    */
   async follow(look: () => Promise<PagePicture>, everyMs: number, signal: AbortSignal): Promise<void> {
     try {
@@ -125,19 +125,21 @@ export class PageServer {
 
   #refusalOf({ method, url, headers }: IncomingMessage): Refusal | undefined {
     const { host = "", origin, authorization = "" } = headers;
-    // Another site may give its own name the address of this machine (DNS rebinding). Then that name is in `Host`.
-    if (!OWN_NAME.test(host)) return { code: 403, reason: "This page has the names 127.0.0.1 and localhost alone." };
+    // A different site may point its name at this host (DNS rebinding). That name then appears in `Host`.
+    if (!OWN_NAME.test(host)) return { code: 403, reason: "This page is only available at 127.0.0.1 and localhost." };
     const site = headers["sec-fetch-site"] ?? "none";
     if ((origin !== undefined && origin !== `http://${host}`) || (site !== "none" && site !== "same-origin")) {
-      return { code: 403, reason: "Another site may not ask. Copy the address into the address bar." };
+      return { code: 403, reason: "Cross-site requests are not allowed. Paste the URL into the address bar." };
     }
-    if (method !== "GET") return { code: 405, reason: "There is nothing to change here." };
+    if (method !== "GET") return { code: 405, reason: "The dashboard is read-only." };
     if (url === "/") return undefined;
-    if (url !== "/pictures") return { code: 404, reason: "There is no such page." };
+    if (url !== "/pictures") return { code: 404, reason: "Page not found." };
     if (!isEqual(authorization, `Bearer ${this.#token}`)) {
-      return { code: 401, reason: "Open the address that `mosaik ui` printed." };
+      return { code: 401, reason: "Open the URL that `mosaik ui` printed." };
     }
-    return this.#readers.size < READERS_MAX ? undefined : { code: 503, reason: "Too many windows show this page." };
+    return this.#readers.size < READERS_MAX
+      ? undefined
+      : { code: 503, reason: "The dashboard is open in too many windows." };
   }
 
   #addReader(response: ServerResponse): void {

@@ -6,19 +6,19 @@ export type Point = GroupHistory["points"][number];
 const KEPT_MS = 15 * 60_000;
 
 /**
- * What nodes told of their groups' past. Each node is asked only for what it has not told yet, and what a node told is kept after its end.
+ * Caches the group history that nodes have reported, so that only new points are requested. Points are kept after a node stops.
  *
  * It is bounded by the nodes of a survey, their groups, and the points of a quarter of an hour.
  */
 export class RememberedHistory {
   readonly #nodes = new Map<string, { sinceMs: number; readonly groups: Map<string, Point[]> }>();
 
-  /** The last point that this node has told, by its own clock. */
+  /** The time of the last point that this node reported, by its own clock. */
   sinceMs(node: string): number {
     return this.#nodes.get(node)?.sinceMs ?? 0;
   }
 
-  /** Adds new points, by the clock of this machine, and forgets old ones. */
+  /** Adds new points, converted to this host's clock, and drops old ones. */
   add(reports: readonly ReceivedReport[], nowMs: number): void {
     for (const report of reports) {
       const node = this.#nodes.get(report.id) ?? { sinceMs: 0, groups: new Map<string, Point[]>() };
@@ -41,7 +41,7 @@ export class RememberedHistory {
     }
   }
 
-  /** The points of a group, by each node that told some. */
+  /** A group's points, per reporting node. */
   of(group: string): readonly (readonly Point[])[] {
     return [...this.#nodes.values()].flatMap(({ groups }) => {
       const points = groups.get(group);

@@ -6,10 +6,10 @@ import { type PageHistory, pageHistoryOf } from "./page-history.ts";
 import type { PagePicture } from "./page-picture.ts";
 import { RememberedHistory } from "./remembered-history.ts";
 
-/** Nodes send all events that they remember, so only one look of so many asks for them, and for the history. */
+/** Nodes send their whole event log, so events and history are requested only once in this many surveys. */
 const LOOKS_FOR_PAST = 10;
 
-/** A network that is looked at again and again. */
+/** Polls a network for the dashboard. */
 export class WatchedNetwork {
   readonly #about: Pick<PagePicture, "network" | "statusOptions">;
   readonly #visitor: CommandSurvey;
@@ -19,7 +19,7 @@ export class WatchedNetwork {
   readonly #remembered = new RememberedHistory();
   #history: PageHistory | undefined;
 
-  /** @param signal - ends a look that waits for an election */
+  /** @param signal - aborts a survey that is waiting for an election */
   constructor(about: Pick<PagePicture, "network" | "statusOptions">, visitor: CommandSurvey, signal: AbortSignal) {
     this.#about = about;
     this.#visitor = visitor;

@@ -18,7 +18,7 @@ export function peersWithoutFirstSecret({ peersWithoutFirstSecret: all, links }:
   return all.filter((id) => peers.has(id));
 }
 
-/** Remembers in which order a node got its secrets, since the order of its list does not tell which one is new. */
+/** Tracks the order in which a node got its secrets, because the order of its list does not show which one is new. */
 export class SecretHistory {
   readonly #endpoint: SecretsOfEndpoint;
   readonly #selfId: PeerId;

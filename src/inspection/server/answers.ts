@@ -29,7 +29,7 @@ export interface InspectedNode extends Omit<ReportedNode, "history" | "streamHis
 
 type Answering = InspectedNode & ReportedNode;
 
-/** Remembers what visitors may ask for, and answers them from now on. Must be called before the endpoint listens. */
+/** Starts recording history and serving inspection requests. Must be called before the endpoint listens. */
 export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode): void {
   const { clock, scope, logger, admission, problems, groups, streams } = node;
   const history = new History(clock);
@@ -40,7 +40,7 @@ export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode)
     streamHistory.note(streams);
     secretHistory.note();
   });
-  const onBug = (cause: unknown): void => logger.error({ cause }, "a visitor got no answer, because of a bug");
+  const onBug = (cause: unknown): void => logger.error({ cause }, "an inspection request failed because of a bug");
   const tell = (topic: number, since: number, visitor: PeerId): object | undefined =>
     answerOn(topic, since, visitor, { ...node, history, streamHistory, secretHistory });
   const needsProof = (): boolean => endpoint.secrets.length > 0 || node.requiresTicket();
@@ -65,14 +65,14 @@ function answerOn(topic: number, since: number, visitor: PeerId, node: Answering
   }
 }
 
-/** The inner state of the node. Of a group with a secret or a `require` of its own, visitors see no more than in the report. */
+/** The node's internal state. For a group with its own secret or `require`, clients see no more than in the report. */
 function inspectionOf(node: Answering): object {
   const inner = node.inspect();
   const hidden = new Map<unknown, object>(hiddenGroups(node).map((joined) => [joined.id, reportGroup(joined, node)]));
   return { ...inner, groups: inner.groups.map((group) => hidden.get(Reflect.get(group, "id")) ?? group) };
 }
 
-/** The metrics of the node. A group with a secret or a `require` of its own has its short id as its label. */
+/** The node's metrics. A group with its own secret or `require` is labeled with its short id. */
 function metricsOf(node: Answering): string {
   const shortIds = new Map<string, string>(hiddenGroups(node).map(({ id, name }) => [name, UniqueId.short(id)]));
   return node.metrics((group) => shortIds.get(group) ?? group);
@@ -85,13 +85,13 @@ function eventsOf(node: Answering, since: number): readonly object[] {
     if (event.group === undefined) return event;
     const group = groupIdOf(network, event.group);
     if (shown.has(event.group)) return { ...event, group };
-    // The group is hidden, or may have been, since this node has left it.
+    // The group is hidden, or this node has left it and it may have been hidden.
     const { number, atMs, type } = event;
     return { number, atMs, type, group };
   });
 }
 
-/** The last quarter of an hour of each group, but for groups with a secret or a `require` of their own. */
+/** The last 15 minutes of each group, except groups with their own secret or `require`. */
 function historyOf({ groups, history }: Answering, since: number): readonly ReportedHistory[] {
   return groups.members
     .filter(({ isHidden }) => !isHidden)

@@ -23,24 +23,24 @@ export interface InspectionServerOptions extends VisitorGateOptions {
   readonly tell: (topic: number, since: number, visitor: PeerId) => object | undefined;
   /** The content of a collection, as JSON in parts. @throws ReadRefusal; the reason of `signal` */
   readonly read: (visitor: VisitorLink, request: ReadRequest, signal: AbortSignal) => Promise<Iterable<string>>;
-  /** Called if `tell` threw. That is a bug, and the node goes on. */
+  /** Called if `tell` throws. That is a bug, but the node keeps running. */
   readonly onBug: (cause: unknown) => void;
 }
 
 const NOTHING = new Uint8Array(0);
-/** The pause after an answer is at least so many times as long as the answer took. The node needs its time for its groups. */
+/** The pause after a response is at least this many times as long as the response took, which leaves CPU time for the groups. */
 const PAUSE_FACTOR = 10;
 
 /**
- * Answers visitors: programs that have proved the network's secret and fit its `require`, and look at this node without being a peer of it.
+ * Serves inspection clients: processes that proved the network's secret and satisfy its `require`, but are not peers.
  *
- * A link is not read between a question and the end of the pause after its answer. So a visitor has one question under way, and gets at most ten answers a
+ * A link is paused from a request until the end of the pause after its response. So a client has one request in flight, and gets at most ten responses a
  * second, however much it sends.
  */
 export class InspectionServer {
   readonly #o: InspectionServerOptions;
   readonly #gate: VisitorGate;
-  /** Admitted visitors alone, so strangers push nobody out. The visitor that was silent for longest comes first. */
+  /** Only admitted clients, so unauthenticated peers cannot evict them. Least recently active first. */
   readonly #visitors = new Set<Link>();
 
   constructor(options: InspectionServerOptions) {
@@ -92,13 +92,13 @@ export class InspectionServer {
     const [silent] = this.#visitors;
     if (this.#visitors.size <= LIMITS.visitorsMax || silent === undefined) return;
     this.#visitors.delete(silent);
-    void silent.close(CLOSE.overloaded, "other visitors came");
+    void silent.close(CLOSE.overloaded, "too many inspection clients");
   }
 }
 
 interface Entry {
   readonly gate: VisitorGate;
-  /** The visitor has to be judged before its first answer. */
+  /** The client must be validated before its first response. */
   readonly isHeld: boolean;
   /** Called before each answer. */
   readonly onActive: () => void;
@@ -112,14 +112,14 @@ class Visitor {
   #shown: Credentials;
   /** The rule has admitted the visitor on this link, or there was no rule. */
   #isJudged: boolean;
-  /** Tickets came since the last question. More of them are refused, so the limit on questions also bounds the work of validators. */
+  /** Tickets arrived after the last request. Further ones are rejected, so the request rate limit also bounds validation work. */
   #hasShown = false;
   #idle: Timer | undefined;
   #pause: Timer | undefined;
   /** The visitor has not read the whole answer yet. */
   #isSlow = false;
   #onRead: () => void = () => {};
-  /** Ends the answer of a read. Such an answer may wait, so its link is read meanwhile: otherwise nobody would notice that the visitor has gone. */
+  /** Aborts a pending read. A read may wait, so the link is not paused meanwhile: otherwise a disconnect would go unnoticed. */
   #reading: AbortController | undefined;
 
   constructor(link: Link, options: InspectionServerOptions, entry: Entry) {
@@ -134,24 +134,24 @@ class Visitor {
   /** @throws DecodeError */
   onFrame(kind: number, payload: Uint8Array): void {
     if (kind !== INSPECTION_FRAME.ask && kind !== INSPECTION_FRAME.tickets) return;
-    if (this.#reading !== undefined) throw new DecodeError("a question before the answer to the last one");
+    if (this.#reading !== undefined) throw new DecodeError("received a request before the previous one was answered");
     if (kind === INSPECTION_FRAME.tickets) return this.#onTickets(payload);
     const question = decodeQuestion(payload);
     this.#hasShown = false;
-    // A visitor without tickets begins with a question. A rule that asks for no ticket may admit it.
+    // A client without tickets starts with a request. A rule that requires no ticket may admit it.
     if (this.#isJudged) this.#onQuestion(question);
     else this.#judge(() => this.#onQuestion(question));
   }
 
   /** @throws DecodeError */
   #onTickets(payload: Uint8Array): void {
-    if (this.#hasShown) throw new DecodeError("tickets twice without a question");
+    if (this.#hasShown) throw new DecodeError("received tickets twice without a request in between");
     this.#hasShown = true;
     this.#shown = credentialsOf(this.#link, decodeShown(payload));
     this.#judge(() => this.#entry.onActive());
   }
 
-  /** Reads nothing and says nothing until the rule has answered. */
+  /** Pauses the link until the rule has decided. */
   #judge(onAdmitted: () => void): void {
     this.#link.pause();
     this.#isJudged = false;
@@ -216,7 +216,7 @@ class Visitor {
     });
   }
 
-  /** Resolves in a later turn, once the visitor has taken what was sent. @throws the reason of `signal` */
+  /** Resolves in a later event-loop tick, once the link has drained. @throws the reason of `signal` */
   async #untilRead(signal: AbortSignal): Promise<void> {
     await this.#o.scope.sleep(0, signal);
     if (!this.#isSlow) return;
@@ -228,9 +228,9 @@ class Visitor {
 
   #answer(id: number, topic: number, since: number): void {
     const text = this.#documentOn(topic, since);
-    if (text === undefined) return this.#refuse(id, REFUSAL.noAnswer, `there is no answer on topic ${topic}`);
+    if (text === undefined) return this.#refuse(id, REFUSAL.noAnswer, `cannot answer topic ${topic}`);
     if (text.length > LIMITS.inspectionAnswerBytesMax) {
-      return this.#refuse(id, REFUSAL.tooLarge, `the answer has ${text.length} bytes`);
+      return this.#refuse(id, REFUSAL.tooLarge, `the response is too large (${text.length} bytes)`);
     }
     for (const piece of encodeAnswer(id, text)) this.#send(piece);
   }
@@ -271,9 +271,6 @@ class Visitor {
 
   #wait(): void {
     this.#idle?.cancel();
-    this.#idle = this.#o.scope.after(
-      LIMITS.visitorIdleMs,
-      () => void this.#link.close(CLOSE.success, "nothing was asked"),
-    );
+    this.#idle = this.#o.scope.after(LIMITS.visitorIdleMs, () => void this.#link.close(CLOSE.success, "idle timeout"));
   }
 }

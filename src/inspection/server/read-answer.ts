@@ -7,7 +7,7 @@ import type { Link } from "../../wire/index.ts";
 import { exportedFor, REFUSAL, type ReadRequest } from "../frames.ts";
 import { decideOn } from "./visitor-gate.ts";
 
-/** Why a node does not say what a collection holds. */
+/** Why a node rejects a request to read a collection. */
 export class ReadRefusal extends Error {
   readonly code: number;
   constructor(code: number, reason: string) {
@@ -16,7 +16,7 @@ export class ReadRefusal extends Error {
   }
 }
 
-/** What a collection holds, as `CollectionsRegistry.read` gives it. */
+/** A collection's contents, as returned by `CollectionsRegistry.read`. */
 export interface ReadContent {
   readonly kind: string | undefined;
   readonly position: number;
@@ -52,7 +52,7 @@ export interface VisitorLink {
 
 /** A text of JSON that fits in one answer, with room for its last part. */
 const TEXT_MAX = LIMITS.inspectionAnswerBytesMax - 1_024;
-/** The time for the rule of a group. A visitor gives a member three seconds for the whole read. */
+/** The timeout for a group's rule. A client allows three seconds for the whole read. */
 const JUDGE_MS = 1_500;
 /** Parts have about this size, so that each takes a fraction of a millisecond. */
 const PART_BYTES = LIMITS.inspectionPieceBytes / 2;
@@ -76,7 +76,7 @@ export async function readFor(
   const { secrets } = joined;
   const exported = exportedFor(link, group);
   if (secrets.length > 0 && !secrets.some((secret) => secret.verify(link.remoteId, exported, proof))) {
-    throw new ReadRefusal(REFUSAL.notProved, "the group has a secret of its own, which was not proved");
+    throw new ReadRefusal(REFUSAL.notProved, "the group secret is missing or wrong");
   }
   await checkAdmitted(joined, shown, node);
   try {
@@ -89,14 +89,14 @@ export async function readFor(
     if (!MosaikError.is(error)) throw error;
     throw new ReadRefusal(REFUSAL.notCurrent, error.message);
   }
-  throw new ReadRefusal(REFUSAL.noCollections, "the group has a machine of its own, and no collections");
+  throw new ReadRefusal(REFUSAL.noCollections, "the group runs a custom state machine, so it has no collections");
 }
 
-/** Peers need the same tickets to join the group. @throws ReadRefusal, which tells nothing about the rule */
+/** Peers need the same tickets to join the group. @throws ReadRefusal, which reveals nothing about the rule */
 async function checkAdmitted(joined: JoinedMember, shown: Credentials, node: ReadableNode): Promise<void> {
   const { type } = await decideOn(() => joined.decide(shown), node, JUDGE_MS);
   if (type === "refused") throw new ReadRefusal(REFUSAL.notAdmitted, "the group does not admit this peer");
-  if (type === "undecided") throw new ReadRefusal(REFUSAL.notCurrent, "the group cannot judge tickets now");
+  if (type === "undecided") throw new ReadRefusal(REFUSAL.notCurrent, "the group cannot validate tickets right now");
 }
 
 /** Items that do not fit are left out. The reader knows them by `size`. */

@@ -22,7 +22,7 @@ type CollectionsNumbers = Omit<CollectionsReport, "locks"> & {
 /** The parts of a node that its report is made of. */
 export interface ReportedNode {
   readonly clock: Clock;
-  /** The monotonic clock when the node began. */
+  /** The monotonic clock when the node started. */
   readonly startedUs: number;
   readonly discovery: Discovery;
   readonly directory: PeerDirectory;
@@ -39,7 +39,7 @@ export interface ReportedNode {
   readonly history: History;
   readonly streams: ReportedStreams;
   readonly streamHistory: StreamHistory;
-  /** What a group has if it is one of collections, with at most so many of them, and so many locks. */
+  /** A collection group's statistics, listing at most `listedMax` collections and locks. Undefined for other groups. */
   readonly collections: (group: UniqueId, listedMax: number) => CollectionsNumbers | undefined;
 }
 
@@ -61,7 +61,7 @@ export function reportOf(node: ReportedNode, visitor: PeerId): NodeReport {
     memoryBytes: node.memoryBytes?.(),
     diskFreeBytes: node.disk?.freeBytes,
     problems: problems.keyed.map((problem) => {
-      // The group may have got its rule or its secret after the problem began.
+      // The group may have gained its rule or secret after the problem started.
       const isSecret = problem.isSecret || members.some(({ name, isHidden }) => isHidden && name === problem.group);
       return reportProblem({ ...problem, isSecret }, directory.self.network);
     }),
@@ -79,9 +79,9 @@ function reportProblem(
 ): ReportedProblem {
   if (group === undefined) return { code, key, message, sinceMs };
   const id = groupIdOf(network, group);
-  // The message would tell the group's name.
+  // The message would reveal the group's name.
   const hidden = `group ${UniqueId.short(id)}, which only its members may see, has a problem`;
-  const told = isSecret ? `${hidden} (\`${code}\`): \`status()\` of its members says more` : message;
+  const told = isSecret ? `${hidden} (\`${code}\`): \`status()\` on a member has the details` : message;
   return { code, key: isSecret ? "" : key, group: id, message: told, sinceMs };
 }
 
@@ -117,7 +117,7 @@ function reportCollections(group: UniqueId, node: ReportedNode): CollectionsRepo
   return { ...numbers, locks: numbers.locks.map(({ position, ...lock }) => ({ ...lock, sinceMs: sinceMs(position) })) };
 }
 
-/** Followers that do not answer are no laggards: their loss is a problem of its own. */
+/** Unreachable followers do not count as lagging, because they are reported as a separate problem. */
 function lagOf({ raftNode, bonds }: JoinedMember["member"]): number | undefined {
   if (raftNode?.isLeader !== true) return undefined;
   const { commit, voters, progress } = raftNode.driver.raft.status();

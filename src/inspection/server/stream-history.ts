@@ -20,11 +20,11 @@ interface Counts {
 interface Stream {
   readonly name: string;
   readonly role: "producer" | "consumer";
-  /** All links with one peer together, since a node may have several consumers of one stream. */
+  /** Totals per peer, because a node may have several consumers of one stream. */
   readonly peers: Map<PeerId, { items: number; missed: number; queued: number }>;
 }
 
-/** A share covers so many notes, one each `LIMITS.historyIntervalMs`: half a minute. */
+/** A share covers this many samples, one per `LIMITS.historyIntervalMs`: half a minute. */
 const NOTES_MAX = 6;
 /** Peers of all streams that one note remembers. */
 const NOTED_PEERS_MAX = 4_096;
@@ -32,7 +32,7 @@ const STREAMS_MAX = 64;
 const PEERS_MAX = 32;
 const NONE: Counts = { items: 0, missed: 0 };
 
-/** Remembers for half a minute how many values each consumer got, so that a report tells which one is slow now. */
+/** Tracks how many values each consumer received in the last half minute, so that a report shows which one is slow now. */
 export class StreamHistory {
   /** Counts by stream and peer, the oldest note first. */
   readonly #notes: ReadonlyMap<string, Counts>[] = [];

@@ -5,10 +5,10 @@ import { parseAddress, RefusedPeers } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import type { ShownTickets } from "../frames.ts";
 
-/** Who may look at a node. `network.update` changes the answers, so they are read for each link and each question. */
+/** Who may inspect a node. `network.update` can change this, so it is read for each link and each request. */
 export interface VisitorPolicy {
   readonly admission: Pick<NetworkGate, "isRequired" | "admits" | "decide">;
-  /** True if a secret or a ticket is needed. Tags and `where` do not count, since a visitor says of itself what it likes. */
+  /** True if a secret or a ticket is required. Tags and `where` do not count, because a client can claim anything about itself. */
   readonly needsProof: () => boolean;
 }
 
@@ -18,15 +18,18 @@ export interface VisitorGateOptions extends VisitorPolicy {
   readonly problems: ProblemReporter;
 }
 
-/** A visitor has a new id at each start, so it cannot come again for a late verdict. It waits for this time instead. */
+/** A client has a new id on each start, so it cannot retry to collect a late verdict. It waits this long instead. */
 const UNDECIDED = { waitsMs: 3_000, againMs: 250 };
-/** Links that are not admitted yet. The oldest one gives way, so silent strangers keep nobody out. */
+/** The limit on links awaiting admission. The oldest is evicted, so idle unauthenticated peers cannot lock others out. */
 export const WAITING_MAX = 64;
 /** A visitor that is sent away gets this long to read the reason. */
 const FAREWELL_MS = 500;
 
-export const NOT_LOCAL = { code: CLOSE.unknownPeer, reason: "without a secret, only this machine may look" } as const;
-/** No reason tells a stranger anything about the rule. */
+export const NOT_LOCAL = {
+  code: CLOSE.unknownPeer,
+  reason: "without a secret, only local clients may inspect this node",
+} as const;
+/** These reasons reveal nothing about the rule to an unauthenticated peer. */
 const REFUSED = { code: CLOSE.notAdmitted, reason: "this peer is not admitted" } as const;
 const NOT_YET = { code: CLOSE.undecided, reason: "this peer is not admitted yet: come again" } as const;
 
@@ -71,7 +74,7 @@ export class VisitorGate {
     return link.isOpen;
   }
 
-  /** Checks a visitor before each answer. Closes the link if the visitor may not look any more. */
+  /** Checks a client before each response, and closes the link if it is no longer admitted. */
   lets(link: Link): boolean {
     if (!this.isOpenTo(link.remoteAddress)) this.#sendAway(link, NOT_LOCAL);
     else if (!this.#o.admission.admits(link.remoteId)) this.#sendAway(link, REFUSED);
@@ -85,7 +88,7 @@ export class VisitorGate {
 
   #report(link: Link, reason: string): void {
     // The port of an incoming connection is different each time.
-    const who = `a visitor from ${link.remoteAddress.replace(/:\d+$/, "")}, such as \`mosaik status\`,`;
+    const who = `an inspection client from ${link.remoteAddress.replace(/:\d+$/, "")}, such as \`mosaik status\`,`;
     const message = `${who} is not admitted (${reason}): give it a ticket that \`require\` accepts`;
     this.#refusals.report(link, { ...REFUSED, by: "us" }, message);
   }

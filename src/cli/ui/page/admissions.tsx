@@ -5,7 +5,7 @@ import { byName, Sign, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 
-/** The table of nodes, their tickets and the ends of those. The texts quote tickets, so no mark in them has a meaning. */
+/** The table of nodes, their tickets and expiry times. The texts quote tickets, so they are rendered without markup. */
 export function Admissions({ admissions = [], atMs }: PagePicture) {
   const rows = admissions.map((one) => ({ ...one, admitted: admittedText(one), against: objectionTexts(one) }));
   const [shown, more] = useFirst(
@@ -15,14 +15,14 @@ export function Admissions({ admissions = [], atMs }: PagePicture) {
   if (rows.length === 0) return null;
   return (
     <section aria-labelledby="admissions" class="admissions">
-      <h2 id="admissions">Who is admitted</h2>
+      <h2 id="admissions">Admissions</h2>
       <table>
         <thead>
           <tr>
             <th scope="col">Node</th>
             <th scope="col">Admitted by</th>
             <th scope="col" class="number">
-              Ends
+              Expires
             </th>
           </tr>
         </thead>
@@ -38,7 +38,7 @@ export function Admissions({ admissions = [], atMs }: PagePicture) {
                   </p>
                 ))}
               </td>
-              <td data-label="Ends" class={`number ${untilMs === null ? "nothing" : ""}`}>
+              <td data-label="Expires" class={`number ${untilMs === null ? "nothing" : ""}`}>
                 {endText(untilMs, atMs)}
               </td>
             </tr>

@@ -1,4 +1,4 @@
-// The page of `mosaik ui`. It shows what `mosaik status` says, and has nothing that changes a network.
+// The `mosaik ui` dashboard: a read-only view of what `mosaik status` reports.
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { Admissions } from "./admissions.tsx";
@@ -18,7 +18,7 @@ function App() {
   const [isPaused, setPaused] = useState(false);
   useEffect(() => (isPaused ? undefined : follow(setNews)), [isPaused]);
   const { picture, problem } = news;
-  const summary = problem === undefined ? picture?.summary : "no news";
+  const summary = problem === undefined ? picture?.summary : "no updates";
   useEffect(() => {
     document.title = picture === undefined ? "mosaik" : `${picture.network}: ${summary}`;
   }, [picture?.network, summary]);

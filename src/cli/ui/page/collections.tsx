@@ -6,7 +6,7 @@ import { Bar, byName, countOf, useFirst } from "./parts.tsx";
 const SHOWN = 8;
 /** Collections of one group. */
 const LISTED = 6;
-/** Above this part, somebody should think of more room. */
+/** The usage above which a group is highlighted as nearly full. */
 const FULL = 0.8;
 
 /** The section shows what each group of collections holds, and how full it is. */
@@ -72,7 +72,9 @@ function Entries({ name: group, count, listed }: PictureCollections & { readonly
         ))}
       </ul>
       {more}
-      {count > listed.length && <p class="soft">{countOf(count - listed.length)} smaller ones are not listed.</p>}
+      {count > listed.length && (
+        <p class="soft">{countOf(count - listed.length)} smaller collections are not listed.</p>
+      )}
     </>
   );
 }

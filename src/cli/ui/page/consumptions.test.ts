@@ -47,7 +47,7 @@ test("two consumers of one name are two, and the slow one is seen", () => {
   );
 });
 
-test("a stream that nobody consumes, or that nobody produces, has a row", () => {
+test("a stream without consumers or producers has a row", () => {
   const unread = { ...stream("unread", []), producers: ["ada"] };
   const unsent = stream("unsent", [], ["bob"]);
   const ends = consumptionsOf([unread, unsent]).map(({ name, producers }) => [name, producers]);

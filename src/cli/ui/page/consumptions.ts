@@ -3,9 +3,9 @@ import type { PictureStream, PictureStreamLink } from "../../../inspection/index
 /** One consumer of a stream, with all producers that it is linked to. */
 export interface Consumption {
   readonly stream: string;
-  /** Tells nodes of one name apart. Undefined if no link of the consumer is known. */
+  /** Distinguishes nodes with the same name. Undefined if no link of the consumer is known. */
   readonly id: string | undefined;
-  /** Undefined if nobody consumes the stream. */
+  /** Undefined if the stream has no consumers. */
   readonly name: string | undefined;
   /** Undefined if the stream has some, and none is known to be linked to this consumer. */
   readonly producers: readonly string[] | undefined;
@@ -42,7 +42,7 @@ function compare(a = "", b = ""): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** Links count as much as they have carried, since the picture has no rates. */
+/** Weights links by their total traffic, because the picture has no rates. */
 function shareOf(links: readonly PictureStreamLink[]): number | undefined {
   let all = 0;
   let got = 0;

@@ -10,12 +10,12 @@ export function Events({ events, atMs }: PagePicture) {
   if (events.length === 0) return null;
   return (
     <section aria-labelledby="events">
-      <h2 id="events">What happened</h2>
+      <h2 id="events">Events</h2>
       <table class="events">
         <thead>
           <tr>
             <th scope="col">When</th>
-            <th scope="col">What</th>
+            <th scope="col">Event</th>
             <th scope="col">Group</th>
           </tr>
         </thead>

@@ -63,7 +63,7 @@ describe("the pictures of an open page", () => {
       const hidden = next();
       tab.show(false);
       const { picture, problem } = await hidden;
-      deepEqual([picture?.summary, problem], ["all is well", "No node was asked while this tab was hidden."]);
+      deepEqual([picture?.summary, problem], ["all is well", "Updates were paused while this tab was hidden."]);
       deepEqual(requests.map(isOpen), [false]);
       const shown = next();
       tab.show(true);
@@ -90,7 +90,7 @@ describe("the pictures of an open page", () => {
       const startMs = performance.now();
       mock.method(performance, "now", () => startMs + 20_000);
       const { picture, problem } = await next();
-      deepEqual([picture?.atMs, problem], [1, "No node has answered since."]);
+      deepEqual([picture?.atMs, problem], [1, "The nodes have stopped responding."]);
       const second = next();
       await answer({ ...WELL, ...NOTHING, verdict: "unknown", atMs: 2 });
       const { picture: later, problem: none } = await second;

@@ -9,7 +9,7 @@ export interface PageState {
   readonly problem?: string | undefined;
 }
 
-/** After so long without a picture, the last one is old. After so long without any line, the connection is dead. */
+/** After this long without a picture, the last one is stale. After this long without any line, the connection is dead. */
 const SILENCE_MS = 15_000;
 const RETRY_MS = 1_000;
 const TOKEN = "mosaik-token";
@@ -25,7 +25,7 @@ export function takeToken(): void {
 }
 
 /**
- * Calls `tell` with each picture, and when no more come. While the tab is hidden, it asks for none, so a forgotten tab costs the nodes nothing.
+ * Calls `tell` with each picture, and when updates stop. Pauses while the tab is hidden, so a forgotten tab puts no load on the nodes.
  *
  * @returns a function that ends it
  */
@@ -41,8 +41,8 @@ export function follow(tell: (news: PageState) => void): () => void {
       picture = news.picture ?? picture;
       tell({ ...news, picture });
     };
-    // It stays on the page until the next picture, for whoever comes back.
-    if (document.hidden) tellNews({ problem: "No node was asked while this tab was hidden." });
+    // Shown until the next picture arrives, so that a returning user sees it.
+    if (document.hidden) tellNews({ problem: "Updates were paused while this tab was hidden." });
     else void followUntil(signal, tellNews);
   };
   document.addEventListener("visibilitychange", update);
@@ -58,7 +58,7 @@ async function followUntil(ended: AbortSignal, tell: (news: PageState) => void):
   while (!ended.aborted) {
     const silence = new AbortController();
     let timer = setTimeout(() => silence.abort(), SILENCE_MS);
-    /** When the last picture came. Undefined if no node had answered for it, since it may stay. */
+    /** When the last picture arrived. Undefined if no node had answered for it, because such a picture does not go stale. */
     let pictureMs: number | undefined;
     try {
       const headers = { authorization: `Bearer ${sessionStorage.getItem(TOKEN)}` };
@@ -74,17 +74,17 @@ async function followUntil(ended: AbortSignal, tell: (news: PageState) => void):
             tell({ picture });
           } else if (pictureMs !== undefined && performance.now() - pictureMs >= SILENCE_MS) {
             pictureMs = undefined;
-            failed("No node has answered since.");
+            failed("The nodes have stopped responding.");
           }
         });
-        failed("`mosaik ui` has ended. Start it again, and open the address that it prints.");
+        failed("`mosaik ui` has exited. Restart it and open the URL that it prints.");
       }
     } catch {
       const isSilent = silence.signal.aborted;
       failed(
         isSilent
-          ? "`mosaik ui` sends nothing."
-          : "`mosaik ui` does not answer. Start it again, and open the address that it prints.",
+          ? "`mosaik ui` has stopped sending updates."
+          : "`mosaik ui` does not answer. Restart it and open the URL that it prints.",
       );
     } finally {
       clearTimeout(timer);

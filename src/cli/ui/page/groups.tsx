@@ -3,7 +3,7 @@ import type { PagePicture } from "../page-picture.ts";
 import { byName, countOf, Sign, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
-/** Above this number, dots say less than digits. */
+/** Above this number, dots are harder to read than digits. */
 const DOTS_MAX = 9;
 
 export function Groups({ groups }: PagePicture) {
@@ -23,7 +23,7 @@ export function Groups({ groups }: PagePicture) {
             <th scope="col">Leader</th>
             <th scope="col">Voters</th>
             <th scope="col" class="number">
-              Behind
+              Lag
             </th>
             <th scope="col" class="number">
               Writes/s
@@ -43,10 +43,10 @@ export function Groups({ groups }: PagePicture) {
 
 function GroupRow({ name, takesWrites, leader, voters, votersConnected, missing, lag, perSecond }: PictureGroup) {
   const [level, state] = !takesWrites
-    ? (["down", "takes no writes"] as const)
+    ? (["down", "cannot accept writes"] as const)
     : votersConnected < voters
-      ? (["degraded", "lacks voters"] as const)
-      : (["well", "is well"] as const);
+      ? (["degraded", "is missing voters"] as const)
+      : (["well", "is healthy"] as const);
   return (
     <tr>
       <th scope="row">
@@ -56,10 +56,10 @@ function GroupRow({ name, takesWrites, leader, voters, votersConnected, missing,
       <td data-label="Voters" class="voters">
         <span>
           <Dots here={votersConnected} all={voters} /> {votersConnected} of {voters}
-          {missing.length > 0 && `, without ${missing.join(", ")}`}
+          {missing.length > 0 && `, missing ${missing.join(", ")}`}
         </span>
       </td>
-      <td data-label="Behind" class="number">
+      <td data-label="Lag" class="number">
         {countOf(lag)}
       </td>
       <td data-label="Writes/s" class="number">

@@ -7,7 +7,7 @@ import { extremesOf, minutesOf, PLOT, pathsOf } from "./plot.ts";
 
 const SHOWN = 3;
 
-/** How many commands each group took lately, and how long they took. The plots say nothing that a text does not say, too. */
+/** Plots each group's recent write rate and latency. All plotted data is also available as text. */
 export function History({ history, events, atMs }: PagePicture) {
   const [shown, more] = useFirst(history?.groups ?? [], SHOWN);
   if (history === undefined) return null;
@@ -21,7 +21,7 @@ export function History({ history, events, atMs }: PagePicture) {
   const signs = new Set([...marks.values()].flat().map(({ sign }) => sign));
   return (
     <section aria-labelledby="history">
-      <h2 id="history">Writes and delays in the last {lengthOf(atMs - fromMs)}</h2>
+      <h2 id="history">Writes and latency in the last {lengthOf(atMs - fromMs)}</h2>
       {shown.map((group) => {
         const to = (group.writes.length * stepMs) / (atMs - fromMs);
         const common = { to, stepMs, marks: marks.get(group.name) ?? [] };
@@ -29,7 +29,7 @@ export function History({ history, events, atMs }: PagePicture) {
           <figure key={group.name}>
             <figcaption>{group.name}</figcaption>
             <Plot {...common} title="Writes/s" values={group.writes} textOf={countOf} />
-            <Plot {...common} title="Mean delay" values={group.callMs} textOf={delayOf} />
+            <Plot {...common} title="Mean latency" values={group.callMs} textOf={delayOf} />
           </figure>
         );
       })}
@@ -37,7 +37,7 @@ export function History({ history, events, atMs }: PagePicture) {
         <p class="soft legend">
           {signs.has("silent") && (
             <span>
-              <i class="silent" /> voters went silent
+              <i class="silent" /> voters became unreachable
             </span>
           )}
           {signs.has("leads") && (
@@ -48,7 +48,7 @@ export function History({ history, events, atMs }: PagePicture) {
         </p>
       )}
       {more}
-      {leftOut > 0 && <p class="soft">{leftOut} other groups took fewer writes.</p>}
+      {leftOut > 0 && <p class="soft">{leftOut} other groups had fewer writes.</p>}
     </section>
   );
 }
@@ -86,7 +86,7 @@ function Plot({ title, values, textOf, stepMs, to, marks }: PlotProps) {
       </div>
       {extremes !== undefined && (
         <p class="hidden">
-          Minute by minute, the oldest first:{" "}
+          Per minute, oldest first:{" "}
           {minutesOf(values, stepMs)
             .map((value) => (value === null ? "unknown" : textOf(value)))
             .join(", ")}

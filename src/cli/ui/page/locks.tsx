@@ -15,19 +15,19 @@ export function Locks({ groups, atMs }: PagePicture) {
   return (
     <section aria-labelledby="locks">
       <h2 id="locks">Locks</h2>
-      {count === 0 && <p class="soft">None is held.</p>}
+      {count === 0 && <p class="soft">No locks are held.</p>}
       {shown.length > 0 && (
         <table>
           <thead>
             <tr>
-              <th scope="col">Lock of</th>
+              <th scope="col">Collection</th>
               <th scope="col">Group</th>
               <th scope="col">Held by</th>
               <th scope="col" class="number">
-                For at least
+                Held for at least
               </th>
               <th scope="col" class="number">
-                Calls wait
+                Waiting
               </th>
             </tr>
           </thead>
@@ -41,10 +41,10 @@ export function Locks({ groups, atMs }: PagePicture) {
                 <td data-label="Held by" class="whole">
                   {holders > 1 ? `${holder} and ${holders - 1} more` : holder}
                 </td>
-                <td data-label="For at least" class="number">
+                <td data-label="Held for at least" class="number">
                   {lengthOf(atMs - sinceMs)}
                 </td>
-                <td data-label="Calls wait" class={`number ${waiting > 0 ? "degraded" : ""}`}>
+                <td data-label="Waiting" class={`number ${waiting > 0 ? "degraded" : ""}`}>
                   {countOf(waiting)}
                 </td>
               </tr>
@@ -53,7 +53,7 @@ export function Locks({ groups, atMs }: PagePicture) {
         </table>
       )}
       {more}
-      {count > locks.length && <p class="soft">{countOf(count - locks.length)} more are held, and not listed.</p>}
+      {count > locks.length && <p class="soft">{countOf(count - locks.length)} more locks are held but not listed.</p>}
     </section>
   );
 }

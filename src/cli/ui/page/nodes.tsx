@@ -7,7 +7,7 @@ const SHOWN = 60;
 /** With more groups than this, a node's roles are counted instead of shown in a column each. */
 const COLUMNS_MAX = 4;
 
-/** Who does what: nodes by groups. */
+/** The table of nodes and their role in each group. */
 export function Nodes({ nodes, groups, atMs }: PagePicture) {
   const [shown, more] = useFirst(
     [...nodes].sort((a, b) => Number(a.hasAnswered) - Number(b.hasAnswered) || byName(a, b)),
@@ -102,7 +102,7 @@ function Life({
   if (!hasAnswered) {
     return (
       <td colSpan={3} class="reason">
-        {heardMs === null ? reason : `silent for ${lengthOf(atMs - heardMs)}`}
+        {heardMs === null ? reason : `unreachable for ${lengthOf(atMs - heardMs)}`}
       </td>
     );
   }

@@ -10,7 +10,7 @@ const SHAPES: Readonly<Record<Level, string>> = {
   note: "M8 4.6v.2M8 7.4v4.2",
 };
 
-/** Each level has a sign of its own, for those who do not see its colour. */
+/** Each level has a distinct icon, so that it does not rely on colour. */
 export function Sign({ level }: { readonly level: Level }) {
   return (
     <svg class={`sign ${level}`} viewBox="0 0 16 16" width="16" height="16" aria-hidden="true">
@@ -49,7 +49,7 @@ export function Command({ text }: { readonly text: string }) {
 /**
  * Shows the first `count` items, and a button for the others.
  *
- * @param what - tells the button from others of its section, for those who only hear it
+ * @param what - distinguishes the button from others in its section, for screen readers
  */
 export function useFirst<T>(items: readonly T[], count: number, what?: string) {
   const [isWhole, setWhole] = useState(false);
@@ -57,14 +57,14 @@ export function useFirst<T>(items: readonly T[], count: number, what?: string) {
   if (items.length <= count + 2) return [items, null] as const;
   const button = (
     <button type="button" class="more" aria-expanded={isWhole} onClick={() => setWhole(!isWhole)}>
-      {isWhole ? `Only ${count}` : `All ${items.length}`}
+      {isWhole ? `Show only ${count}` : `Show all ${items.length}`}
       {what !== undefined && <span class="hidden"> {what}</span>}
     </button>
   );
   return [isWhole ? items : items.slice(0, count), button] as const;
 }
 
-/** By name, with numbers in their order. Never by a figure that moves, since rows would jump. */
+/** Sorts by name, in natural order. Sorting by a changing value would make rows jump. */
 export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
   return a.name.localeCompare(b.name, "en", { numeric: true });
 }
@@ -85,7 +85,7 @@ interface BarProps {
   /** The filled part of the bar, from 0 to 1. */
   readonly part: number;
   readonly isBad: boolean;
-  /** Says the same as the bar. */
+  /** The bar's value as text. */
   readonly text: string;
 }
 

@@ -2,7 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { extremesOf, minutesOf, pathsOf } from "./plot.ts";
 
-test("a line has a gap where nothing is known, and a value alone has a line of its own", () => {
+test("a line has a gap where nothing is known, and an isolated value gets a short line", () => {
   const { line, area } = pathsOf([0, 10, null, null, 5, null, 0, 0, 0, 0], { from: 0, to: 1 });
   equal(line, "M50.0 100.0L150.0 0.0M450.0 50.0h100.0M650.0 100.0L750.0 100.0L850.0 100.0L950.0 100.0");
   equal(area.match(/M/g)?.length, 3);

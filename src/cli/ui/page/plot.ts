@@ -2,7 +2,7 @@
 export const PLOT = { width: 1_000, height: 100 } as const;
 
 interface Span {
-  /** Where the first step begins and where the last one ends, from 0 to 1. */
+  /** Where the first step starts and the last one ends, from 0 to 1. */
   readonly from: number;
   readonly to: number;
 }
@@ -30,7 +30,7 @@ export function pathsOf(values: readonly (number | null)[], { from, to }: Span):
   return { line, area };
 }
 
-/** A value that is older than so many steps is not the latest. */
+/** A value more than this many steps old does not count as the latest. */
 const LATEST = 3;
 
 /** The latest value and the highest one. `last` is undefined if the last steps are unknown. Undefined if nothing is known. */

@@ -7,14 +7,14 @@ const SHOWN = 12;
 /** Groups that a problem shows commands for. */
 const COMMANDS_MAX = 4;
 
-/** What is wrong, since when, and what to do, in the words of `mosaik status`. */
+/** Lists problems with their duration and fix, in the same words as `mosaik status`. */
 export function Problems({ problems, notes, atMs, statusOptions }: PagePicture) {
   const [shown, more] = useFirst(problems, SHOWN);
   const [shownNotes, moreNotes] = useFirst(notes, SHOWN);
   if (problems.length + notes.length === 0) return null;
   return (
     <section aria-labelledby="problems">
-      <h2 id="problems">{problems.length > 0 ? "What is wrong" : "Good to know"}</h2>
+      <h2 id="problems">{problems.length > 0 ? "Problems" : "Notes"}</h2>
       <ul>
         {shown.map(({ code, level, message, sinceMs, groups }) => (
           <li key={`${code} ${message}`}>
@@ -52,7 +52,7 @@ interface CommandsProps {
   readonly isLost: boolean;
 }
 
-/** The page makes commands from names and its own options alone. One in a sentence of a node could be anything. */
+/** Builds commands only from group names and our own options, because a command in a node's message cannot be trusted. */
 function Commands({ names, statusOptions, isLost }: CommandsProps) {
   const words = names.flatMap((name) => shellWord(name) ?? []);
   return (
@@ -62,8 +62,8 @@ function Commands({ names, statusOptions, isLost }: CommandsProps) {
       ))}
       {isLost && words.length > 0 && (
         <p>
-          Only if the missing nodes never come back: this tells what would be lost. Run it on a machine of the group,
-          with <code>--data-dir</code> or <code>MOSAIK_DATA_DIR</code> as its service has it.{" "}
+          If the missing nodes will never return, this command shows what would be lost. Run it on a member's host, with{" "}
+          <code>--data-dir</code> or <code>MOSAIK_DATA_DIR</code> set to the service's data directory.{" "}
           {words.map((word) => (
             <Command key={word} text={`mosaik recover ${word}`} />
           ))}

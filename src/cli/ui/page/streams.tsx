@@ -4,7 +4,7 @@ import { Bar, countOf, namesOf, useFirst } from "./parts.tsx";
 
 const SHOWN = 12;
 
-/** Who consumes what, and who misses values. The slowest consumer comes first. */
+/** The table of stream consumers and their missed values, slowest first. */
 export function Streams({ streams, nodes }: PagePicture) {
   const [shown, more] = useFirst(consumptionsOf(streams), SHOWN);
   if (streams.length === 0) return null;
@@ -18,9 +18,9 @@ export function Streams({ streams, nodes }: PagePicture) {
             <th scope="col">Stream</th>
             <th scope="col">Consumer</th>
             <th scope="col">Producers</th>
-            <th scope="col">Gets now</th>
+            <th scope="col">Receiving</th>
             <th scope="col" class="number">
-              Missed in all
+              Total missed
             </th>
             <th scope="col" class="number">
               Queued
@@ -33,16 +33,16 @@ export function Streams({ streams, nodes }: PagePicture) {
               <th scope="row">{stream}</th>
               <td data-label="Consumer" class="whole">
                 <span>
-                  {name ?? "nobody"} <span class="soft">{addressOf(id)}</span>
+                  {name ?? "none"} <span class="soft">{addressOf(id)}</span>
                 </span>
               </td>
               <td data-label="Producers" class="whole">
                 {producers?.length === 0 ? "none" : namesOf(producers ?? ["–"])}
               </td>
-              <td data-label="Gets now" class={share === undefined ? "nothing" : "whole"}>
+              <td data-label="Receiving" class={share === undefined ? "nothing" : "whole"}>
                 {share !== undefined && <Bar part={share} isBad={share < 1} text={shareText(share)} />}
               </td>
-              <td data-label="Missed in all" class="number">
+              <td data-label="Total missed" class="number">
                 {countOf(missed)}
               </td>
               <td data-label="Queued" class="number">

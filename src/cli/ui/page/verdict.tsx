@@ -2,12 +2,12 @@ import type { PagePicture } from "../page-picture.ts";
 import type { PageState } from "./feed.ts";
 import { Command, Sentence, Sign } from "./parts.tsx";
 
-/** One sentence that tells whether somebody has to do something. */
+/** The headline, which shows whether the network needs attention. */
 export function Verdict({ picture, problem }: PageState) {
-  // A picture that is old says nothing about now.
+  // A stale picture does not reflect the current state.
   const level = problem !== undefined ? "unknown" : picture?.verdict;
   return (
-    <section class={`verdict ${level ?? ""}`} aria-label="State of the network">
+    <section class={`verdict ${level ?? ""}`} aria-label="Network status">
       {level !== undefined && <Sign level={level} />}
       <div>
         <h1 aria-live="polite">{headlineOf({ picture, problem })}</h1>
@@ -23,8 +23,8 @@ export function Verdict({ picture, problem }: PageState) {
 }
 
 function headlineOf({ picture, problem }: PageState): string {
-  if (problem !== undefined) return picture === undefined ? "Nothing is known" : "What you see is old";
-  if (picture === undefined) return "Asking the nodes …";
+  if (problem !== undefined) return picture === undefined ? "No data" : "This data is out of date";
+  if (picture === undefined) return "Querying the nodes …";
   return picture.summary.replace(/^./, (first) => first.toUpperCase());
 }
 
@@ -35,7 +35,7 @@ function Answers({ network, verdict, nodes }: PagePicture) {
       <b>{network}</b>: {count} of {nodes.length} nodes answered
       {verdict === "unknown" && (
         <>
-          . This looks for the reason: <Command text="mosaik doctor" />
+          . To find the cause, run: <Command text="mosaik doctor" />
         </>
       )}
     </p>
