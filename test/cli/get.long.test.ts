@@ -80,8 +80,8 @@ describe("mosaik get", () => {
       ["counters/flags", undefined, 1, /runs a custom state machine/],
       ["shop", undefined, 2, /expected GROUP\/COLLECTION/],
       ["shop/log", "1", 2, /has no keys/],
-      ["shop/flags", "k".repeat(1_025), 2, /`key` has 1025 bytes, and at most 1024 are allowed/],
-      [`shop/${"x".repeat(257)}`, undefined, 2, /`collection` has 257 bytes/],
+      ["shop/flags", "k".repeat(1_025), 2, /`key` must be at most 1024 bytes, got 1025/],
+      [`shop/${"x".repeat(257)}`, undefined, 2, /`collection` must be at most 256 bytes, got 257/],
     ] as const) {
       const ended = await get(name, ...(key === undefined ? [] : [key]));
       equal(ended.exitCode, exitCode, `${name}: ${ended.stderr}`);
