@@ -37,9 +37,9 @@ const NETWORK_NAME = "simulated";
 /** The start of a member's warning that it lost its store to a decayed disk. */
 const DAMAGED = "the group's store was damaged";
 /** A leader's message about replicas that differ, if most of them agree. */
-const MENDED = "replicas differ, and the minority takes the state of the majority";
+const MENDED = "replicas differ, so the minority will copy the majority's state";
 /** A leader's message if a voter got a snapshot instead of the command that differed. */
-const OPEN = "replicas differ, and too few voters have these results";
+const OPEN = "replicas differ, and too few voters have reported";
 /** A leader's message if two voters are left, since the others have closed meanwhile. */
 const UNDECIDED = "replicas differ, and no majority agrees";
 /** The end of a member's message that its machine is halted. */

@@ -26,7 +26,7 @@ function refusals(): Refusals {
   });
   const ignore = (): void => {};
   const warn = (fields: object, message: string): void => {
-    if (message !== "no connection with a member") return;
+    if (message !== "connection with a member was rejected") return;
     all.push(fields as Record<string, unknown>);
     resolve(fields as Record<string, unknown>);
   };

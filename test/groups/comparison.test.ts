@@ -8,10 +8,11 @@ import { over, told } from "./problem-kit.ts";
 
 const NAMES = ["ada", "bob", "cyd"];
 const TUNING = { snapshotEveryEntries: 16, heartbeatIntervalMs: 50, electionTimeoutMs: 300 };
-const REPAIRED = "replicas differ, and the minority takes the state of the majority";
-const AGAIN = "replicas differ, again, so that none is repaired";
-const OPEN = "replicas differ, and too few voters have these results to say who is right: the states are compared next";
-const UNDECIDED = "replicas differ, and no majority agrees, so that none is repaired";
+const REPAIRED = "replicas differ, so the minority will copy the majority's state";
+const AGAIN = "replicas differ, even after a repair, so none will be repaired again";
+const OPEN =
+  "replicas differ, and too few voters have reported to decide which is correct: the full states will be compared next";
+const UNDECIDED = "replicas differ, and no majority agrees, so none will be repaired";
 
 /** @param own - a value that only this process knows, such as a part of its environment */
 const till = (own: { extra: number }) =>
@@ -146,7 +147,7 @@ scenario("a difference that no result tells is found when the states are compare
     "the difference is told",
   );
   deepEqual(linesOf(nodes, REPAIRED)[0]?.fields.commands, ["(state)"]);
-  await told(nodes, leader.name, "replicas-differ", /takes the state of the majority; see `differences`.* nothing but/);
+  await told(nodes, leader.name, "replicas-differ", /copy the majority's state; see `differences`.* deterministic/);
   await leader.group.execute({ count: 1 });
   await nodes.within(
     10_000,
@@ -199,7 +200,7 @@ scenario("who differs again is named, and not repaired again", async (nodes) => 
     })(),
   );
   for (let i = 0; i < 100; i++) await sell();
-  equal(nodes.log.filter(({ message }) => message.includes("takes theirs")).length, 1);
+  equal(nodes.log.filter(({ message }) => message.includes("fetching theirs")).length, 1);
   ok(other.group.state === "online", "it goes on");
 });
 

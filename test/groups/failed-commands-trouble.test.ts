@@ -234,5 +234,5 @@ scenario("a member whose own snapshot cannot be read takes the state of another"
   await nodes.sleep(1_000);
   await nodes.within(60_000, leader.when.online());
   equal((await leader.query("sum", { consistency: "weak" })).result, 30);
-  ok(nodes.log.some(({ node, message }) => node === first && message.includes("the disk refuses to be read")));
+  ok(nodes.log.some(({ node, message }) => node === first && message.includes("reading from disk failed")));
 });

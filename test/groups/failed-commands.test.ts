@@ -361,7 +361,7 @@ scenario("the others continue if the only member that applied a command is gone 
   const others = NAMES.filter((name) => name !== leading);
   await groups.get(leading)?.execute({ trip: ["one", others.join()] });
   const isTaking = (name: string): boolean =>
-    nodes.log.some(({ node, message }) => node === name && message.includes("takes theirs"));
+    nodes.log.some(({ node, message }) => node === name && message.includes("fetching theirs"));
   await nodes.within(
     1_000,
     nodes.until(() => others.every(isTaking)),
@@ -453,7 +453,7 @@ scenario("a member that adopted the others' state rebuilds from it when the next
   await leader[1].execute({ trip: ["alone", other[0]] });
   await nodes.within(
     10_000,
-    nodes.until(() => nodes.log.some(({ message }) => message.endsWith("takes theirs"))),
+    nodes.until(() => nodes.log.some(({ message }) => message.endsWith("fetching theirs"))),
     "it finds out",
   );
   await nodes.within(10_000, other[1].when.online(), "it has the state of the others");

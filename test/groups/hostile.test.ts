@@ -301,7 +301,7 @@ scenario("a peer has one session at a time, and another one once it has another 
   equal(mallory.closeReason, undefined);
   mallory.send({ type: "open-session", key: keys[2] });
   await nodes.sleep(100);
-  equal(mallory.closeReason, "a second session over one bond");
+  equal(mallory.closeReason, "a connection can have only one open session");
   await stillWorks(groups);
 });
 

@@ -187,7 +187,8 @@ scenario("the group's secret: who does not have it is not in, and both sides say
   }
   equal(ada?.members.length, 3, "cyd proves her second secret once the first is refused");
   equal(cyd?.leader, ada?.leader);
-  for (const node of ["ada", "eve", "mal"]) ok(warnings(nodes, node).includes("no connection with a member"), node);
+  for (const node of ["ada", "eve", "mal"])
+    ok(warnings(nodes, node).includes("connection with a member was rejected"), node);
   ok(
     !JSON.stringify(nodes.log).includes(secret) && !JSON.stringify(nodes.log).includes("eve believes"),
     "no secret in the log",
@@ -209,7 +210,7 @@ scenario("another machine does not bond, and both sides say which", async (nodes
   await nodes.sleep(2_000);
   equal(stranger.leader, undefined);
   equal(ada?.members.length, 2);
-  const told = nodes.log.filter(({ message }) => message === "no connection with a member");
+  const told = nodes.log.filter(({ message }) => message === "connection with a member was rejected");
   ok(told.some(({ node }) => node === "cyd") && told.some(({ node }) => node !== "cyd"));
   for (const { fields } of told) {
     equal(fields.code, 30_409);

@@ -33,7 +33,7 @@ scenario(
       /`require` of group `counter` does not admit this node \(it lacks the tag `in`\)/,
     );
     await told(nodes, "lax", "waiting", / at .* does not admit this node to group `counter`/);
-    await told(nodes, "ada", "refused", /`lax` .* `require` of this node does not admit it: it lacks the tag `in`/);
+    await told(nodes, "ada", "refused", /`lax` .* this node's `require` rule rejects it: it lacks the tag `in`/);
     for (const name of ["strict", "lax", "watcher"]) retag(nodes, name, ["in"]);
     await nodes.within(6_000, Promise.all([strict, lax, watcher].map((group) => group.when.online())));
     deepEqual([await counted(lax, "strong"), await counted(watcher, "strong")], [7, 7]);

@@ -39,7 +39,7 @@ scenario("a group's secret is rotated in three steps under load, and no bond is 
   const late = await member(nodes, "late", ALL, { secret: NEW });
   await nodes.within(5_000, late.when.online());
   await member(nodes, "stale", ALL, { secret: OLD });
-  await told(nodes, "stale", "refused", /wrong or missing secret|secret was not proved/);
+  await told(nodes, "stale", "refused", /wrong or missing secret|wrong or missing group secret/);
 });
 
 for (const [who, node] of [

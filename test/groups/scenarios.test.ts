@@ -26,7 +26,7 @@ function peerOf(nodes: Nodes, name: string): string | undefined {
 
 const warned = (nodes: Nodes, node: string): readonly (readonly [unknown, string])[] =>
   nodes.log
-    .filter((line) => line.node === node && line.message === "no connection with a member")
+    .filter((line) => line.node === node && line.message === "connection with a member was rejected")
     .map(({ fields }) => [fields["code"], String(fields["reason"])] as const);
 
 async function four(nodes: Nodes): Promise<[Network, Network, Network, Network]> {

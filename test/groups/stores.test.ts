@@ -101,7 +101,7 @@ scenario("a voter that restarts keeps its vote, however long its store takes to 
   await durables.start("cyd", 3_000);
   await nodes.sleep(8_000);
   equal(own(nodes.network("cyd")).role, "voter");
-  ok(nodes.log.every(({ message }) => message !== "a voter is removed"));
+  ok(nodes.log.every(({ message }) => message !== "removing a voter"));
 });
 
 /** Returns the receipt of a call whose outcome must be unknown. */

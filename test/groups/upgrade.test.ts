@@ -104,7 +104,7 @@ const bondsOf = (nodes: Nodes, name: string): number =>
   (nodes.network(name).inspect().groups[0] as { bonds: unknown[] }).bonds.length;
 const noBond = (nodes: Nodes): string[] =>
   nodes.log
-    .filter(({ message }) => message === "no connection with a member")
+    .filter(({ message }) => message === "connection with a member was rejected")
     .map(({ node, fields }) => `${node} ${fields.reason}`);
 
 scenario(
@@ -186,7 +186,7 @@ scenario(
     await nodes.network("cyd").close();
     const cyd = await deploys.join("cyd", Old);
     const needed =
-      /^the group agreed (?:at|by) 2026-01-01 00:00 UTC on version 2 of machine `sum`, and this build has version 1: start a build with version 2 or later/;
+      /^the group agreed (?:at|by) 2026-01-01 00:00 UTC on version 2 of state machine `sum`, but this build has version 1: start a build with version 2 or later/;
     await rejects(cyd.execute({ add: 1 }), { code: "machine-failed", message: needed });
 
     // The vote of this member is needed, and counts.
@@ -375,7 +375,7 @@ scenario(
     equal((await (ada as Group<typeof Wider>).execute({ add: 5 })).result, 5);
     equal((await (ada as Group<typeof Wider>).execute({ take: 1 })).result, 4);
     const needed =
-      /^the group has command `take` of machine `tally` in its log, sent at 2026-01-01 00:00 UTC, and this build lacks it: start a build that has it/;
+      /^the group has command `take` of state machine `tally` in its log, sent at 2026-01-01 00:00 UTC, but this build does not define it: start a build that does/;
     const lacks = { code: "machine-failed", outcome: "not-applied", message: needed };
 
     await nodes.network("cyd").close();

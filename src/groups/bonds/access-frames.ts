@@ -4,11 +4,11 @@ import { type ByteReader, type ByteWriter, cutText } from "../../wire/index.ts";
 const REASON_BYTES_MAX = 240;
 const PROOFS_BYTES_MAX = 32 * LIMITS.secretProofsMax;
 
-/** Frames about who may do what. Version 0.1.0 members skip them. */
+/** Access control frames. Version 0.1.0 members skip them. */
 export type AccessFrame =
-  /** The leader takes no session and no command of the receiver, and ends the sessions that it has. `reason` is what the leader's rule says. */
+  /** The leader rejects the receiver's sessions and commands, and ends its open sessions. `reason` comes from the leader's rule. */
   | { readonly type: "write-refused"; readonly reason: string }
-  /** Proves each of the sender's secrets of the group, in 32 bytes. They take the place of those of an earlier frame. */
+  /** A 32-byte proof for each of the sender's group secrets. Replaces the proofs of any earlier frame. */
   | { readonly type: "secret-proofs"; readonly proofs: Uint8Array };
 
 /** The frames' numbers on the wire, which never change. */

@@ -1,7 +1,7 @@
 import type { Scope, Timer } from "../../env/index.ts";
 import type { Bond } from "./bond.ts";
 
-/** The wait ends after this time at the latest, so that a peer cannot prolong it with a byte now and then. */
+/** Upper bound of the wait, so that a peer cannot prolong it by trickling bytes. */
 const FRAME_MS_MAX = 120_000;
 
 export interface AnswerWaitOptions {
@@ -11,8 +11,8 @@ export interface AnswerWaitOptions {
 }
 
 /**
- * Calls `onSilence` when the peer was silent for `silentMs`. The caller cancels the timer when the answer comes. A peer is not silent while it sends
- * a long frame: on a slow line the answer is that frame, or follows it.
+ * Calls `onSilence` when the peer has sent nothing for `silentMs`. The caller cancels the timer when the answer arrives.
+ * A partly received frame counts as activity, because on a slow link the answer is either that frame or queued behind it.
  */
 export function awaitAnswer({ link }: Bond, { scope, silentMs, onSilence }: AnswerWaitOptions): Timer {
   let { receivedBytes } = link;

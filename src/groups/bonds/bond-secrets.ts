@@ -3,7 +3,7 @@ import { HeldProofs, type PeerId, type Secret, SecretProofs, UniqueId } from "..
 import { CLOSE, type Link } from "../../wire/index.ts";
 import type { Bond } from "./bond.ts";
 
-/** A member may take a new secret at the same time as this one. Its proof comes within this time. */
+/** Grace period for the proof of a member that switches to a new secret at the same time as this one. */
 const CUT_AFTER_MS = 500;
 
 /** The link that a proof is bound to. */
@@ -15,14 +15,13 @@ export interface BondSecretsOptions {
   readonly scope: Scope;
   readonly selfId: PeerId;
   readonly group: UniqueId;
-  /** The group's own secrets at the start. If there are none, the network's proof is enough. */
+  /** The initial group secrets. If there are none, proving the network secret is enough. */
   readonly secrets: readonly Secret[];
 }
 
 /**
- * The group's own secrets on the bonds of one member.
- *
- * A hello proves one secret. A member with several, or with new ones, proves all of them in a frame on each bond. So a rotation replaces no bond.
+ * Tracks which group secrets each connected member has proved.
+ * A hello proves one secret. A member with several secrets, or new ones, proves them all in a frame on each connection, so rotation needs no reconnect.
  */
 export class BondSecrets {
   readonly proofs: SecretProofs;
@@ -39,7 +38,7 @@ export class BondSecrets {
     return this.proofs.secrets;
   }
 
-  /** Connected members that have not proved the first secret. They would be cut if this member forgot the others now. */
+  /** Connected members that have not proved the first secret. They would be disconnected if this member dropped the other secrets now. */
   get withoutFirst(): readonly PeerId[] {
     const [first] = this.all;
     if (first === undefined) return [];
@@ -51,13 +50,13 @@ export class BondSecrets {
     return stream.exportKey(`mosaik group ${side}`, UniqueId.toBytes(this.#o.group), 32);
   }
 
-  /** @param proof - that of the member's hello */
+  /** @param proof - the proof from the member's hello */
   add(bond: Bond, proof: Uint8Array): void {
     const { peer, link } = bond;
     this.#held.set(bond, new HeldProofs(peer, () => this.exported(link, link.isInitiator ? "accept" : "dial"), proof));
   }
 
-  /** Called once the first frame of a new bond has left. The secrets may have changed during its handshake. */
+  /** Called after the first frame is sent on a new connection. The secrets may have changed during the handshake. */
   onOpen(bond: Bond): void {
     if (this.all.length > 1 || this.#wereReplaced) this.#renew(bond);
   }
@@ -70,7 +69,7 @@ export class BondSecrets {
     this.#held.delete(bond);
   }
 
-  /** Takes other secrets. Bonds that have proved none of them are cut. */
+  /** Replaces the secrets, and closes connections that have proved none of the new ones. */
   replace(secrets: readonly Secret[]): void {
     this.proofs.replace(secrets);
     this.#wereReplaced = true;
@@ -85,7 +84,7 @@ export class BondSecrets {
     if (!this.#isOutdated(bond)) return;
     this.#o.scope.after(CUT_AFTER_MS, () => {
       if (this.#isOutdated(bond))
-        void bond.close(CLOSE.groupInvalidProof, "the group's secret that was proved is not accepted any more");
+        void bond.close(CLOSE.groupInvalidProof, "the group secret used for this connection is no longer accepted");
     });
   }
 

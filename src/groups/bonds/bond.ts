@@ -9,14 +9,14 @@ import { type BondFrame, decodeFrame, encodeFrame, RELEASED_KIND_MAX } from "./f
 import type { MemberStatus } from "./status.ts";
 
 export interface BondHandlers {
-  /** Called when the peer reports another store than before. @returns why that store must be refused, or undefined */
+  /** Called when the peer reports a different store. @returns the reason to reject that store, or undefined */
   doubt(bond: Bond, status: MemberStatus): string | undefined;
   onFrame(bond: Bond, frame: BondFrame): void;
   onDrain(bond: Bond): void;
   onClose(bond: Bond, close: LinkClose): void;
 }
 
-/** The first bytes of each Raft frame. They stand for sender, receiver and incarnation, so that a frame for a former store is recognized. */
+/** The prefix of each Raft frame. It identifies sender, receiver and incarnation, so that frames for a previous store can be detected. */
 interface Bindings {
   readonly self: MemberId;
   readonly member: MemberId;
@@ -43,7 +43,7 @@ export class Bond {
   #bindings: Bindings | undefined;
   #isOpen = true;
 
-  /** @param isReleased - for tests of upgrades: this member knows only the frames of version 0.1.0 */
+  /** @param isReleased - for upgrade tests: this member knows only the frames of version 0.1.0 */
   constructor(link: Link, status: MemberStatus, sinceUs: number, isReleased = false) {
     this.#kindMax = isReleased ? RELEASED_KIND_MAX : 0xff;
     this.peer = link.remoteId;
@@ -57,7 +57,7 @@ export class Bond {
   get status(): MemberStatus {
     return this.#status;
   }
-  /** The peer with its present store. */
+  /** The peer and its current store. */
   get member(): MemberId {
     return this.#member;
   }
@@ -69,7 +69,7 @@ export class Bond {
   get wasHeardShared(): boolean {
     return this.#wasHeardShared;
   }
-  /** Much of what was sent to the peer still waits in the link's queue. */
+  /** The link's send queue has reached its high-water mark. */
   get isSlow(): boolean {
     return this.link.queuedBytes >= LIMITS.linkHighWaterBytes;
   }
@@ -99,13 +99,13 @@ export class Bond {
     });
   }
 
-  /** Sends a frame. @returns false if the link's queue is long now, since the peer is slow */
+  /** Sends a frame. @returns false if the link's queue is now long because the peer is slow */
   send(frame: BondFrame): boolean {
     const { kind, payload } = encodeFrame(frame);
     return kind > this.#kindMax || this.link.send(kind, payload);
   }
 
-  /** Notes a Raft message from the peer. @param isShared - it came over the link of another group */
+  /** Records a Raft message from the peer. @param isShared - it came over the link of another group */
   noteHeard(isShared: boolean): void {
     this.unansweredShared = 0;
     this.#wasHeardShared = isShared;
@@ -121,7 +121,7 @@ export class Bond {
     return { type: "raft", binding: this.#bindingsOf(self, incarnation).sent, messages };
   }
 
-  /** True if the frame comes from the peer's present store, and is meant for this member's present store in this incarnation. */
+  /** True if the frame is from the peer's current store and addressed to this member's current store in this incarnation. */
   isBound(frame: BondFrame & { type: "raft" }, self: MemberId, incarnation: IncarnationId): boolean {
     return Buffer.compare(frame.binding, this.#bindingsOf(self, incarnation).received) === 0;
   }
@@ -134,7 +134,7 @@ export class Bond {
   #onStatus(status: MemberStatus): void {
     if (status.storeId !== this.#status.storeId) {
       this.#member = memberId(this.peer, status.storeId);
-      // With another store it is another member: its former session ends when the next one opens.
+      // A different store makes it a different member. Its previous session ends when the next one opens.
       this.sessionKey = undefined;
     }
     this.#status = status;

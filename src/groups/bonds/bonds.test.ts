@@ -157,7 +157,7 @@ describe("bonds", () => {
     equal(codeOf(bench.accept(peer("observer 0"), observer)), undefined, "it has a place");
   });
 
-  it("after the close nobody is let in", async () => {
+  it("accepts no peer after closing", async () => {
     const bench = new Bench();
     const link = bench.link(peer("bob"));
     await bench.bonds.close();

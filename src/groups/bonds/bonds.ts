@@ -16,12 +16,9 @@ import { isSameProgress, isSameStatus, type MemberStatus } from "./status.ts";
 import { KnownStores } from "./store-history.ts";
 
 export const GROUP_PROTOCOL = "mosaik/group/1";
-/** The higher id of a pair gives the lower one this long to dial, so that most pairs dial once. */
+/** The peer with the higher id waits this long for the other to dial, so that most pairs dial only once. */
 const HIGHER_ID_WAITS_MS = 300;
-/**
- * While the lower id makes links for other groups, it gets this long each time. With hundreds of groups it needs that, and a useless handshake costs
- * as much as any other.
- */
+/** The wait while the lower id is still dialling for other groups. Hundreds of groups need this long, and a redundant handshake costs as much as any other. */
 const DIALLING_WAITS_MS = 2_000;
 const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 /**
@@ -29,27 +26,27 @@ const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
  */
 const RETRY_OPENING_MS = { firstMs: 100, maxMs: 100 };
 const RETRIES_OPENING_MAX = 20;
-/** A member that has not judged this node yet is dialled again up to this many times, with the usual back-off, before a dial counts as failed. */
+/** If a member has not evaluated `require` for this node yet, it is redialled this many times, with the usual back-off, before the dial counts as failed. */
 const RETRIES_JUDGING_MAX = 5;
 /** A member without an incarnation asks this many observers whether the group exists already. */
 const WITNESSES = 2;
 
 const CROWDED: BondRefusal = {
   refuse: CLOSE.groupCrowded,
-  reason: "bonded with as many observers as there is room for",
+  reason: "too many observers are connected",
 };
 
 export type LinkDecision = { readonly payload: Uint8Array } | BondRefusal;
 
 interface DialState {
   failures: number;
-  /** Refusals of a peer that advertises the group, but has not opened its store yet, has not judged this node yet, or has left. */
+  /** Rejections by a peer that advertises the group but has left, has not opened its store, or has not evaluated `require` yet. */
   absences: number;
   timer: Timer | undefined;
   controller: AbortController | undefined;
-  /** A dial was answered, refused or failed since the peer's entry last changed. */
+  /** A dial was answered, rejected or failed since the peer's entry last changed. */
   wasTried: boolean;
-  /** The peer answered the last dial, and had not judged this node yet. */
+  /** The peer answered the last dial, but had not evaluated `require` for this node yet. */
   isJudging: boolean;
   /** Where to dial a peer that discovery has dropped. */
   lastAddresses?: readonly string[];
@@ -77,7 +74,7 @@ export interface BondsOptions extends BondHandshakeOptions, BondSecretsOptions {
   readonly sharedLinks: SharedLinks;
   /** Nothing changed in this group for a second, and nothing is pending. */
   readonly isResting: () => boolean;
-  /** False only if the store of this member is open and belongs to no incarnation. */
+  /** False only if this member's store is open and belongs to no incarnation. */
   readonly mayHaveFormed: () => boolean;
   readonly handlers: Omit<BondHandlers, "doubt"> & {
     onOpen(bond: Bond): void;
@@ -87,16 +84,13 @@ export interface BondsOptions extends BondHandshakeOptions, BondSecretsOptions {
 }
 
 /**
- * Keeps one connection with each member that discovery knows. An observer keeps a few only, which `ObserverPeers` chooses.
- *
- * Both sides may dial, and the dial of the lower peer id wins. A new connection replaces an older one, since a peer dials only when it has none. The
- * exception is a dial that crossed ours. Failed dials are repeated after 100 ms, doubling to 5 s, and at once when the peer's directory entry
- * changes.
- *
- * No connection is made before this member's store is open. The hello lists the store's openings, by which the other side recognizes it.
+ * Maintains one connection to each discovered member. An observer maintains only a few, chosen by `ObserverPeers`.
+ * Both sides may dial, and the lower peer id wins. Unless two dials crossed, a new connection replaces the old one, because a peer only dials when it has none.
+ * Failed dials are retried after 100 ms, doubling up to 5 s, and immediately when the peer's directory entry changes.
+ * No connection is made until this member's store is open, because the hello carries the store's history, which the other side checks.
  */
 export class Bonds {
-  /** What the other members can apply, connected or not. Observers are left out, since the group does not wait for them. */
+  /** What the other members can apply, connected or not. Observers are excluded because the group does not wait for them. */
   readonly memberVersions: MemberVersions;
   readonly secrets: BondSecrets;
   readonly #o: BondsOptions;
@@ -143,16 +137,16 @@ export class Bonds {
     return this.#o.isObserver;
   }
 
-  /** Members that a founder must wait for: those whose first dial has not ended yet, and those of `keptApart`. */
+  /** Members to wait for before forming a group: those whose first dial is still pending, and those in `keptApart`. */
   get awaited(): readonly PeerId[] {
     const ids = this.#observerPeers === undefined ? this.#wanted() : [...this.#attempts.keys()];
     const untried = ids.filter((id) => !this.#bonds.has(id) && this.#attempts.get(id)?.wasTried !== true);
     return [...new Set([...untried, ...this.keptApart.map(({ peer }) => peer)])];
   }
 
-  /** Members that a rule keeps apart from this node, and that may serve the group. The surest reasons come first. */
+  /** Members that may be serving the group, but that a `require` rule separates from this node. The most certain reasons come first. */
   get keptApart(): readonly KeptApart[] {
-    // No member dials an observer, so an observer would wait for ever for the hello of a refused member.
+    // No member dials an observer, so an observer would wait forever for a rejected member's hello.
     const refused = this.#o.isObserver ? [] : this.#advertised("refused");
     const judging = [...this.#attempts].filter(([, { isJudging }]) => isJudging).map(([peer]) => peer);
     const undecided = [...judging, ...this.#advertised("undecided")];
@@ -164,7 +158,7 @@ export class Bonds {
     ];
   }
 
-  /** Disconnects the members that `require` does not admit any more, and reports those that it keeps out. @param peer - default: all */
+  /** Disconnects members that `require` no longer admits, and reports those that it rejects. @param peer - default: all */
   enforce(peer?: PeerId): void {
     const { roles, directory, group } = this.#o;
     if (!roles.has("member") || this.#isClosed) return;
@@ -173,7 +167,7 @@ export class Bonds {
       const objection = isMeant ? this.#handshake.objectionTo(bond.peer) : undefined;
       if (objection !== undefined) void bond.close(objection.refuse, objection.reason);
     }
-    // Two members that refuse each other never dial, so nothing else would report it.
+    // Two members that reject each other never dial, so nothing else would report it.
     if (peer === undefined) for (const { id } of directory.inGroup(group)) this.#handshake.objectionTo(id);
   }
 
@@ -192,7 +186,7 @@ export class Bonds {
     for (const id of ids) this.#plan(id, id === changed);
   }
 
-  /** Dials all members that are waited for without their back-off, since other secrets or rules may let them in. */
+  /** Redials all pending members without back-off, because new secrets or rules may admit them. */
   retryAll(): void {
     if (this.#isClosed) return;
     if (this.#observerPeers === undefined) for (const peer of [...this.#attempts.keys()]) this.#plan(peer, true);
@@ -206,20 +200,20 @@ export class Bonds {
     if (!this.#bonds.has(leader)) this.refresh();
   }
 
-  /** Makes an observer dial a peer once that discovery has dropped, because the way in which the dial fails may prove that the peer has exited. */
+  /** Makes an observer dial, once, a peer that discovery has dropped. The way the dial fails may prove that the peer has exited. */
   probe(peer: PeerId, lastAddresses: readonly string[]): void {
     if (this.#observerPeers === undefined || this.#isClosed || this.#bonds.has(peer) || this.#attempts.has(peer))
       return;
     this.#try(peer, 0, { ...FIRST_DIAL, lastAddresses });
   }
 
-  /** Decides on an incoming link. Its peer has proved before that it is in the network. @throws DecodeError */
+  /** Accepts or rejects an incoming link. The peer has already proved that it belongs to the network. @throws DecodeError */
   accept(hello: Hello, stream: ProvenLink): LinkDecision {
     const said = decodeHello(hello.payload);
     const refusal = this.#refusal(said, stream, "dial");
     const attempt = this.#attempts.get(stream.remoteId);
     if (refusal?.refuse === CLOSE.unknownPeer) {
-      // An earlier version would take this member for absent at once. It repeats the dial for a while if the store seems to open.
+      // An older version would immediately treat this member as absent, but it keeps retrying for a while if the store seems to be opening.
       return (hello.features & GROUP_FEATURE.roles) === 0 ? { ...refusal, refuse: CLOSE.groupNotFound } : refusal;
     }
     if (refusal?.refuse === CLOSE.groupNotAllowed && stream.remoteId !== this.#o.selfId) {
@@ -227,7 +221,7 @@ export class Bonds {
       this.#blockers.onRefusedHello(stream.remoteId, isOpen && isEligible);
     }
     if (refusal !== undefined) {
-      // A dial to this peer would fail for the same reason, so founding need not wait for one. But its store may still open, and a hello proves
+      // Dialling this peer would fail for the same reason, so group formation need not wait for that. However, its store may still open, and a hello proves
       // only one of its secrets.
       const isTemporary = refusal.refuse === CLOSE.groupNotFound || refusal.refuse === CLOSE.groupInvalidProof;
       if (attempt !== undefined) attempt.wasTried ||= !isTemporary;
@@ -239,7 +233,7 @@ export class Bonds {
     if (this.#o.selfId < stream.remoteId) {
       const crossed = bond?.link.isInitiator === true && this.#ageMs(bond) < LIMITS.handshakeTimeoutMs;
       if (attempt?.controller !== undefined || crossed) {
-        return { refuse: CLOSE.groupAlreadyBonded, reason: "the lower id dials" };
+        return { refuse: CLOSE.groupAlreadyBonded, reason: "duplicate connection: the peer with the lower id dials" };
       }
     }
     return { payload: this.#handshake.make(stream, "accept") };
@@ -249,8 +243,8 @@ export class Bonds {
   onLink(link: Link): void {
     if (this.#isClosed) return turnAway(link, CLOSE.gracefulShutdown, "left");
     const hello = decodeHello(link.remotePayload);
-    // Since the hello came, the peer may have been revoked, another connection may have shown that this store was given up, or other observers took the
-    // last places.
+    // Since the hello arrived, the peer may have been revoked, another connection may have shown that this store was replaced, or other observers may have
+    // taken the last slots.
     const objection = this.#handshake.objectionTo(link.remoteId);
     if (objection !== undefined) return turnAway(link, objection.refuse, objection.reason);
     const doubt = this.#knownStores.refusalOf(link.remoteId, hello.status.storeId, hello.openings);
@@ -259,7 +253,7 @@ export class Bonds {
     this.#adopt(link, hello);
   }
 
-  /** Disconnects readers that cannot apply what the group has agreed on. */
+  /** Disconnects non-voters that cannot apply what the group has agreed on. */
   dropOutdated(): void {
     for (const bond of this.all) {
       const reason = bond.machine && this.#o.refusalOf(bond.peer, bond.machine.version);
@@ -281,7 +275,7 @@ export class Bonds {
     await Promise.all(this.all.map((bond) => bond.close(CLOSE.gracefulShutdown, "left")));
   }
 
-  /** The peers to connect to. A member without an incarnation asks observers too, since they may remember a group whose voters are away. */
+  /** The peers to connect to. A member without an incarnation also asks observers, which may remember a group whose voters are down. */
   #wanted(): readonly PeerId[] {
     const { directory, group, selfId } = this.#o;
     const admitted = (id: UniqueId): PeerId[] =>
@@ -311,13 +305,13 @@ export class Bonds {
 
   #updateObserverPeers(acquaintances: ObserverPeers): void {
     const superfluous = acquaintances.nextToClose();
-    if (superfluous !== undefined) void superfluous.close(CLOSE.success, "not needed any more");
+    if (superfluous !== undefined) void superfluous.close(CLOSE.success, "no longer needed");
     for (let peer = acquaintances.next(); peer !== undefined; peer = acquaintances.next()) this.#try(peer, 0);
   }
 
   /**
-   * True if there is no room for another observer. A leader has more places for observers that follow it, since they connect only when they have
-   * something to send.
+   * True if no slot is free for another observer. A leader has extra slots for observers that follow it, because they connect only when they have something to
+   * send.
    */
   #isCrowded(peer: PeerId, { leader, isEligible }: MemberStatus): boolean {
     const { selfId } = this.#o;
@@ -346,7 +340,7 @@ export class Bonds {
     }
   }
 
-  /** Stops dialling a peer that just made a link for another group: it will make one for this group as well. */
+  /** Stops dialling a peer that just opened a link for another group, because it will open one for this group too. */
   #awaitPeerDial(peer: PeerId): void {
     const attempt = this.#attempts.get(peer);
     if (attempt === undefined || !this.#isDialling(peer)) return;
@@ -362,8 +356,8 @@ export class Bonds {
   }
 
   /**
-   * True while the peer makes its links with this node one after the other, and will come to this group. False for an observer, which chooses whom
-   * it dials. False also for a peer that was connected before, since it may not know yet that its link is dead.
+   * True while the peer is opening its links to this node one by one and will get to this group. False for an observer, which chooses whom to dial, and for a
+   * previously connected peer, which may not know yet that its link is dead.
    */
   #isDialling(peer: PeerId): boolean {
     const { selfId, isObserver, sharedLinks, directory, group, env } = this.#o;
@@ -383,7 +377,7 @@ export class Bonds {
     const entry = this.#o.directory.get(peer) ?? (lastAddresses && { addresses: lastAddresses, groups: [] });
     if (entry === undefined && this.#observerPeers !== undefined) this.#attempts.delete(peer);
     if (entry === undefined || this.#isClosed || this.#bonds.has(peer) || attempt.controller !== undefined) return;
-    // The hello tells this member's status, so a peer that is not admitted is not dialled. An observer may have chosen it as the leader.
+    // The hello reveals this member's status, so a peer that is not admitted is not dialled. An observer may have chosen it as the leader.
     if (!this.#isAdmitted(peer)) {
       this.#attempts.delete(peer);
       return this.#observerPeers?.onFailed(peer, false);
@@ -439,7 +433,7 @@ export class Bonds {
     if (attempt.isJudging && ++attempt.absences <= RETRIES_JUDGING_MAX)
       return this.#backOff(peer, attempt, attempt.absences);
     attempt.failures++;
-    // A member whose own dial has crossed ours is alive, and may serve the group. So founding waits on.
+    // A member whose dial crossed ours is alive and may be serving the group, so group formation keeps waiting.
     attempt.wasTried ||= code !== CLOSE.groupAlreadyBonded;
     if (error instanceof LinkRefused) this.#onRefused(peer, error.close);
     if (this.#observerPeers !== undefined) this.#giveUp(peer, error, this.#observerPeers);
@@ -447,7 +441,7 @@ export class Bonds {
     this.#o.handlers.onAttempted(peer, error);
   }
 
-  /** An observer does not insist on a peer that failed, since another one serves as well. */
+  /** An observer does not retry a failed peer, because any other will do. */
   #giveUp(peer: PeerId, error: Error, acquaintances: ObserverPeers): void {
     this.#attempts.delete(peer);
     acquaintances.onFailed(peer, error instanceof LinkRefused && error.close.code === CLOSE.groupCrowded);
@@ -460,9 +454,9 @@ export class Bonds {
 
   #onRefused(peer: PeerId, close: LinkClose): void {
     const { code, reason, by } = close;
-    // `objectionTo` has reported this member's own refusal, with its reason.
+    // `objectionTo` has already reported this member's rejection and the reason.
     if (code === CLOSE.groupNotAllowed && by === "us") return;
-    // An observer with a stricter rule must not keep the members from beginning.
+    // An observer with a stricter rule must not block group formation.
     const isObserver = this.#o.directory.get(peer)?.groups.includes(this.#observers) === true;
     if (code === CLOSE.groupNotAllowed && by === "peer" && !isObserver) this.#blockers.onRefusedBy(peer, reason);
     this.#handshake.report(peer, code, reason);
@@ -486,7 +480,7 @@ export class Bonds {
     this.#bondedBefore.add(bond.peer);
     this.#sorted = undefined;
     if (previous !== undefined) {
-      void previous.close(CLOSE.groupAlreadyBonded, "another bond took its place");
+      void previous.close(CLOSE.groupAlreadyBonded, "replaced by a newer connection");
       this.#o.handlers.onClose(previous, { code: CLOSE.groupAlreadyBonded, reason: "replaced", by: "us" });
     }
     const { sharedLinks, isResting, group } = this.#o;
@@ -549,7 +543,7 @@ export class StatusSender {
     for (const bond of this.#bonds().all) bond.send({ type: "status", status });
   }
 
-  /** Called once a second. Sends the status if anything has changed. */
+  /** Called once per second. Sends the status if anything has changed. */
   sendProgress(status: MemberStatus): void {
     if (this.#told !== undefined && !isSameProgress(status, this.#told)) this.#told = undefined;
     this.sendChanges(status);

@@ -2,34 +2,34 @@ import type { PeerId } from "../../identity/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 
-/** Digests in one frame. */
+/** Maximum digests per frame. */
 export const DIGESTS_MAX = 1_024;
-/** Members of a majority that one frame names. The receiver needs only one of them to take the state from. */
+/** Maximum majority members listed per frame. The receiver needs only one to copy the state from. */
 export const MAJORITY_MAX = 64;
 const DIGEST_BYTES = 4;
 
-/** A digest that is equal on all replicas at one position, unless they differ. */
+/** A digest of a replica at one position. It is equal on all replicas unless they have diverged. */
 export interface Digest {
   /** The number of commands applied. */
   readonly position: number;
   /** True for a digest of the state after these commands, false for one of the outcome of the last command. */
   readonly isState: boolean;
-  /** A number of 32 bits. */
+  /** A 32-bit number. */
   readonly digest: number;
 }
 
-/** Frames by which the leader finds replicas that differ. Version 0.1.0 members skip these kinds. */
+/** Frames that let the leader detect diverged replicas. Version 0.1.0 members skip them. */
 export type ComparisonFrame =
   /** Sent to the leader once a second. */
   | {
       readonly type: "digests";
       readonly incarnation: IncarnationId;
-      /** How often this process of the sender has replaced its state by that of others, because it differed. */
+      /** How many times the sending process has replaced its diverged state with another member's. */
       readonly repairs: number;
       /** The digests by ascending position. */
       readonly digests: readonly Digest[];
     }
-  /** Sent by the leader to a member whose state differs from that of the majority. `majority` lists members that have the right one. */
+  /** Sent by the leader to a member whose state differs from the majority's. `majority` lists members with the correct state. */
   | { readonly type: "state-differs"; readonly incarnation: IncarnationId; readonly majority: readonly PeerId[] };
 
 /** The frames' numbers on the wire, which never change. */

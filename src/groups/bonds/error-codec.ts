@@ -1,6 +1,6 @@
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 
-/** Characters of each part of an error that are sent. Each takes three bytes of UTF-8 at most. */
+/** Maximum characters sent for each part of an error. A character takes at most three bytes in UTF-8. */
 const CHARACTERS_MAX = { name: 100, message: 1_000, stack: 3_000 } as const;
 
 /** Appends what a command threw, as text, for its caller on another node. */
@@ -11,7 +11,7 @@ export function writeError(writer: ByteWriter, cause: unknown): void {
   writer.text(stackOf(cause).slice(0, CHARACTERS_MAX.stack));
 }
 
-/** A text that is equal for two errors of the same fault. */
+/** A summary that is equal for two occurrences of the same error. */
 export function errorSummary(cause: unknown): string {
   const { name, message } = partsOf(cause);
   return `${name}: ${message}`;
@@ -35,11 +35,11 @@ function partsOf(cause: unknown): { readonly name: string; readonly message: str
     const { name, message } = cause as Partial<Error>;
     return { name: String(name ?? "Error"), message: String(message ?? "") };
   } catch {
-    return { name: "Error", message: "what was thrown cannot be read" };
+    return { name: "Error", message: "the thrown value cannot be read" };
   }
 }
 
-/** The stack is read only where it is sent, since V8 takes long to make its text. */
+/** The stack is read only when it is sent, because V8 is slow to format it. */
 function stackOf(cause: unknown): string {
   try {
     return cause instanceof Error ? String(cause.stack ?? "") : "";

@@ -1,40 +1,40 @@
 import { type Clock, LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 
-/** A refusal or a hello counts for this long. The other member may be restarting, and the group exists all the same. */
+/** A rejection or hello stays valid this long, because the group still exists while the other member restarts. */
 const REFUSED_US = 60_000_000;
 
-/** Ends the reason of a refusal if the refusing member has no incarnation. Versions 0.1.0 and 0.2.0 never send it, and only log it. */
+/** Appended to the rejection reason if the rejecting member has no incarnation. Versions 0.1.0 and 0.2.0 never send it, and only log it. */
 export const NO_GROUP_YET = " (its group has not formed)";
 
 export interface KeptApart {
   readonly peer: PeerId;
   /**
-   * - `refusing`: the member's `require` has refused this node lately.
-   * - `serving`: this node has refused the member lately, whose group has begun.
-   * - `unheard`: this node refuses the member, which has not said hello lately. Only a hello tells whether a member serves the group.
-   * - `undecided`: one of the two has not judged the other yet.
+   * - `refusing`: the member's `require` recently rejected this node.
+   * - `serving`: this node recently rejected the member, whose group has formed.
+   * - `unheard`: this node rejects the member, which has sent no recent hello. Only a hello shows whether a member serves the group.
+   * - `undecided`: one side has not evaluated `require` for the other yet.
    */
   readonly why: "refusing" | "serving" | "unheard" | "undecided";
-  /** The refusing member has no incarnation, so the refusal ends when it leaves. */
+  /** The rejecting member has no incarnation, so the rejection expires when it leaves. */
   readonly isStray?: boolean;
 }
 
-/** Members that a rule keeps apart from this node. While one of them may serve the group, this node must not found it. */
+/** Tracks members that a `require` rule separates from this node. This node must not form the group while one of them may be serving it. */
 export class FormationBlockers {
   readonly #clock: Clock;
   readonly #refusingUs = new Map<PeerId, number>();
-  /** Refusals by members without an incarnation. They hold no data, so they count only while the member is advertised. */
+  /** Rejections by members without an incarnation. They hold no data, so they count only while the member is advertised. */
   readonly #straysUs = new Map<PeerId, number>();
   readonly #servingUs = new Map<PeerId, number>();
-  /** When each member that this node refuses has last said hello. */
+  /** The time of the last hello from each member that this node rejects. */
   readonly #heardUs = new Map<PeerId, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** @param refused - the advertised members that this node refuses */
+  /** @param refused - the advertised members that this node rejects */
   keptApart(refused: readonly PeerId[], isAdvertised: (peer: PeerId) => boolean): readonly KeptApart[] {
     const strays = this.#recent(this.#straysUs).filter((peer) => isAdvertised(peer) && !this.#refusingUs.has(peer));
     const heard = new Set(this.#recent(this.#heardUs));
@@ -50,7 +50,7 @@ export class FormationBlockers {
     this.#note(reason.endsWith(NO_GROUP_YET) ? this.#straysUs : this.#refusingUs, peer);
   }
 
-  /** Called with the hello of a member that this node refuses. @param isOpen - its incarnation takes commands */
+  /** Called with the hello of a member that this node rejects. @param isOpen - its incarnation accepts commands */
   onRefusedHello(peer: PeerId, isOpen: boolean): void {
     this.#note(this.#heardUs, peer);
     if (isOpen) this.#note(this.#servingUs, peer);

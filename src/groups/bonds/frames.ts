@@ -44,7 +44,7 @@ import { readSnapshotFrame, type SnapshotFrame, writeSnapshotFrame } from "./sna
 import { type MemberStatus, readOptionalId, readStatus, writeOptionalId, writeStatus } from "./status.ts";
 import { STORE_HISTORY_IDS_MAX, type StoreHistory } from "./store-history.ts";
 
-/** The numbers of all frames between members, which never change. `docs/internals/groups.md` has the table. */
+/** The wire numbers of all frames between members. They never change, and are listed in `docs/internals/groups.md`. */
 export const FRAME = {
   status: 16,
   genesis: 17,
@@ -79,19 +79,16 @@ export const FRAME = {
   ...ACCESS_FRAMES,
 } as const;
 
-/** The highest number that 0.1.0 knows. It skips later kinds. Those may get more fields, since their readers ignore what follows the known ones. */
+/** The highest kind that 0.1.0 knows. It skips higher kinds, which may gain fields because their decoders ignore trailing bytes. */
 export const RELEASED_KIND_MAX = 47;
 
-/**
- * Commands in one frame. They have a limit of their own, since a decoded command costs much more than its bytes. There is room for the largest
- * batch, and as much before it.
- */
+/** Maximum commands per frame: twice the largest batch. This is a separate limit because a decoded command costs much more than its bytes. */
 export const FRAME_COMMANDS_MAX = 2 * LIMITS.batchCommandsMax;
 
-/** Lost members that one frame names, and that a member remembers. */
+/** Maximum lost members that a frame lists or a member remembers. */
 export const LOST_TOLD_MAX = 256;
 
-/** Members that one `commands-unsupported` frame names. */
+/** Maximum members listed in a `commands-unsupported` frame. */
 export const UNSUPPORTED_MEMBERS_MAX = 16;
 
 const SNAPSHOT_FRAMES: Readonly<Record<SnapshotFrame["type"], number>> = {
@@ -122,10 +119,10 @@ const BINDING_BYTES = 8;
 /** The first message of a connection. It names the group, proves that the sender may be in it, and describes the sender. */
 export interface BondHello {
   readonly group: UniqueId;
-  /** Proves that the sender knows the group's own secret. Empty if the group has none. */
+  /** Proves that the sender knows the group secret. Empty if the group has none. */
   readonly proof: Uint8Array;
   readonly machine: { readonly name: string; readonly version: number; readonly codec: string };
-  /** The openings of the sender's store, which reveal a copied store. */
+  /** The history of the sender's store, which reveals a copied store. */
   readonly openings: StoreHistory;
   readonly status: MemberStatus;
 }
@@ -133,9 +130,9 @@ export interface BondHello {
 /** A message between two connected members. */
 export type BondFrame =
   | { readonly type: "status"; readonly status: MemberStatus }
-  /** Entry 1 of the log, sent to a free member that it names as a voter. */
+  /** Entry 1 of the log, sent to a free member that it lists as a voter. */
   | { readonly type: "genesis"; readonly entry: Entry }
-  /** Raft messages. `binding` stands for sender, receiver and incarnation. */
+  /** Raft messages. `binding` identifies sender, receiver and incarnation. */
   | { readonly type: "raft"; readonly binding: Uint8Array; readonly messages: readonly RaftMessage[] }
   /** Raft messages of another group that both peers are in. */
   | {
@@ -145,10 +142,10 @@ export type BondFrame =
       readonly messages: readonly RaftMessage[];
     }
   | { readonly type: "open-session"; readonly key: string }
-  /** Sent by a member that closes. No command of this session follows. */
+  /** Sent by a member that is closing. No more commands follow in this session. */
   | { readonly type: "close-session"; readonly key: string }
   | { readonly type: "commands"; readonly session: Index; readonly batches: readonly NumberedBatch[] }
-  /** Asks for the batches from number `expected` on. 0 says that the session is unknown. */
+  /** Requests the batches starting at number `expected`. 0 means that the session is unknown. */
   | { readonly type: "commands-refused"; readonly session: Index; readonly expected: number }
   /**
    * Batch `number` has a command that these members do not know. If `members` is empty, the leader runs the sender's build and still cannot decode it.
@@ -163,7 +160,7 @@ export type BondFrame =
   /** What the sender can apply. This is the first frame on every connection. */
   | { readonly type: "machine"; readonly support: Support }
   | { readonly type: "read"; readonly request: number }
-  /** Confirms a strong read, which must wait until `index` is applied. If `index` is undefined, the receiver asks again, elsewhere or later. */
+  /** Confirms a strong read, which must wait until `index` is applied. If `index` is undefined, the receiver retries later or with another member. */
   | { readonly type: "read-reply"; readonly request: number; readonly index: Index | undefined }
   /** Asks for the entries after `after`, as soon as more than `commit` is committed. */
   | {
@@ -180,13 +177,13 @@ export type BondFrame =
       /** The sender's commit index, which may be beyond the entries. */
       readonly commit: Index;
     }
-  /** Refuses a `fetch`, since too many members fetch from the sender already. The receiver asks another one. */
+  /** Rejects a `fetch` because the sender already serves too many members. The receiver tries another source. */
   | { readonly type: "fetch-refused"; readonly incarnation: IncarnationId }
-  /** Sent by the leader of a provisional incarnation when it gives that up. */
+  /** Sent by the leader of a provisional incarnation when it abandons that incarnation. */
   | { readonly type: "dissolve"; readonly incarnation: IncarnationId }
   /** Sent by the leader to a member that asked to leave: its removal from the voters is committed. */
   | { readonly type: "released"; readonly incarnation: IncarnationId }
-  /** Asks the leader to hand over, to the peer `to` if there is one, or else to any voter. */
+  /** Asks the leader to transfer leadership to `to`, or to any voter if `to` is undefined. */
   | { readonly type: "transfer"; readonly to: PeerId | undefined }
   /** The group's time, as the sender estimates it by counting from `stamp`. Version 0.2.0 sends no stamp. */
   | {
@@ -197,7 +194,7 @@ export type BondFrame =
     }
   /** Sent by the leader of `term`. `isVacant` is true if the receiver could get a vote, or if the number of voters is about to grow. */
   | { readonly type: "vacancy"; readonly term: Term; readonly isVacant: boolean }
-  /** Names members that kept their stores in memory, and whose processes have ended. */
+  /** Lists members with in-memory stores whose processes have exited. */
   | { readonly type: "lost"; readonly members: readonly MemberId[] }
   | OutcomeFrame
   | ComparisonFrame
@@ -221,7 +218,7 @@ export function encodeHello(hello: BondHello): Uint8Array {
 /** Later versions may append fields. @throws DecodeError */
 export function decodeHello(bytes: Uint8Array): BondHello {
   const reader = new ByteReader(bytes);
-  if (reader.u8() !== HELLO_FORMAT) throw new DecodeError("a bond's hello of an unknown format");
+  if (reader.u8() !== HELLO_FORMAT) throw new DecodeError("unknown format of the group handshake");
   const group = reader.id();
   const proof = reader.bytesCopy(PROOF_BYTES);
   const name = reader.text(LIMITS.nameBytesMax);
@@ -237,7 +234,8 @@ function readOpenings(reader: ByteReader): StoreHistory {
   for (let left = reader.count(STORE_HISTORY_IDS_MAX, OPENING_ID_BYTES); left > 0; left--) {
     ids.push(Buffer.from(reader.fixed(OPENING_ID_BYTES)).toString("hex"));
   }
-  if (count < ids.length || (count > 0 && ids.length === 0)) throw new DecodeError("openings that do not add up");
+  if (count < ids.length || (count > 0 && ids.length === 0))
+    throw new DecodeError("the store's open count does not match its history");
   return { count, ids };
 }
 
@@ -449,7 +447,7 @@ function readLost(reader: ByteReader): BondFrame {
 
 function readGenesis(reader: ByteReader): Entry {
   const [entry] = readEntries(reader, { index: 0, term: 0 });
-  if (entry === undefined) throw new DecodeError("a genesis frame without its entry");
+  if (entry === undefined) throw new DecodeError("genesis frame has no entry");
   return entry;
 }
 

@@ -8,7 +8,7 @@ import { type BondHello, encodeHello } from "./frames.ts";
 import type { MemberStatus } from "./status.ts";
 import type { KnownStores, StoreHistory } from "./store-history.ts";
 
-/** Refusals that belong to normal operation, and are not reported. */
+/** Rejections that are part of normal operation and are not reported. */
 const EXPECTED: ReadonlySet<number> = new Set([
   CLOSE.groupAlreadyBonded,
   CLOSE.groupCrowded,
@@ -17,7 +17,7 @@ const EXPECTED: ReadonlySet<number> = new Set([
   CLOSE.unknownPeer,
 ]);
 
-/** A reported refusal counts as solved after this time without another one. A refused peer tries again sooner. */
+/** A reported rejection is cleared after this long without a repeat. A rejected peer retries sooner than that. */
 const REFUSED_LASTS_MS = 60_000;
 
 export interface BondRefusal {
@@ -34,15 +34,15 @@ export interface BondHandshakeOptions {
   readonly problems: ProblemReporter;
   readonly directory: Pick<PeerDirectory, "get">;
   readonly status: () => MemberStatus;
-  /** The openings of this member's store. */
+  /** The history of this member's store. */
   readonly openings: () => StoreHistory;
-  /** Why this peer's machine is too old for the group. Undefined if it is not. */
+  /** Why this peer's state machine is too old for the group, or undefined if it is not. */
   readonly refusalOf: (peer: PeerId, version: number) => string | undefined;
 }
 
 /**
- * Makes and checks the hellos of members. Two members connect only if both know the secret, fit each other's `require`, run the same machine, and have
- * stores that are no old copies.
+ * Builds and validates member hellos. Two members connect only if both know the secret, satisfy each other's `require`, run the same state machine, and have
+ * stores that are not stale copies.
  */
 export class BondHandshake {
   readonly #o: BondHandshakeOptions;
@@ -57,7 +57,7 @@ export class BondHandshake {
     this.#secrets = secrets;
   }
 
-  /** Makes this member's hello for a link. */
+  /** Builds this member's hello for a link. */
   make(stream: ProvenLink, side: HelloSide): Uint8Array {
     const proof = this.#secrets.proofs.prove(stream, () => this.#secrets.exported(stream, side));
     return encodeHello({
@@ -69,22 +69,20 @@ export class BondHandshake {
     });
   }
 
-  /**
-   * Called when the peer closed a link that this member dialled. True if it refused the proof, and the next hello proves another secret or form.
-   */
+  /** Called when the peer closed a link that this member dialled. True if it rejected the proof and the next hello will try another secret or form. */
   canRetryProof(stream: ProvenLink, { code, by }: LinkClose): boolean {
     return code === CLOSE.groupInvalidProof && by === "peer" && this.#secrets.proofs.onRefused(stream);
   }
 
-  /** Why the sender of this hello is refused. Undefined if it is accepted. @param side - the side of the sender */
+  /** Why the sender of this hello is rejected, or undefined if it is accepted. @param side - the sender's side */
   refusal(hello: BondHello, stream: ProvenLink, side: HelloSide): BondRefusal | undefined {
     const peer = stream.remoteId;
-    if (peer === this.#o.selfId) return { refuse: CLOSE.groupNotAllowed, reason: "the same peer" };
+    if (peer === this.#o.selfId) return { refuse: CLOSE.groupNotAllowed, reason: "a node cannot connect to itself" };
     if (!this.#secrets.proofs.verify(stream, () => this.#secrets.exported(stream, side), hello.proof)) {
       this.report(peer, CLOSE.groupInvalidProof, "wrong or missing secret");
       return {
         refuse: CLOSE.groupInvalidProof,
-        reason: "the group's secret was not proved: `join` needs the same `secret` on all members",
+        reason: "wrong or missing group secret: pass the same `secret` to `join` on all members",
       };
     }
     const objection = this.objectionTo(peer);
@@ -101,38 +99,39 @@ export class BondHandshake {
     if (hello.machine.name === name && hello.machine.codec === codec && outdated === undefined) return undefined;
     const reason =
       outdated ??
-      `machine \`${name}\` with codec \`${codec}\` here, \`${hello.machine.name}\` with \`${hello.machine.codec}\` there`;
+      `state machines differ: \`${name}\` with codec \`${codec}\` on one node, \`${hello.machine.name}\` with codec \`${hello.machine.codec}\` on the other`;
     this.report(peer, CLOSE.groupMismatch, reason);
     return { refuse: CLOSE.groupMismatch, reason };
   }
 
-  /** Why `require` keeps this peer out, for now or for good. The peer is not told what the rule says. Undefined if it is admitted. */
+  /** Why `require` rejects this peer, temporarily or permanently, or undefined if it is admitted. The rule's reason is not sent to the peer. */
   objectionTo(peer: PeerId): BondRefusal | undefined {
     const standing = this.#o.roles.standingOf("member", peer);
     if (standing.type === "admitted") return undefined;
-    if (standing.type === "undecided") return { refuse: CLOSE.unknownPeer, reason: "not judged yet" };
-    this.report(peer, CLOSE.groupNotAllowed, `\`require\` of this node does not admit it: ${standing.reason}`);
-    return { refuse: CLOSE.groupNotAllowed, reason: "its `require` does not admit this node" };
+    if (standing.type === "undecided")
+      return { refuse: CLOSE.unknownPeer, reason: "`require` has not been evaluated for this node yet" };
+    this.report(peer, CLOSE.groupNotAllowed, `this node's \`require\` rule rejects it: ${standing.reason}`);
+    return { refuse: CLOSE.groupNotAllowed, reason: "its `require` rule rejects this node" };
   }
 
-  /** Called when the peer is connected. A problem that was reported before is solved. */
+  /** Called when the peer connects. Clears any problem reported for it. */
   onBonded(peer: PeerId): void {
     this.#o.problems.end("refused", peer);
   }
 
-  /** Reports a refusal. It is logged once for each peer and cause, so that a peer which keeps trying does not fill the log. */
+  /** Reports a rejection. It is logged once per peer and cause, so that a retrying peer does not flood the log. */
   report(peer: PeerId, code: number, reason: string): void {
     if (EXPECTED.has(code)) return;
     const who = describePeer(peer, this.#o.directory.get(peer));
     // The reason may come from the peer, so it is reduced to one line.
-    const text = `${who} and this node do not work together in a group: ${reason.replace(/\p{Cc}/gu, " ")}`;
+    const text = `${who} and this node cannot be in the same group: ${reason.replace(/\p{Cc}/gu, " ")}`;
     this.#o.problems.begin("refused", peer, text, { isLogged: true, lastsMs: REFUSED_LASTS_MS });
     const key = `${peer}/${code}`;
     if (this.#reported.has(key) || this.#reported.size >= LIMITS.bondsMax) return;
     this.#reported.add(key);
     this.#o.logger.warn(
       { peer: UniqueId.short(peer), group: UniqueId.short(this.#o.group), code, reason },
-      "no connection with a member",
+      "connection with a member was rejected",
     );
   }
 }

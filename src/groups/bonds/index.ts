@@ -1,6 +1,4 @@
-/**
- * The connections between members of a group: one link for each pair, its hello, its frames, and the status that each member reports.
- */
+/** Connections between group members: one link per pair, its handshake and frames, and the status that each member reports. */
 
 export { awaitAnswer } from "./await-answer.ts";
 export type { Bond } from "./bond.ts";

@@ -14,7 +14,7 @@ function bench() {
 }
 
 describe("what peers were seen with", () => {
-  it("nobody knows what was before this process began, so that counts as a lack", () => {
+  it("the time before this process started is unknown, so it counts as unsupported", () => {
     const { clock, versions } = bench();
     clock.ms = 100;
     equal(versions.settlesInMs("version", 1), 900);
@@ -43,7 +43,7 @@ describe("what peers were seen with", () => {
     equal(versions.hasLooked, true);
   });
 
-  it("is bounded, whoever says what", () => {
+  it("is bounded, whatever peers report", () => {
     const { clock, versions } = bench();
     for (let i = 0; i <= LIMITS.bondsMax; i++) versions.note(peer(`peer ${i}`), support(1, 1));
     equal(versions.lastOf(peer("peer 0")), undefined);

@@ -2,28 +2,28 @@ import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Support } from "../entries/index.ts";
 
-/** Levels that are remembered. A deploy brings fewer. The limit holds because a peer may report anything. */
+/** Maximum levels remembered. A deploy produces fewer, but a peer may report anything. */
 const SEEN_MAX = 64;
-/** A deploy may still be taken back for this long. */
+/** A deploy may still be rolled back for this long. */
 const SETTLE_MS = 600_000;
 /** Discovery finds each peer that is up and reachable within this time. */
 const FIND_MS = 3_000;
 
-/** The log format and machine version of a peer. */
+/** The log format and state machine version of a peer. */
 type Level = Pick<Support, "format" | "version">;
 
 /**
- * Remembers what each peer of a group can apply, and when a peer of a lower level was last connected. A deploy is settled once no peer has lacked
- * what it brought for a while.
+ * Tracks what each peer can apply, and when a peer with a lower level was last connected. A deploy is settled once no peer has lacked its format or version for
+ * a while.
  */
 export class MemberVersions {
   readonly #nowUs: () => number;
   readonly #settleMs: number;
-  /** When this process began to watch. */
+  /** When this process started tracking. */
   readonly #sinceUs: number;
-  /** The last report of each peer, the newest last. */
+  /** The latest report from each peer, newest last. */
   readonly #last = new Map<PeerId, Support>();
-  /** When each level was last seen at a peer, the newest last. */
+  /** When each level was last seen on a peer, newest last. */
   readonly #seen = new Map<string, { readonly level: Level; readonly untilUs: number }>();
 
   /** @param settleMs - a level is settled after no peer has lacked it for this long */
@@ -33,12 +33,12 @@ export class MemberVersions {
     this.#sinceUs = nowUs();
   }
 
-  /** This process has looked for peers long enough: one that it never saw is down or unreachable. */
+  /** Discovery has run long enough that any peer not seen yet is down or unreachable. */
   get hasLooked(): boolean {
     return this.#nowUs() - this.#sinceUs >= FIND_MS * 1_000;
   }
 
-  /** Notes what a peer can apply. */
+  /** Records what a peer can apply. */
   note(peer: PeerId, support: Support): void {
     this.onGone(peer);
     this.#last.delete(peer);
@@ -46,7 +46,7 @@ export class MemberVersions {
     forgetOldest(this.#last, LIMITS.bondsMax);
   }
 
-  /** Called when a peer has disconnected. Its last report stays known. */
+  /** Called when a peer has disconnected. Its last report is kept. */
   onGone(peer: PeerId): void {
     const level = this.#last.get(peer);
     if (level === undefined) return;

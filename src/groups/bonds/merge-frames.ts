@@ -2,11 +2,11 @@ import type { Term } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 
-/** Frames by which lone founders that met late become one group. Version 0.1.0 members skip these kinds. */
+/** Frames for merging groups that nodes formed alone before discovering each other. Version 0.1.0 members skip them. */
 export type MergeFrame =
   /**
-   * Asks whether the sender's members may follow the receiver's incarnation. The sender leads the incarnation of a lone founder, and promises
-   * nothing more until the answer comes.
+   * Asks whether the sender's members may join the receiver's incarnation. The sender leads an incarnation that one node formed alone, and acknowledges nothing
+   * more until the reply arrives.
    */
   | {
       readonly type: "merge-ask";
@@ -22,8 +22,8 @@ export type MergeFrame =
       readonly termBase?: number;
     }
   /**
-   * Answers `merge-ask`. If `isTaken`, the asking members may follow: the sender leads in the later term `term`, and its state contradicts nothing
-   * that they promised.
+   * Answers `merge-ask`. If `isTaken`, the asking members may join: the sender leads in the later term `term`, and its state contradicts nothing that they
+   * acknowledged.
    */
   | { readonly type: "merge-reply"; readonly request: number; readonly term: Term; readonly isTaken: boolean };
 

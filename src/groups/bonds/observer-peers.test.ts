@@ -81,7 +81,7 @@ describe("an observer", () => {
     });
   });
 
-  it("looks for bonds of its own, however many that lead nowhere were made with it", () => {
+  it("dials outgoing connections, however many incoming ones lead nowhere", () => {
     const bench = new Bench();
     bench.bonds = Array.from({ length: 8 }, (_, i) => {
       const bond = { peer: peer(`founder ${i}`), link: { isInitiator: false }, status: statusOf({}), sinceUs: 0 };

@@ -4,18 +4,18 @@ import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { Bond } from "./bond.ts";
 import { DISTANCE_MAX, type MemberStatus } from "./status.ts";
 
-/** An observer dials peers until it has this many connections of its own. */
+/** An observer dials peers until it has this many outgoing connections. */
 const WANTED = 4;
-/** It goes on to this many while none of them leads to a voter. */
+/** It continues up to this many while none of them leads to a voter. */
 const WANTED_MAX = 8;
-/** With this maximum reached, and still no way to a voter, it replaces one connection this often. */
+/** At that maximum, and still without a path to a voter, it replaces one connection this often. */
 const EXCHANGE_US = 2_000_000;
-/** An observer waits this long before it dials a member again that had no room. */
+/** An observer waits this long before redialling a member that had no free slot. */
 const CROWDED_MS = { firstMs: 60_000, maxMs: 60_000 };
 const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
-/** A connection with the leader is closed after it was not needed for this long. */
+/** The connection to the leader is closed after being idle this long. */
 const IDLE_US = 10_000_000;
-/** Failed peers that are remembered. */
+/** Maximum failed peers remembered. */
 const SHUNNED_MAX = 1_024;
 
 /** The id under which observers advertise a group. It differs from the group's own id, so that members do not dial thousands of observers. */
@@ -30,7 +30,7 @@ export interface ObserverPeersOptions {
   readonly directory: PeerDirectory;
   readonly status: () => MemberStatus;
   readonly bonds: () => readonly Bond[];
-  /** Default: all peers are. */
+  /** Default: all peers are admitted. */
   readonly isAdmitted?: (peer: PeerId) => boolean;
   /** Peers that are being dialled. */
   readonly trying: () => ReadonlySet<PeerId>;
@@ -39,23 +39,21 @@ export interface ObserverPeersOptions {
 interface FailedPeer {
   readonly untilUs: number;
   readonly failures: number;
-  /** It had no room for a lasting connection. If it leads, it may still accept one for commands and strong reads. */
+  /** The peer had no slot for a lasting connection. If it is the leader, it may still accept one for commands and strong reads. */
   readonly mayVisit: boolean;
 }
 
 /**
- * Chooses the members that an observer connects to. They are few, so that thousands of observers cost no member much.
- *
- * One of them is a voter that does not lead, if one has room. The rest may be any members, other observers too. So observers form a tree below the
- * voters, with some links across. An observer connects to the leader when it has something to send there, and disconnects when it had nothing for a
- * while.
+ * Chooses the few members that an observer connects to, so that thousands of observers put little load on any one member.
+ * One is a voter other than the leader, if one has a free slot. The rest may be any members, including observers, so observers form a tree below the voters
+ * with some cross links. An observer connects to the leader only when it has something to send, and disconnects after an idle period.
  */
 export class ObserverPeers {
   readonly #o: ObserverPeersOptions;
   readonly #failedPeers = new Map<PeerId, FailedPeer>();
   #exchangedUs = 0;
   #leader: { readonly peer: PeerId; readonly wantedUs: number } | undefined;
-  /** The leader that is being dialled for a visit. */
+  /** The leader that is being dialled for a temporary connection. */
   #visited: PeerId | undefined;
 
   constructor(options: ObserverPeersOptions) {
@@ -108,14 +106,14 @@ export class ObserverPeers {
     return this.#pick(all);
   }
 
-  /** A connection to close. Undefined if all may stay for now. */
+  /** The next connection to close, or undefined if all may stay. */
   nextToClose(): Bond | undefined {
     const bonds = this.#o.bonds();
     const own = this.#o.status();
     const nowUs = this.#nowUs();
     const leader = bonds.find(({ peer }) => peer === own.leader);
     const isIdle = leader !== undefined && !this.#isVisiting && nowUs - leader.sinceUs > IDLE_US;
-    // An observer at a distance above 1 fetches its entries from another member than the leader.
+    // An observer at a distance above 1 fetches its entries from a member other than the leader.
     if (isIdle && (own.distance > 1 || bonds.some((bond) => bond !== leader && isVoterFor(bond.status, own))))
       return leader;
     const chosen = bonds.filter(isOwnDial);
@@ -160,8 +158,8 @@ function isOwnDial({ link }: Bond): boolean {
 }
 
 /**
- * True if committed entries can come from this peer: it has a way to a voter that does not lead through this observer. Before this observer has
- * joined an incarnation, a possible founder counts too.
+ * True if this peer can supply committed entries, because it has a path to a voter that does not pass through this observer. Until this observer has joined an
+ * incarnation, a potential initial member counts too.
  */
 function leadsToVoter(status: MemberStatus, own: MemberStatus): boolean {
   if (own.incarnation === undefined) return status.isEligible || status.distance < DISTANCE_MAX;

@@ -4,7 +4,7 @@ import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import { type CommandPlace, readPlaces, writePlaces } from "../entries/index.ts";
 import { errorSummary, readError, writeError } from "./error-codec.ts";
 
-/** Errors in one frame. Each may have a text of some kilobytes. */
+/** Maximum errors per frame. Each may be several kilobytes long. */
 export const THROWN_MAX = 64;
 
 /** A command that threw, with its error, for the peer that called it. */
@@ -12,9 +12,9 @@ export interface ThrownCommand extends CommandPlace {
   readonly cause: unknown;
 }
 
-/** Frames by which members agree on which commands failed. Version 0.1.0 members skip these kinds. */
+/** Frames for agreeing on which commands failed. Version 0.1.0 members skip them. */
 export type OutcomeFrame =
-  /** Lists commands that threw at the sender or at another member. A receiver that has not applied them yet leaves them out. */
+  /** Lists commands that threw on the sender or another member. A receiver that has not applied them yet skips them. */
   | {
       readonly type: "failures";
       readonly incarnation: IncarnationId;
@@ -30,8 +30,8 @@ export type OutcomeFrame =
       readonly incarnation: IncarnationId;
       readonly request: number;
       /**
-       * The term that the sender leads. A receiver that has not applied the commands yet leaves them out then. 0 if the sender does not lead, and no
-       * receiver has to obey.
+       * The term that the sender leads, in which case a receiver that has not applied the commands yet skips them. 0 if the sender is not the leader, in which
+       * case no receiver has to comply.
        */
       readonly leadsIn: Term;
       readonly failed: readonly CommandPlace[];
@@ -109,7 +109,7 @@ export function readOutcomeFrame(kind: number, reader: ByteReader): OutcomeFrame
   }
 }
 
-/** Appends the commands. An error that equals the one before it is not sent again, since a client may repeat a bad request thousands of times. */
+/** Appends the commands. An error equal to the previous one is not resent, because a client may repeat a bad request thousands of times. */
 function writeThrownCommands(writer: ByteWriter, thrown: readonly ThrownCommand[]): void {
   writer.varint(thrown.length);
   let before: string | undefined;

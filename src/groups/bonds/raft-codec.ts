@@ -70,7 +70,7 @@ export function readMessage(reader: ByteReader): RaftMessage {
     case "timeout-now":
       return { type, term };
     default:
-      throw new DecodeError("a Raft message of an unknown type");
+      throw new DecodeError("unknown Raft message type");
   }
 }
 
@@ -94,7 +94,7 @@ function readAppendReply(reader: ByteReader, term: number): AppendReply {
   return { type: "append-reply", term, round, index, conflict };
 }
 
-/** Appends contiguous entries without their indexes. The reader counts on from the entry before. */
+/** Appends contiguous entries without their indexes, which the decoder derives from the preceding entry. */
 export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
   writer.varint(entries.length);
   for (const entry of entries) writer.varint(entry.term).u8(entry.kind).bytes(entry.data);
@@ -103,16 +103,16 @@ export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): voi
 /**
  * Reads entries, and copies their data, which outlives the frame.
  *
- * @throws DecodeError if terms go back, or for entries that are too many, too long or beyond the last index
+ * @throws DecodeError if terms decrease, or if the count, a size or an index is out of range
  */
 export function readEntries(reader: ByteReader, prev: LogPosition): Entry[] {
   const count = reader.count(LIMITS.appendEntriesMax, 3);
-  if (!Number.isSafeInteger(prev.index + count)) throw new DecodeError("entries beyond the last index");
+  if (!Number.isSafeInteger(prev.index + count)) throw new DecodeError("entry index is out of range");
   const entries: Entry[] = [];
   let lowest = prev.term;
   for (let i = 0; i < count; i++) {
     const term = reader.varint();
-    if (term < lowest) throw new DecodeError("terms that go back");
+    if (term < lowest) throw new DecodeError("entry terms must not decrease");
     lowest = term;
     entries.push({
       index: prev.index + 1 + i,

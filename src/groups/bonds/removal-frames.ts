@@ -5,22 +5,22 @@ import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import { memberId, peerOf, storeOf } from "../entries/index.ts";
 
 /**
- * What a leader says about a voter that an operator gave up.
+ * The leader's answer to an operator's request to remove a voter.
  *
  * - `answers`: the voter is alive.
- * - `needed`: it is alive, and without it the other voters would have no majority.
- * - `heard-lately`: it is silent, and may still come back.
- * - `due`: the leader removes it now.
- * - `not-allowed`: the asker neither votes nor may write.
+ * - `needed`: it is alive, and the other voters would have no quorum without it.
+ * - `heard-lately`: it is unresponsive, but may still come back.
+ * - `due`: the leader is removing it now.
+ * - `not-allowed`: the requester is neither a voter nor allowed to write.
  */
 export type RemovalAnswer = (typeof ANSWERS)[number];
 const ANSWERS = ["due", "answers", "needed", "heard-lately", "not-allowed"] as const;
 
-/** Frames by which an operator's node has the leader remove a lost voter. They go only to peers that show `GROUP_FEATURE.removal`. */
+/** Frames with which an operator's node asks the leader to remove a lost voter. Sent only to peers that announce `GROUP_FEATURE.removal`. */
 export type RemovalFrame =
-  /** Asks for the removal. Repeated while the operator waits, since the leader forgets it soon. */
+  /** Requests the removal. Repeated while the operator waits, because the request expires quickly on the leader. */
   | { readonly type: "remove-voter"; readonly voter: MemberId }
-  /** `waitMs`: a voter that was heard lately counts as lost after this time, if it stays silent. */
+  /** `waitMs`: the time until a recently seen voter counts as lost, if it stays unresponsive. */
   | {
       readonly type: "remove-voter-reply";
       readonly voter: MemberId;

@@ -87,10 +87,10 @@ test("what a group refuses ends its own bond, not the one that carried it", () =
   const links = new SharedLinks();
   const jobs = share(links, JOBS);
   const locks = share(links, LOCKS, () => {
-    throw new DecodeError("a term that no election led to");
+    throw new DecodeError("Raft term is implausibly far ahead");
   });
   links.deliver(BOB, { ...HEARTBEAT, type: "shared-raft", group: LOCKS });
-  deepEqual([jobs.closedWith, locks.closedWith], [undefined, "a term that no election led to"]);
+  deepEqual([jobs.closedWith, locks.closedWith], [undefined, "Raft term is implausibly far ahead"]);
 });
 
 test("the bond that took the place of another stays when that one ends", () => {

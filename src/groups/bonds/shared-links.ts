@@ -8,19 +8,19 @@ import type { BondFrame } from "./frames.ts";
 export const GROUP_FEATURE = {
   /** The node accepts heartbeats of its other groups over this link. */
   sharedHeartbeats: 1,
-  /** The node accepts links over a carrier, which is one connection for several links. */
+  /** The node accepts several links multiplexed over one connection. */
   carrier: 2,
   /** The node removes a lost voter if an operator asks for it. */
   removal: 4,
-  /** The node knows `require` of groups, and waits while a member has not judged it. */
+  /** The node supports a group's `require`, and waits while a member has not evaluated it yet. */
   roles: 8,
   /** The member adds the history's base to the term that it reports to the application. Since 0.3.0. */
   termBase: 16,
 } as const;
 
-/** A link with a longer queue carries no heartbeats of other groups, since they could come too late. */
+/** A link with a longer queue carries no heartbeats for other groups, because they could arrive too late. */
 const QUEUED_BYTES_MAX = 65_536;
-/** After so many unanswered heartbeats the shared link may be dead. The next one takes the group's own link, before an election timeout ends. */
+/** After this many unanswered heartbeats the shared link may be dead, so the next one uses the group's own link before an election timeout expires. */
 const UNANSWERED_MAX = 2;
 
 type RaftFrame = BondFrame & { readonly type: "raft" };
@@ -35,20 +35,19 @@ export interface SharedBond {
 }
 
 /**
- * Sends the heartbeats of all idle groups of this node over one link for each peer.
- *
- * Two nodes have a link for each group that they share, so that no group waits for another one. Heartbeats over hundreds of links would keep a node
- * busy. So those of idle groups go over the link of one of them, and leave in one write.
+ * Sends the heartbeats of all of this node's idle groups over one link per peer.
+ * Two nodes have one link per shared group, so that groups do not block each other. Heartbeats on hundreds of links would keep a node busy, so idle groups send
+ * theirs over a single link, in one write.
  */
 export class SharedLinks {
   readonly #byPeer = new Map<PeerId, Map<UniqueId, SharedBond>>();
   readonly #dialledUs = new Map<PeerId, number>();
   readonly #listeners = new Set<(peer: PeerId) => void>();
-  /** Groups that this node is in, and the ids under which their observers are found. */
+  /** Groups that this node is in, and the ids under which their observers are advertised. */
   readonly #groups = new Map<UniqueId, UniqueId>();
   readonly #ownConnectionsMax: number;
 
-  /** @param ownConnectionsMax - how many groups that two nodes share get a connection each */
+  /** @param ownConnectionsMax - how many of the groups that two nodes share get a dedicated connection */
   constructor(ownConnectionsMax: number = LIMITS.ownConnectionsMax) {
     this.#ownConnectionsMax = ownConnectionsMax;
   }
@@ -62,7 +61,7 @@ export class SharedLinks {
   }
 
   /**
-   * True if the link of this group shares a connection with others. The first few groups have one each, so that none of them waits for another one.
+   * True if the link of this group shares a connection with others. The first few groups get dedicated connections, so that they do not block each other.
    *
    * @param advertised - the ids that the peer advertises
    */
@@ -75,13 +74,13 @@ export class SharedLinks {
     return before >= this.#ownConnectionsMax;
   }
 
-  /** Calls `listener` for each peer that made a link with this node. @returns a function that ends this */
+  /** Calls `listener` for each peer that opens a link to this node. @returns a function that unsubscribes */
   onDialled(listener: (peer: PeerId) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Adds a group's connection. It replaces the former one of this group with the same peer. */
+  /** Adds a group's connection, replacing its previous one to the same peer. */
   add(shared: SharedBond): void {
     const { group, bond } = shared;
     const bonds = this.#byPeer.get(bond.peer) ?? new Map<UniqueId, SharedBond>();
@@ -101,7 +100,7 @@ export class SharedLinks {
     this.#dialledUs.delete(bond.peer);
   }
 
-  /** When this peer last made a link with this node, on the monotonic clock. `-Infinity` if it has none. */
+  /** When this peer last opened a link to this node, on the monotonic clock. `-Infinity` if it has none. */
   lastDialledUs(peer: PeerId): number {
     return this.#dialledUs.get(peer) ?? Number.NEGATIVE_INFINITY;
   }
@@ -109,7 +108,7 @@ export class SharedLinks {
   /**
    * Sends a heartbeat of an idle group, or the answer to one, over another group's link.
    *
-   * @returns false if no such link can be used, so that the caller takes the group's own
+   * @returns false if no such link can be used, in which case the caller uses the group's own link
    */
   send(group: UniqueId, bond: Bond, { binding, messages }: RaftFrame): boolean {
     const { unansweredShared, wasHeardShared } = bond;
@@ -122,7 +121,7 @@ export class SharedLinks {
     return true;
   }
 
-  /** Hands a frame that came over another group's link to its group. A group that is not connected to the peer ignores it. */
+  /** Delivers a frame that arrived over another group's link. It is ignored if its group is not connected to the peer. */
   deliver(peer: PeerId, { group, binding, messages }: BondFrame & { readonly type: "shared-raft" }): void {
     const shared = this.#byPeer.get(peer)?.get(group);
     if (shared?.bond.isOpen !== true) return;

@@ -7,7 +7,7 @@ import { readLogPosition, writeLogPosition } from "./raft-codec.ts";
 /** Bytes of a chunk's hash (SHA-256). */
 export const HASH_BYTES = 32;
 
-/** Frames by which a member fetches a snapshot from others. */
+/** Frames for fetching a snapshot from other members. */
 export type SnapshotFrame =
   /** Answers a `fetch` of entries that are no longer in the log. The sender has a snapshot up to `index` instead. */
   | { readonly type: "log-begins"; readonly incarnation: IncarnationId; readonly index: Index }
@@ -32,7 +32,7 @@ export type SnapshotFrame =
 
 /** Describes a snapshot that a member offers. */
 export interface SnapshotOffer extends SnapshotHead {
-  /** The hashes of all chunks in order. A chunk has `LIMITS.snapshotChunkBytes`, and the last one the rest. */
+  /** The hashes of all chunks, in order. Every chunk except the last is `LIMITS.snapshotChunkBytes` long. */
   readonly hashes: Uint8Array;
 }
 
@@ -70,7 +70,7 @@ export function readSnapshotFrame(type: SnapshotFrame["type"], reader: ByteReade
     case "snapshot-chunk": {
       const index = reader.varint();
       const chunk = reader.varint(LIMITS.snapshotChunksMax);
-      if (reader.remaining > LIMITS.snapshotChunkBytes) throw new DecodeError("a chunk that is too long");
+      if (reader.remaining > LIMITS.snapshotChunkBytes) throw new DecodeError("snapshot chunk is too long");
       return { type, incarnation, index, chunk, data: reader.rest() };
     }
   }
@@ -86,6 +86,7 @@ function readOffer(reader: ByteReader): SnapshotOffer {
   const configuration = reader.bytesCopy(LIMITS.snapshotConfigurationBytesMax);
   const bytes = reader.varint(LIMITS.snapshotChunksMax * LIMITS.snapshotChunkBytes);
   const hashes = reader.rest().slice();
-  if (bytes === 0 || hashes.length !== chunksOf(bytes) * HASH_BYTES) throw new DecodeError("a hash for each chunk");
+  if (bytes === 0 || hashes.length !== chunksOf(bytes) * HASH_BYTES)
+    throw new DecodeError("a snapshot offer must have one hash per chunk");
   return { ...place, configuration, bytes, hashes };
 }

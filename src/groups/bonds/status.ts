@@ -6,12 +6,12 @@ import { type FormerIncarnation, readOrigins, writeOrigins } from "../replica/in
 import { readLogPosition, writeLogPosition } from "./raft-codec.ts";
 
 /**
- * The role of a member in its incarnation, which the configuration in the log decides.
+ * A member's role in its incarnation, as set by the configuration in the log.
  *
  * - `free`: its store belongs to no incarnation yet.
- * - `voter`: the configuration names it.
- * - `reader`: follows the log without a vote. An *observer* is a reader that never votes, since its program joined so. Any other reader `isEligible`, and is a
- *   *spare* once it has caught up: the leader may give it a vote. Programs see eligible readers as `learner`.
+ * - `voter`: the configuration lists it.
+ * - `reader`: a non-voter that follows the log. An *observer* is a reader that joined with the option never to vote. Any other reader `isEligible`, and becomes
+ *   a *spare* once it has caught up, which the leader may promote. Applications see eligible readers as `learner`.
  */
 export type MemberRole = "free" | "voter" | "reader";
 
@@ -21,25 +21,25 @@ export interface MemberStatus {
   readonly incarnation: IncarnationId | undefined;
   readonly role: MemberRole;
   /**
-   * Its log holds the *open* entry, with which its incarnation promises to last. A free member that restores a backup reports this from the moment that it
-   * binds its store to the restored state.
+   * Its log contains the *open* entry, which makes its incarnation permanent. A free member that restores a backup reports this as soon as it binds its store
+   * to the restored state.
    */
   readonly isOpen: boolean;
-  /** It can be a founder: its program gave `expect`, and it is no observer. */
+  /** It can be an initial member: the application passed `expect`, and it is not an observer. */
   readonly isEligible: boolean;
-  /** Its Raft term. A member without a vote reports the latest term that it heard of. */
+  /** Its Raft term. A non-voter reports the latest term that it has seen. */
   readonly term: Term;
-  /** The leader that it follows. A leader names itself, and so does a free member that is forming a group alone. */
+  /** The leader that it follows. A leader reports itself, and so does a free member that is forming a group alone. */
   readonly leader: PeerId | undefined;
-  /** It leads, and takes commands and strong reads now. */
+  /** It is the leader and currently accepts commands and strong reads. */
   readonly isServing: boolean;
   /** It is about to leave the group. */
   readonly isLeaving: boolean;
   /** It prefers not to lead. */
   readonly isReluctant: boolean;
-  /** Its disk has no room for entries. A leader reports this also if so many voters have no room that nothing can be committed. */
+  /** Its disk is too full for entries. A leader also reports this if so many voters' disks are full that nothing can be committed. */
   readonly isFull: boolean;
-  /** Its store is in memory, and ends with its process. Such a voter cannot return with its vote. Version 0.1.0 does not report this. */
+  /** Its store is in memory and is lost with its process, so it cannot come back as the same voter. Version 0.1.0 does not report this. */
   readonly isVolatile: boolean;
   /** It votes, and never leads. It reports `isReluctant` as well, for 0.1.0 members, which do not know this flag. */
   readonly neverLeads: boolean;
@@ -49,13 +49,13 @@ export interface MemberStatus {
   readonly index: Index;
   /** The last entry of its log, committed or not. Part of the progress. */
   readonly last: LogPosition;
-  /** The incarnations that its own was begun from, the latest last. Part of the progress. */
+  /** The incarnations that its own descends from, latest last. Part of the progress. */
   readonly origins: readonly FormerIncarnation[];
-  /** Incarnations whose stores this process set aside, the latest last. */
+  /** Incarnations whose stores this process quarantined, latest last. */
   readonly left: readonly IncarnationId[];
-  /** The number of hops that committed entries take from a voter to it: 0 for a voter, `DISTANCE_MAX` for a member that fetches from nobody. */
+  /** The number of hops that committed entries take from a voter to it: 0 for a voter, `DISTANCE_MAX` for a member without a source. */
   readonly distance: number;
-  /** It is free, and a backup waits on its node. The group begins with that one, so nobody else founds it. Earlier versions do not report this. */
+  /** It is free and has a backup to restore. The group starts from that backup, so no other member forms it. Earlier versions do not report this. */
   readonly isRestoring: boolean;
   /** Its own `require` does not let it vote, or has not decided yet. Earlier versions do not report this. */
   readonly isUnfit: boolean;
@@ -63,13 +63,13 @@ export interface MemberStatus {
   readonly rules: number;
 }
 
-/** Entries are not fetched over so many hops. They would be old, or go round in a circle. */
+/** Entries are not fetched over this many hops, because they would be stale or travel in a cycle. */
 export const DISTANCE_MAX = 16;
 
 /** The store id that a member reports before its store is open. */
 export const NO_STORE = UniqueId.from("") as StoreId;
 
-/** How many incarnations a member remembers to have left. */
+/** How many left incarnations a member remembers. */
 export const LEFT_MAX = 8;
 
 const ROLES: readonly MemberRole[] = ["free", "voter", "reader"];
@@ -85,10 +85,10 @@ const FLAG = {
 } as const;
 /** The first byte of flags is full. Later versions may set more of these. */
 const MORE_FLAG = { restoring: 1, unfit: 2 } as const;
-/** `rules` takes the flags 4, 8 and 16 of that byte. */
+/** `rules` uses the flags 4, 8 and 16 of that byte. */
 const RULES = { shift: 2, mask: 7 } as const;
 
-/** True if the two differ in their progress at most. */
+/** True if the two are equal apart from their progress. */
 export function isSameStatus(a: MemberStatus, b: MemberStatus): boolean {
   return (
     a.storeId === b.storeId &&
@@ -151,7 +151,7 @@ export function writeStatus(writer: ByteWriter, status: MemberStatus): void {
 export function readStatus(reader: ByteReader): MemberStatus {
   const storeId = reader.id() as StoreId;
   const role = ROLES[reader.u8()];
-  if (role === undefined) throw new DecodeError("a member of an unknown role");
+  if (role === undefined) throw new DecodeError("unknown member role");
   const flags = reader.u8();
   const has = (flag: number): boolean => (flags & flag) !== 0;
   const term = reader.varint();
@@ -159,7 +159,8 @@ export function readStatus(reader: ByteReader): MemberStatus {
   const index = reader.varint();
   const incarnation = readOptionalId(reader) as IncarnationId | undefined;
   const leader = readOptionalId(reader) as PeerId | undefined;
-  if ((role === "free") !== (incarnation === undefined)) throw new DecodeError("a member is free or bound, not both");
+  if ((role === "free") !== (incarnation === undefined))
+    throw new DecodeError("the member's role contradicts its incarnation");
   const left: IncarnationId[] = [];
   for (let count = reader.count(LEFT_MAX, 32); count > 0; count--) left.push(reader.id() as IncarnationId);
   const last = readLogPosition(reader);

@@ -26,15 +26,15 @@ describe("the memory of openings", () => {
     ["the same opening over another link", [opened("abc")], opened("abc"), undefined],
     ["the next opening", [opened("abc")], opened("abcd"), undefined],
     ["several later", [opened("abc")], opened("abcdefg"), undefined],
-    ["an older copy, opened once more", [opened("abcd")], opened("abx"), /opened more often/],
-    ["an older copy, opened as often", [opened("abcd")], opened("abxy"), /lacks an opening/],
-    ["an older copy, opened more often", [opened("abcd")], opened("abxyz"), /lacks an opening/],
-    ["the twin of the one that was seen", [opened("abc")], opened("abx"), /lacks an opening/],
+    ["an older copy, opened once more", [opened("abcd")], opened("abx"), /open count went down/],
+    ["an older copy, opened as often", [opened("abcd")], opened("abxy"), /history differs/],
+    ["an older copy, opened more often", [opened("abcd")], opened("abxyz"), /history differs/],
+    ["the twin of the one that was seen", [opened("abc")], opened("abx"), /history differs/],
     ["ids that are not listed any more", [opened("bc", 1)], opened("defg", 3), undefined],
     ["so many later that it cannot be told", [opened("abc")], opened("xyz", 9), undefined],
     ["the last that can be told", [opened("abc")], opened("cde", 2), undefined],
-    ["the last that can be told, wrong", [opened("abc")], opened("xde", 2), /lacks an opening/],
-    ["a delayed word of an earlier life", [opened("abc"), opened("abcd")], opened("abc"), /opened more often/],
+    ["the last that can be told, wrong", [opened("abc")], opened("xde", 2), /history differs/],
+    ["a delayed word of an earlier life", [opened("abc"), opened("abcd")], opened("abc"), /open count went down/],
     ["a member whose store is not open yet", [opened("abc")], opened(""), undefined],
   ];
   for (const [title, seen, shown, expected] of rows) {
@@ -51,7 +51,7 @@ describe("the memory of openings", () => {
     knownStores.remember(ADA, store("two"));
     equal(knownStores.refusalOf(ADA, store("two"), opened("x")), undefined);
     knownStores.remember(ADA, store("two"), opened("x"));
-    match(knownStores.refusalOf(ADA, STORE, opened("abc")) ?? "", /given up/);
+    match(knownStores.refusalOf(ADA, STORE, opened("abc")) ?? "", /already replaced/);
     equal(knownStores.refusalOf(ADA, store("two"), opened("xy")), undefined);
     equal(knownStores.refusalOf(peer("bob"), STORE, opened("abc")), undefined);
   });
@@ -60,7 +60,7 @@ describe("the memory of openings", () => {
     const knownStores = having(opened("ab"));
     equal(knownStores.refusalOfSuccessor(ADA, store("two")), undefined);
     equal(knownStores.refusalOfSuccessor(peer("bob"), STORE), undefined);
-    match(knownStores.refusalOfSuccessor(ADA, STORE) ?? "", /seen before/);
+    match(knownStores.refusalOfSuccessor(ADA, STORE) ?? "", /switched back/);
   });
 
   it("a store that is not open yet is none", () => {
@@ -75,7 +75,7 @@ describe("the memory of openings", () => {
     for (let i = 1; i < LIMITS.bondsMax; i++) knownStores.remember(peer(`peer ${i}`), STORE, opened("ab"));
     knownStores.remember(ADA, STORE, opened("abc"));
     knownStores.remember(peer("one more"), STORE, opened("ab"));
-    match(knownStores.refusalOf(ADA, STORE, opened("abx")) ?? "", /lacks/);
+    match(knownStores.refusalOf(ADA, STORE, opened("abx")) ?? "", /history differs/);
     equal(knownStores.refusalOf(peer("peer 1"), STORE, opened("xy")), undefined);
   });
 

@@ -3,18 +3,18 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Storage, StoreId } from "../../storage/index.ts";
 import { NO_STORE } from "./status.ts";
 
-/** The history of a store. Each time that the store is opened it draws a random id, which is durable before the store is used. */
+/** The history of a store. Each time it is opened, the store generates a random id and persists it before use. */
 export interface StoreHistory {
-  /** How often the store was opened, also before the listed ids. */
+  /** How many times the store has been opened, including before the listed ids. */
   readonly count: number;
   /** The latest ids, the newest last. Each has 32 hex digits. */
   readonly ids: readonly string[];
 }
 
-/** Ids in a hello. A store that was opened more often since its last connection cannot be told from a rolled-back one, and is accepted. */
+/** Maximum ids in a hello. A store opened more times than this since it last connected is indistinguishable from a rolled-back one, and is accepted. */
 export const STORE_HISTORY_IDS_MAX = 64;
 export const NO_STORE_HISTORY: StoreHistory = { count: 0, ids: [] };
-/** Stores that are remembered for one peer. */
+/** Maximum stores remembered per peer. */
 const STORES_PER_PEER_MAX = 8;
 
 export function storeHistoryOf({ openingIds, openingCount }: Storage): StoreHistory {
@@ -28,36 +28,35 @@ interface Seen {
 }
 
 /**
- * Remembers the last opening of each store that other members connected with, while this process runs.
- *
- * A store that lacks this opening is an older copy that was put back, or one of two copies in use. It has forgotten votes and entries that it
- * acknowledged. Its member is refused, since its vote could count twice. The same holds for a store that returns after its peer has replaced it.
+ * Remembers, for the life of this process, the latest opening of each store that other members connected with.
+ * A store that lacks this opening is a restored older copy, or one of two copies in use. It has forgotten votes and acknowledged entries, so its member is
+ * rejected because its vote could count twice. The same applies to a store that reappears after its peer replaced it.
  */
 export class KnownStores {
-  /** The stores of each peer, the present one last. */
+  /** The stores of each peer, current one last. */
   readonly #seen = new Map<PeerId, readonly Seen[]>();
 
-  /** Why this store must be refused. Undefined if it is acceptable. */
+  /** Why this store must be rejected, or undefined if it is acceptable. */
   refusalOf(peer: PeerId, storeId: StoreId, openings: StoreHistory): string | undefined {
     if (openings.count === 0) return undefined;
     const stores = this.#seen.get(peer) ?? [];
     const at = stores.findIndex((store) => store.storeId === storeId);
-    if (at >= 0 && at < stores.length - 1) return "the store was given up before, and is back";
+    if (at >= 0 && at < stores.length - 1) return "the member is using a store that it had already replaced";
     const known = stores[at]?.openings?.ids.at(-1);
     const count = stores[at]?.openings?.count ?? 0;
     if (known === undefined) return undefined;
-    if (openings.count < count) return "the store was opened more often before: an older copy was put back";
+    if (openings.count < count) return "the store's open count went down: it was restored from an older copy";
     if (openings.count - count >= openings.ids.length) return undefined;
     const same = openings.ids[openings.ids.length - 1 - (openings.count - count)];
-    return same === known ? undefined : "the store lacks an opening that was seen: it was copied, or rolled back";
+    return same === known
+      ? undefined
+      : "the store's history differs from what was seen before: it was copied or rolled back";
   }
 
-  /**
-   * As `doubt`, for a store that replaces another one on an open connection. Its openings are not known then, so it must be one that was never seen.
-   */
+  /** Like `refusalOf`, for a store that replaces another on an open connection. Its history is unknown, so it must never have been seen before. */
   refusalOfSuccessor(peer: PeerId, storeId: StoreId): string | undefined {
     const isKnown = this.#seen.get(peer)?.some((store) => store.storeId === storeId) === true;
-    return isKnown ? "the store was seen before, and comes back without its openings" : undefined;
+    return isKnown ? "the member switched back to a previous store without a new handshake" : undefined;
   }
 
   /** Remembers a store that was accepted. */
@@ -67,7 +66,7 @@ export class KnownStores {
     const last = stores.at(-1);
     if (last?.storeId === storeId && openings === undefined) return;
     const others = stores.filter((store) => store.storeId !== storeId);
-    // The peer that was seen last is forgotten last.
+    // The most recently seen peer is evicted last.
     this.#seen.delete(peer);
     this.#seen.set(peer, [...others, { storeId, openings }].slice(-STORES_PER_PEER_MAX));
     if (this.#seen.size > LIMITS.bondsMax) this.#seen.delete(this.#seen.keys().next().value as PeerId);

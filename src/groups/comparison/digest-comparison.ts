@@ -3,11 +3,11 @@ import type { Digest } from "../bonds/index.ts";
 import { TICK_MS } from "../driver/index.ts";
 import { Digests } from "./digests.ts";
 
-/** Members report once a second. All connected ones have reported within this time. */
+/** Members report once per second, so all connected members report within this time. */
 const WAIT_TICKS = 2_500 / TICK_MS;
-/** A member that was named is not named again for so long, unless it took the state of others. */
+/** A member reported as diverged is not reported again for this long, unless it has repaired its state. */
 const QUIET_TICKS = 600_000 / TICK_MS;
-/** Positions that one difference names. */
+/** Maximum positions listed per difference. */
 const POSITIONS_MAX = 8;
 
 /** A digest, and the command that led to it. */
@@ -15,7 +15,7 @@ export interface OwnDigest extends Digest {
   readonly name: string;
 }
 
-/** Replicas that came to different results. */
+/** Replicas that produced different results. */
 export interface Difference {
   /** The first positions at which results differed. */
   readonly positions: readonly number[];
@@ -24,9 +24,9 @@ export interface Difference {
   /** Members with equal results, the largest side first. */
   readonly sides: readonly (readonly PeerId[])[];
   readonly hasMajority: boolean;
-  /** Voters that lack these results, as after a snapshot, could still make a majority. The next comparison of whole states asks them too. */
+  /** Voters that lack these results, for example after a snapshot, could still form a majority. The next full-state comparison includes them. */
   readonly isOpen: boolean;
-  /** Whole states were compared. */
+  /** Full states were compared. */
   readonly isState: boolean;
 }
 
@@ -43,7 +43,7 @@ interface Finding {
   readonly sinceTick: number;
 }
 
-/** Compares the digests of all members with those of the leader, and tells which members differ. */
+/** Compares all members' digests with the leader's, and reports the members that differ. */
 export class DigestComparison {
   readonly #self: PeerId;
   readonly #own: Digests<OwnDigest>;
@@ -51,11 +51,11 @@ export class DigestComparison {
   readonly #onDifference: (difference: Difference) => void;
   readonly #reports = new Map<PeerId, Report>();
   #finding: Finding | undefined;
-  /** The leader itself was named, and is not named again before this tick. */
+  /** The leader itself was reported as diverged, and is not reported again before this tick. */
   #quietUntilTick = 0;
-  /** The next comparison of whole states decides an open difference. */
+  /** The next full-state comparison resolves an undecided difference. */
   #isStateAwaited = false;
-  /** The last comparison of whole states had too few voters to decide. */
+  /** The last full-state comparison had too few voters to decide. */
   #isStateOpen = false;
   #tick = 0;
 
@@ -71,7 +71,7 @@ export class DigestComparison {
     this.#onDifference = options.onDifference;
   }
 
-  /** Notes the digests of a member. @param repairs - how often it took the state of others */
+  /** Records a member's digests. @param repairs - how many times it has repaired its state */
   onReport(peer: PeerId, repairs: number, digests: readonly Digest[]): void {
     let report = this.#reports.get(peer);
     if (report === undefined || report.repairs !== repairs) {
@@ -81,7 +81,7 @@ export class DigestComparison {
     for (const digest of digests) report.digests.add(digest);
   }
 
-  /** How often a member took the state of others, by its last report. */
+  /** How many times a member has repaired its state, according to its last report. */
   repairsOf(peer: PeerId): number {
     return this.#reports.get(peer)?.repairs ?? 0;
   }
@@ -106,7 +106,7 @@ export class DigestComparison {
     this.#judge(finding.digests);
   }
 
-  /** Compares new digests. Those of later positions than the leader applied wait for the next call. */
+  /** Compares new digests. Those beyond the leader's applied position wait for the next call. */
   compare(): void {
     for (const report of this.#reports.values()) {
       const digests = report.digests.after(report.compared);
@@ -135,7 +135,7 @@ export class DigestComparison {
   #judge(digests: readonly OwnDigest[]): void {
     const voters = new Set(this.#voters());
     const votesOf = (side: readonly PeerId[]): number => side.filter((peer) => voters.has(peer)).length;
-    // A member that has just started lacks the earlier results. Its later ones may make the majority.
+    // A member that has just started lacks the earlier results. Its later ones may complete the majority.
     let sides: PeerId[][] = [];
     for (const digest of digests) {
       const found = this.#sidesOf(digest).sort((a, b) => votesOf(b) - votesOf(a));

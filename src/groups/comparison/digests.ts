@@ -1,9 +1,9 @@
 import type { Digest } from "../bonds/index.ts";
 
-/** Digests that are kept: more than a member takes in some seconds. */
+/** Maximum digests kept: more than a member computes in several seconds. */
 const DIGESTS_KEPT = 2_048;
 
-/** The latest digests of one replica, in the order of the log. */
+/** The latest digests of one replica, in log order. */
 export class Digests<D extends Digest = Digest> {
   #digests: D[] = [];
   /** The number of digests that were ever added. */
@@ -19,7 +19,7 @@ export class Digests<D extends Digest = Digest> {
     if (this.#digests.length >= 2 * DIGESTS_KEPT) this.#digests = this.#digests.slice(-DIGESTS_KEPT);
   }
 
-  /** The digests after the first `count` that were ever added, as far as they are still kept. */
+  /** The digests added after the first `count`, if they are still kept. */
   after(count: number): readonly D[] {
     const added = this.#count - count;
     return added <= 0 ? [] : this.#digests.slice(-added);

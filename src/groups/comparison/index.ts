@@ -1,2 +1,2 @@
-/** Finds replicas whose states differ. */
+/** Detects replicas whose states have diverged. */
 export { ReplicaComparison } from "./replica-comparison.ts";

@@ -11,11 +11,11 @@ import { type Difference, DigestComparison, type OwnDigest } from "./digest-comp
 import { Digests } from "./digests.ts";
 
 const REPORT_TICKS = 1_000 / TICK_MS;
-/** Digests are taken in windows of the group's time, so that all members take those of the same commands. */
+/** Digests are sampled in windows of group time, so that all members sample the same commands. */
 const WINDOW_MS = 64;
-/** Digests in one window. So their cost does not grow with the number of commands. */
+/** Maximum digests per window, so that their cost does not grow with the number of commands. */
 const WINDOW_DIGESTS_MAX = 32;
-/** The whole state is compared this often, if there were commands. */
+/** The full state is compared this often, if there were commands. */
 const STATE_EVERY_MS = 600_000;
 const DIFFERENCES_KEPT = 16;
 
@@ -25,38 +25,37 @@ export interface ReplicaComparisonOptions {
   readonly driver: RaftDriver;
   readonly replica: Replica;
   readonly leader: () => PeerId | undefined;
-  /** The end of the stored log. Comparisons that it asks for were done before. */
+  /** The end of the stored log. Comparisons requested up to here have already run. */
   readonly storedLast: Index;
-  /** False if a command failed here that may have taken effect elsewhere. Until that is decided, digests mean nothing. */
+  /** False if a command failed here that may have taken effect elsewhere. Until that is decided, digests are meaningless. */
   readonly isSure: () => boolean;
-  /** Stops the replica until the returned function is called. */
+  /** Pauses the replica until the returned function is called. */
   readonly hold: () => () => void;
-  /** Takes the state of one of these members. */
+  /** Copies the state from one of these members. */
   readonly repair: (sources: ReadonlySet<PeerId>) => void;
 }
 
 /**
- * Finds replicas whose states differ, as after a command that depends on more than the state and its input.
- *
- * Each member takes digests of some results, and of its whole state where the leader's log asks for it. It reports them to the leader once a second. A member
- * that differs from a majority takes the majority's state, once. If it differs again, a repair would not help, and it is only named.
+ * Detects diverged replicas, which result from a command that depends on more than the state and its input.
+ * Each member computes digests of sampled results, and of its full state where the log requests one, and reports them to the leader once per second. A member
+ * that differs from a majority copies the majority's state, once. If it diverges again, another repair would not help, so it is only reported.
  */
 export class ReplicaComparison {
   readonly #o: ReplicaComparisonOptions;
   readonly #own = new Digests<OwnDigest>();
   readonly #differences: DigestComparison;
-  /** The last differences that this member found as the leader. Shown by `inspect()`. */
+  /** The latest differences that this member detected as the leader. Shown by `inspect()`. */
   readonly found: Difference[] = [];
   #reported = 0;
   #window = 0;
   #inWindow = 0;
   #repairs = 0;
-  /** The digest of a state that is being made. */
-  #reading: { /** Digests of later results, which have to wait for it. */ readonly later: OwnDigest[] } | undefined;
+  /** The state digest that is being computed. */
+  #reading: { /** Digests of later results, which must wait for it. */ readonly later: OwnDigest[] } | undefined;
   #isLeader = false;
   #tick = 0;
   #stateTick = 0;
-  /** The position of the last comparison of whole states. */
+  /** The position of the last full-state comparison. */
   #statePosition = 0;
   #isStateDue = false;
 
@@ -74,7 +73,7 @@ export class ReplicaComparison {
   /** Called when the replica applied a batch. */
   onBatch({ position, lastName, outcomes }: AppliedBatch): void {
     const outcome = outcomes[outcomes.length - 1];
-    // Members agree on failed commands in another way.
+    // Failed commands have a separate agreement protocol.
     if (outcome === undefined || outcome.type === "failed" || !this.#isSampled()) return;
     const digest = digestOf(outcome);
     if (digest !== undefined) this.#add({ position, isState: false, digest, name: lastName });
@@ -121,14 +120,14 @@ export class ReplicaComparison {
     return this.#isStateDue;
   }
 
-  /** The entry of a leader after which all members take a digest of their states. */
+  /** The leader's entry that makes all members compute a digest of their state. */
   takeDrafts(): readonly Draft[] {
     if (!this.#isStateDue) return [];
     this.#isStateDue = false;
     return [{ kind: ENTRY_NOOP, data: COMPARISON }];
   }
 
-  /** True if the next result needs a digest. A group of one has nobody to compare with. */
+  /** True if the next result needs a digest. A group of one has nothing to compare with. */
   #isSampled(): boolean {
     const { context, replica } = this.#o;
     if (context.bonds.all.length === 0) return false;
@@ -165,7 +164,7 @@ export class ReplicaComparison {
     driver.wake();
   }
 
-  /** Takes a digest of the whole state, in slices. The replica waits meanwhile, unless its machine captures the state at once. */
+  /** Computes a digest of the full state in slices. The replica pauses meanwhile, unless its state machine captures the state in one step. */
   #readState(): void {
     const { context, replica, hold } = this.#o;
     const { position } = replica;
@@ -179,7 +178,7 @@ export class ReplicaComparison {
         if (digest !== undefined && this.#reading === reading)
           this.#own.add({ position, isState: true, digest, name: "(state)" });
       } catch {
-        // A state that cannot be encoded has no snapshots either, and a warning says so.
+        // A state that cannot be encoded has no snapshots either, which already logs a warning.
       } finally {
         if (this.#reading === reading) this.#endReading();
         resume?.();
@@ -187,7 +186,7 @@ export class ReplicaComparison {
     });
   }
 
-  /** Digests are kept in the order of the log. */
+  /** Digests are kept in log order. */
   #add(digest: OwnDigest): void {
     if (this.#reading === undefined) this.#own.add(digest);
     else this.#reading.later.push(digest);
@@ -210,7 +209,7 @@ export class ReplicaComparison {
     const text = `replicas differ, ${endOf(difference, minority)}`;
     context.logger.error(fields, text);
     const lastsMs = 2 * (context.compareEveryMs ?? STATE_EVERY_MS);
-    const fix = "see `differences` in `network.inspect()`, and that commands depend on nothing but their arguments";
+    const fix = "see `differences` in `network.inspect()`, and make sure that commands are deterministic";
     context.problems.begin("replicas-differ", "", `${text}; ${fix}`, { isLogged: true, lastsMs });
     if (difference.isOpen && !difference.isState) this.#compareStates();
     const frame: ComparisonFrame = { type: "state-differs", incarnation, majority: majority.slice(0, MAJORITY_MAX) };
@@ -235,9 +234,11 @@ export class ReplicaComparison {
 
 function endOf({ hasMajority, isOpen, isState }: Difference, minority: readonly PeerId[]): string {
   if (isOpen) {
-    const next = isState ? "the next comparison asks them again" : "the states are compared next";
-    return `and too few voters have these results to say who is right: ${next}`;
+    const next = isState ? "the next comparison will check again" : "the full states will be compared next";
+    return `and too few voters have reported to decide which is correct: ${next}`;
   }
-  if (!hasMajority) return "and no majority agrees, so that none is repaired";
-  return minority.length > 0 ? "and the minority takes the state of the majority" : "again, so that none is repaired";
+  if (!hasMajority) return "and no majority agrees, so none will be repaired";
+  return minority.length > 0
+    ? "so the minority will copy the majority's state"
+    : "even after a repair, so none will be repaired again";
 }

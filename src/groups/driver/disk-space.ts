@@ -3,16 +3,16 @@ import { isNoRoom } from "../../storage/index.ts";
 import { ROOM_RETRY_MS } from "./store-writer.ts";
 
 export interface DiskRefusal {
-  /** The disk is full. False if it refuses writes for another reason. */
+  /** The disk is full. False if it rejects writes for another reason. */
   readonly isWantOfRoom: boolean;
   readonly cause: MosaikError;
 }
 
-/** Knows whether the disk refuses what this member writes, and why. */
+/** Tracks whether the disk is rejecting this member's writes, and why. */
 export class DiskSpace {
   readonly #scope: Scope;
   readonly #onChange: () => void;
-  /** Each writer that waits, with the reason. */
+  /** Each waiting writer, with the reason. */
   readonly #waiting = new Map<object, MosaikError>();
 
   constructor(options: { scope: Scope; onChange: () => void }) {
@@ -20,19 +20,19 @@ export class DiskSpace {
     this.#onChange = options.onChange;
   }
 
-  /** A write waits for room, or for a disk that can be used again. */
+  /** A write is waiting for disk space, or for the disk to become usable again. */
   get isFull(): boolean {
     return this.#waiting.size > 0;
   }
 
-  /** The latest refusal of the disk. Undefined while it takes all that is written. */
+  /** The disk's latest error, or undefined while all writes succeed. */
   get refusal(): DiskRefusal | undefined {
     const refusal = [...this.#waiting.values()].at(-1);
     if (refusal === undefined) return undefined;
     return { isWantOfRoom: refusal.cause === undefined || isNoRoom(refusal.cause), cause: refusal };
   }
 
-  /** Notes the state of one writer. @param refusal - undefined: this writer waits no more */
+  /** Records the state of one writer. @param refusal - undefined if the writer is no longer waiting */
   note(writer: object, refusal: MosaikError | undefined): void {
     const wasFull = this.isFull;
     if (refusal === undefined) this.#waiting.delete(writer);
@@ -41,12 +41,12 @@ export class DiskSpace {
     this.#onChange();
   }
 
-  /** A writer has ended, and waits no more. */
+  /** Removes a writer that has stopped. */
   forget(writer: object): void {
     this.#waiting.delete(writer);
   }
 
-  /** Repeats `work` each second while the disk is full. @throws any other error of `work`; the reason why the scope ended */
+  /** Retries `work` every second while the disk is full. @throws any other error from `work`, or the reason why the scope closed */
   async until<T>(work: () => Promise<T>): Promise<T> {
     const writer = {};
     try {

@@ -12,7 +12,7 @@ export interface MonitorSource {
   readonly incarnation: IncarnationId | undefined;
 }
 
-/** The position after which the log of a store begins, and the snapshot of all before it. */
+/** The position after which a store's log starts, and the snapshot of everything before it. */
 export interface LogStart {
   readonly base: LogPosition;
   readonly snapshot: SnapshotMark;
@@ -20,9 +20,9 @@ export interface LogStart {
 
 /** Lets a test choose the leader. No invariant depends on it. */
 export interface LeaderChoice {
-  /** Begins an election now. Voters that hear from a leader still refuse. */
+  /** Starts an election now. Voters that are in contact with a leader still deny their vote. */
   campaign(): void;
-  /** Hands leadership over to this member, if the voter leads. */
+  /** Transfers leadership to `to`, if this voter is the leader. */
   transfer(to: MemberId): void;
 }
 
@@ -35,17 +35,17 @@ export interface GroupMonitor {
   onStart(source: MonitorSource, hardState: HardState, entries: readonly Entry[], start?: LogStart): void;
   /** This member may vote. `steering` lets a test choose the leader. */
   onVoter(source: MonitorSource, steering: LeaderChoice): void;
-  /** The driver handed this write to the store, after all earlier ones. */
+  /** The driver passed this write to the store, after all earlier ones. */
   onWrite(source: MonitorSource, persist: Persist): void;
-  /** This hard state is durable. Called before any message leaves that waited for it. */
+  /** This hard state is durable. Called before any message that depends on it is sent. */
   onHardStateDurable(source: MonitorSource, writeId: number, hardState: HardState): void;
-  /** The whole write is durable. Called before any message leaves that waited for it. */
+  /** The whole write is durable. Called before any message that depends on it is sent. */
   onDurable(source: MonitorSource, writeId: number): void;
-  /** A granted vote leaves this member. */
+  /** This member is sending a granted vote. */
   onVote(source: MonitorSource, term: Term, candidate: MemberId): void;
-  /** The log in memory lost its entries from `from` on. The write may still be under way. */
+  /** The in-memory log was truncated starting at `from`. The write may still be in flight. */
   onTruncate(source: MonitorSource, from: Index): void;
-  /** The log in memory got these entries. The write may still be under way. */
+  /** These entries were appended to the in-memory log. The write may still be in flight. */
   onAppend(source: MonitorSource, entries: readonly Entry[]): void;
   /** This member leads the term, with these voters. */
   onLeader(source: MonitorSource, term: Term, voters: readonly MemberId[]): void;
@@ -55,16 +55,16 @@ export interface GroupMonitor {
   onApply(source: MonitorSource, entry: Entry, position: number): void;
   /** A snapshot of this position replaced the log and the state. */
   onRestore(source: MonitorSource, snapshot: SnapshotMark): void;
-  /** The replica took the state of another member, at this position. The log stays. */
+  /** The replica copied another member's state at this position. The log is unchanged. */
   onRepair(source: MonitorSource, place: SnapshotMark): void;
-  /** The log now begins after `upTo`. The member's snapshot covers all up to `snapshot`. */
+  /** The log now starts after `upTo`. The member's snapshot covers everything up to `snapshot`. */
   onCompact(source: MonitorSource, upTo: Index, snapshot: Index): void;
-  /** A recovery begins the incarnation of `later`, with the state that this whole log leads to. Called before that driver starts. */
+  /** A recovery starts the incarnation of `later` with the state that this whole log produces. Called before that driver starts. */
   onRecover(
     former: MonitorSource,
     later: MonitorSource,
     log: { readonly base: Index; readonly entries: readonly Entry[] },
   ): void;
-  /** The member set its store aside, and makes no more calls for it. */
+  /** The member quarantined its store. No more calls follow for that store. */
   onSetAside(source: MonitorSource): void;
 }

@@ -1,4 +1,4 @@
-/** Runs the Raft core of one store: gives it time and messages, writes what it wants on disk, and sends what it says. */
+/** Runs the Raft core of one store: feeds it ticks and messages, persists its changes, and sends its messages. */
 export { type DiskRefusal, DiskSpace } from "./disk-space.ts";
 export type { GroupMonitor, LeaderChoice, LogStart, MonitorSource } from "./group-monitor.ts";
 export { type Draft, RaftDriver, type Timing } from "./raft-driver.ts";

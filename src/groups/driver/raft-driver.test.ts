@@ -91,7 +91,7 @@ function heartbeat(term: number, round: number): RaftMessage {
   return { type: "append", term, prev: LAST, entries: [], commit: 0, round };
 }
 
-test("a vote never leaves after its write failed, even if whoever is told of the failure does nothing", async () => {
+test("a vote is never sent after its write failed, even if the failure handler does nothing", async () => {
   const bench = new Bench(() => Promise.reject(new Error("EIO")));
   await bench.receive(BOB, vote(2));
   deepEqual(bench.sent, []);

@@ -27,68 +27,67 @@ const LINK_CLOSED_CAMPAIGN_MS = 150;
 
 export interface Timing {
   readonly heartbeatIntervalMs: number;
-  /** The shortest election timeout. Each wait is drawn between it and its double. */
+  /** The minimum election timeout. Each timeout is a random value between this and twice this. */
   readonly electionTimeoutMs: number;
-  /** A reluctant member waits so many times longer before it campaigns. Usually 1. */
+  /** A reluctant member multiplies its election timeout by this. Usually 1. */
   readonly electionFactor: number;
-  /** The member votes. It leads only to hand over to a voter that lacks its entries. */
+  /** The member votes, but leads only to transfer leadership to a voter that lacks its entries. */
   readonly neverLeads?: boolean | undefined;
-  /** A spare is connected for so long before it becomes a voter. */
+  /** How long a learner must be connected before it is promoted. */
   readonly promoteAfterMs: number;
-  /** A voter is silent for so long before a spare takes its place. */
+  /** How long a voter must be unresponsive before a learner replaces it. */
   readonly removeDeadAfterMs: number;
-  /** A session ends when its owner was away for so long. */
+  /** How long a session's owner may be disconnected before the session expires. */
   readonly sessionTtlMs: number;
 }
 
-/** One write to the store, or several that end together. */
+/** One write to the store, or several that complete together. */
 interface Write {
   readonly writing: Promise<void>;
   readonly done: Promise<void>;
-  /** What the last of these writes holds. */
+  /** The content of the last of these writes. */
   persist: Persist;
-  /** Messages that may leave once the write is done. */
+  /** Messages that may be sent once the write is done. */
   messagesAfter: readonly Envelope[];
 }
 
-/** An entry before the log has given it an index. */
+/** An entry that has no index yet. */
 export interface Draft {
   readonly kind: number;
   readonly data: Uint8Array;
 }
 
 /**
- * So many steps, and for this time, follow each other before the event loop has a turn. A lone member with a store in memory needs no I/O between two writes, so
- * without this bound a program that writes in a loop would keep timers and sockets waiting for ever.
+ * Bounds the number and duration of steps that run without yielding to the event loop. A single member with an in-memory store needs no I/O between writes, so
+ * an application that writes in a loop would otherwise starve timers and sockets.
  */
 const IN_TURN_MAX = { steps: 16, us: 10_000 } as const;
 
-/** Implemented in `RaftNode.#makeDriver`. Committed entries go on to `ReplicaRunner.onCommitted`. */
+/** Implemented in `RaftNode.#makeDriver`. Committed entries are passed to `ReplicaRunner.onCommitted`. */
 export interface RaftDriverEvents {
   send(envelopes: readonly Envelope[]): void;
   onCommitted(entries: readonly Entry[]): void;
-  /** A snapshot replaced the log. Its state is in force before any entry that is committed next. */
+  /** A snapshot replaced the log. Its state takes effect before the next committed entry. */
   onRestored(place: SnapshotMark, state: ReplicaState): void;
   /** The leader's log no longer has the next entry. This member needs a snapshot of this position or a later one. */
   onSnapshotWanted(place: LogPosition): void;
   onReads(reads: Ready["reads"], refused: readonly number[]): void;
   /** Role, term, leader or commit index may have changed. This is the last call of each step. @param hasTicked - the step had a tick */
   onStep(hasTicked: boolean): void;
-  /** Returns the entries that a leader wants to append. Called in each step in which this member leads and may append. */
+  /** Returns the entries that the leader wants to append. Called in each step in which this member leads and may append. */
   takeDrafts(firstIndex: Index): readonly Draft[];
-  /** The disk has become full, or has room again. */
+  /** The disk has become full, or has space again. */
   onRoom(): void;
-  /** The store failed. This member must promise nothing more. */
+  /** The store failed. This member must not acknowledge anything more. */
   onStorageFailure(cause: unknown): void;
   /** The Raft core broke an invariant. That is a bug, and this member must stop. */
   onBug(cause: unknown): void;
 }
 
 /**
- * Drives one Raft core. Only this loop connects the core to time, disk and network.
- *
- * Inputs gather in an inbox. At the end of the turn one step takes them all, so that it costs one disk write and one message to each peer.
- * The loop never waits for the disk: a finished write is one more input.
+ * Drives one Raft core. This loop is the core's only connection to time, disk and network.
+ * Inputs collect in an inbox, and one step processes them all at the end of the event-loop tick, at the cost of one disk write and one message per peer. The
+ * loop never waits for the disk: a completed write is just another input.
  */
 export class RaftDriver {
   readonly raft: Raft;
@@ -99,24 +98,24 @@ export class RaftDriver {
   readonly #probe: GroupMonitor | undefined;
   readonly #source: MonitorSource;
   #inbox: Input[] = [];
-  /** Tells Raft the time, as the first input of each step. */
+  /** Passes the time to Raft, as the first input of each step. */
   readonly #time = { type: "time" as const, nowMs: 0 };
   #isScheduled = false;
   #hasTicked = false;
-  /** When the event loop had its last turn, as far as is known. */
+  /** The last known time at which the event loop ran. */
   #turnUs = 0;
   #stepsInTurn = 0;
   #isStopped = false;
   readonly #writer: StoreWriter;
-  /** The newest write of a hard state that is under way. Earlier ones end first. */
+  /** The newest hard state write in flight. Earlier ones complete first. */
   #lastHardState: Write | undefined;
-  /** The newest write that is under way. Earlier ones end first. */
+  /** The newest write in flight. Earlier ones complete first. */
   #lastWrite: Write | undefined;
-  /** Calls of `written`. They also end when the disk becomes full. */
+  /** Pending calls of `written`. They also settle when the disk becomes full. */
   readonly #awaitingWrite = new Set<() => void>();
-  /** A snapshot from another member that Raft has yet to judge. */
+  /** A snapshot from another member that Raft has not accepted or rejected yet. */
   #fetched: FetchedSnapshot | undefined;
-  /** The log on disk begins after this index, or is about to. */
+  /** The log on disk starts after this index, or is about to. */
   #base: Index;
   #commit: Index = 0;
   #wasLeader = false;
@@ -171,9 +170,7 @@ export class RaftDriver {
     return this.raft.role === "leader";
   }
 
-  /**
-   * This member leads, and no other member can act for the group. False one tick before the lease ends, so that a caller may look once a tick.
-   */
+  /** This member is the leader, and no other can act for the group. False one tick before the lease expires, so that checking once per tick is safe. */
   get hasLease(): boolean {
     const { lease } = this.raft;
     if (lease === undefined) return false;
@@ -181,17 +178,17 @@ export class RaftDriver {
     return lease.fromMs <= nowMs && nowMs + TICK_MS < lease.untilMs;
   }
 
-  /** The reason why writes wait for room on the disk. Undefined while there is room. */
+  /** Why writes are waiting for disk space, or undefined if they are not. */
   get refusal(): MosaikError | undefined {
     return this.#writer.refusal;
   }
 
-  /** So much waits for room that this member should take no more entries. Two full windows of a leader fit. */
+  /** So much is waiting for disk space that this member should accept no more entries. Two full leader windows fit. */
   get isOverfull(): boolean {
     return this.refusal !== undefined && this.#writer.waitingBytes > 2 * LIMITS.inflightBytesMax;
   }
 
-  /** Adds an input to the step at the end of this turn. */
+  /** Adds an input to the next step. */
   enqueue(input: Input): void {
     if (this.#isStopped) return;
     if (this.#inbox.length === 0) this.#inbox.push(this.#time);
@@ -199,7 +196,7 @@ export class RaftDriver {
     this.wake();
   }
 
-  /** Asks for a step at the end of this turn, also without an input: a leader has entries to append. */
+  /** Schedules a step even without an input, because the leader has entries to append. */
   wake(): void {
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
@@ -231,14 +228,14 @@ export class RaftDriver {
     this.#stepsInTurn = 0;
   }
 
-  /** Begins an election. @param isLastResort - also if this member never leads otherwise */
+  /** Starts an election. @param isLastResort - campaign even if this member otherwise never leads */
   campaign(isLastResort = false): void {
     this.enqueue({ type: "campaign", electionTicks: this.#drawElectionTicks(), isLastResort });
   }
 
   /**
-   * Makes this leader begin a term that is later than `term` and its own. The others vote for it at once, as if it had handed over to itself, so no
-   * election timeout passes. Does nothing unless this member leads.
+   * Makes this leader start a term later than both `term` and its current one. The others vote for it immediately, as if it had transferred leadership to
+   * itself, so no election timeout elapses. Does nothing unless this member is the leader.
    */
   leadAfter(term: Term): void {
     if (!this.isLeader) return;
@@ -258,14 +255,14 @@ export class RaftDriver {
     this.enqueue({ type: "compact", snapshot, upTo });
   }
 
-  /** Hands Raft a snapshot from another member. It replaces the log if this member needs it, and is discarded if not. */
+  /** Passes Raft a snapshot from another member. It replaces the log if this member needs it, and is discarded otherwise. */
   install(fetched: FetchedSnapshot): void {
     this.#discard();
     this.#fetched = fetched;
     this.enqueue({ type: "installed", snapshot: fetched.mark });
   }
 
-  /** Resolves when all that was written until now is durable. @throws `storage-full` the disk is full; `closed` the driver stopped */
+  /** Resolves when all writes so far are durable. @throws `storage-full` if the disk is full; `closed` if the driver stopped */
   async written(): Promise<void> {
     const write = this.#lastWrite;
     if (write !== undefined && this.refusal === undefined) {
@@ -281,7 +278,7 @@ export class RaftDriver {
     if (this.refusal !== undefined) throw this.refusal;
   }
 
-  /** Ignores all inputs from now on. Writes that are under way go on. */
+  /** Ignores all further inputs. Writes in flight continue. */
   stop(): void {
     this.#isStopped = true;
     this.#inbox = [];
@@ -306,7 +303,7 @@ export class RaftDriver {
       const drafts = this.#events.takeDrafts(this.raft.last.index + 1);
       if (drafts.length > 0) {
         const ready = this.raft.step([{ type: "propose", entries: drafts }]);
-        assert(ready.dropped.length === 0, "a leader that does not hand over appends");
+        assert(ready.dropped.length === 0, "a leader must append proposals unless it is transferring leadership");
         this.#handle(ready);
       }
     }
@@ -321,7 +318,7 @@ export class RaftDriver {
     const fetched = snapshot && this.#takeFetched(snapshot);
     this.#tellProbe(ready);
     if (ready.persist !== undefined) this.#write(ready.persist, fetched);
-    // A leader applies entries before its messages tell others that they are committed, so that it can first name the commands that failed.
+    // The leader applies entries before announcing that they are committed, so that it can report failed commands first.
     if (isLeader && ready.committed.length > 0) this.#events.onCommitted(ready.committed);
     if (ready.send.length > 0) this.#events.send(ready.send);
     if (ready.sendAfterHardState.length > 0) this.#sendAfter(this.#lastHardState, ready.sendAfterHardState);
@@ -351,7 +348,7 @@ export class RaftDriver {
     });
   }
 
-  /** Joins a write that ends with the last one. @param onDone - called unless the driver stopped before */
+  /** Merges a write that completes together with the previous one. @param onDone - called unless the driver has stopped */
   #joined(last: Write | undefined, writing: Promise<void>, persist: Persist, onDone: (write: Write) => void): Write {
     if (last?.writing === writing) {
       last.persist = persist;
@@ -370,7 +367,7 @@ export class RaftDriver {
   /** The snapshot that Raft has just accepted. */
   #takeFetched(snapshot: SnapshotMark): FetchedSnapshot {
     const fetched = this.#fetched;
-    assert(fetched?.mark.index === snapshot.index, "the snapshot that replaces the log is the one that came");
+    assert(fetched?.mark.index === snapshot.index, "the installed snapshot must be the one that was fetched");
     this.#fetched = undefined;
     this.#base = snapshot.index;
     return fetched;
@@ -381,7 +378,7 @@ export class RaftDriver {
     this.#fetched = undefined;
   }
 
-  /** Deletes entries on disk that the log in memory no longer has. */
+  /** Deletes entries from disk that the in-memory log no longer has. */
   #prune(): void {
     const { index } = this.raft.base;
     if (index <= this.#base || this.#writer.isInstalling) return;
@@ -390,7 +387,7 @@ export class RaftDriver {
     this.#probe?.onCompact(this.#source, index, this.raft.snapshot?.index ?? 0);
   }
 
-  /** Stops at once, since no message that waited for the write may leave while others handle the failure. */
+  /** Stops immediately, because no message that depends on the write may be sent while the failure is being handled. */
   #onWriteFailure(cause: unknown): void {
     if (this.#isStopped) return;
     this.stop();

@@ -16,8 +16,8 @@ export interface RaftSender {
 }
 
 /**
- * Sends the messages of one step, in as few frames as possible. Skips a peer whose store is another one than Raft expects, or belongs to another
- * incarnation. Raft repeats what is lost.
+ * Sends the messages of one step in as few frames as possible. Skips a peer whose store is not the one that Raft expects, or belongs to a different
+ * incarnation. Raft resends lost messages.
  */
 export function sendRaft(from: RaftSender, envelopes: readonly Envelope[]): void {
   const { self, incarnation, groupId, bonds, sharedLinks } = from;
@@ -32,20 +32,19 @@ export function sendRaft(from: RaftSender, envelopes: readonly Envelope[]): void
   }
 }
 
-/** A message of an idle group: an append without entries to a follower that has all, or its reply. */
+/** A message of an idle group: an empty append to an up-to-date follower, or its reply. */
 function isHeartbeat(message: RaftMessage): boolean {
   if (message.type === "append") return message.entries.length === 0 && message.prev.index === message.commit;
   return message.type === "append-reply" && message.conflict === undefined;
 }
 
-/** The limit lies above the size of one append, so that one always fits, and far enough below the limit of a frame for all around the entries. */
+/** Large enough that one append always fits, and far enough below the frame limit to leave space for the overhead around the entries. */
 const FRAME_BYTES_MAX = LIMITS.appendBytesMax + LIMITS.entryDataBytesMax;
 
 /**
- * Finds the end of the next frame, which takes as many messages to one member as fit. One step may fill a follower's whole window, which needs several
- * frames.
+ * Finds the end of the next frame, which holds as many messages to one member as fit. One step may fill a follower's whole window, which needs several frames.
  *
- * @returns the index at which the next frame begins
+ * @returns the index at which the next frame starts
  */
 function endOfFrame(envelopes: readonly Envelope[], start: number): number {
   const { to, message } = envelopes[start] as Envelope;

@@ -2,16 +2,16 @@ import { type Env, LIMITS, MosaikError, mosaikError, type Timer } from "../../en
 import { bytesOf, type Entry, type HardState, type Index, type Persist } from "../../raft/index.ts";
 import type { SnapshotWriter, Storage, StorageWrite } from "../../storage/index.ts";
 
-/** A write that found no room is tried again after this time. */
+/** A write that failed for lack of disk space is retried after this time. */
 export const ROOM_RETRY_MS = 1_000;
-/** An idle store is checked this often. Deleted files can be written anew only while this process lives. */
+/** An idle store is checked this often, because deleted files can be rewritten only while this process is alive. */
 export const LOOK_EVERY_MS = 5_000;
 
-/** Tells when a step's write is durable. Both promises reject if the disk fails or the writer stops. Steps that end together share a promise. */
+/** Signals when a step's write is durable. Both promises reject if the disk fails or the writer stops. Steps that complete together share a promise. */
 export interface WriteSteps {
-  /** The hard state is durable, and all before it. */
+  /** The hard state and everything before it are durable. */
   readonly hardState: Promise<void>;
-  /** The whole write is durable, and all before it. */
+  /** The whole write and everything before it are durable. */
   readonly all: Promise<void>;
 }
 
@@ -21,7 +21,7 @@ interface Wait {
   readonly reject: (cause: unknown) => void;
 }
 
-/** One step's change of the log. It may be empty: a step with a hard state alone still waits for the changes before it. */
+/** One step's change to the log. It may be empty, because a step with only a hard state still waits for earlier changes. */
 interface LogChange extends Wait {
   readonly install: SnapshotWriter | undefined;
   readonly truncateFrom: Index | undefined;
@@ -37,18 +37,18 @@ interface HardStateWait extends Wait {
 }
 
 /**
- * Writes a driver's changes to its store. While the disk is full, it keeps them and tries again.
+ * Writes a driver's changes to its store. While the disk is full, it keeps them and retries.
  *
- * - Changes of the log reach the store in order, one write at a time. Each waits for the hard states before it, since a stored log must not be of a
- *   later term than the stored hard state.
- * - Hard states wait for each other alone, one write at a time. Only the latest is written, since it replaces all before it. A crash may then leave a
- *   hard state without the last entries, which is safe: nobody was told of those.
- * - Memory stays bounded while the disk is full. Hard states take the place of older ones, and the driver refuses entries (`waitingBytes`).
+ * - Log changes reach the store in order, one write at a time. Each waits for the preceding hard states, because the stored log must not have a later term than
+ *   the stored hard state.
+ * - Hard states wait only for each other, one write at a time. Only the latest is written, because it supersedes the others. A crash may then leave a hard
+ *   state without the last entries, which is safe because those were never acknowledged.
+ * - Memory stays bounded while the disk is full: hard states replace older ones, and the driver rejects entries (`waitingBytes`).
  */
 export class StoreWriter {
   readonly #env: Env;
   readonly #storage: Storage;
-  /** The disk has become full, or has room again. */
+  /** The disk has become full, or has space again. */
   readonly #onRoom: () => void;
   /** At most two: the hard state that is being written, and one that later ones join. */
   readonly #hardStateWaits: HardStateWait[] = [];
@@ -58,7 +58,7 @@ export class StoreWriter {
   #log: LogChange[] = [];
   #step = 0;
   #isWriting = false;
-  /** Writes that wait for room. */
+  /** Writes that are waiting for disk space. */
   #refused = 0;
   #refusal: MosaikError | undefined;
   #retry: { readonly timer: Timer; readonly due: Promise<void>; readonly end: () => void } | undefined;
@@ -72,7 +72,7 @@ export class StoreWriter {
     this.#lookLater();
   }
 
-  /** The reason why a write waits for room on the disk. */
+  /** Why a write is waiting for disk space. */
   get refusal(): MosaikError | undefined {
     return this.#refusal;
   }
@@ -100,12 +100,12 @@ export class StoreWriter {
     return { hardState: this.#hardStates, all: all.promise };
   }
 
-  /** Deletes entries up to `upTo`. This need not wait for other writes, and it makes room for them. */
+  /** Deletes entries up to `upTo`. This need not wait for other writes, and frees space for them. */
   prune(upTo: Index): Promise<void> {
     return this.#untilRoom(() => this.#storage.prunePrefix(upTo));
   }
 
-  /** Discards all waiting writes. A write that is under way goes on. */
+  /** Discards all queued writes. A write in flight continues. */
   stop(): void {
     this.#isStopped = true;
     this.#look?.cancel();
@@ -116,7 +116,7 @@ export class StoreWriter {
   #lookLater(): void {
     this.#look = this.#env.after(LOOK_EVERY_MS, () => {
       const looked = this.#untilRoom(() => this.#storage.write({}));
-      // The next write reports a store that is lost.
+      // If the store is lost, the next write reports it.
       void looked.catch(() => undefined).then(() => this.#isStopped || this.#lookLater());
     });
   }
@@ -144,7 +144,7 @@ export class StoreWriter {
           hardState = waits[waits.length - 1]?.upTo;
           return this.#storage.write({ hardState });
         });
-        // A newer hard state may have joined the last wait after the write began.
+        // A newer hard state may have joined the last wait after the write started.
         const end = waits[waits.length - 1]?.upTo === hardState ? waits.length : waits.length - 1;
         for (const { resolve } of waits.splice(0, end)) resolve();
       }
@@ -154,7 +154,7 @@ export class StoreWriter {
     }
   }
 
-  /** Merges empty changes at the end of the queue, from the second on. The first may belong to the write that is under way. */
+  /** Merges empty changes at the end of the queue, except the first, which may belong to the write in flight. */
   #logChange(change: Omit<LogChange, keyof Wait>): LogChange {
     const before = this.#log.at(-2);
     const last = this.#log.at(-1);
@@ -172,14 +172,14 @@ export class StoreWriter {
     try {
       while (this.#log.length > 0) {
         const { due, lastStep } = await this.#untilRoom(async () => {
-          // The changes are chosen before the wait. Those that arrive during it may be of a later term, whose hard state these need not wait for.
+          // Choose the changes before waiting. Any that arrive meanwhile may belong to a later term, whose hard state these need not wait for.
           const due = this.#dueChanges();
           const lastStep = due[due.length - 1]?.step;
           await this.#hardStates;
           await this.#writeChanges(due);
           return { due, lastStep };
         });
-        // A step may have joined the last change until now, and its term need not be on disk.
+        // A step may have joined the last change in the meantime, and its term may not be on disk yet.
         const wasJoined = due[due.length - 1]?.step !== lastStep;
         for (const { resolve } of this.#log.splice(0, wasJoined ? due.length - 1 : due.length)) resolve();
       }
@@ -190,7 +190,7 @@ export class StoreWriter {
     }
   }
 
-  /** The changes of the next write. A snapshot comes first: entries that it replaces need no write, and it makes room. */
+  /** The changes for the next write. A snapshot goes first, because the entries that it replaces need not be written, and it frees space. */
   #dueChanges(): readonly LogChange[] {
     const install = this.#log.findLastIndex((change) => change.install !== undefined);
     if (install >= 0) return this.#log.slice(0, install + 1);
@@ -209,7 +209,7 @@ export class StoreWriter {
     if (truncateFrom !== undefined || entries.length > 0) await this.#storage.write({ truncateFrom, entries });
   }
 
-  /** Repeats an attempt until the disk has room for it. @throws `closed` the writer stopped; any other error of the disk */
+  /** Retries until the disk has space. @throws `closed` if the writer stopped, or any other disk error */
   async #untilRoom<T>(attempt: () => Promise<T>): Promise<T> {
     let isRefused = false;
     try {
@@ -222,7 +222,7 @@ export class StoreWriter {
           isRefused = true;
         }
         if (!this.#isStopped) await this.#whenDue();
-        if (this.#isStopped) throw mosaikError("closed", "the store is not written to any more");
+        if (this.#isStopped) throw mosaikError("closed", "the store no longer accepts writes");
       }
     } finally {
       if (isRefused) this.#noteRefused(-1);
@@ -277,7 +277,7 @@ function isNothing({ install, truncateFrom, entries }: Omit<LogChange, keyof Wai
   return install === undefined && truncateFrom === undefined && entries.length === 0;
 }
 
-/** Makes a promise whose rejection nobody has to handle. */
+/** Creates a promise whose rejection need not be handled. */
 function wait(): Wait {
   let resolve = (): void => {};
   let reject = (_cause: unknown): void => {};

@@ -5,7 +5,7 @@ export function ticks(ms: number): number {
   return Math.max(1, Math.round(ms / TICK_MS));
 }
 
-/** True if one of the last `count` ticks began a new `period`. */
+/** True if one of the last `count` ticks started a new `period`. */
 export function isPeriodOver(tick: number, count: number, period: number): boolean {
   return tick % period < count;
 }

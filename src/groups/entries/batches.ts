@@ -2,10 +2,8 @@ import { LIMITS } from "../../env/index.ts";
 import { ByteReader, ByteWriter, DecodeError, type ValueForm } from "../../wire/index.ts";
 
 /**
- * The encoded commands of one call, at least one. They are in one entry, so all or none are committed.
- *
- * The commands lie from `start` to `end` of a larger buffer, each with its length (a varint) before it. A typed array for each batch would cost more
- * than a small command.
+ * The encoded commands of one call, at least one. They share an entry, so either all or none are committed.
+ * They occupy `start` to `end` of a larger buffer, each prefixed with its length (a varint). A typed array per batch would cost more than a small command.
  */
 export interface CommandBatch {
   readonly count: number;
@@ -16,7 +14,7 @@ export interface CommandBatch {
 
 /** A batch that was encoded on this node. */
 export interface EncodedBatch extends CommandBatch {
-  /** The highest form of its values. The log takes form 2 only once the group has agreed on it. */
+  /** The highest form of its values. The log accepts form 2 only once the group has agreed on it. */
   readonly form: ValueForm;
 }
 
@@ -36,13 +34,13 @@ export function writeBatch(target: ByteWriter, { count, bytes, start, end }: Com
 /** Reads a batch. It refers to the reader's buffer, so copy it to keep it for long. @throws DecodeError */
 export function readBatch(reader: ByteReader, commandsMax: number = LIMITS.batchCommandsMax): CommandBatch {
   const count = reader.count(Math.min(commandsMax, LIMITS.batchCommandsMax));
-  if (count === 0) throw new DecodeError("a batch without commands");
+  if (count === 0) throw new DecodeError("batch has no commands");
   const start = reader.position;
   for (let i = 0; i < count; i++) reader.skip(reader.varint(LIMITS.commandBytesMax));
   return { count, bytes: reader.source, start, end: reader.position };
 }
 
-/** Decodes each command with `read`, which gets its length. @param formMax - the highest form that its values may have @throws what `read` throws */
+/** Decodes each command by calling `read` with its length. @param formMax - the highest value form allowed @throws whatever `read` throws */
 export function readCommands<T>(
   { count, bytes, start }: CommandBatch,
   read: (from: ByteReader, bytes: number) => T,
@@ -60,8 +58,8 @@ let arena = new Uint8Array(ARENA_BYTES);
 let arenaUsed = 0;
 
 /**
- * Allocates bytes that are kept for long. Small pieces share a buffer, since a typed array with a buffer of its own costs more than the small
- * commands in it. Pieces that share a buffer are freed at about the same time, so one of them keeps little memory from being freed.
+ * Allocates long-lived bytes. Small pieces share a buffer, because a dedicated buffer costs more than the small commands in it. Pieces that share a buffer are
+ * released at about the same time, so one of them pins little memory.
  */
 export function allocateBytes(length: number): { readonly bytes: Uint8Array; readonly start: number } {
   if (length > ARENA_BYTES / 4) return { bytes: new Uint8Array(length), start: 0 };
@@ -74,14 +72,14 @@ export function allocateBytes(length: number): { readonly bytes: Uint8Array; rea
   return { bytes: arena, start };
 }
 
-/** A writer that is not in use. A getter of a command may send another command meanwhile, which makes a writer of its own. */
+/** An idle writer. A getter in a command may send another command during encoding, and that call creates a separate writer. */
 let idle: ByteWriter | undefined;
 
 /**
  * Encodes the commands of one call.
  *
  * @param formMax - the highest form that its values may have
- * @returns undefined if they have more than `LIMITS.batchBytesMax`
+ * @returns undefined if they exceed `LIMITS.batchBytesMax`
  * @throws what `write` throws
  */
 export function encodeBatch<T>(

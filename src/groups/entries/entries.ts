@@ -7,9 +7,9 @@ import { allocateBytes, type CommandBatch, readBatch, writeBatch } from "./batch
 import { memberId, peerOf, storeOf } from "./member-id.ts";
 import { readSupport, type Support, writeSupport } from "./versions.ts";
 
-// The values of `Entry.kind` in a group. 0 is Raft's no-op. These numbers never change, since they are on disks and on the wire.
+// The values of `Entry.kind` in a group. 0 is Raft's no-op. These numbers never change, because they are on disk and on the wire.
 export const ENTRY_GENESIS = 1;
-/** The first such entry opens the incarnation. The second says that all founders hold the first one. Only then does the group promise anything. */
+/** The first such entry opens the incarnation. The second confirms that all initial members have the first. Only then does the group acknowledge anything. */
 export const ENTRY_OPEN = 2;
 export const ENTRY_SESSION = 3;
 export const ENTRY_COMMANDS = 4;
@@ -19,13 +19,13 @@ export const ENTRY_VERSION = 7;
 
 const FORMAT = 1;
 const SESSION_KEY_BYTES = 16;
-/** The last time that a `Date` can hold. Later ones are refused, since the group's clock never goes back, and must stay a safe integer. */
+/** The latest time that a `Date` can hold. Later times are rejected, because the group's clock never goes back and must stay a safe integer. */
 export const TIME_MS_MAX = 8_640_000_000_000_000;
 
-/** Entry 1 of every log. It names the incarnation of the group and its first voters. */
+/** Entry 1 of every log. It identifies the group's incarnation and its initial voters. */
 export interface Genesis {
   readonly incarnation: IncarnationId;
-  /** The founder's wall clock, at which the group's clock starts. */
+  /** The wall clock of the member that formed the group. The group's clock starts here. */
   readonly timeMs: number;
   readonly voters: readonly MemberId[];
 }
@@ -70,7 +70,7 @@ export function encodeConfiguration(voters: readonly MemberId[]): Uint8Array {
 /** @throws DecodeError */
 export function decodeConfiguration(bytes: Uint8Array): readonly MemberId[] {
   const reader = open(bytes);
-  // One more than the limit, since a new voter is added before the one that it replaces is removed.
+  // One more than the limit, because a new voter is added before the one that it replaces is removed.
   const voters = readVoters(reader, LIMITS.votersMax + 1);
   reader.end();
   return voters;
@@ -86,7 +86,7 @@ export function decodeGenesis(bytes: Uint8Array): Genesis {
   return { incarnation, timeMs, voters };
 }
 
-/** The voters that an entry puts in force, for `RaftOptions.votersOf`. */
+/** The voters that an entry configures, for `RaftOptions.votersOf`. */
 export function votersOf(entry: Entry): readonly MemberId[] | undefined {
   if (entry.kind === ENTRY_CONFIGURATION) return decodeConfiguration(entry.data);
   return entry.kind === ENTRY_GENESIS ? decodeGenesis(entry.data).voters : undefined;
@@ -141,7 +141,7 @@ export function decodeSessionEnd(bytes: Uint8Array): readonly Index[] {
     if (session <= (sessions.at(-1) ?? 0)) throw new DecodeError("sessions out of order");
     sessions.push(session);
   }
-  if (sessions.length === 0) throw new DecodeError("the end of no session");
+  if (sessions.length === 0) throw new DecodeError("session-end entry lists no sessions");
   reader.end();
   return sessions;
 }
@@ -161,8 +161,8 @@ export function decodeRun(bytes: Uint8Array): CommandRun {
   const number = reader.varint();
   const timeMs = reader.varint(TIME_MS_MAX);
   const count = reader.count(LIMITS.runBatchesMax, 2);
-  if (count === 0) throw new DecodeError("a run without batches");
-  if (!Number.isSafeInteger(number + count)) throw new DecodeError("numbers beyond the last one");
+  if (count === 0) throw new DecodeError("commands entry has no batches");
+  if (!Number.isSafeInteger(number + count)) throw new DecodeError("batch number is out of range");
   const batches: CommandBatch[] = new Array(count);
   for (let i = 0; i < count; i++) batches[i] = readBatch(reader);
   reader.end();
@@ -195,13 +195,14 @@ function readVoters(reader: ByteReader, votersMax: number): MemberId[] {
   const count = reader.count(votersMax, 64);
   const voters: MemberId[] = [];
   for (let i = 0; i < count; i++) voters.push(memberId(reader.id() as PeerId, reader.id() as StoreId));
-  if (count === 0 || new Set(voters.map(peerOf)).size !== count) throw new DecodeError("voters, each peer once");
+  if (count === 0 || new Set(voters.map(peerOf)).size !== count)
+    throw new DecodeError("the voter list is empty or has a duplicate peer");
   return voters;
 }
 
 function open(bytes: Uint8Array): ByteReader {
   const reader = new ByteReader(bytes);
   const format = reader.u8();
-  if (format !== FORMAT) throw new DecodeError(`an entry of format ${format}`);
+  if (format !== FORMAT) throw new DecodeError(`unsupported entry format ${format}`);
   return reader;
 }

@@ -1,10 +1,9 @@
 /**
- * The entries of a group's log: their kinds, the batches of commands in them, and the versions that members agree on. This folder encodes and
- * decodes, and keeps no state.
+ * The entries of a group's log: their kinds, the command batches in them, and the versions that members agree on. This folder only encodes and decodes, and
+ * keeps no state.
+ * A command passes through these forms:
  *
- * A command has these forms on its way:
- *
- * | Form | Made by | Content |
+ * | Form | Created by | Content |
  * |---|---|---|
  * | `Submission` | `ClientCalls` | The commands of one call, encoded as one `CommandBatch`, with its deadline |
  * | `ProposedBatch`, then `NumberedBatch` | `Proposer` | The batch with its number in the session, as it is sent |

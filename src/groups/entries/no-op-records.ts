@@ -1,26 +1,25 @@
 import { ENTRY_NOOP, type Entry, type Index } from "../../raft/index.ts";
 import { ByteReader, ByteWriter } from "../../wire/index.ts";
 
-/** A command in the log: the index of its entry, and its place among the commands of that entry, from 0. */
+/** Locates a command in the log: the index of its entry, and its zero-based offset within that entry. */
 export interface CommandPlace {
   readonly index: Index;
   readonly ordinal: number;
 }
 
-// The first byte of a no-op's data says what it records. `NOOP_LEADER` is another one.
+// The first byte of a no-op's data identifies what it records. `NOOP_LEADER` is also such a value.
 const NOOP_FAILURES = 2;
 const NOOP_COMPARISON = 3;
 const NOOP_APPLIED = 4;
 const NOOP_DOUBTS = 5;
 const NOOP_TERM_BASE = 6;
-/** Commands that one entry or frame names. */
+/** Maximum commands listed per entry or frame. */
 export const PLACES_MAX = 4_096;
 
 const writer = new ByteWriter(64);
 
 /**
- * The data of a no-op that names commands before it that failed. They have no effect on any member, even if they do not throw there. Version 0.1.0
- * skips no-ops.
+ * The data of a no-op that records earlier commands as failed. They have no effect on any member, even if they do not throw there. Version 0.1.0 skips no-ops.
  *
  * @param places - 1 to `PLACES_MAX`
  */
@@ -29,14 +28,14 @@ export function encodeFailures(places: readonly CommandPlace[]): Uint8Array {
   return writer.finish();
 }
 
-/** The failed commands that an entry names. Nearly always none. @throws DecodeError */
+/** The failed commands that an entry records. Nearly always none. @throws DecodeError */
 export function failuresIn(entry: Entry): readonly CommandPlace[] {
   return placesIn(entry, NOOP_FAILURES);
 }
 
 /**
- * The data of a no-op that names failed commands which a crashed process may have applied and acknowledged. It changes no state, so it does not matter
- * that 0.1.0 and 0.2.0 skip it.
+ * The data of a no-op that lists failed commands which a crashed process may have applied and acknowledged. It changes no state, so it does not matter that
+ * 0.1.0 and 0.2.0 skip it.
  *
  * @param places - 1 to `PLACES_MAX`
  */
@@ -60,7 +59,7 @@ function placesIn({ kind, data }: Entry, record: number): readonly CommandPlace[
 
 const NONE: readonly CommandPlace[] = [];
 
-/** The data of a no-op that says: all commands up to `index` took effect, except those that the log names as failed. Version 0.1.0 skips no-ops. */
+/** The data of a no-op that confirms that all commands up to `index` took effect, except those recorded as failed. Version 0.1.0 skips no-ops. */
 export function encodeApplied(index: Index): Uint8Array {
   return writer.u8(NOOP_APPLIED).varint(index).finish();
 }
@@ -85,7 +84,7 @@ export function termBaseIn({ kind, data }: Entry): number {
   return kind === ENTRY_NOOP && data[0] === NOOP_TERM_BASE ? new ByteReader(data.subarray(1)).varint() : 0;
 }
 
-/** The data of a no-op after which each member takes a digest of its machine's state. Version 0.1.0 skips no-ops. */
+/** The data of a no-op that makes each member compute a digest of its state. Version 0.1.0 skips no-ops. */
 export const COMPARISON: Uint8Array = Uint8Array.of(NOOP_COMPARISON);
 
 export function isComparison({ kind, data }: Entry): boolean {

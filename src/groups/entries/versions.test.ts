@@ -96,7 +96,7 @@ describe("what a group agrees on", () => {
     deepEqual(decideVersion(support(1, ["a"]), members, only("version")), support(2, ["a"]));
   });
 
-  it("never goes back, whoever comes and goes", () => {
+  it("never goes back, whichever members join or leave", () => {
     const member = fc
       .tuple(fc.integer({ min: 1, max: 3 }), fc.integer({ min: 1, max: 3 }), fc.subarray(["a", "b", "c"]))
       .map(([format, version, commands]) => support(version, commands, format));
@@ -132,7 +132,7 @@ describe("what a group agrees on", () => {
     equal(decideVersion(support(1, names("a")), [support(1, names("b"))], wishes("b000")), undefined);
   });
 
-  it("fits whoever can apply all of it", () => {
+  it("is satisfied by any member that can apply all of it", () => {
     const agreed = support(2, ["a", "b"], 2);
     deepEqual(
       [

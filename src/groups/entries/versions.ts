@@ -6,12 +6,11 @@ import { type ByteReader, type ByteWriter, DecodeError, type ValueForm } from ".
 export type CommandSupport = "agreed" | "waiting" | readonly PeerId[];
 
 /**
- * The log format that this code can read. It rises whenever a kind of entries is added or changes.
- *
- * 1: version 0.1.0. 2 (since 0.2.0): commands may hold the values that only form 2 of the codec has.
+ * The log format that this code can read. It increases whenever an entry kind is added or changed.
+ * 1: version 0.1.0. 2 (since 0.2.0): commands may contain values that only form 2 of the codec supports.
  */
 export const LOG_FORMAT = 2;
-/** The log format of version 0.1.0. Its members agree on a command as soon as all have it, and do not send it before. They cannot ask for it. */
+/** The log format of version 0.1.0. Its members agree on a command as soon as all have it, never send it earlier, and cannot request agreement. */
 export const RELEASED_FORMAT = 1;
 
 /** The highest form that values of commands may have once the group has agreed on this. */
@@ -23,28 +22,27 @@ export function valueFormOf(agreed: Support | undefined): ValueForm {
 export interface Support {
   /** The format of the log's entries. */
   readonly format: number;
-  /** The version of the machine, which its author sets. */
+  /** The state machine's version, set by its author. */
   readonly version: number;
-  /** Names of the machine's commands, sorted; empty where commands have no names. */
+  /** The state machine's command names, sorted. Empty if its commands have no names. */
   readonly commands: readonly string[];
 }
 
-/** What `decideVersion` knows besides the members. */
+/** The inputs of `decideVersion` other than the members. */
 export interface AgreementInput {
   /** Commands that some member wants to send. */
   readonly commands: ReadonlySet<string>;
-  /** True if all members have had this format or version for so long that nobody will take the deploy back. */
+  /** True if all members have had this format or version for so long that the deploy will not be rolled back. */
   isSettled(what: "format" | "version", value: number): boolean;
 }
 
 /**
- * Decides what a group agrees on next. Undefined if there is nothing new. A pure function.
+ * Decides what a group agrees on next, or returns undefined if there is nothing new. A pure function.
+ * Anything that the group has agreed on may be in its log, so a build without it can no longer participate. The group therefore agrees as late as possible: on
+ * a command when it is first sent, and on a format or version some time after the deploy that introduced it. A new group starts with the format and version of
+ * its initial members. As long as the version stays the same, nothing that was agreed on is dropped.
  *
- * What the group has agreed on may be in its log, so a build without it can no longer take part. That is why the group agrees as late as possible:
- * on a command when it is first sent, and on a format or version some time after the deploy that brought it. A new group starts with the format and
- * version of its founders. As long as the version stays the same, the group gives up nothing that it has agreed on.
- *
- * @param members - what each voter and spare can apply
+ * @param members - what each voter and learner can apply
  */
 export function decideVersion(
   agreed: Support | undefined,
@@ -68,10 +66,7 @@ export function decideVersion(
   return agreed !== undefined && isSameSupport(agreed, next) ? undefined : next;
 }
 
-/**
- * True if the member can apply all that the group may put into its log. A later version of the machine may lack commands: its author answers for
- * that.
- */
+/** True if the member can apply everything that the log may hold. A later state machine version may drop commands, at its author's responsibility. */
 export function canApply(member: Support, agreed: Support): boolean {
   if (member.format < agreed.format || member.version < agreed.version) return false;
   return member.version > agreed.version || agreed.commands.every((name) => member.commands.includes(name));
@@ -94,7 +89,7 @@ export function readSupport(reader: ByteReader): Support {
   const commands: string[] = [];
   for (let count = reader.count(LIMITS.machineHandlersMax, 2); count > 0; count--) {
     const name = reader.text(LIMITS.handlerNameBytesMax);
-    if (name <= (commands.at(-1) ?? "")) throw new DecodeError("names of commands out of order");
+    if (name <= (commands.at(-1) ?? "")) throw new DecodeError("command names are not sorted");
     commands.push(name);
   }
   return { format, version, commands };

@@ -15,7 +15,7 @@ export interface CommandInDoubt extends CommandPlace {
 }
 
 /**
- * Keeps and reports the commands that the log marks as in doubt, so that an operator can send them again. The mark is in the log, so every member reports
+ * Stores and reports the commands that the log marks as in doubt, so that an operator can send them again. The mark is in the log, so every member reports
  * them, even after a rollback.
  */
 export class CommandsInDoubt {

@@ -22,20 +22,20 @@ import { type HeldResults, keyOf } from "./held-results.ts";
 import { OutcomeAnswers } from "./outcome-answers.ts";
 import { ANSWER_TICKS, OutcomeQuestions } from "./outcome-questions.ts";
 
-/** The caller of a command may have applied it itself, and have been told so. If it is not connected, the leader waits for it so long. */
+/** The caller of a command may have applied it and already received the result. If it is disconnected, the leader waits this long for it. */
 const OWNER_TICKS = 2_000 / TICK_MS;
-/** A member asks the leader if no entry names its failed commands within this time. */
+/** A member asks the leader if no entry records its failed commands within this time. */
 const LONELY_TICKS = 100 / TICK_MS;
-/** The leader writes into the log how far commands had their effect: after a pause of `idle`, and every `busy` while there are commands. */
+/** The leader logs how far commands have taken effect: after a pause of `idle`, and every `busy` while commands keep coming. */
 const APPLIED_TICKS = { idle: 50 / TICK_MS, busy: 1_000 / TICK_MS } as const;
-/** Failures of entries that are farther ahead of the own log are ignored. This member gets a snapshot long before that. */
+/** Failures further ahead of the local log than this are ignored. This member would receive a snapshot long before that. */
 const AHEAD_MAX = 2 ** 20;
-/** Frames that are kept of members which are not known to vote. */
+/** Maximum frames kept from members that are not known to be voters. */
 const UNPROVEN_MAX = 16;
 
 type Claim = OutcomeFrame & { type: "failures" | "outcomes-ask" };
 
-/** A command that failed here, and that no committed entry names as failed yet. */
+/** A command that failed here, and that no committed entry records as failed yet. */
 interface OpenFailure extends FailedCommand {
   readonly session: SessionIndex;
   readonly sinceTick: number;
@@ -50,15 +50,15 @@ export interface FailureAgreementOptions {
   readonly replica: Replica;
   readonly failures: FailedCommands;
   readonly heldResults: HeldResults;
-  /** The end of the stored log. A former process may have applied commands up to here, and told their callers. */
+  /** The end of the stored log. A previous process may have applied commands up to here and returned their results. */
   readonly storedLast: Index;
-  /** The stored log says that commands up to here had their effect, except those that it names. */
+  /** According to the stored log, commands up to here took effect, except those recorded as failed. */
   readonly effectiveUpTo: Index;
   /** The member that this one fetches entries from. */
   readonly source: () => PeerId | undefined;
-  /** The state of this member can answer queries. */
+  /** This member's state can answer queries. */
   readonly isSound: () => boolean;
-  /** Stops the replica until the returned function is called. */
+  /** Pauses the replica until the returned function is called. */
   readonly hold: () => () => void;
   /** The group agreed that a command failed. */
   readonly onRecorded: (failure: FailedCommand) => void;
@@ -71,38 +71,36 @@ export interface FailureAgreementOptions {
 }
 
 /**
- * Agrees with the other members which commands failed, and has the log name them. Then the outcome of a command does not depend on the build that runs.
- *
- * A leader applies committed entries before it tells others that they are committed. If a command throws, the leader names it to the others before they can
- * apply it, and appends a no-op entry that names it. The caller gets its error once that entry is committed.
- *
- * If a command throws on another member, it may have taken effect elsewhere, and a caller may know that. Then the effect holds, and the member on which it threw
- * takes the state of the others. Until that is decided, this member answers nothing that comes after the command.
+ * Agrees with the other members on which commands failed and records them in the log, so that a command's outcome does not depend on the running build.
+ * The leader applies committed entries before announcing the commit. If a command throws, the leader reports it to the others before they can apply it, and
+ * appends a no-op entry that records it. The caller gets the error once that entry is committed.
+ * If a command throws on another member, it may have taken effect elsewhere, and a caller may know that. In that case the effect stands, and the member on
+ * which it threw copies the others' state. Until that is decided, this member returns nothing that comes after the command.
  */
 export class FailureAgreement {
   readonly #o: FailureAgreementOptions;
   readonly #questions: OutcomeQuestions<OpenFailure>;
   readonly #outcomeAnswers: OutcomeAnswers;
-  /** Claims of members that this log does not name as voters. The log may lag, so each claim is judged again later. */
+  /** Claims from members that this log does not list as voters. The log may lag, so each claim is checked again later. */
   #unproven: { readonly bond: Bond; readonly frame: Claim }[] = [];
-  /** Failed commands that the log does not name yet, in the order of the log. */
+  /** Failed commands that the log does not record yet, in log order. */
   readonly #open = new Map<string, OpenFailure>();
-  /** Commands that threw before another member could apply them. The others have to hear of them first. */
+  /** Commands that threw before any other member could apply them. The others must be notified first. */
   #first: OpenFailure[] = [];
   /** Commands for the next no-op entry. They took effect nowhere. */
   #agreed: CommandPlace[] = [];
   #term: Term = 0;
   #isLeader = false;
-  /** Lets the replica go on. Set while others say that a command failed which a former process may have applied. */
+  /** Resumes the replica. Set while others report the failure of a command that a previous process may have applied. */
   #goOn: (() => void) | undefined;
   #tick = 0;
-  /** Commands up to here had their effect, except those that the log names. */
+  /** Commands up to here took effect, except those recorded as failed. */
   #effectiveUpTo: Index;
-  /** The last applied command: as this member saw it last, and as its log says. */
+  /** The last applied command, as last observed by this member and as recorded in its log. */
   readonly #applied = { position: 0, index: 0, tick: 0, toldIndex: 0, toldTick: 0 };
   /**
-   * The state came from another member up to this index, and all of it was agreed there. A snapshot of this member itself may hold the effect of a command that
-   * the others left out later.
+   * Up to this index the state came from another member, where all of it was agreed. A local snapshot may include the effect of a command that the others later
+   * skipped.
    */
   #givenUpTo: Index = 0;
   readonly #settling = new Set<{ readonly index: Index; readonly resolve: () => void }>();
@@ -125,37 +123,37 @@ export class FailureAgreement {
     return true;
   }
 
-  /** True if the log names all failed commands up to this position. */
+  /** True if the log records all failed commands up to this position. */
   isFinal(upTo: number): boolean {
     for (const { position } of this.#open.values()) return position > upTo;
     return true;
   }
 
-  /** Resolves once the log names all failures up to this entry. Also resolves if the state was replaced, or is no longer used. */
+  /** Resolves once the log records all failures up to this entry. Also resolves if the state was replaced, or is no longer used. */
   settled(index: Index): Promise<void> {
     if (this.#firstOpen > index) return Promise.resolve();
     return new Promise((resolve) => this.#settling.add({ index, resolve }));
   }
 
-  /** Called before the replica gets committed entries. It has to know their failed commands first. */
+  /** Called before the replica receives committed entries, because it must know their failed commands first. */
   beforeApply(entries: readonly Entry[]): void {
     for (const { bond, frame } of this.#unproven.splice(0)) this.#hear(bond, frame);
     for (const entry of entries) for (const place of failuresIn(entry)) this.#onRecorded(place);
     this.#onApplied(appliedIn(entries));
     this.#lookAtTerm(entries.at(-1)?.term);
     const { replica, context } = this.#o;
-    // A leader applies its entries before it says that they are committed. Version 0.1.0 members do not understand which commands failed.
+    // The leader applies its entries before announcing the commit. Version 0.1.0 members do not understand failure reports.
     const isReleased = context.bonds.all.some(({ machine }) => machine?.format === RELEASED_FORMAT);
     replica.firstApplierTerm = this.#isLeader && !isReleased ? this.#term : undefined;
   }
 
-  /** Called after the replica got committed entries. It may have applied them already. */
+  /** Called after the replica received committed entries. It may have applied them already. */
   afterApply(entries: readonly Entry[]): void {
     this.#o.replica.firstApplierTerm = undefined;
     if (entries.at(-1)?.term === this.#o.driver.raft.term) this.#resume();
   }
 
-  /** Called before messages leave. The first messages of a new leader may tell others what is committed. */
+  /** Called before messages are sent, because a new leader's first messages may announce what is committed. */
   onSending(): void {
     const { raft, isLeader } = this.#o.driver;
     if (isLeader !== this.#isLeader || raft.term > this.#term) this.update();
@@ -188,7 +186,7 @@ export class FailureAgreement {
     if (wrong !== undefined) this.#onWorseCode(wrong);
   }
 
-  /** True if a command threw here, and had its effect elsewhere. A command that the log names was not run. */
+  /** True if a command threw here but took effect elsewhere. A command recorded as failed was not run. */
   #isWrong({ index, thrown }: OpenFailure): boolean {
     return index <= this.#effectiveUpTo && thrown !== undefined;
   }
@@ -199,13 +197,13 @@ export class FailureAgreement {
     return place.index <= this.#effectiveUpTo && !this.#o.failures.has(place);
   }
 
-  /** The effect of the command holds. Another member may have a state with it. */
+  /** The command's effect stands. Another member may have a state that includes it. */
   #onWorseCode(failure: OpenFailure): void {
     failure.askAtTick = Number.POSITIVE_INFINITY;
     this.#o.onWorseCode(failure);
   }
 
-  /** A command left a damaged state, which is rebuilt now. The others are told, so that they need not do the same. */
+  /** A command damaged the state, which is now being rebuilt. The others are notified so that they can avoid the same. */
   onDamage(place: CommandPlace): void {
     const { failures } = this.#o;
     if (failures.of(place) === undefined || !this.#isFirst(place)) return;
@@ -213,13 +211,13 @@ export class FailureAgreement {
     for (const bond of this.#fellows) this.#send(bond, [place], this.#term, []);
   }
 
-  /** Called after entries were applied, and before others learn that they are committed. So the others hear first which commands failed. */
+  /** Called after entries are applied and before the commit is announced, so that the others learn first which commands failed. */
   update(): void {
     this.#lookAtTerm();
     this.#outcomeAnswers.update();
     if (!this.#isLeader || this.#open.size === 0) return;
     this.#tellFirst();
-    // A member that takes the state of others knows only that a command had its effect.
+    // A member that is copying another's state knows only that a command took effect.
     if (!this.#o.isSound()) return;
     const due = [...this.#open.values()].filter(({ askAtTick }) => askAtTick <= this.#tick);
     for (let at = 0; at < due.length; at += PLACES_MAX) this.#askAll(due.slice(at, at + PLACES_MAX));
@@ -235,7 +233,7 @@ export class FailureAgreement {
     if (this.#isAppliedDue) this.#o.driver.wake();
   }
 
-  /** The state was replaced by one that holds all entries up to this index. */
+  /** The state was replaced by one that includes all entries up to this index. */
   onRestored(index: Index): void {
     this.#givenUpTo = index;
     for (const [key, failure] of this.#open) if (failure.index <= index) this.#open.delete(key);
@@ -245,12 +243,12 @@ export class FailureAgreement {
     this.#settle();
   }
 
-  /** Asks all members anew. No member has a state in which the command had its effect, and the one that told of it may be gone for ever. */
+  /** Asks all members again. No member has a state in which the command took effect, and the one that reported the effect may be gone permanently. */
   askAgain(): void {
     for (const failure of this.#open.values()) if (!this.#isWrong(failure)) failure.askAtTick = 0;
   }
 
-  /** A member connected. It may have forgotten what it was told. */
+  /** A member connected. It may have forgotten earlier reports. */
   onBond(bond: Bond): void {
     if (!this.#isLeader) return;
     this.#tellSure(bond, bond.status.index);
@@ -270,13 +268,13 @@ export class FailureAgreement {
     if (frame.type === "outcomes") return this.#questions.onAnswer(bond, frame.request, frame.applied);
     this.#hear(bond, frame);
     if (frame.type !== "outcomes-ask") return;
-    // Questions of readers about uncommitted commands are ignored. They would take the places of questions that voters ask.
+    // Ignore questions from non-voters about uncommitted commands, because they would crowd out questions from voters.
     const { last } = this.#o.driver.raft;
     if (this.#isTrusted(bond) || frame.failed.every(({ index }) => index <= last.index))
       this.#outcomeAnswers.onAsk({ ...frame, bond });
   }
 
-  /** Judges a claim. A reader must not make commands of others fail. */
+  /** Validates a claim. A non-voter must not be able to make other members' commands fail. */
   #hear(bond: Bond, frame: Claim): void {
     if (this.#isTrusted(bond)) return this.#heed(frame);
     const { replica } = this.#o;
@@ -312,12 +310,12 @@ export class FailureAgreement {
     return this.#agreed.length > 0 || this.#isAppliedDue;
   }
 
-  /** The entries of a leader: some name failed commands, and one says how far all others had their effect. */
+  /** The leader's entries: some record failed commands, and one records how far all others took effect. */
   takeDrafts(): readonly Draft[] {
     const drafts: Draft[] = [];
     for (let at = 0; at < this.#agreed.length; at += PLACES_MAX) {
       const places = this.#agreed.slice(at, at + PLACES_MAX);
-      // The process that ran before this one may have applied these with another build, and crashed before the log said so.
+      // The previous process may have applied these with a different build, and crashed before the log recorded that.
       const doubts = places.filter(({ index }) => index <= this.#o.storedLast);
       if (doubts.length > 0) drafts.push({ kind: ENTRY_NOOP, data: encodeDoubts(doubts) });
       drafts.push({ kind: ENTRY_NOOP, data: encodeFailures(places) });
@@ -333,7 +331,7 @@ export class FailureAgreement {
     this.#settle();
   }
 
-  /** Called before this member ends. Its log then says how far commands had their effect. */
+  /** Called before this member stops, so that its log records how far commands took effect. */
   noteApplied(): void {
     this.#applied.tick = Number.NEGATIVE_INFINITY;
     const { position, index } = this.#o.replica;
@@ -365,13 +363,13 @@ export class FailureAgreement {
     return context.bonds.all.filter(({ status }) => status.incarnation === incarnation);
   }
 
-  /** True if no other member can have applied the command, since this leader committed it just now. */
+  /** True if no other member can have applied the command, because this leader has only just committed it. */
   #isFirst({ index }: CommandPlace): boolean {
     const { replica, driver } = this.#o;
     return replica.firstApplierTerm !== undefined && driver.raft.termAt(index) === replica.firstApplierTerm;
   }
 
-  /** Begins the agreement anew in a new term. */
+  /** Restarts the agreement in a new term. */
   #lookAtTerm(ofEntry: Term = 0): void {
     const { driver, failures } = this.#o;
     const { raft, isLeader } = driver;
@@ -389,13 +387,13 @@ export class FailureAgreement {
     for (const bond of this.#fellows) this.#tellSure(bond, bond.status.index);
   }
 
-  /** Commands that the uncommitted log names need no further question. They wait for the commit alone. */
+  /** Commands that the uncommitted log already records need no further questions. They only wait for the commit. */
   #heedLog(): void {
     const { driver, failures, replica } = this.#o;
     const { raft } = driver;
     for (const entry of raft.entriesFrom(raft.commit + 1, raft.last.index, Number.MAX_SAFE_INTEGER)) {
       for (const place of failuresIn(entry)) {
-        // The command had its effect here, until the entry is committed.
+        // The command's effect stands here until the entry is committed.
         if (place.index <= replica.index && !failures.has(place)) continue;
         failures.add(place, "certain");
         const failure = this.#open.get(keyOf(place));
@@ -421,7 +419,7 @@ export class FailureAgreement {
     this.#o.driver.wake();
   }
 
-  /** Tells a member all known failures, also those that the log names. It gets the log in pieces, and must not apply a command before its failure. */
+  /** Sends a member all known failures, even recorded ones, because it receives the log in pieces and must not apply a command before learning that it failed. */
   #tellSure(bond: Bond, after: Index, upTo: Index = Number.MAX_SAFE_INTEGER): void {
     const { failures } = this.#o;
     const sure = failures.between(after, upTo).filter((place) => failures.of(place)?.standing !== "doubtful");
@@ -461,7 +459,7 @@ export class FailureAgreement {
     );
   }
 
-  /** Tells the leader of failures that it may not know. A reader without a connection to the leader asks the voters that it knows. */
+  /** Reports failures that the leader may not know about. A non-voter that is not connected to the leader asks the voters that it knows. */
   #askLeader(): void {
     const { context, driver, failures } = this.#o;
     const due = [...this.#open.values()].filter((failure) => {
@@ -480,7 +478,7 @@ export class FailureAgreement {
   #ask(bond: Bond, request: number, failures: readonly OpenFailure[]): void {
     const { incarnation, storedLast } = this.#o;
     this.#send(bond, [], 0, this.#thrownFor(bond, failures));
-    // A former process may have applied the command with another build, so the others have to try it themselves.
+    // A previous process may have applied the command with a different build, so the others must try it themselves.
     const isOurs = failures.every(({ index, thrown }) => index > storedLast || thrown === undefined);
     const leadsIn = this.#isLeader && isOurs ? this.#term : 0;
     bond.send({ type: "outcomes-ask", incarnation, request, leadsIn, failed: failures });
@@ -507,10 +505,10 @@ export class FailureAgreement {
   }
 
   /**
-   * Believes that a command failed, unless this member has applied it. If a former process may have applied it, the replica waits: a caller may know of its
-   * effect.
+   * Accepts that a command failed, unless this member has applied it. If a previous process may have applied it, the replica pauses, because a caller may know
+   * of its effect.
    *
-   * @param standing - undefined if the claim does not decide anything
+   * @param standing - undefined if the claim decides nothing
    */
   #believe(place: CommandPlace, standing: "doubtful" | "certain" | undefined): void {
     const { failures, replica, storedLast, driver } = this.#o;
@@ -521,7 +519,7 @@ export class FailureAgreement {
     if (standing !== undefined) failures.add(place, standing);
   }
 
-  /** Stops the replica until an entry of this term is committed. Until then a log that names the command may win, and answers would be wrong. */
+  /** Pauses the replica until an entry of this term is committed. Until then, a log that records the command as failed may win, and answers would be wrong. */
   #wait(): void {
     const { raft } = this.#o.driver;
     if (raft.termAt(raft.commit) !== raft.term) this.#goOn ??= this.#o.hold();

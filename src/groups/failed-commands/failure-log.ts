@@ -12,8 +12,8 @@ interface Told {
 }
 
 /**
- * Warns of commands that throw. Each name is logged at once, then once a minute with the number of failures, since a client may repeat a bad request without
- * end.
+ * Logs warnings for commands that throw. Each command name is logged immediately, then once per minute with a failure count, because a client may repeat a bad
+ * request endlessly.
  */
 export class FailureLog {
   readonly #logger: Logger;
@@ -47,7 +47,7 @@ export class FailureLog {
     this.#told.set(command, { sinceTick: this.#tick, times: 0, last });
     this.#logger.warn(
       { group: this.#group, command, times, position, cause: thrown?.cause },
-      "a command threw. It has no effect, and its caller got the error. Other commands go on",
+      "a command threw, so it had no effect and its caller received the error. Other commands are not affected",
     );
   }
 }

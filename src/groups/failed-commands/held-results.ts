@@ -1,11 +1,11 @@
 import type { CommandPlace } from "../entries/index.ts";
 
 /**
- * Holds back the results of all commands after a failed one, until the log names that command. Before that a new leader may still apply it, and all later
- * results would be different.
+ * Holds back the results of all commands after a failed one until the log records the failure. Until then a new leader may still apply the command, which would
+ * change all later results.
  */
 export class HeldResults {
-  /** Results and the failed commands that they wait for, in the order of the log. */
+  /** Results and the failed commands that they wait for, in log order. */
   #queue: ((() => void) | Failure)[] = [];
   readonly #open = new Map<string, Failure>();
 
@@ -18,7 +18,7 @@ export class HeldResults {
     this.#queue.push(failure);
   }
 
-  /** The log names the failed command now. */
+  /** The log now records the failed command. */
   end(place: CommandPlace): void {
     const key = keyOf(place);
     const failure = this.#open.get(key);
@@ -34,13 +34,13 @@ export class HeldResults {
     return this.#queue.length === 0;
   }
 
-  /** Tells a result, at once if no failure is open. */
+  /** Delivers a result, immediately if no failure is pending. */
   tell(tell: () => void): void {
     if (this.isEmpty) tell();
     else this.#queue.push(tell);
   }
 
-  /** The state was replaced. Its table of sessions tells what became of the commands. */
+  /** The state was replaced. Its session table shows what happened to the commands. */
   clear(): void {
     this.#queue = [];
     this.#open.clear();

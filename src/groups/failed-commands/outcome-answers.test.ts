@@ -5,7 +5,7 @@ import type { Bond, BondFrame } from "../bonds/index.ts";
 import { FailedCommands, type Replica } from "../replica/index.ts";
 import { OutcomeAnswers } from "./outcome-answers.ts";
 
-test("a member whose state is made anew says at once what took effect, and only later what did not", () => {
+test("a member that is rebuilding its state reports immediately what took effect, and only later what did not", () => {
   const replica = { index: 9, effectiveIndex: 9 };
   const failures = new FailedCommands();
   failures.add({ index: 5, ordinal: 0 }, "doubtful");

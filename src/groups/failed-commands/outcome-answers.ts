@@ -3,7 +3,7 @@ import type { Bond } from "../bonds/index.ts";
 import type { CommandPlace } from "../entries/index.ts";
 import type { FailedCommands, Replica } from "../replica/index.ts";
 
-/** Questions that may wait. A member with one more gets no answer, and takes this one for unreachable. */
+/** Maximum pending questions. Further ones get no answer, so the asking member treats this one as unreachable. */
 const QUESTIONS_MAX = 256;
 
 interface Question {
@@ -50,8 +50,8 @@ export class OutcomeAnswers {
   }
 
   /**
-   * Answers if the outcome is known. An effect is known at once, also while the state cannot answer queries, since a caller may know of it. The absence of an
-   * effect needs a sound state.
+   * Answers if the outcome is known. An effect is reported immediately, even while the state cannot answer queries, because a caller may know of it. Reporting
+   * that there was no effect requires a sound state.
    *
    * @returns false if the question has to wait
    */

@@ -32,7 +32,7 @@ class Bench {
 
 const [ada, bob] = [bondOf("ada"), bondOf("bob")];
 
-it("agrees once all said no, and with nobody to ask at once", () => {
+it("agrees once all members answer no, or immediately if there is no member to ask", () => {
   const bench = new Bench();
   bench.inquiries.begin([failure(5)], [ada, bob]);
   bench.inquiries.onAnswer(ada, 1, []);

@@ -5,15 +5,15 @@ import type { FailedCommand } from "../replica/index.ts";
 
 /** A member is unreachable if it does not answer within this time. */
 export const ANSWER_TICKS = 1_000 / TICK_MS;
-/** 0.1.0 members do not answer. Their position, reported once a second, shows whether they applied a command. */
+/** 0.1.0 members do not answer. Their position, reported once per second, shows whether they applied a command. */
 const RELEASED_ANSWER_TICKS = 1_500 / TICK_MS;
 
 export interface OutcomeQuestionsOptions<F extends FailedCommand> {
   /** Sends the question. */
   readonly ask: (bond: Bond, request: number, failures: readonly F[]) => void;
-  /** All connected members say that the commands had no effect. */
+  /** All connected members report that the commands had no effect. */
   readonly onAgreed: (failures: readonly F[]) => void;
-  /** A member says that the command took effect. */
+  /** A member reports that the command took effect. */
   readonly onApplied: (failure: F) => void;
 }
 
@@ -27,7 +27,7 @@ interface Inquiry<F> {
 export class OutcomeQuestions<F extends FailedCommand> {
   readonly #o: OutcomeQuestionsOptions<F>;
   readonly #underWay = new Map<number, Inquiry<F>>();
-  /** 0.1.0 members that stopped at a position. Most have halted, so no further question waits for them there. */
+  /** 0.1.0 members that are stuck at a position. Most have halted, so later questions do not wait for them. */
   readonly #stuck = new Map<Bond, number>();
   #lastRequest = 0;
   #tick = 0;
@@ -52,7 +52,7 @@ export class OutcomeQuestions<F extends FailedCommand> {
     this.#o.onApplied(took);
   }
 
-  /** Asks a member that connected. It may have answered before, and have forgotten that. */
+  /** Asks a member that just connected. It may have answered before and forgotten. */
   onBond(bond: Bond): void {
     for (const request of this.#underWay.keys()) this.#ask(bond, request);
   }
@@ -78,7 +78,7 @@ export class OutcomeQuestions<F extends FailedCommand> {
     this.#o.ask(bond, request, inquiry.failures);
   }
 
-  /** Ends a question once all members answered or had the time to. */
+  /** Concludes a question once all members have answered or timed out. */
   #look(request: number): void {
     const inquiry = this.#underWay.get(request);
     if (inquiry === undefined) return;

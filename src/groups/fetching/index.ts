@@ -1,4 +1,4 @@
-/** Members without a vote fetch committed entries from each other, so that they cost the leader nothing. */
+/** Non-voters fetch committed entries from other members, so that they put no load on the leader. */
 
 export { LeaderHints } from "./leader-hints.ts";
 export { LogFetcher } from "./log-fetcher.ts";

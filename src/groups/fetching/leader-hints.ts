@@ -17,7 +17,7 @@ interface Word {
   readonly term: Term;
 }
 
-/** Tells a member without a vote who leads, by what other members say. */
+/** Determines the leader for a non-voter from the status of other members. */
 export class LeaderHints {
   readonly #o: LeaderHintsOptions;
 
@@ -25,12 +25,12 @@ export class LeaderHints {
     this.#o = options;
   }
 
-  /** The leader, as it says itself. An observer believes the members that it follows. */
+  /** The leader, according to its own status. An observer trusts the members that it follows instead. */
   get hearsay(): Word | undefined {
     return this.#o.isObserver ? this.#fromNearer() : this.#fromLeader();
   }
 
-  /** True if this member may fetch entries from others. One that could vote waits until it sees a leader, which may send them itself. */
+  /** True if this member may fetch entries from others. A learner waits until it sees a leader, which may send the entries itself. */
   get mayFetch(): boolean {
     return this.#o.isObserver || this.#fromLeader() !== undefined;
   }
@@ -39,13 +39,13 @@ export class LeaderHints {
     return this.#latest((bond) => bond.status.leader === bond.peer);
   }
 
-  /** Only members nearer to the voters count, since the others may have it from this member. */
+  /** Only members closer to the voters count, because the others may have learned the leader from this member. */
   #fromNearer(): Word | undefined {
     const own = this.#o.distance();
     return this.#latest(({ status }) => status.distance < own);
   }
 
-  /** The word of the highest term. */
+  /** The report with the highest term. */
   #latest(counts: (bond: Bond) => boolean): Word | undefined {
     let best: Word | undefined;
     for (const bond of this.#o.bonds()) {

@@ -185,7 +185,7 @@ describe("who follows", () => {
     await bench.sleep(1_000);
     voter.answer = () => ({ type: "fetch-refused", incarnation: BOUND });
     voter.status = { ...voter.status, index: 20 };
-    // Within a second that one hears that we pull from nobody, and says the same.
+    // Within a second, that member learns that we have no source, and reports the same.
     bench.isIdle = true;
     bench.sources.splice(0, 1);
     bench.fetcher.update(true);

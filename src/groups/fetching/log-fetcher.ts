@@ -5,13 +5,13 @@ import type { IncarnationId } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { awaitAnswer, type Bond, type BondFrame, DISTANCE_MAX } from "../bonds/index.ts";
 
-/** A source that sends nothing for so long, while others know of more, is left. It may be cut off without knowing. */
+/** A source is dropped if it sends nothing for this long while others report more entries. It may be partitioned without knowing it. */
 const SILENT_MS = 1_000;
-/** A good source gives an entry within this time after another member told of it. */
+/** A healthy source delivers an entry within this time after another member reported it. */
 const SLOW_US = 3_000_000;
-/** A source that was left, or that refused, is not asked again for so long while there is another. */
+/** A source that was dropped or rejected the request is avoided for this long, if there is another. */
 const AVOIDED_US = 5_000_000;
-/** Liars that are remembered. Then the list starts anew. */
+/** Maximum remembered peers that sent invalid entries. The list is cleared when it is full. */
 const LIARS_MAX = 64;
 
 /** Lower ranks are asked first. */
@@ -24,7 +24,7 @@ export interface LogFetcherOptions {
   readonly incarnation: IncarnationId;
   readonly bonds: () => readonly Bond[];
   readonly leader: () => PeerId | undefined;
-  /** The end of the own log. */
+  /** The end of the local log. */
   readonly last: () => LogPosition;
   /** The last entry that is known to be committed. */
   readonly committed: () => LogPosition;
@@ -35,13 +35,11 @@ export interface LogFetcherOptions {
 }
 
 /**
- * Fetches committed entries from one member at a time, for members that get none from the leader. It acknowledges nothing, so it costs the leader nothing.
- *
- * Voters are asked first, then readers that are no farther from the voters than this member, and the leader last. Among equals the choice is random, so that
- * many followers spread. A source is kept until it dies, refuses, lies, or is silent or slow while others have more.
- *
- * A question begins at the end of the own log. That may hold entries that were never committed. Then nobody answers, and the next question begins at the
- * commit index.
+ * Fetches committed entries from one member at a time, for members that get none from the leader. It sends no acknowledgements, so it adds no leader load.
+ * It prefers voters, then non-voters that are no further from the voters than this member, then the leader. Ties are broken randomly to spread the load. A
+ * source is kept until it dies, rejects a request, sends invalid data, or is unresponsive or slow while others have more entries.
+ * A request starts at the end of the local log, which may contain entries that were never committed. In that case no source answers, and the next request
+ * starts at the commit index.
  */
 export class LogFetcher {
   readonly #o: LogFetcherOptions;
@@ -51,17 +49,17 @@ export class LogFetcher {
   readonly counts = { refused: 0, left: 0, liars: 0 };
   #isActive = false;
   #source: Bond | undefined;
-  /** The open question: entries after `after`, once more than `commit` is committed. */
+  /** The pending request: entries after `after`, once more than `commit` is committed. */
   #asked: { readonly after: LogPosition; readonly commit: Index } | undefined;
   #fromCommit = false;
   #hasNews = false;
   /** The next entry is in a snapshot up to this index. */
   #missing: Index | undefined;
   #remoteCommit: Index = 0;
-  /** The highest commit index that others told, and when. */
+  /** The highest commit index that others reported, and when. */
   #goal: { readonly index: Index; readonly sinceUs: number } | undefined;
   #timer: Timer | undefined;
-  /** There is nobody to ask. A timer ends this. */
+  /** No source is available. A timer ends the wait. */
   #isWaiting = false;
 
   constructor(options: LogFetcherOptions) {
@@ -77,7 +75,7 @@ export class LogFetcher {
     return Math.min((this.#source?.status.distance ?? DISTANCE_MAX) + 1, DISTANCE_MAX);
   }
 
-  /** True once this member holds all that its source is known to have committed. A source with nothing new does not answer. */
+  /** True once this member has everything that its source is known to have committed. A source with nothing new does not answer. */
   get isCaughtUp(): boolean {
     if (this.#source === undefined) return false;
     const told = Math.max(this.#remoteCommit, this.#source.status.index);
@@ -92,7 +90,7 @@ export class LogFetcher {
     else if (this.#hasNews || this.#hasSnapshot) this.#askOn(this.#source);
   }
 
-  /** @throws DecodeError the answer holds more than committed entries, or something else than it was asked for */
+  /** @throws DecodeError if the answer contains uncommitted entries or does not match the request */
   onEntries(bond: Bond, frame: BondFrame & { type: "entries" }): void {
     if (!this.#isActive || bond !== this.#source || frame.incarnation !== this.#o.incarnation) return;
     const asked = this.#asked;
@@ -100,7 +98,7 @@ export class LogFetcher {
     this.#asked = undefined;
     if (frame.commit <= asked.commit || !this.#isCredible(frame)) {
       this.#note(bond.peer);
-      throw new DecodeError("committed entries that are none");
+      throw new DecodeError("fetched entries are inconsistent with the committed log");
     }
     this.#hasNews = true;
     this.#fromCommit = false;
@@ -108,7 +106,7 @@ export class LogFetcher {
     this.#o.onLearnt(frame.prev, frame.entries, frame.commit);
   }
 
-  /** The source no longer has these entries. Another one may, and is asked in its time. */
+  /** The source no longer has these entries. Another one may, and is tried later. */
   onLogBegins(bond: Bond, frame: BondFrame & { type: "log-begins" }): void {
     if (!this.#isActive || bond !== this.#source || frame.incarnation !== this.#o.incarnation) return;
     if (frame.index <= this.#o.committed().index) return;
@@ -116,7 +114,7 @@ export class LogFetcher {
     this.#o.onSnapshotNeeded(frame.index);
   }
 
-  /** The source has no room for another follower. */
+  /** The source has no slot for another follower. */
   onRefused(bond: Bond, { incarnation }: BondFrame & { type: "fetch-refused" }): void {
     if (!this.#isActive || bond !== this.#source || incarnation !== this.#o.incarnation) return;
     this.counts.refused++;
@@ -137,14 +135,14 @@ export class LogFetcher {
     this.#timer?.cancel();
   }
 
-  /** The missing snapshot is installed, so the next question can leave at once. */
+  /** The missing snapshot is installed, so the next request can be sent immediately. */
   get #hasSnapshot(): boolean {
     return this.#missing !== undefined && this.#o.committed().index >= this.#missing;
   }
 
   /**
-   * True if the answer ends at or before the commit index that it tells, and agrees with entries that are known to be committed here. An answer without
-   * entries tells how much of the own log is committed, as after a restart of all members.
+   * True if the answer ends at or before its own commit index, and matches the entries known to be committed here. An empty answer indicates how much of the
+   * local log is committed, for example after all members restart.
    */
   #isCredible({ prev, entries, commit }: BondFrame & { type: "entries" }): boolean {
     const known = this.#o.committed().index;
@@ -169,7 +167,7 @@ export class LogFetcher {
     return status.distance < DISTANCE_MAX && status.distance <= this.distance ? RANK.reader : undefined;
   }
 
-  /** Chooses one of the best sources. @param all - also those to avoid, the longest avoided first */
+  /** Chooses one of the best sources. @param all - include avoided sources, longest avoided first */
   #choose(all: boolean): Bond | undefined {
     const nowUs = this.#nowUs();
     let best: Bond[] = [];
@@ -190,7 +188,7 @@ export class LogFetcher {
 
   #askAnother(all = false): void {
     const source = this.#choose(all);
-    // A repeated call must not begin the wait anew.
+    // A repeated call must not restart the wait.
     if (source === undefined && this.#isWaiting) return;
     this.#timer?.cancel();
     this.#goal = undefined;
@@ -203,7 +201,7 @@ export class LogFetcher {
     });
   }
 
-  /** Asks the same source again, unless it is slow, or leads now and there is another. */
+  /** Asks the same source again, unless it is slow, or has become the leader and another source is available. */
   #askOn(source: Bond): void {
     if (this.#isSlow()) return this.#leave(source);
     const isLeader = this.#rankOf(source) === RANK.leader;
@@ -224,7 +222,7 @@ export class LogFetcher {
     bond.send({ type: "fetch", incarnation: this.#o.incarnation, after, commit: committed.index });
   }
 
-  /** If nobody has more, a new question keeps the place at the source. Otherwise the source is left. */
+  /** If no member has more entries, a new request keeps the slot at the source. Otherwise the source is dropped. */
   #onSilence(source: Bond): void {
     if (!this.#isActive || this.#source !== source) return;
     if (this.#told() <= this.#o.committed().index) return this.#ask(source);

@@ -3,13 +3,13 @@ import type { Entry, Index, Raft } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { Bond, BondFrame } from "../bonds/index.ts";
 
-/** A follower that has not asked for so long fetches from another member. */
+/** A follower that has not asked for this long has switched to another source. */
 const GONE_AFTER_US = 3_000_000;
 
 /** The committed part of a member's log, for its followers. */
 export interface CommittedLog {
   readonly commit: Index;
-  /** The log begins after this index. */
+  /** The log starts after this index. */
   readonly begin: Index;
   /** The last index that the snapshot covers. */
   readonly snapshot: Index;
@@ -49,7 +49,7 @@ export interface LogServerOptions {
   readonly fetchersMax: () => number;
 }
 
-/** Sends committed entries to followers, as soon as there are some. Each follower has one open question. */
+/** Sends committed entries to followers as soon as they are available. Each follower has one pending request. */
 export class LogServer {
   readonly #o: LogServerOptions;
   readonly #waiting = new Map<Bond, BondFrame & { type: "fetch" }>();
@@ -82,18 +82,18 @@ export class LogServer {
     this.#fetchers.delete(bond);
   }
 
-  /** A slow follower reads again. */
+  /** A slow follower is reading again. */
   onDrain(bond: Bond): void {
     const question = this.#waiting.get(bond);
     if (question !== undefined) this.#answer(bond, question);
   }
 
-  /** The commit index grew. */
+  /** The commit index advanced. */
   onCommit(): void {
     for (const [bond, question] of [...this.#waiting]) this.#answer(bond, question);
   }
 
-  /** A follower keeps its place, unless there are too many: a new leader serves fewer than before. */
+  /** A follower keeps its slot unless there are too many, because a new leader serves fewer than it did before. */
   #hasPlace(bond: Bond): boolean {
     const nowUs = this.#o.nowUs();
     const max = this.#o.fetchersMax();

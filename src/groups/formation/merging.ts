@@ -124,7 +124,7 @@ export class Merging {
   onAsk(bond: Bond, { incarnation, request, term, isOpen, hasAnswered, termBase = 0 }: Ask): void {
     const raftNode = this.#o.raftNode();
     if (raftNode?.isLeader !== true || raftNode.incarnation === incarnation || this.#o.context.isLeaving()) return;
-    if (term > raftNode.term + TERM_STEP_MAX) throw new DecodeError("a term that no election led to");
+    if (term > raftNode.term + TERM_STEP_MAX) throw new DecodeError("Raft term is implausibly far ahead");
     const answer = decideMerge(standingOf(raftNode), { incarnation, term, isOpen, hasAnswered });
     // A leader with a full disk could not take over.
     if (!raftNode.duties.hasRoom) return;

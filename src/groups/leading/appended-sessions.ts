@@ -16,8 +16,8 @@ interface Opening {
 }
 
 /**
- * Sessions as a leader's log has them, also where entries are not applied yet. With it a leader appends the batches of a session without gaps or
- * repetition, and none after the session's end, whichever leader got them before.
+ * The sessions according to the leader's log, including unapplied entries. This lets the leader append a session's batches without gaps or duplicates, and none
+ * after the session's end, whichever leader received them before.
  */
 export class AppendedSessions {
   readonly #replica: { readonly sessions: SessionTable };
@@ -32,7 +32,7 @@ export class AppendedSessions {
     for (const entry of tail) this.note(entry);
   }
 
-  /** The table is read anew each time, since a rebuilt or fetched state brings another one. */
+  /** Not cached, because a rebuilt or fetched state has a different table. */
   get #applied(): SessionTable {
     return this.#replica.sessions;
   }
@@ -68,7 +68,7 @@ export class AppendedSessions {
     return applied === undefined ? appended : Math.max(applied, appended);
   }
 
-  /** Notes an entry of the log. */
+  /** Updates the sessions for a log entry. */
   note(entry: Entry): void {
     if (entry.kind === ENTRY_SESSION) {
       const { key, owner } = decodeSession(entry.data);
@@ -81,7 +81,7 @@ export class AppendedSessions {
     }
   }
 
-  /** Notes batches that this leader has just appended. */
+  /** Records batches that this leader has just appended. */
   advance(session: SessionIndex, number: number): void {
     const last = this.lastOf(session);
     if (last !== undefined && number > last) this.#last.set(session, number);

@@ -7,11 +7,11 @@ import { type NumberedBatch, peerOf, readCommands } from "../entries/index.ts";
 import type { LeaderDuties } from "./leader-duties.ts";
 
 /**
- * What a leader does with a request of an author.
+ * What the leader does with a write request.
  *
- * - `allowed`: it takes the request.
+ * - `allowed`: it accepts the request.
  * - `undecided`: it drops the request, which the author repeats within a second.
- * - A frame: it refuses, and sends that frame to the author.
+ * - A frame: it rejects the request, and sends that frame to the author.
  */
 export type AuthorVerdict = "allowed" | "undecided" | Extract<BondFrame, { type: "write-refused" }>;
 
@@ -19,10 +19,9 @@ type Context = Pick<MemberContext, "roles" | "runtime" | "compatibility">;
 type Duties = Pick<LeaderDuties, "isServing" | "endSessionsOf">;
 
 /**
- * Checks by the leader's rule who asks for a session or sends commands, before anything of it enters the log.
- *
- * An earlier leader may have appended a command that this one refuses. So a refusal ends the author's session. The author then reads in its own log
- * which commands were applied before that end, and fails only the others.
+ * Checks the leader's `require` rule for each peer that opens a session or sends commands, before anything enters the log.
+ * An earlier leader may have appended a command that this one rejects, so a rejection ends the author's session. The author then sees in its own log which
+ * commands were applied before the session ended, and fails only the rest.
  */
 export class AuthorCheck {
   readonly #c: Context;
@@ -35,7 +34,7 @@ export class AuthorCheck {
     this.#voters = voters;
   }
 
-  /** @param batches - none for the opening of a session */
+  /** @param batches - empty when opening a session */
   judge(author: PeerId, batches: readonly NumberedBatch[] = []): AuthorVerdict {
     const standing = this.#c.roles.standingOf("write", author);
     if (standing.type === "admitted" || this.#isUpkeep(author, batches)) return "allowed";
@@ -44,7 +43,7 @@ export class AuthorCheck {
     return { type: "write-refused", reason: standing.reason };
   }
 
-  /** Whether a peer may remove a voter or move the leadership. */
+  /** Whether a peer may remove a voter or transfer leadership. */
   standingToManage(peer: PeerId): Standing {
     return this.#c.roles.standingToManage(peer, this.#isVoter(peer));
   }
@@ -58,7 +57,7 @@ export class AuthorCheck {
         readCommands(batch, runtime.readCommand, compatibility.logForm).every(({ value }) => isUpkeep(value)),
       );
     } catch {
-      // A command that this machine cannot read may be a write of a later version.
+      // A command that this state machine cannot decode may be a write from a later version.
       return false;
     }
   }

@@ -73,7 +73,7 @@ describe("commands on their way into a leader's log", () => {
     });
 
     for (const support of ["waiting", "agreed"] as const) {
-      it(`of ${from} that nobody lacks (${support}) are agreed on, and sent again with all after them`, () => {
+      it(`of ${from} that no member lacks (${support}) are agreed on, and sent again with all after them`, () => {
         const at = setUp(dropped, undefined, support);
         const answer = give(at, [batch(1, { add: 1 }), batch(2, { scale: 3 }), batch(3, { add: 4 })]);
         deepEqual(answer, { type: "commands-refused", session: SESSION, expected: 2 });

@@ -7,7 +7,7 @@ import { isSameSupport, type NumberedBatch, readCommands } from "../entries/inde
 import type { MachineRuntime } from "../machine/index.ts";
 import type { LeaderDuties } from "./leader-duties.ts";
 
-/** Tells a sender why the leader did not take all its commands. */
+/** Explains to a sender why the leader did not accept all of its commands. */
 export type CommandsAnswer = Extract<BondFrame, { type: "commands-refused" | "commands-unsupported" }>;
 
 type Context = Pick<MemberContext, "runtime" | "selfId"> & {
@@ -18,7 +18,7 @@ type Context = Pick<MemberContext, "runtime" | "selfId"> & {
 };
 type Duties = Pick<LeaderDuties, "isServing" | "takeBatches" | "endSession">;
 
-/** Checks commands before they enter a leader's log, so that it holds only commands that all members can apply. */
+/** Validates commands before they enter the leader's log, so that it contains only commands that all members can apply. */
 export class CommandCheck {
   readonly #c: Context;
   readonly #duties: Duties;
@@ -28,7 +28,7 @@ export class CommandCheck {
     this.#duties = duties;
   }
 
-  /** @throws DecodeError the session belongs to another peer */
+  /** @throws DecodeError if the session belongs to another peer */
   fromPeer(bond: Bond, session: Index, batches: readonly NumberedBatch[]): CommandsAnswer | undefined {
     const { runtime, compatibility } = this.#c;
     const unknown = checkBatches(runtime, batches, compatibility);
@@ -38,7 +38,7 @@ export class CommandCheck {
     });
   }
 
-  /** The agreement on commands may have changed since the call began, or since another leader took the command. */
+  /** The agreement on commands may have changed since the call started, or since another leader accepted the command. */
   fromSelf(session: Index, batches: readonly NumberedBatch[]): CommandsAnswer | undefined {
     const { runtime, compatibility, selfId } = this.#c;
     const unknown = compatibility.areOwnAgreed ? undefined : checkBatches(runtime, batches, compatibility);
@@ -46,12 +46,11 @@ export class CommandCheck {
   }
 
   /**
-   * Gives the leader the batches before the first unknown command.
+   * Passes the leader the batches before the first unknown command.
+   * If all members know that command, the group agrees on it now, and its owner resends the batch. Otherwise the session ends, because it cannot skip a number,
+   * and its owner continues in a new session without this batch.
    *
-   * If all members know that command, the group agrees on it now, and its owner sends the batch again. Otherwise the session ends, since it cannot skip a
-   * number. Its owner goes on in a new session without this batch.
-   *
-   * @param unread - the members that lack a command which this one cannot decode. Empty if the sender runs the same build, so that no upgrade would help
+   * @param unread - the members that lack a command that this one cannot decode. Empty if the sender runs the same build, because no upgrade would help
    */
   #take(
     session: Index,
@@ -65,7 +64,7 @@ export class CommandCheck {
     if (expected !== undefined) return { type: "commands-refused", session, expected };
     if (unknown === undefined || !this.#duties.isServing) return undefined;
     const { name, number } = unknown;
-    // A member that has just connected says in a moment what it knows. Until then a command that all have must not fail.
+    // A member that has just connected is about to report what it supports. Until then, a command that all members have must not fail.
     const support = name === undefined ? unread() : this.#c.compatibility.supportOf([name], false);
     if (support === "waiting" || support === "agreed") {
       if (name !== undefined) this.#c.compatibility.want(name);
@@ -76,16 +75,16 @@ export class CommandCheck {
   }
 }
 
-/** A command that some member cannot apply. `number` is that of its batch, `at` the place of the batch in the message. */
+/** A command that some member cannot apply. `number` is its batch number, and `at` is the batch's offset in the message. */
 interface UnknownCommand {
   readonly at: number;
   readonly number: number;
-  /** Undefined if this member's machine cannot decode the command. */
+  /** Undefined if this member's state machine cannot decode the command. */
   readonly name: string | undefined;
 }
 
 /**
- * Decodes commands before they enter the log, so that it holds none that a replica cannot read.
+ * Decodes commands before they enter the log, so that it contains none that a replica cannot read.
  *
  * @returns the first batch with a command that cannot be decoded, or that the group has not agreed on
  */

@@ -1,7 +1,7 @@
 import type { Term } from "../../raft/index.ts";
 import { type Stamp, TIME_MS_MAX } from "../entries/index.ts";
 
-/** Two monotonic clocks differ by less than this share. Leases allow for the same drift. */
+/** Two monotonic clocks drift apart by less than this fraction. Leases allow for the same drift. */
 const DRIFT = 0.1;
 /** Only the terms near the end of the log matter. */
 const TERMS_MAX = 8;

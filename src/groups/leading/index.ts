@@ -1,4 +1,4 @@
-/** What a leader does: appends commands to the log, ends sessions, hands over. Also when a voter should ask for the lead outside of Raft's own elections. */
+/** The leader's work: appending commands, ending sessions and transferring leadership. Also decides when a voter should ask to lead outside of elections. */
 
 export { AuthorCheck } from "./author-check.ts";
 export { CommandCheck, type CommandsAnswer } from "./command-check.ts";

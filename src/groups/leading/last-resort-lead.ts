@@ -11,12 +11,12 @@ export interface LastResortView {
 }
 
 /**
- * Tells a voter that never leads when it has to lead once. This happens when all members that may lead have lost their votes: only a leader can give them
- * new ones. Such a leader gives votes, serves nobody, and hands over to the first member that may lead.
+ * Decides when a voter that never leads has to lead anyway. This happens when all members that may lead have lost their votes, because only a leader can
+ * promote them again. Such a leader promotes voters, serves no requests, and transfers leadership to the first member that may lead.
  */
 export class LastResortLead {
   readonly #timing: Timing;
-  /** Ticks until this member begins an election. */
+  /** Ticks until this member starts an election. */
   #ticks: number;
 
   constructor(timing: Timing) {
@@ -24,7 +24,7 @@ export class LastResortLead {
     this.#ticks = ticks(timing.removeDeadAfterMs);
   }
 
-  /** Counts ticks. @returns true if this member should begin an election */
+  /** Counts ticks. @returns true if this member should start an election */
   isDue(count: number, { isForsaken, incarnation, others }: LastResortView): boolean {
     if (this.#timing.neverLeads !== true) return false;
     const isSuccessorHere = others.some(({ status }) => couldLead(status, incarnation));

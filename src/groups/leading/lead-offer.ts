@@ -6,9 +6,9 @@ import { peerOf } from "../entries/index.ts";
 
 /** A voter that has just started, or whose leader was replaced, follows a leader within this time. */
 const PATIENCE_TICKS = 3_000 / TICK_MS;
-/** Voters make their offers this far apart, or two of them would take the lead from each other. */
+/** Voters stagger their offers by this much, so that two of them do not take leadership from each other. */
 const APART_TICKS = 2_000 / TICK_MS;
-/** If a voter follows no leader after a hand-over either, the links are not the reason. So each offer waits so many times longer than the last. */
+/** If a voter still has no leader after a leadership transfer, the links are not the cause, so each offer waits this many times longer than the last. */
 const PATIENCE_FACTOR = 4;
 
 export interface LeadOfferOptions {
@@ -17,14 +17,13 @@ export interface LeadOfferOptions {
 }
 
 /**
- * Tells a voter when it should lead because another voter cannot reach the leader.
- *
- * The link between two machines can be down while both reach a third one. If one of the two leads, the other gets no entries and refuses its callers. A
- * voter that reaches all others then offers to lead.
+ * Decides when a voter should take over leadership because another voter cannot reach the leader.
+ * The link between two hosts can be down while both reach a third. If one of the two is the leader, the other receives no entries and its calls fail. A voter
+ * that reaches all others then offers to lead.
  */
 export class LeadOffer {
   readonly #o: LeadOfferOptions;
-  /** Ticks since a connected voter began to follow no leader, although there is one. */
+  /** Ticks for which a connected voter has had no leader, although there is one. */
   #lonelyTicks = 0;
   #offerAtTicks = 0;
 
@@ -32,7 +31,7 @@ export class LeadOffer {
     this.#o = options;
   }
 
-  /** Counts ticks of a voter that could lead. @param leader - its leader @returns true if that leader should hand over to this member */
+  /** Counts ticks of a voter that could lead. @param leader - its leader @returns true if that leader should transfer leadership to this member */
   wantsToLead(count: number, leader: PeerId | undefined, voters: readonly MemberId[]): boolean {
     const isServed = leader !== undefined && this.#o.bondOf(leader)?.status.isServing === true;
     const others = voters.filter((voter) => voter !== this.#o.self);

@@ -231,11 +231,11 @@ describe("a leader ends sessions", () => {
     bench.apply();
     deepEqual([...bench.replica.sessions.ended.keys()], [ada, bob]);
     equal(bench.replica.position, 2);
-    // Whoever leads next finds the end in its log.
+    // The next leader finds the end in its log.
     equal(bench.elect().takeBatches(ada, OWNER, batches(3)), 0);
   });
 
-  it("its owner may close its own, and nobody else's", () => {
+  it("only its owner may close a session", () => {
     const bench = new Bench();
     const leader = bench.elect();
     bench.serve(leader);
@@ -251,7 +251,7 @@ describe("a leader ends sessions", () => {
     );
   });
 
-  it("ten thousand and one: the one whose owner is away longest makes room, and none if all are in sight", () => {
+  it("ten thousand and one: the one whose owner is away longest is evicted, and none if all owners are reachable", () => {
     const bench = new Bench();
     const leader = bench.elect();
     bench.serve(leader);
@@ -529,7 +529,7 @@ describe("an agreement on versions", () => {
 });
 
 describe("the group's clock", () => {
-  it("goes on from the log's last time, and never goes back, whoever leads", () => {
+  it("continues from the log's last time, and never goes back under any leader", () => {
     const bench = new Bench(1_000);
     let leader = bench.elect();
     bench.serve(leader);

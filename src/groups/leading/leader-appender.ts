@@ -28,14 +28,13 @@ import { AppendedSessions } from "./appended-sessions.ts";
 import type { GroupClock } from "./group-clock.ts";
 import { RequestQueue } from "./request-queue.ts";
 
-/** Finds the session that has to make room for a new one. Sessions that are ending already do not count. */
+/** Finds the session to evict for a new one. Sessions that are already ending do not count. */
 export type OldestSession = (isEnding: (session: SessionIndex) => boolean) => SessionIndex | undefined;
 
 /**
  * Turns requests into log entries during one term of leadership.
- *
- * It appends each session's batches in order, without gaps, and once. It stamps them with the group's time. It also opens the incarnation of a new group.
- * At the election it learns the state of the sessions from the replica, and from the entries that are not applied yet.
+ * It appends each session's batches exactly once, in order and without gaps, and stamps them with the group's time. It also opens a new group's incarnation. On
+ * election, it reads the state of the sessions from the replica and from the unapplied entries.
  */
 export class LeaderAppender {
   readonly term: Term;
@@ -52,8 +51,8 @@ export class LeaderAppender {
   #uncommittedBytes = 0;
   #openAt: Index | undefined;
   /**
-   * The index of the second *open* entry. A leader promises nothing before it is committed. It tells later leaders that all first voters held the log,
-   * which a voter that is gone cannot tell.
+   * The index of the second *open* entry. The leader acknowledges nothing until it is committed. It proves to later leaders that all initial voters had the
+   * log, which a lost voter can no longer confirm.
    */
   #establishedAt: Index | undefined;
   #wantsOpen = false;
@@ -78,7 +77,7 @@ export class LeaderAppender {
     this.#agreed = version === undefined ? replica.agreed : decodeVersion(version.data);
   }
 
-  /** This leader takes commands and strong reads. Once true, it stays true for the rest of the term. */
+  /** This leader accepts commands and strong reads. Once true, it stays true for the rest of the term. */
   get isServing(): boolean {
     return this.#isServing;
   }
@@ -100,7 +99,7 @@ export class LeaderAppender {
   }
 
   /**
-   * Opens a session with the next step. Ignored while this leader does not serve or is full, since the owner repeats its request.
+   * Opens a session with the next step. Ignored while this leader does not serve or is full, because the owner repeats its request.
    *
    * @param oldest - finds the session that must end first if there are too many
    */
@@ -137,21 +136,22 @@ export class LeaderAppender {
     this.endSessions(this.#sessions.ownedBy(owner));
   }
 
-  /** Opens the incarnation with the next step, if it is not open. The leader takes no commands before. */
+  /** Opens the incarnation in the next step, unless it is open. The leader accepts no commands until then. */
   wantOpen(): void {
     this.#wantsOpen = true;
   }
 
   /**
-   * Takes the batches that fit.
+   * Accepts the batches that fit.
    *
-   * @returns the number that the session has to go on with, if not all were taken. 0: the session is unknown here, or has ended
-   * @throws DecodeError the session belongs to another peer
+   * @returns the number that the session must resume from, if not all were accepted. 0 if the session is unknown here or has ended
+   * @throws DecodeError if the session belongs to another peer
    */
   takeBatches(session: SessionIndex, owner: PeerId, batches: readonly NumberedBatch[]): number | undefined {
     const last = this.#sessions.lastOf(session);
     if (last === undefined || this.#sessionsToEnd.has(session)) return 0;
-    if (this.#sessions.ownerOf(session) !== owner) throw new DecodeError("commands in a session of somebody else");
+    if (this.#sessions.ownerOf(session) !== owner)
+      throw new DecodeError("received commands for another peer's session");
     let expected = (this.#queue.lastOf(session) ?? last) + 1;
     for (const batch of batches) {
       if (batch.number < expected) continue;
@@ -161,7 +161,7 @@ export class LeaderAppender {
     return undefined;
   }
 
-  /** Entries were committed, which makes room for more. */
+  /** Entries were committed, so more may be appended. */
   onCommit(commit: Index): void {
     let count = 0;
     for (const { index, bytes } of this.#uncommitted) {
@@ -173,9 +173,9 @@ export class LeaderAppender {
   }
 
   /**
-   * Begins to serve once the incarnation is open and all its first voters hold the log.
+   * Starts serving once the incarnation is open and all its initial voters have the log.
    *
-   * @param view - `holders` counts the voters that hold the log up to an index, the leader included
+   * @param view - `holders` counts the voters that have the log up to an index, the leader included
    */
   updateServing(view: {
     readonly commit: Index;
@@ -203,10 +203,10 @@ export class LeaderAppender {
     return this.#agreed;
   }
 
-  /** Agrees on commands with the next step. All voters and spares must know them. */
+  /** Agrees on commands with the next step. All voters and learners must know them. */
   agreeOn(support: Support): void {
     if (this.#establishedAt === undefined) return;
-    // Waiting batches were checked by the former agreement. Their owners send them again.
+    // Queued batches were validated against the previous agreement. Their owners resend them.
     if (this.#agreed?.commands.some((name) => !support.commands.includes(name))) this.#queue.clear();
     this.#nextAgreed = support;
     this.#agreed = support;
@@ -242,13 +242,13 @@ export class LeaderAppender {
     }
     if (!this.#isServing) return drafts;
     if (this.#queue.count > 0) this.#draftRuns(firstIndex, drafts);
-    // Ends come after the last commands of these sessions, and before new sessions take their places.
+    // Session ends come after those sessions' last commands, and before new sessions take their slots.
     this.#draftSessionEnds(drafts);
     this.#draftSessions(firstIndex, drafts);
     return drafts;
   }
 
-  /** Bytes that may be appended before more is committed. Slow followers must not make the log grow without end. */
+  /** Bytes that may be appended before more is committed. Slow followers must not make the log grow without bound. */
   get #room(): number {
     return LIMITS.leaderUncommittedBytesMax - this.#uncommittedBytes;
   }
@@ -276,7 +276,7 @@ export class LeaderAppender {
     this.#sessionsToOpen.clear();
   }
 
-  /** Makes an entry of each run of batches, as far as there is room. */
+  /** Creates an entry for each run of batches, up to the limit on uncommitted bytes. */
   #draftRuns(firstIndex: Index, drafts: Draft[]): void {
     const { timeMs } = this;
     for (const { session, batches } of this.#queue.take(this.#room)) {

@@ -19,7 +19,7 @@ import { SessionExpiry, type SessionView } from "./session-expiry.ts";
 /** A leader checks this often which sessions have lost their owners. */
 const SESSIONS_LOOK_MS = 500;
 
-/** Lower is better: a leader hands over to the least reluctant member. */
+/** Lower is better: leadership is transferred to the least reluctant member. */
 const Reluctance = { none: 0, reluctant: 1, unfit: 2, full: 3 } as const;
 
 export interface LeaderDutiesOptions {
@@ -36,23 +36,23 @@ export interface LeaderDutiesOptions {
 }
 
 /**
- * The duties of a leader: it appends commands, confirms reads, replaces dead voters, releases members that leave, and hands over when another member
- * should lead. Does nothing while this member does not lead.
+ * The leader's duties: appending commands, confirming reads, replacing dead voters, releasing members that leave, and transferring leadership when another
+ * member should lead. Does nothing unless this member is the leader.
  */
 export class LeaderDuties {
   readonly restoreGate: RestoreGate;
   readonly #o: LeaderDutiesOptions;
   readonly #reads = new ReadServer();
   readonly #removals = new Map<PeerId, number>();
-  /** Members without a disk, the newest last. Those that connected before this member led count too. */
+  /** Members without a disk, newest last. Includes those that connected before this member became the leader. */
   readonly #volatile = new Set<MemberId>();
-  /** What each member was last told of vacant votes in this term, and by which store it was known. A new store forgets it. */
+  /** The vacancy status last sent to each member in this term, and the store that it had then. A new store forgets it. */
   #toldVacant = new WeakMap<Bond, { readonly member: MemberId; readonly isVacant: boolean }>();
   #appender: LeaderAppender | undefined;
   #voterManager: VoterManager | undefined;
   readonly #rollCall: RollCall;
   #sessionExpiry: SessionExpiry;
-  /** Ticks until the next attempt to hand over to a better leader. */
+  /** Ticks until the next attempt to transfer leadership to a better leader. */
   #patienceTicks = 0;
   #isPaused = false;
   #hasAnswered = false;
@@ -68,7 +68,7 @@ export class LeaderDuties {
     this.#sessionExpiry = this.#newSessionExpiry();
   }
 
-  /** True while this leader takes commands and strong reads. A member with an outdated machine may lead, but cannot check commands. */
+  /** True while this leader accepts commands and strong reads. A member with an outdated state machine may lead, but cannot validate commands. */
   get isServing(): boolean {
     if (this.#o.context.timing.neverLeads === true || this.restoreGate.votersNeeded !== undefined) return false;
     // Before its first agreement, a restored group would apply commands at version 1.
@@ -81,7 +81,7 @@ export class LeaderDuties {
     return this.#appender?.timeMs;
   }
 
-  /** New entries can be committed: this disk has room, and so have those of a majority of the voters. */
+  /** New entries can be committed, because this disk and those of a majority of the voters have space. */
   get hasRoom(): boolean {
     const { driver } = this.#o;
     if (driver.refusal !== undefined) return false;
@@ -101,7 +101,7 @@ export class LeaderDuties {
     this.#hasAnswered = true;
   }
 
-  /** Stops appending and answering until `resume`. Duties outside of the log go on. */
+  /** Stops appending and answering until `resume`. Duties outside of the log continue. */
   pause(): void {
     this.#isPaused = true;
   }
@@ -111,7 +111,7 @@ export class LeaderDuties {
     this.#o.driver.wake();
   }
 
-  /** Called after each step: begins or ends the duties with the leadership, and begins to serve. */
+  /** Called after each step. Starts or stops the duties when leadership changes, and starts serving. */
   update(): void {
     const { driver } = this.#o;
     const { raft } = driver;
@@ -129,7 +129,7 @@ export class LeaderDuties {
     if (this.#appender.wantsToAppend && this.#mayAppend) driver.wake();
   }
 
-  /** Counts ticks, and does what is due. */
+  /** Advances time and runs the work that is due. */
   tick(count: number): void {
     if (this.#o.driver.isLeader) this.#yieldIfFull();
     if (this.#appender === undefined || this.#voterManager === undefined || !this.#o.replica.isOpen) return;
@@ -147,12 +147,12 @@ export class LeaderDuties {
     if (this.#patienceTicks < 0) this.#yieldIfReluctant();
   }
 
-  /** Removes a voter that an operator gave up, once it counts as lost. @returns undefined if this member does not lead, or if that one is no voter */
+  /** Removes a voter at an operator's request, once it counts as lost. @returns undefined if this member is not the leader, or `voter` is not a voter */
   writeOff(voter: MemberId): ReturnType<VoterManager["writeOff"]> {
     return this.#voterManager?.writeOff(voter, this.#groupView());
   }
 
-  /** Notes a member without a disk, since a leader has to know that once its process is gone. */
+  /** Remembers a member without a disk, because the leader needs to know that after its process is gone. */
   noteStatus({ member, status }: Bond): void {
     if (!status.isVolatile || this.#volatile.has(member)) return;
     this.#volatile.add(member);
@@ -206,7 +206,7 @@ export class LeaderDuties {
     if (this.#appender?.wantsToAppend === true) this.#o.driver.wake();
   }
 
-  /** Takes batches of a session. @returns the expected number, if not all could be taken @throws DecodeError the session is another peer's */
+  /** Accepts a session's batches. @returns the expected number if not all were accepted @throws DecodeError if the session belongs to another peer */
   takeBatches(session: Index, owner: PeerId, batches: readonly NumberedBatch[]): number | undefined {
     if (!this.isServing) return undefined;
     const expected = this.#appender?.takeBatches(session, owner, batches);
@@ -233,7 +233,7 @@ export class LeaderDuties {
     this.#o.driver.wake();
   }
 
-  /** Hands over to `to`, or to the best member that stays. @returns false if there is none */
+  /** Transfers leadership to `to`, or to the best member that is not leaving. @returns false if there is none */
   handOver(to?: PeerId): boolean {
     const target = this.#successor(to);
     if (target === undefined) return false;
@@ -272,7 +272,7 @@ export class LeaderDuties {
     const bond = bonds.get(peer);
     const { type } = roles.standingOf("vote", peer);
     if (type === "refused") return false;
-    // A member whose own rule is undecided says that it is unfit, and may want a vote in a moment.
+    // A member whose own rule is undecided reports itself as unfit, but may become eligible in a moment.
     return type === "undecided" || bond?.status.isUnfit === true ? undefined : compatibility.canApplyLog(bond);
   }
 
@@ -286,13 +286,13 @@ export class LeaderDuties {
       peer: UniqueId.short(peerOf(change.member)),
       voters: change.voters.length,
     };
-    logger.info(fields, change.type === "add" ? "a voter is added" : "a voter is removed");
+    logger.info(fields, change.type === "add" ? "adding a voter" : "removing a voter");
     if (change.type === "remove") voterManager.onRemoved(change.member);
     appender.changeVoters(change.voters);
     this.#o.driver.wake();
   }
 
-  /** Tells each member that may vote whether a vote is vacant for it. A member is `ready` only after that. */
+  /** Notifies each eligible member whether a voter slot is open for it. A member is `ready` only after that. */
   #tellVacancies(term: Term, voterManager: VoterManager): void {
     for (const bond of this.#o.context.bonds.all) {
       const { isEligible, incarnation } = bond.status;
@@ -369,7 +369,7 @@ export class LeaderDuties {
     });
   }
 
-  /** Tells members that asked to leave that they have no vote any more. Repeated each tick until the connection closes. */
+  /** Notifies members that asked to leave that they are no longer voters. Repeated each tick until the connection closes. */
   #release(voters: readonly MemberId[]): void {
     const { incarnation, context } = this.#o;
     for (const bond of context.bonds.all) {
@@ -378,7 +378,7 @@ export class LeaderDuties {
     }
   }
 
-  /** Hands over to a member with room on its disk. Repeated each tick. */
+  /** Transfers leadership to a member with free disk space. Repeated each tick. */
   #yieldIfFull(): void {
     const { driver } = this.#o;
     if (driver.refusal === undefined || driver.raft.isHandingOver) return;

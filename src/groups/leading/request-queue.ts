@@ -2,7 +2,7 @@ import { LIMITS } from "../../env/index.ts";
 import { bytesOf, type NumberedBatch } from "../entries/index.ts";
 import type { SessionIndex } from "../sessions/index.ts";
 
-/** A session gives one entry of so many bytes before the next session has its turn. */
+/** A session contributes one entry of this many bytes before the next session's turn. */
 const QUANTUM_BYTES = LIMITS.runBytesMax;
 /** Once the queue is half full, a session may use at most this fraction of it (1 / 64). */
 const SMALL_SHARE = 64;
@@ -13,14 +13,13 @@ interface Waiting {
 }
 
 /**
- * Batches that a leader took and did not append yet. The batches of each session have consecutive numbers.
- *
- * The queue is fair. Sessions give entries in turn, so that a flood of one member does not delay the few commands of another. The upper half of the
- * queue is for sessions that use little of it. Even a full queue takes one batch of a session that has none waiting, so that a member can renew its leases
+ * Batches that the leader has accepted but not appended yet. Each session's batches have consecutive numbers.
+ * The queue is fair: sessions are served round-robin, so that a flood from one member does not delay another's few commands. The upper half of the queue is
+ * reserved for sessions that use little of it. Even a full queue accepts one batch from a session that has none queued, so that a member can renew its leases
  * while others flood the leader. Count and bytes are bounded.
  */
 export class RequestQueue {
-  /** Sessions in the order of their turns. */
+  /** Sessions in round-robin order. */
   readonly #waiting = new Map<SessionIndex, Waiting>();
   #count = 0;
   #bytes = 0;
@@ -41,7 +40,7 @@ export class RequestQueue {
     return this.#waiting.get(session)?.batches.at(-1)?.number;
   }
 
-  /** Adds a batch. @returns false if there is no room */
+  /** Adds a batch. @returns false if the queue is full */
   push(session: SessionIndex, batch: NumberedBatch): boolean {
     let waiting = this.#waiting.get(session);
     const bytes = bytesOf(batch);

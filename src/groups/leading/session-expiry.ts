@@ -9,13 +9,12 @@ export interface SessionView {
 }
 
 /**
- * Finds the sessions that a leader should end. A log entry then ends them, so that all replicas agree.
+ * Finds the sessions that the leader should end. A log entry then ends them, so that all replicas agree.
  *
- * 1. A session ends when its owner was away for `ttlTicks`. These are ticks of a leader with a quorum, from its election on.
- * 2. A peer has one session. If it opens another, the process with the former one is gone, and that one ends.
- * 3. If there are too many sessions, the one whose owner has been away longest ends.
- *
- * Ending a session is always safe. Its owner learns which of its commands were applied, and sends the others in a new session.
+ * 1. A session ends when its owner has been disconnected for `ttlTicks`. Only ticks of a leader with a quorum count, starting at its election.
+ * 2. A peer has one session. If it opens another, the process that had the previous one is gone, so that session ends.
+ * 3. If there are too many sessions, the one whose owner has been disconnected longest ends.
+ * Ending a session is always safe: its owner learns which of its commands were applied, and resends the rest in a new session.
  */
 export class SessionExpiry {
   readonly #ttlTicks: number;

@@ -41,10 +41,10 @@ import type { FailedCommands, Replica } from "../replica/index.ts";
 import { ReplicaRunner } from "../replica-runner/index.ts";
 import type { StoreContent } from "../snapshots/index.ts";
 
-/** Elections that a member may have missed. A peer that tells a higher term lies: it could use up all terms. */
+/** The most elections that a member can have missed. A larger jump is invalid, because a peer could use it to exhaust all terms. */
 const TERM_STEP_MAX = 2 ** 20;
 
-/** The role of a member in its group. A change is told to other members and to the program at once. */
+/** A member's role in its group. Changes are reported immediately to other members and to the application. */
 interface Standing extends Pick<Raft, "role" | "term" | "leader" | "voters" | "isHandingOver"> {
   readonly isServing: boolean;
   readonly isOpen: boolean;
@@ -52,10 +52,9 @@ interface Standing extends Pick<Raft, "role" | "term" | "leader" | "voters" | "i
 }
 
 /**
- * One store in one incarnation of the group, with all that runs on it: the Raft driver, the replica, the duties of a leader, and the fetching of entries.
- *
- * It begins when the store gets an incarnation, or is opened with one, and ends with the member or when the store is set aside. Raft runs on every member,
- * since a member without a vote may get one. A member that gets no entries from a leader fetches them from others.
+ * One store in one incarnation of the group, and everything that runs on it: the Raft driver, the replica, the leader's duties, and entry fetching.
+ * It starts when the store joins an incarnation or is opened with one, and stops with the member or when the store is quarantined. Raft runs on every member,
+ * because a non-voter may be promoted. A member that gets no entries from a leader fetches them from others.
  */
 export class RaftNode {
   readonly incarnation: IncarnationId;
@@ -82,7 +81,7 @@ export class RaftNode {
   #ticksUnheard = 0;
   #toldLast: Index = 0;
   #standing: Standing | undefined;
-  /** Bytes that had come from the leader at the last look. */
+  /** Bytes received from the leader as of the last check. */
   #leaderBytes = 0;
   #hasOpenEntry = false;
   readonly #use = new LogUse();
@@ -105,7 +104,7 @@ export class RaftNode {
     try {
       this.#runner = this.#makeRunner(stored);
     } catch (cause) {
-      // The machine's `state` function threw. The driver's timer would keep the process alive.
+      // The state machine's `state` function threw. The driver's timer would keep the process alive.
       this.driver.stop();
       throw cause;
     }
@@ -155,11 +154,11 @@ export class RaftNode {
   get isSound(): boolean {
     return this.#runner.isSound;
   }
-  /** True if no command up to this position can have another outcome any more. */
+  /** True if the outcomes of all commands up to this position are final. */
   isFinal(position: number, isWeak = false): boolean {
     return this.#runner.isFinal(position, isWeak);
   }
-  /** Differences between replicas that this member found as the leader. Shown by `inspect()`. */
+  /** Differences between replicas that this member detected as the leader. Shown by `inspect()`. */
   get differences(): readonly object[] {
     return this.#runner.comparison.found;
   }
@@ -182,11 +181,11 @@ export class RaftNode {
   get isLeader(): boolean {
     return this.driver.isLeader;
   }
-  /** This member is the leader, and takes commands and strong reads. */
+  /** This member is the leader, and accepts commands and strong reads. */
   get isServing(): boolean {
     return this.duties.isServing;
   }
-  /** This member leads, as its program sees it. A lone member counts before it serves, since it would at the first command. */
+  /** The application sees this member as the leader. A single member counts even before it serves, because it would serve the first command. */
   get leads(): boolean {
     if (this.isServing) return true;
     const mayServe = this.#c.timing.neverLeads !== true && this.duties.restoreGate.votersNeeded === undefined;
@@ -203,11 +202,11 @@ export class RaftNode {
     const tail = raft.entriesFrom(this.replica.index + 1, raft.last.index, Number.MAX_SAFE_INTEGER);
     return tail.some(({ kind }) => kind === ENTRY_COMMANDS);
   }
-  /** The log holds more than a lone founder writes by itself: a session, a command or a second voter. */
+  /** The log has more than a single initial member writes automatically: a session, a command or a second voter. */
   get isUsed(): boolean {
     return this.#use.isUsed(this.driver.raft);
   }
-  /** This member may have answered strong reads as the leader. A log does not tell whether a former process did. */
+  /** This member may have answered strong reads as the leader. The log does not show whether a previous process did. */
   get hasAnswered(): boolean {
     return this.#wasOpen || this.duties.hasAnswered;
   }
@@ -236,7 +235,7 @@ export class RaftNode {
     return this.role === "voter" ? undefined : this.#leaderHints.hearsay?.leader;
   }
 
-  /** The number of steps from a voter, along the members that fetch entries from each other. */
+  /** The number of hops from a voter, along the members that fetch entries from each other. */
   get distance(): number {
     return this.role === "voter" ? 0 : this.#fetcher.distance;
   }
@@ -275,7 +274,7 @@ export class RaftNode {
     );
   }
 
-  /** An election, a hand-over or a repair is under way, so time has to go on. */
+  /** An election, leadership transfer or repair is in progress, so ticks must continue. */
   get isUnsettled(): boolean {
     return this.leader === undefined || this.driver.raft.isHandingOver || !this.isSound;
   }
@@ -339,7 +338,7 @@ export class RaftNode {
     }
   }
 
-  /** A member connected, or told its new status. */
+  /** A member connected, or reported a new status. */
   onBond(bond: Bond): void {
     this.duties.noteStatus(bond);
     const known = this.#linked.get(bond.peer);
@@ -369,15 +368,15 @@ export class RaftNode {
     this.#logServer.onDrain(bond);
   }
 
-  /** Has a leader's log say how far commands had their effect, since the next start needs to know. Resolves once that is written. */
+  /** Makes the leader log how far commands took effect, because the next start needs to know. Resolves once that is written. */
   async noteApplied(): Promise<void> {
     this.#runner.noteApplied();
-    // The driver appends at the end of this turn.
+    // The driver appends at the end of this event-loop tick.
     await Promise.resolve();
     await this.driver.written().catch(() => undefined);
   }
 
-  /** Counts ticks, and does what is due. */
+  /** Advances time and runs the work that is due. */
   tick(count: number): void {
     this.#listenToLeader(count);
     this.driver.tick(count);
@@ -403,7 +402,7 @@ export class RaftNode {
     }
   }
 
-  /** Checks once in a heartbeat interval whether a long message of the leader is under way. It counts as a sign of life. */
+  /** Checks once per heartbeat interval whether a long message from the leader is still arriving, which counts as a sign of life. */
   #listenToLeader(count: number): void {
     this.#ticksUnheard += count;
     if (this.#ticksUnheard < ticks(this.#c.timing.heartbeatIntervalMs)) return;
@@ -496,12 +495,12 @@ export class RaftNode {
   /** Fetches entries, unless this member gets them from its leader. */
   #updateFetcher(): void {
     const isFed = this.role === "voter" && this.driver.raft.leader !== undefined;
-    // While the disk is full, fetched entries would gather in memory.
+    // While the disk is full, fetched entries would pile up in memory.
     const hasRoom = this.driver.refusal === undefined;
     this.#fetcher.update(hasRoom && !isFed && this.#leaderHints.mayFetch);
   }
 
-  /** There is a leader that serves. An observer is usually not connected to it, and believes that it serves if the incarnation ever did. */
+  /** There is a serving leader. An observer is usually not connected to it, and assumes that it serves if the incarnation ever did. */
   get #isServed(): boolean {
     const { leader } = this;
     if (leader === undefined) return false;
@@ -511,10 +510,10 @@ export class RaftNode {
   }
 
   #onRaft(bond: Bond, frame: BondFrame & { type: "raft" }): void {
-    // Raft listens to members that its own log does not name as voters yet. A member that may not vote must not lead that way.
+    // Raft accepts messages from members that its log does not list as voters yet. A member that may not vote must not become the leader that way.
     if (this.#c.roles.refuses("vote", bond.peer) && !this.voters.includes(bond.member)) return;
     for (const message of frame.messages) {
-      if (message.term > this.term + TERM_STEP_MAX) throw new DecodeError("a term that no election led to");
+      if (message.term > this.term + TERM_STEP_MAX) throw new DecodeError("Raft term is implausibly far ahead");
       if (message.type === "append" && (this.#onlineAt?.term ?? 0) < message.term) {
         this.#onlineAt = { term: message.term, index: message.commit };
       }
@@ -543,10 +542,10 @@ export class RaftNode {
   }
 
   #onGroupTime(bond: Bond, { incarnation, timeMs, stamp }: BondFrame & { type: "group-time" }): void {
-    // A time in the log can never be taken back, so only voters are believed.
+    // A time in the log can never be revoked, so only voters are trusted.
     if (incarnation !== this.incarnation || !this.voters.includes(bond.member)) return;
     if (stamp !== undefined) return this.#clock.note(stamp, timeMs);
-    // Version 0.2.0 does not say what it counts from, so its time is safe only if it is the one that grants the leases.
+    // Version 0.2.0 does not report what it counts from, so its time is safe only if it is the one that grants the leases.
     const { isServing, term } = bond.status;
     if (isServing && term >= this.term) this.#clock.note({ term: this.#clock.stamp.term, timeMs }, timeMs);
   }
@@ -556,12 +555,12 @@ export class RaftNode {
     if (!this.isServing || !this.#mayWrite(bond)) return;
     const { sessionKey } = bond;
     const isSecond = sessionKey !== undefined && sessionKey !== key && this.duties.hasSession(sessionKey);
-    if (isSecond) throw new DecodeError("a second session over one bond");
+    if (isSecond) throw new DecodeError("a connection can have only one open session");
     bond.sessionKey = key;
     this.duties.openSession(key, bond.peer);
   }
 
-  /** True if this leader takes the member's request. Tells the member of a refusal. */
+  /** True if this leader accepts the member's request. Notifies the member of a rejection. */
   #mayWrite(bond: Bond, batches?: readonly NumberedBatch[]): boolean {
     const verdict = this.authors.judge(bond.peer, batches);
     if (typeof verdict === "object") bond.send(verdict);
@@ -599,9 +598,9 @@ export class RaftNode {
     if (hasMoved) this.#followLog();
     const isNews = this.#isNews();
     if (isNews || hasMoved) this.#c.stir();
-    // Fetched entries are in the log now, so the next question can leave.
+    // Fetched entries are in the log now, so the next request can be sent.
     if (isNews || hasTicked || hasCommitted) this.#updateFetcher();
-    // Nearly all steps are commands or heartbeats. They change nothing here: a call hears of its command once it is applied.
+    // Nearly all steps are commands or heartbeats, which change nothing here: a call is notified when its command is applied.
     if (isNews || hasTicked) this.#c.onChange();
   }
 
@@ -630,13 +629,12 @@ export class RaftNode {
   }
 }
 
-/** Entries of these kinds promise nothing to anybody. */
+/** Entries of these kinds acknowledge nothing to the application. */
 const IDLE_KINDS: ReadonlySet<number> = new Set([ENTRY_NOOP, ENTRY_GENESIS, ENTRY_OPEN, ENTRY_VERSION]);
 
 /**
- * Knows whether a log holds more than a lone founder writes by itself: a session, a command or a second voter, committed or not.
- *
- * Once a log is used, it stays so, since others may know of an entry that was truncated here. A log that begins with a snapshot counts as used.
+ * Tracks whether a log has more than a single initial member writes automatically: a session, a command or a second voter, committed or not.
+ * A used log stays used, because others may know of an entry that was truncated here. A log that starts with a snapshot counts as used.
  */
 class LogUse {
   #isUsed = false;

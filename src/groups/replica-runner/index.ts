@@ -1,3 +1,3 @@
-/** Keeps this member's copy of the group's state: applies, snapshots, rebuilds it after a fault, and takes it from others if it is wrong. */
+/** Maintains this member's replica: applies entries, takes snapshots, rebuilds the state after a fault, and copies it from others if it has diverged. */
 export { emptyReplica, Pause, recordedIn, replayStore } from "./replay.ts";
 export { ReplicaRunner } from "./replica-runner.ts";

@@ -13,12 +13,12 @@ import {
 } from "../replica/index.ts";
 import { loadSnapshot, loadStoreInUse, type StoreContent } from "../snapshots/index.ts";
 
-/** A store that changes while it is read is read at most this often. */
+/** Maximum attempts to read a store that keeps changing during the read. */
 const LOADS_MAX = 3;
 
 type ReplayContext = Pick<MemberContext, "env" | "scope" | "runtime" | "groupId" | "networkId" | "compatibility">;
 
-/** Gives the rest of the program its turns during long work, and ends that work when it is aborted. */
+/** Yields to the event loop during long work, and stops that work when it is aborted. */
 export class Pause {
   readonly #context: Pick<MemberContext, "env" | "scope">;
   readonly #signal: AbortSignal | undefined;
@@ -34,14 +34,14 @@ export class Pause {
     return this.#context.env.clock.monotonicUs() - this.#sinceUs >= SLICE_US;
   }
 
-  /** Gives the program a turn. @throws the reason of the abort */
+  /** Yields to the event loop. @throws the abort reason */
   async take(): Promise<void> {
     await this.#context.scope.sleep(0, this.#signal);
     this.#sinceUs = this.#context.env.clock.monotonicUs();
   }
 }
 
-/** Makes a replica beside the one in use, which stays as it is. */
+/** Creates a separate replica, leaving the one in use unchanged. */
 export function emptyReplica(
   { runtime, groupId, networkId, compatibility }: ReplayContext,
   {
@@ -54,7 +54,7 @@ export function emptyReplica(
   return new Replica({ runtime, groupId, networkId, events, format: compatibility.own.format, ...options });
 }
 
-/** The state that a store led to. */
+/** The state produced by replaying a store. */
 interface Replayed {
   readonly log: StoreContent;
   readonly replica: Replica;
@@ -65,12 +65,12 @@ interface Replayed {
 }
 
 /**
- * Builds the state from a store, which may be written to meanwhile. If the store deletes entries that are being read, the work begins again.
+ * Builds the state from a store that may be written to concurrently. If the store deletes entries that are being read, the replay restarts.
  *
- * @param range - entries after `upTo` are left out; the result reaches `from` at least
+ * @param range - entries after `upTo` are skipped; the result reaches at least `from`
  * @param known - commands that failed in this log
- * @returns undefined if the store changed each time
- * @throws `machine-failed`, also if this build throws for a command that the log marks as applied
+ * @returns undefined if the store changed during every attempt
+ * @throws `machine-failed`, including when this build throws for a command that the log marks as applied
  */
 export async function replayStore(
   context: MemberContext,
@@ -89,7 +89,7 @@ export async function replayStore(
     };
     const replica = emptyReplica(context, { failures, onBatch });
     const last = log && (await replay(replica, log, pause, upTo));
-    // A command damaged the state. It is known to fail now, so the next load comes further.
+    // A command damaged the state. It is now known to fail, so the next attempt gets further.
     if (replica.damage !== undefined) load = -1;
     else if (log !== undefined && last !== undefined && last.index >= from) {
       assertNoneLost(unrecorded[0], log);
@@ -104,15 +104,15 @@ export async function replayStore(
 function assertNoneLost(first: FailedCommand | undefined, { entries }: StoreContent): void {
   if (first === undefined || first.index > appliedIn(entries)) return;
   const { position, command, thrown } = first;
-  const neededBuild = `this build throws for \`${command}\` at position ${position}, which an earlier build had applied: start that build and try again`;
+  const neededBuild = `this build throws for \`${command}\` at position ${position}, which an earlier build applied successfully: start that build and try again`;
   throw machineFailed({ position, command, cause: thrown?.cause, neededBuild }, "not-applied");
 }
 
 /**
  * Rebuilds the state before the entry in which a command damaged it, from the last snapshot and the log in memory.
  *
- * @param parts.storedFrom - stored snapshots before this index hold another state
- * @returns undefined if the store leads to another state, as when a command throws now that had its effect in `damaged`
+ * @param parts.storedFrom - stored snapshots before this index hold a different state
+ * @returns undefined if the store produces a different state, for example if a command that took effect in `damaged` now throws
  * @throws `machine-failed`; any error of the store
  */
 export async function rebuild(
@@ -125,9 +125,9 @@ export async function rebuild(
   for (let load = 0; load < LOADS_MAX; load++) {
     const snapshot = await loadSnapshot(storage, context);
     const start = snapshot?.mark.index ?? 0;
-    // A new snapshot was stored meanwhile, and the log begins after it.
+    // A new snapshot was stored meanwhile, and the log starts after it.
     if (raft.base.index > start) continue;
-    // The state came from another member, since the own log leads to another one. It is not stored yet.
+    // The state was copied from another member because the local log produces a different one, and it is not stored yet.
     if (start < storedFrom) return undefined;
     const entries = raft.entriesFrom(start + 1, damaged.index, Number.MAX_SAFE_INTEGER);
     const own = failures.copy();
@@ -168,8 +168,8 @@ async function replay(
 }
 
 /**
- * Finds the failed commands that a log names. This comes before the log is applied: a command whose fault was mended meanwhile must not take effect on this
- * member alone.
+ * Finds the commands that a log records as failed. This runs before the log is applied, because a command whose bug has since been fixed must not take effect
+ * on only this member.
  */
 export function recordedIn(entries: readonly Entry[]): readonly CommandPlace[] {
   return entries.flatMap((entry) => failuresIn(entry));

@@ -22,9 +22,9 @@ import { rebuild, recordedIn } from "./replay.ts";
 import { Snapshots } from "./snapshots.ts";
 import { StateRepair } from "./state-repair.ts";
 
-/** A rebuild waits this long after the disk refused to be read. */
+/** A rebuild is retried this long after a failed disk read. */
 const REBUILD_AGAIN_MS = 1_000;
-/** After so many refusals another member is asked for its state. */
+/** After this many failed reads, the state is requested from another member. */
 const REFUSALS_MAX = 10;
 
 export interface ReplicaRunnerOptions {
@@ -43,8 +43,8 @@ export interface ReplicaRunnerOptions {
 }
 
 /**
- * Keeps this member's copy of the group's state. It applies committed entries, takes snapshots, rebuilds the state after a fault, and takes the state of
- * another member if this one is wrong.
+ * Maintains this member's replica. It applies committed entries, takes snapshots, rebuilds the state after a fault, and copies another member's state if this
+ * one has diverged.
  */
 export class ReplicaRunner {
   readonly replica: Replica;
@@ -57,17 +57,17 @@ export class ReplicaRunner {
   readonly comparison: ReplicaComparison;
   readonly #repair: StateRepair;
   readonly #log: FailureLog;
-  /** Stored snapshots before this index hold a former state, which was wrong. */
+  /** Stored snapshots before this index hold a previous state, which was wrong. */
   #storedFrom: Index = 0;
   /** Failures of entries before this index are forgotten. */
   #base: Index = 0;
   /** A command that an earlier build had applied, and for which this build throws. */
   #lost: FailedCommand | undefined;
-  /** No member had another state to give. */
+  /** No other member could provide a state. */
   #isHopeless = false;
-  /** How often the disk refused to be read, in a row. */
+  /** Consecutive failed disk reads. */
   #refusals = 0;
-  /** Lets the replica go on after its damaged state was rebuilt. */
+  /** Resumes the replica after its damaged state is rebuilt. */
   #resume: () => void = () => {};
 
   constructor(options: ReplicaRunnerOptions) {
@@ -84,7 +84,7 @@ export class ReplicaRunner {
       failures: this.failures,
       events: this.#eventsFor(heldResults),
     });
-    // The log may name commands in entries that are not committed. That is all this member knows before there is a leader.
+    // The log may record failures in uncommitted entries. That is all this member knows until there is a leader.
     for (const place of recordedIn(stored.entries)) this.failures.add(place, "doubtful");
     if (stored.snapshot !== undefined) this.replica.restore(stored.snapshot.mark, stored.snapshot.state);
     this.snapshots = new Snapshots({
@@ -124,7 +124,8 @@ export class ReplicaRunner {
       onRecorded: (failure) => this.#log.note(failure),
       onWorseCode: (failure) => this.#onWorseCode(failure),
       onOverruled: (failure) => this.#onOverruled(failure),
-      onDifference: ({ index }) => this.#onDifference(`command in entry ${index} threw on one side alone`),
+      onDifference: ({ index }) =>
+        this.#onDifference(`a command in entry ${index} threw on some members but not on others`),
     });
     this.#repair = this.#makeRepair(options);
     this.comparison = new ReplicaComparison({
@@ -133,7 +134,8 @@ export class ReplicaRunner {
       storedLast,
       isSure: () => this.#agreement.isSure(),
       hold: () => this.#applier.pause(),
-      repair: (sources) => this.#onDifference("the leader compared the replicas", sources),
+      repair: (sources) =>
+        this.#onDifference("the leader detected that this replica differs from the majority", sources),
     });
   }
 
@@ -156,7 +158,7 @@ export class ReplicaRunner {
     });
   }
 
-  /** Results wait behind failed commands that the log does not name yet. */
+  /** Results wait behind failed commands that the log does not record yet. */
   #eventsFor(heldResults: HeldResults): ReplicaEvents {
     const { proposer, replicaEvents: events } = this.#o.context;
     return {
@@ -164,7 +166,7 @@ export class ReplicaRunner {
       onBatch: (batch) => {
         if (batch.failed !== undefined) this.#agreement.onFailed(batch);
         this.comparison.onBatch(batch);
-        // Nearly all batches come this way, so it makes no function for each.
+        // Nearly all batches take this path, so it avoids allocating a closure.
         if (heldResults.isEmpty && batch.failed === undefined) proposer.onBatch(batch);
         else heldResults.tell(() => proposer.onBatch(this.#withThrown(batch)));
       },
@@ -188,7 +190,7 @@ export class ReplicaRunner {
     return { ...batch, outcomes };
   }
 
-  /** The state can answer queries, and may be given to others. */
+  /** The state can answer queries, and may be sent to others. */
   get isSound(): boolean {
     return this.replica.failure === undefined && this.replica.damage === undefined && !this.#repair.isUnderWay;
   }
@@ -196,7 +198,7 @@ export class ReplicaRunner {
   /**
    * True if the results of all commands up to this position are final.
    *
-   * @param isWeak - also true while the log does not name a failed command yet, if no member can have applied it
+   * @param isWeak - also true while the log does not record a failed command yet, if no member can have applied it
    */
   isFinal(position: number, isWeak = false): boolean {
     return isWeak ? this.#agreement.isSure(position) : this.#agreement.isFinal(position);
@@ -258,12 +260,12 @@ export class ReplicaRunner {
     this.#agreement.noteApplied();
   }
 
-  /** Called before messages leave. */
+  /** Called before messages are sent. */
   onSending(): void {
     this.#agreement.onSending();
   }
 
-  /** Called before this peer learns that entries are committed. It has to hear first which commands failed. */
+  /** Called before this peer learns that entries are committed, because it must first learn which commands failed. */
   onServing(bond: Bond, after: Index, upTo: Index): void {
     this.#agreement.tell(bond, after, upTo);
   }
@@ -275,7 +277,7 @@ export class ReplicaRunner {
     this.snapshots.onBondDown(bond);
   }
 
-  /** Counts ticks, and does what is due. */
+  /** Advances time and runs the work that is due. */
   tick(count: number): void {
     const { index } = this.#o.driver.raft.base;
     if (index > this.#base) this.failures.forget(index);
@@ -313,12 +315,12 @@ export class ReplicaRunner {
         if (MosaikError.is(cause, "storage-full")) return "refused" as const;
         throw cause;
       });
-      // A snapshot may have taken the place of the damaged state meanwhile.
+      // A snapshot may have replaced the damaged state meanwhile.
       if (replica.damage !== damage) return;
       if (rebuilt === "refused") return this.#rebuildLater(damage, resume);
       this.#refusals = 0;
       if (rebuilt === undefined)
-        return this.#onDifference("a command that had its effect threw when the state was made anew");
+        return this.#onDifference("a previously applied command threw while the state was being rebuilt");
       replica.adoptRebuilt(rebuilt);
       resume();
     });
@@ -328,61 +330,65 @@ export class ReplicaRunner {
     const { context } = this.#o;
     this.#refusals++;
     if (this.#refusals === 1) {
-      const problem = "the state cannot be rebuilt, since the disk refuses to be read. This is tried again";
+      const problem = "cannot rebuild the state because reading from disk failed; retrying";
       context.logger.warn({ group: context.name }, problem);
     }
-    // If no other member can give a state, only the disk can.
+    // If no other member can provide a state, only the disk can.
     const mayTakeOther = this.replica.canTransferState && this.#o.driver.raft.voters.length > 1;
-    if (mayTakeOther && this.#refusals % REFUSALS_MAX === 0) return this.#onDifference("its own state cannot be read");
+    if (mayTakeOther && this.#refusals % REFUSALS_MAX === 0)
+      return this.#onDifference("this member cannot read its stored state");
     context.scope.after(REBUILD_AGAIN_MS, () => {
       if (this.replica.damage === damage) this.#rebuild(resume);
     });
   }
 
-  /** Goes on with the present state, since no member has another. As long as it is in doubt, it answers nothing. */
+  /** Continues with the current state, because no member can provide another. It answers nothing while that state is in doubt. */
   #goOn(): void {
     this.#isHopeless = true;
     if (this.#lost !== undefined) return this.#haltFor(this.#lost);
     this.#o.context.logger.warn(
       { group: this.#o.context.name },
-      "no member has another state to give. This member goes on with its own",
+      "no other member could provide its state, so this member keeps its own",
     );
     this.#agreement.askAgain();
     // The cause of the damage may be gone.
     if (this.replica.damage !== undefined) this.#rebuild(this.#resume);
   }
 
-  /** This build throws for a command that an earlier one had applied, as after a deploy that has to be taken back. */
+  /** This build throws for a command that an earlier one had applied, for example after a deploy that must be rolled back. */
   #onWorseCode(failure: FailedCommand): void {
     const { context, driver } = this.#o;
     this.#lost ??= failure;
     const isAlone = driver.raft.voters.length === 1 && context.bonds.all.length === 0;
     if (isAlone) this.#haltFor(failure);
-    else this.#onDifference(`this build throws for \`${failure.command}\`, which an earlier one had applied`);
+    else
+      this.#onDifference(`this build throws for \`${failure.command}\`, which an earlier build applied successfully`);
   }
 
   #onOverruled(failure: FailedCommand): void {
-    // Others know of the effect, and no member has a state with it.
+    // Others know of the effect, but no member has a state that includes it.
     if (this.#isHopeless) this.#haltFor(failure);
-    else this.#onDifference(`command in entry ${failure.index} threw on one side alone`);
+    else this.#onDifference(`a command in entry ${failure.index} threw on some members but not on others`);
   }
 
   /** Halts the replica. Without this command it would lack an effect that callers know of. */
   #haltFor({ command, position, thrown }: FailedCommand): void {
-    const needed = `this build throws for \`${command}\` at position ${position}, which an earlier build had applied: start one that does not`;
+    const needed = `this build throws for \`${command}\` at position ${position}, which an earlier build applied successfully: start a build that can apply it`;
     this.replica.halt(thrown?.cause, command, needed);
   }
 
-  /** This state is wrong. @param sources - the members with the right one. Default: any member */
+  /** Handles a wrong local state. @param sources - the members with the correct state. Default: any member */
   #onDifference(reason: string, sources?: ReadonlySet<PeerId>): void {
     const { context } = this.#o;
     if (this.#repair.isUnderWay || this.replica.failure !== undefined) return;
     const fields = { group: context.name, index: this.replica.index, reason };
     if (!this.replica.canTransferState) {
-      const cause = new Error(`${reason}, and a machine without snapshots cannot take the state of the others`);
+      const cause = new Error(
+        `${reason}, and a state machine without snapshots cannot copy the state from another member`,
+      );
       return this.replica.halt(cause);
     }
-    context.logger.warn(fields, "this member's state differs from that of the others. It takes theirs");
+    context.logger.warn(fields, "this member's state differs from the other members' state, so it is fetching theirs");
     this.#repair.begin(sources);
     context.onChange();
   }

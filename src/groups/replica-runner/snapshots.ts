@@ -12,7 +12,7 @@ export class Snapshots {
   readonly snapshotter: Snapshotter;
   readonly #server: SnapshotServer;
   readonly #fetcher: SnapshotFetcher;
-  /** The store may be set aside now, so its failures do not matter. */
+  /** The store may be quarantined by now, so its failures do not matter. */
   #isStopped = false;
 
   constructor(options: {

@@ -8,9 +8,9 @@ import type { Applier, Replica, ReplicaState } from "../replica/index.ts";
 import { type FetchedSnapshot, SnapshotFetcher, type SnapshotFetcherOptions } from "../snapshots/index.ts";
 
 const ASK_TICKS = 1_000 / TICK_MS;
-/** The first repair begins at once. Each further one within this time waits twice as long as the last, from a second to a minute. */
+/** The first repair starts immediately. Each further one within this time waits twice as long as the last, from a second up to a minute. */
 const CALM_TICKS = 600_000 / TICK_MS;
-/** A repair is given up after this time without a source. The member with the right state may be gone for ever. */
+/** A repair is abandoned after this long without a source, because the member with the correct state may be gone permanently. */
 const HOPELESS_TICKS = 30_000 / TICK_MS;
 const WAIT_TICKS = { first: 1_000 / TICK_MS, max: 60_000 / TICK_MS } as const;
 
@@ -21,21 +21,21 @@ export interface StateRepairOptions
   readonly replica: Replica;
   readonly applier: Applier;
   readonly storage: Pick<Storage, "snapshot">;
-  /** Replaces the state. @param storedFrom - stored snapshots before this index hold the former one */
+  /** Replaces the state. @param storedFrom - stored snapshots before this index hold the previous one */
   readonly replace: (place: SnapshotMark, state: ReplicaState, storedFrom: Index) => void;
-  /** No member gave a state. The repair has ended, and may be begun again. */
+  /** No member provided a state. The repair has stopped, and may be restarted. */
   readonly onHopeless: () => void;
 }
 
 /**
- * Takes the state of another member after this one turned out to be wrong. The log stays as it is. Until the repair is done, this member answers no query, and
- * is reluctant to lead.
+ * Copies another member's state after the local one has turned out to be wrong. The log is unchanged. Until the repair is done, this member answers no queries
+ * and avoids leadership.
  */
 export class StateRepair {
   readonly #o: StateRepairOptions;
   readonly #fetcher: SnapshotFetcher;
   #isUnderWay = false;
-  /** The members with the right state. Undefined if all others have it. */
+  /** The members with the correct state. Undefined if all others have it. */
   #sources: ReadonlySet<PeerId> | undefined;
   #tick = 0;
   #lastTick = Number.NEGATIVE_INFINITY;
@@ -51,7 +51,7 @@ export class StateRepair {
     this.#fetcher = new SnapshotFetcher({
       ...options,
       bonds: () => this.#bonds,
-      // The fetched state is not stored as it comes: only a snapshot of the own log is.
+      // The fetched state is not stored as it arrives. Only snapshots of the local log are stored.
       storage: { createSnapshot: () => Promise.resolve(NOT_KEPT) },
       commit: () => this.#o.replica.index - 1,
       onFetched: (fetched) => this.#onFetched(fetched),
@@ -63,7 +63,7 @@ export class StateRepair {
     return this.#isUnderWay;
   }
 
-  /** Stops the replica and fetches another state. @param sources - the members with the right state. Default: all */
+  /** Pauses the replica and fetches another state. @param sources - the members with the correct state. Default: all */
   begin(sources?: ReadonlySet<PeerId>): void {
     if (this.#isUnderWay) return;
     this.#sources = sources;
@@ -118,14 +118,14 @@ export class StateRepair {
     return sources === undefined ? bonds : bonds.filter(({ peer }) => sources.has(peer));
   }
 
-  /** True while the time for a source runs. It also runs for the only voter of a group, which has nobody to wait for. */
+  /** True while the timeout for finding a source is running. It also runs for a group's only voter, which has no other member to wait for. */
   get #isAsking(): boolean {
     const { incarnation, driver } = this.#o;
     const isInReach = this.#bonds.some(({ status }) => status.incarnation === incarnation);
     return this.#tick >= this.#firstAskTick && (isInReach || driver.raft.voters.length === 1);
   }
 
-  /** Asks members to take a snapshot now, since their last one may be older than this state. */
+  /** Asks members to take a snapshot now, because their last one may be older than this state. */
   #ask(): void {
     if (this.#tick < this.#askAtTick) return;
     this.#askAtTick = this.#tick + ASK_TICKS;
@@ -140,7 +140,7 @@ export class StateRepair {
   #onFetched({ mark, state }: FetchedSnapshot): void {
     const { applier, driver, storage } = this.#o;
     if (!this.#isUnderWay) return;
-    // The stored snapshot does not lead to the new state, so neither a rebuild nor the next start may begin with it.
+    // The stored snapshot does not lead to the new state, so neither a rebuild nor the next start may use it.
     const from = Math.max(mark.index, (storage.snapshot?.index ?? 0) + 1);
     this.#o.replace(mark, state, from);
     const { raft } = driver;

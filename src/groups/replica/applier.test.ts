@@ -41,7 +41,7 @@ test("a few large entries are applied over several event-loop ticks", () => {
   deepEqual(told, [2, 4, 6]);
 });
 
-test("an applier that is stopped applies nothing more, and tells nobody how far it is", () => {
+test("a stopped applier applies nothing more, and reports no progress", () => {
   const { applier, replica, later, told } = setUp();
   applier.push(entries(10_000));
   equal(later.length, 1, "the rest waits for its turn");

@@ -6,7 +6,7 @@ import type { Replica } from "./replica.ts";
 import type { ReplicaState } from "./snapshot-format.ts";
 import type { Snapshotter } from "./snapshotter.ts";
 
-/** Entries and commands applied in one go, before the rest of the program gets its turn. */
+/** Maximum entries and commands applied before yielding to the event loop. */
 const SLICE = 2_048;
 /** One command may hold thousands of operations, so a slice also ends after this many bytes. */
 const SLICE_BYTES = 256 * 1024;
@@ -15,7 +15,7 @@ export interface ApplierOptions {
   readonly replica: Replica;
   readonly scope: Scope;
   readonly snapshotter: Snapshotter;
-  /** Gets the time of each turn. */
+  /** Records the duration of each slice. */
   readonly turns: Durations;
   readonly onApplied: (entry: Entry) => void;
   readonly onProgress: () => void;
@@ -40,19 +40,19 @@ export class Applier {
     this.#o = options;
   }
 
-  /** The last entry that was handed over, applied or not. */
+  /** The last entry that was queued, applied or not. */
   get last(): Index {
     return this.#queue.at(-1)?.index ?? this.#o.replica.index;
   }
 
-  /** @param entries - contiguous, the next ones in the log. Those that the state has already are left out */
+  /** @param entries - the next contiguous entries in the log. Those already in the state are skipped */
   push(entries: readonly Entry[]): void {
     if (this.#isStopped) return;
     for (const entry of entries) if (entry.index > this.last) this.#queue.push(entry);
     if (!this.#isScheduled && this.#holds.size === 0) this.#run();
   }
 
-  /** Pauses. @returns a function that ends the pause. A new state ends it too */
+  /** Pauses applying. @returns a function that resumes it. Replacing the state also resumes it */
   pause(): () => void {
     const hold = {};
     this.#holds.add(hold);
@@ -65,7 +65,7 @@ export class Applier {
   /**
    * Called when a snapshot of index `from` or a later one is needed.
    *
-   * @param place - the place of the present state. Undefined if no snapshot may be taken before the next entry
+   * @param place - the log position of the current state. Undefined if no snapshot may be taken before the next entry
    */
   takeSnapshot(from: Index, place: LogPosition | undefined): void {
     const { snapshotter } = this.#o;
@@ -83,7 +83,7 @@ export class Applier {
     this.#o.onProgress();
   }
 
-  /** Ends all work. Nothing is applied or reported from now on, since another state may have replaced this one. */
+  /** Stops all work. Nothing more is applied or reported, because another state may have replaced this one. */
   stop(): void {
     this.#isStopped = true;
     this.#queue = [];

@@ -1,6 +1,6 @@
 import { LIMITS } from "../../env/index.ts";
 
-/** Joins the small pieces of a snapshot to chunks of about equal size. A piece is never cut, so a chunk may be longer by one piece. */
+/** Joins the small pieces of a snapshot into chunks of about equal size. Pieces are never split, so a chunk may exceed the size by one piece. */
 export class Chunker {
   #pieces: Uint8Array[] = [];
   #bytes = 0;
@@ -12,7 +12,7 @@ export class Chunker {
     return this.#bytes < LIMITS.snapshotChunkBytes ? undefined : this.end();
   }
 
-  /** Makes a chunk of the remaining pieces, if there are any. */
+  /** Returns a chunk with the remaining pieces, if there are any. */
   end(): Uint8Array | undefined {
     if (this.#bytes === 0) return undefined;
     const chunk = new Uint8Array(this.#bytes);

@@ -3,7 +3,7 @@ import { types } from "node:util";
 import { encodeMessagePack } from "../../wire/index.ts";
 import type { CommandOutcome } from "../machine/index.ts";
 
-/** Values and characters that a digest covers. The rest is left out, so that the cost does not grow with the result. */
+/** Maximum values and characters that a digest covers, so that its cost does not grow with the result. */
 const STEPS_MAX = 64;
 
 const number = new Float64Array(1);
@@ -13,10 +13,10 @@ let hash = 0;
 let steps = 0;
 
 /**
- * A digest of 32 bits, equal on two replicas if a command had the same outcome there. Texts of errors are left out, since they differ between
- * versions of Node. A missing property and one that is `undefined` count as equal, since a snapshot does not tell them apart.
+ * A 32-bit digest that is equal on two replicas if a command had the same outcome on both. Error messages are ignored, because they differ between Node
+ * versions. A missing property equals one that is `undefined`, because a snapshot does not distinguish them.
  *
- * @returns undefined if the result cannot be read, as one with a getter that throws
+ * @returns undefined if the result cannot be read, for example because a getter throws
  */
 export function digestOf(outcome: CommandOutcome | { readonly type: "failed" }): number | undefined {
   hash = 0;
@@ -31,7 +31,7 @@ export function digestOf(outcome: CommandOutcome | { readonly type: "failed" }):
   return hash >>> 0;
 }
 
-/** A digest of 32 bits of one chunk of a machine's state. */
+/** A 32-bit digest of one chunk of a state machine's state. */
 export function digestOfChunk(chunk: unknown): number {
   return createHash("sha256").update(encodeMessagePack(chunk, 2).bytes).digest().readUInt32LE();
 }
@@ -56,7 +56,7 @@ function addValue(value: unknown): void {
     case "object":
       return value === null ? add(3) : addObject(value);
     default:
-      // `undefined`. Functions and symbols are no results of commands.
+      // `undefined`. Commands do not return functions or symbols.
       add(4);
   }
 }

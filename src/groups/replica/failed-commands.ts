@@ -1,21 +1,18 @@
 import type { Index } from "../../raft/index.ts";
 import type { CommandPlace } from "../entries/index.ts";
 
-/** What a command threw. Anything can be thrown, also `undefined`. */
+/** What a command threw. Anything can be thrown, even `undefined`. */
 export interface Thrown {
   readonly cause: unknown;
 }
 
 /**
- * How sure it is that a failed command has no effect on any member. `doubtful`: it may have taken effect elsewhere. `certain`: its leader applied it
- * before any other member could. `recorded`: the log says so.
+ * How certain it is that a failed command has no effect on any member. `doubtful`: it may have taken effect elsewhere. `certain`: its leader applied it before
+ * any other member could. `recorded`: the log records the failure.
  */
 export type FailureCertainty = "doubtful" | "certain" | "recorded";
 
-/**
- * What this member knows of a failed command. Most commands share one of three such objects, since a client may repeat a bad request thousands of
- * times.
- */
+/** What this member knows of a failed command. Most commands share one of three such objects, because a client may repeat a bad request thousands of times. */
 interface Failure {
   readonly standing: FailureCertainty;
   /** What the command threw, for its caller on this node. */
@@ -30,9 +27,8 @@ const SHARED_FAILURES: Readonly<Record<FailureCertainty, Failure>> = {
 const CERTAINTIES: readonly FailureCertainty[] = ["doubtful", "certain", "recorded"];
 
 /**
- * The commands of the log that failed, as far as this member knows. They threw here, a record in the log names them, or another member reported
- * them. They have no effect, even if the machine would apply them now.
- *
+ * The commands in the log that this member knows to have failed, because they threw here, the log records them, or another member reported them. They have no
+ * effect, even if the state machine could apply them now.
  * A failure is remembered as long as its entry is in the log.
  */
 export class FailedCommands {
@@ -54,7 +50,7 @@ export class FailedCommands {
     return copy;
   }
 
-  /** The failures of one entry, by their places in it. Undefined if there are none, as nearly always. */
+  /** The failures in one entry, by offset. Undefined if there are none, which is the usual case. */
   in(index: Index): ReadonlyMap<number, Failure> | undefined {
     return this.#byEntry.get(index);
   }
@@ -72,7 +68,7 @@ export class FailedCommands {
     return this.of(place)?.standing === "recorded";
   }
 
-  /** Notes a failure of this member, or one that another member reported. What is known of a failure only becomes more certain. */
+  /** Records a failure, whether local or reported by another member. This never lowers the certainty of a known failure. */
   add(place: CommandPlace, standing: FailureCertainty, thrown?: Thrown): void {
     const known = this.of(place);
     const rank = Math.max(CERTAINTIES.indexOf(standing), known === undefined ? 0 : CERTAINTIES.indexOf(known.standing));
@@ -98,8 +94,8 @@ export class FailedCommands {
   }
 
   /**
-   * Called when `applyBatch` threw for the batch that begins at this place. Its commands are then applied one by one, so that those that do not
-   * throw take effect.
+   * Called when `applyBatch` threw for the batch that starts at this place. Its commands are then applied one by one, so that those that do not throw take
+   * effect.
    */
   applySeparately({ index, ordinal }: CommandPlace): void {
     const known = this.#apart.get(index);
@@ -136,7 +132,7 @@ export class FailedCommands {
     }
   }
 
-  /** Called when the log was cut up to this entry. */
+  /** Called when the log was compacted up to this entry. */
   forget(upTo: Index): void {
     for (const entries of [this.#byEntry, this.#apart]) {
       for (const index of entries.keys()) if (index <= upTo) entries.delete(index);

@@ -1,5 +1,5 @@
 /**
- * The replicated state: the user's machine, the sessions and the position. The `Applier` applies committed entries to it. The `Snapshotter` writes
+ * The replicated state: the application's state machine, the sessions and the position. The `Applier` applies committed entries to it, the `Snapshotter` writes
  * it to the store in slices, and the `SnapshotDecoder` reads it back.
  */
 export { Applier } from "./applier.ts";

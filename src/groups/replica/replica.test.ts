@@ -162,7 +162,7 @@ describe("a replica", () => {
     deepEqual([batches, sessions], [[], []]);
   });
 
-  it("a duplicate takes no position, changes nothing, and is told to nobody", () => {
+  it("a duplicate takes no position, changes nothing, and is not reported", () => {
     const bench = new Bench().apply(genesis, open(2), session(3), adds(4, 3, 1, [7]), adds(5, 3, 1, [7]), session(6));
     equal(bench.replica.position, 1);
     equal(bench.replica.query("sum"), 7);

@@ -51,7 +51,7 @@ import { encodeSnapshot, type FormerIncarnation, ORIGINS_MAX, type ReplicaState 
 export interface FailedCommand extends CommandPlace {
   readonly position: number;
   readonly command: string;
-  /** Undefined if the command did not run here, since it was known to fail. */
+  /** Undefined if the command did not run here because it was known to fail. */
   readonly thrown: Thrown | undefined;
 }
 
@@ -70,11 +70,12 @@ export interface AppliedBatch {
   readonly lastName: string;
   /** One outcome for each command. */
   readonly outcomes: readonly CommandEffect[];
-  /** The commands that failed. Undefined if none did, as nearly always. A failure is final once the log records it. */
+  /** The commands that failed. Undefined if none did, which is the usual case. A failure is final once the log records it. */
   readonly failed?: readonly FailedCommand[] | undefined;
 }
 
-const UNKNOWN_TO_MOSAIK = "which this build's mosaik does not know: install the version that the other members have";
+const UNKNOWN_TO_MOSAIK =
+  "which this version of mosaik does not support: install the version that the other members run";
 
 /** Why the replica of this member is halted. It applies no more commands, and answers no queries. */
 export interface MachineFailure {
@@ -90,11 +91,11 @@ export function machineFailed(
   { position, command, cause, neededBuild }: MachineFailure,
   outcome: "unknown" | "not-applied",
 ): MosaikError {
-  const message = neededBuild ?? `\`${command}\` failed at position ${position}; this member's machine is halted`;
+  const message = neededBuild ?? `\`${command}\` failed at position ${position}; this member's state machine is halted`;
   return mosaikError("machine-failed", message, { outcome, details: { position, command }, cause });
 }
 
-/** A command that this replica applied, for `group.watch`. Rejected commands are left out, since they changed nothing. */
+/** A command that this replica applied, for `group.watch`. Rejected commands are omitted because they changed nothing. */
 export interface AppliedCommand {
   readonly type: "applied";
   readonly position: number;
@@ -105,11 +106,11 @@ export interface AppliedCommand {
 }
 
 export interface ReplicaEvents {
-  /** A batch was applied. Ends at `Proposer.onBatch`, which resolves the call if it began on this node. */
+  /** A batch was applied. Passed on to `Proposer.onBatch`, which resolves the call if it was made on this node. */
   onBatch(batch: AppliedBatch): void;
   /** True if a caller on this node waits for the results of this batch. Default: false. */
   isAwaited?(session: SessionIndex, number: number): boolean;
-  /** True if the program watches commands, so that `onCommand` is needed. */
+  /** True if the application watches commands, so that `onCommand` is needed. */
   isWatched?(): boolean;
   onCommand?(command: AppliedCommand): void;
   onSession(key: string, session: SessionIndex): void;
@@ -121,8 +122,8 @@ export interface ReplicaEvents {
 }
 
 /**
- * The replicated state of a group on this node: the user's machine, the sessions, the position and the group's time. It depends on the committed log
- * alone, so all replicas are equal at equal indexes.
+ * A group's replicated state on this node: the application's state machine, the sessions, the position and the group's time. It depends only on the committed
+ * log, so all replicas are identical at the same index.
  */
 export class Replica {
   readonly #runtime: MachineRuntime;
@@ -175,11 +176,11 @@ export class Replica {
     groupId: UniqueId;
     networkId: UniqueId;
     events: ReplicaEvents;
-    /** The log format that this member can read. Default: the one of this code. */
+    /** The log format that this member can read. Default: `LOG_FORMAT`. */
     format?: number;
     /** Known failures of commands. Default: none. */
     failures?: FailedCommands;
-    /** The replica that this one will replace. The new machine knows the commands that threw there. */
+    /** The replica that this one will replace. The new state machine knows which commands threw there. */
     former?: Replica;
   }) {
     this.#runtime = options.runtime;
@@ -219,7 +220,7 @@ export class Replica {
   get openIndex(): Index | undefined {
     return this.#openIndex;
   }
-  /** The index of the second *open* entry. Its leader knew that all voters held the first. */
+  /** The index of the second *open* entry. Its leader knew that all voters had the first. */
   get establishedIndex(): Index | undefined {
     return this.#establishedIndex;
   }
@@ -246,8 +247,8 @@ export class Replica {
     return this.#restoredIndex;
   }
   /**
-   * Set while the state is damaged, since this command threw in the midst of its changes. No query and no entry may use the replica
-   * before `adoptRebuilt` or `restore`.
+   * Set while the state is damaged because this command threw partway through its changes. No query or entry may use the replica until `adoptRebuilt` or
+   * `restore` is called.
    */
   get damage(): CommandPlace | undefined {
     return this.#damage;
@@ -260,7 +261,7 @@ export class Replica {
   get restoredVersion(): number | undefined {
     return this.#restoredVersion;
   }
-  /** The log holds, or may hold, entries that this member's code does not know. So this member cannot check the commands that it would append. */
+  /** The log has, or may have, entries that this build does not understand, so this member cannot validate the commands that it would append. */
   get isOutdated(): boolean {
     return this.#isOutdated;
   }
@@ -270,26 +271,26 @@ export class Replica {
     return this.#voters;
   }
 
-  /** The machine can write its state to a snapshot, and restore one. */
+  /** The state machine can write and restore snapshots. */
   get canTransferState(): boolean {
     return this.#machine.snapshot !== undefined && this.#machine.restore !== undefined;
   }
 
-  /** A snapshot can be taken: the machine supports it and is not halted, and the incarnation serves. */
+  /** A snapshot can be taken: the state machine supports it and is not halted, and the incarnation serves. */
   get hasSnapshots(): boolean {
     const { snapshot } = this.#machine;
     return snapshot !== undefined && this.#failure === undefined && this.#establishedIndex !== undefined;
   }
 
   /**
-   * `chunks` and `encodeSnapshot` take the state when they are called, so entries may be applied meanwhile. If false, no entry may be applied before
-   * the last piece is taken.
+   * `chunks` and `encodeSnapshot` capture the state when called, so entries may be applied meanwhile. If false, no entry may be applied until the last piece
+   * has been read.
    */
   get capturesState(): boolean {
     return this.#machine.capturesState;
   }
 
-  /** The machine's state in chunks. Undefined if the machine cannot give it. See `capturesState`. */
+  /** The state in chunks, or undefined if the state machine cannot provide it. See `capturesState`. */
   chunks(): Iterable<unknown> | undefined {
     return this.#failure === undefined ? this.#machine.snapshot?.(this.#snapshotVersion) : undefined;
   }
@@ -303,19 +304,19 @@ export class Replica {
     const establishedIndex = this.#establishedIndex;
     const incarnation = this.#incarnation;
     if (snapshot === undefined || this.#failure !== undefined || incarnation === undefined) return undefined;
-    // Until the incarnation serves, its founders need the whole log.
+    // Until the incarnation serves, its initial members need the whole log.
     if (openIndex === undefined || establishedIndex === undefined) return undefined;
     const { position, timeMs } = this;
     const open = { openIndex, establishedIndex };
     const lineage = { incarnation, origins: this.#origins, raisedTermBase: this.#raisedTermBase };
     const facts = { ...lineage, position, timeMs, ...open, agreed: this.#agreed, machine: { name, version } };
     if (this.capturesState) return encodeSnapshot(facts, this.#sessions.copy(), snapshot(version));
-    // The machine's `snapshot` is called when the first piece is taken, so its errors are thrown there.
+    // The state machine's `snapshot` is called when the first piece is read, so its errors are thrown there.
     const chunks = { [Symbol.iterator]: () => snapshot(version)[Symbol.iterator]() };
     return encodeSnapshot(facts, this.#sessions, chunks);
   }
 
-  /** Replaces the state by that of a snapshot. If the machine throws, the replica is halted, and the rest of the state is still restored. */
+  /** Replaces the state with a snapshot. If the state machine throws, the replica is halted, but the rest of the state is still restored. */
   restore(place: SnapshotMark, state: ReplicaState): void {
     this.#index = place.index;
     this.#restoredIndex = place.index;
@@ -339,7 +340,8 @@ export class Replica {
     if (this.#failure !== undefined) return;
     try {
       this.#machine = this.#runtime.create();
-      if (this.#machine.restore === undefined) throw new Error("the machine cannot restore a snapshot");
+      if (this.#machine.restore === undefined)
+        throw new Error("the state machine does not support restoring snapshots");
       this.#machine.restore(state.chunks, version);
     } catch (cause) {
       this.#fail("restore", cause);
@@ -347,9 +349,9 @@ export class Replica {
   }
 
   /**
-   * Makes this the first state of another incarnation, which is open from its start.
+   * Makes this the initial state of a new incarnation, which is open from the start.
    *
-   * @param origin - the former incarnation, whose sessions go on. Undefined if the state comes from another group
+   * @param origin - the previous incarnation, whose sessions continue. Undefined if the state comes from a different group
    */
   beginIncarnation(incarnation: IncarnationId, origin?: FormerIncarnation): void {
     this.#incarnation = incarnation;
@@ -365,11 +367,11 @@ export class Replica {
   }
 
   /**
-   * Replaces a damaged state by that of a rebuilt replica, which ends before the entry of the damage. That entry is then applied again. Its commands
-   * before the damage are not reported twice.
+   * Replaces a damaged state with that of a rebuilt replica, which ends just before the entry that caused the damage. That entry is then applied again, without
+   * reporting its earlier commands twice.
    */
   adoptRebuilt(rebuilt: Replica): void {
-    assert(rebuilt.#index === this.#index, "a replica is rebuilt up to the entry before the damage");
+    assert(rebuilt.#index === this.#index, "a rebuilt replica must end just before the entry that damaged the state");
     this.#reportedBefore = this.#damage;
     this.#damage = undefined;
     this.#machine = rebuilt.#machine;
@@ -416,7 +418,7 @@ export class Replica {
         if (termBaseIn(entry) > this.termBase) this.#raisedTermBase = termBaseIn(entry);
         break;
       default:
-        // The entry is of a later version. Without it, this state would differ from that of the others.
+        // The entry is from a later version. Skipping it would make this replica diverge.
         this.#outdate(`has an entry of kind ${entry.kind} in its log, ${UNKNOWN_TO_MOSAIK}`);
     }
   }
@@ -426,14 +428,14 @@ export class Replica {
     return this.#machine.query(query);
   }
 
-  /** Halts the replica, since its state is wrong, and no other can be had. */
+  /** Halts the replica, because its state is wrong and no correct one is available. */
   halt(cause: unknown, command = "?", neededBuild?: string): void {
     if (this.#failure === undefined) this.#fail(command, cause, neededBuild);
   }
 
   /**
-   * The version of machines that can restore this state. Until the group agrees on a new version this is the former one, since the deploy may be
-   * taken back.
+   * The state machine version needed to restore this state. It stays at the previous version until the group agrees on the new one, because the deploy may be
+   * rolled back.
    */
   get #snapshotVersion(): number {
     if (this.#exportVersion !== undefined) return this.#exportVersion;
@@ -455,11 +457,11 @@ export class Replica {
   #versionText(needed: number): string {
     const { name, version } = this.#runtime;
     const fix = `start a build with version ${needed} or later`;
-    return `version ${needed} of machine \`${name}\`, and this build has version ${version}: ${fix}`;
+    return `version ${needed} of state machine \`${name}\`, but this build has version ${version}: ${fix}`;
   }
 
   /**
-   * Halts the replica of a build that is too old. After the next entries its state would differ from that of the others.
+   * Halts the replica of a build that is too old, because the next entries would make it diverge.
    *
    * @param reason - what the group did, and which build is needed
    */
@@ -494,14 +496,14 @@ export class Replica {
     }
   }
 
-  /** @param isPlain - nobody watches, nothing is tried, and no command is known to fail, as nearly always. The call is then within `enterCommand` */
+  /** @param isPlain - the usual case: no watchers, trial runs or known failures. The call is then made within `enterCommand` */
   #applyBatches(entry: Entry, { session, number, batches }: CommandRun, isPlain: boolean): void {
     const { applyBatch } = this.#machine;
     this.#batchSession = session;
     let ordinal = 0;
     for (let i = 0; i < batches.length; i++) {
       const batch = batches[i] as CommandBatch;
-      // A halted replica still updates sessions and clock, since its member may lead, and must know what is in the log.
+      // A halted replica still updates the sessions and the clock, because its member may lead and must know what is in the log.
       if (this.#sessions.admit(session, number + i) === "apply" && this.#failure === undefined) {
         this.#batchNumber = number + i;
         const isDirect = isPlain && (applyBatch === undefined || batch.count === 1);
@@ -510,7 +512,7 @@ export class Replica {
           this.#index = entry.index - 1;
           return;
         }
-        // A command that this build does not have may have halted the replica in the midst of the batch.
+        // A command that this build does not have may have halted the replica partway through the batch.
         if (this.#failure === undefined) this.#onBatch(session, number + i, outcomes, entry.index, ordinal);
       }
       ordinal += batch.count;
@@ -535,12 +537,11 @@ export class Replica {
   }
 
   /**
-   * Applies a batch as fast as possible, within `enterCommand`. V8 makes no context for a command that does not use it, if it can inline the whole
-   * way from this loop to the command. It inlines a limited amount of code. That is why the common case is written out here, without `#contextOf`
-   * and `#onOutcome`.
+   * The fast path for a batch, called within `enterCommand`. V8 avoids allocating a context for a command that does not use it, if it can inline everything
+   * from this loop to the command. Its inlining budget is limited, so the common case is written out here, without `#contextOf` and `#onOutcome`.
    *
-   * @param ordinal - the place of the batch's first command in its entry
-   * @returns the outcomes, which are invalid if there is a `damage`
+   * @param ordinal - the offset of the batch's first command in its entry
+   * @returns the outcomes, which are invalid if `damage` is set
    */
   #applyPlain(entry: Entry, ordinal: number, batch: CommandBatch): readonly CommandEffect[] {
     const { index, term } = entry;
@@ -574,7 +575,7 @@ export class Replica {
     return outcomes;
   }
 
-  /** As `#applyPlain`, for any batch. */
+  /** Like `#applyPlain`, for any batch. */
   #applyBatch(entry: Entry, ordinal: number, batch: CommandBatch): readonly CommandEffect[] {
     const { applyBatch } = this.#machine;
     const { index } = entry;
@@ -584,7 +585,7 @@ export class Replica {
   }
 
   /**
-   * Applies the commands one by one, since some may be known to fail, cannot be read, or are tried first.
+   * Applies the commands one by one, because some may be known to fail, be undecodable, or need a trial run.
    *
    * @param first - the commands before this one have been applied, with these outcomes
    */
@@ -625,12 +626,12 @@ export class Replica {
     const unknown = unknownCommandOf(cause);
     if (unknown === undefined || this.#failures.of(place) !== undefined) return this.#onThrow(place, "?", cause, true);
     const since = utcText(this.#timeMs);
-    const needed = `has command \`${unknown}\` of machine \`${this.#runtime.name}\` in its log, sent at ${since}`;
-    this.#outdate(`${needed}, and this build lacks it: start a build that has it`, unknown);
+    const needed = `has command \`${unknown}\` of state machine \`${this.#runtime.name}\` in its log, sent at ${since}`;
+    this.#outdate(`${needed}, but this build does not define it: start a build that does`, unknown);
     return undefined;
   }
 
-  /** A reader that takes the values that the group has agreed on, so that every replica refuses the same ones at the same place of the log. */
+  /** A reader that accepts only the values that the group has agreed on, so that every replica rejects the same ones at the same point in the log. */
   #readerAt({ bytes }: CommandBatch, start: number): ByteReader {
     const reader = new ByteReader(bytes, start);
     reader.valueForm = valueFormOf(this.#agreed);
@@ -670,7 +671,7 @@ export class Replica {
       const contexts = decoded.map((_, i) => this.#contextOf(entry, ordinal + i, this.#position + 1 + i));
       outcomes = applyBatch(decoded, contexts);
     } catch {
-      // `applyBatch` does not say which command threw. The next time the commands are applied one by one.
+      // `applyBatch` does not report which command threw, so the next attempt applies them one by one.
       this.#damage = { index: entry.index, ordinal };
       this.#failures.applySeparately(this.#damage);
       return [];
@@ -685,7 +686,7 @@ export class Replica {
     );
   }
 
-  /** A command may return a part of the state. Its caller gets a copy, made at once, since the next command may change that part. */
+  /** A command may return part of the state. The caller gets a copy, made immediately, because the next command may change that part. */
   #copyForCaller(outcome: Exclude<CommandEffect, { readonly type: "failed" }>): CommandEffect {
     const value = outcome.type === "applied" ? outcome.result : outcome.rejection.data;
     if (typeof value !== "object" || value === null) return outcome;
@@ -701,7 +702,7 @@ export class Replica {
     return this.#onFailed(place, command, { cause });
   }
 
-  /** The outcome of a failed command. It takes a position, as any other command. */
+  /** The outcome of a failed command. It takes a position, like any other command. */
   #onFailed(place: CommandPlace, command: string, thrown: Thrown | undefined): CommandEffect {
     this.#position++;
     return { type: "failed", failed: { ...place, position: this.#position, command, thrown } };
@@ -754,7 +755,7 @@ function failedOf(outcomes: readonly CommandEffect[]): AppliedBatch["failed"] {
   return failed.length > 0 ? failed : undefined;
 }
 
-/** Copies a value. One that throws when it is read, as some getters do, stays as it is, so that its reader gets the error, and not the replica. */
+/** Copies a value. If reading it throws, as a getter may, it is returned as is, so that the error reaches the caller instead of the replica. */
 function copied<T>(value: T): T {
   try {
     return copyOf(value);

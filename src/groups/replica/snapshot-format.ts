@@ -13,16 +13,16 @@ import { readSupport, type Support, valueFormOf, writeSupport } from "../entries
 import { type ChunkCollector, PlainPieces } from "../machine/index.ts";
 import { encodeSessions, readSessions, type SessionTable } from "../sessions/index.ts";
 
-// The data of a snapshot is a sequence of parts: facts, the session table, the machine's chunks, the end. Each part has its length before it.
+// A snapshot's data is a sequence of length-prefixed parts: the facts, the session table, the state machine's chunks, and an end marker.
 const FORMAT = 1;
 const PART = { facts: 0, sessions: 1, chunk: 2, end: 3 } as const;
 
-/** Former incarnations that are remembered. Earlier ones are forgotten. */
+/** Maximum previous incarnations remembered. */
 export const ORIGINS_MAX = 8;
 /** `raisedTermBase` is stored as the position of an origin with this id, because 0.1.0 and 0.2.0 reject any new field but keep origins. */
 const TERM_BASE_ORIGIN = "ff".repeat(32) as IncarnationId;
 
-/** An incarnation that lost its majority, and from whose log another was begun. */
+/** An incarnation that lost its quorum, and from whose log a new one was started. */
 export interface FormerIncarnation {
   readonly incarnation: IncarnationId;
   /** The last entry of that log. A store whose log ends no later holds no other acknowledged command. */
@@ -31,7 +31,7 @@ export interface FormerIncarnation {
   readonly position: number;
 }
 
-/** The state of a replica besides machine and sessions. It is equal on all replicas at equal indexes. */
+/** A replica's state apart from the state machine and the sessions. It is identical on all replicas at the same index. */
 export interface ReplicaFacts {
   readonly incarnation: IncarnationId;
   /** The number of user commands applied. */
@@ -41,29 +41,28 @@ export interface ReplicaFacts {
   /** The indexes of the two *open* entries. */
   readonly openIndex: Index;
   readonly establishedIndex: Index;
-  /** Former incarnations, the latest last. */
+  /** Previous incarnations, latest last. */
   readonly origins: readonly FormerIncarnation[];
   /** The base of the public term, if a merge has raised it. */
   readonly raisedTermBase?: number | undefined;
   /** What the log may hold. */
   readonly agreed: Support | undefined;
-  /** The machine's name, and the lowest version that can restore the chunks. */
+  /** The state machine's name, and the lowest version that can restore the chunks. */
   readonly machine: { readonly name: string; readonly version: number };
 }
 
 /** The whole state of a replica, as a snapshot holds it. */
 export interface ReplicaState extends ReplicaFacts {
   readonly sessions: SessionTable;
-  /** The decoded chunks of the machine's state, for one `restore`. */
+  /** The state machine's decoded chunks, usable for one `restore`. */
   readonly chunks: Iterable<unknown>;
 }
 
 /**
- * Encodes a snapshot in small pieces. Equal replicas give equal bytes, so members that took a snapshot at the same index hold the same one.
+ * Encodes a snapshot in small pieces. Equal replicas produce equal bytes, so members that took a snapshot at the same index have identical ones.
+ * Neither `sessions` nor the data that `chunks` reads may change until the last piece has been read.
  *
- * Neither `sessions` nor what `chunks` reads may change before the last piece is taken.
- *
- * @throws what the machine's `snapshot` throws; `not-encodable`, with the path in the state if that is plain
+ * @throws whatever the state machine's `snapshot` throws; `not-encodable`, with the path in the state if the state is plain data
  */
 export function* encodeSnapshot(
   facts: ReplicaFacts,
@@ -87,7 +86,9 @@ export function* encodeSnapshot(
   for (const chunk of { [Symbol.iterator]: () => pieces }) {
     const bytes = encodeChunk(chunk, pieces, formMax);
     if (bytes.length > LIMITS.snapshotPartBytesMax) {
-      throw new RangeError(`a chunk of the machine's snapshot has ${bytes.length} bytes`);
+      throw new RangeError(
+        `a snapshot chunk must be at most ${LIMITS.snapshotPartBytesMax} bytes, got ${bytes.length}: split the state into smaller chunks`,
+      );
     }
     yield part(writer.u8(PART.chunk).fixed(bytes).finish());
     count++;
@@ -96,7 +97,7 @@ export function* encodeSnapshot(
 }
 
 /**
- * The highest form of values in the machine's chunks. Each member that may read the snapshot reads the form that the group has agreed on. Before any
+ * The highest form of values in the state machine's chunks. Each member that may read the snapshot reads the form that the group has agreed on. Before any
  * agreement, the snapshot is the imported state of a new group, which must be complete.
  */
 function chunkFormOf({ agreed }: ReplicaFacts): ValueForm {
@@ -121,11 +122,11 @@ function part(content: Uint8Array): Uint8Array {
  * the time stays proportional to the bytes, even if they come one by one.
  */
 export class SnapshotDecoder {
-  /** Bytes that are not decoded yet are in it, from `#from` to `#to`. */
+  /** Holds the undecoded bytes, from `#from` to `#to`. */
   #buffer: Uint8Array = new Uint8Array(0);
   #from = 0;
   #to = 0;
-  /** The buffer was made here, so it may be written. */
+  /** The buffer was allocated here, so it may be written to. */
   #isOwn = true;
   #facts: ReplicaFacts | undefined;
   /**
@@ -139,7 +140,7 @@ export class SnapshotDecoder {
   #count = 0;
   #isEnded = false;
 
-  /** @param chunks - takes the chunks for the machine that will restore them */
+  /** @param chunks - collects the chunks for the state machine that will restore them */
   constructor(chunks: ChunkCollector) {
     this.#chunks = chunks;
   }
@@ -150,7 +151,7 @@ export class SnapshotDecoder {
     while (this.decodeNext());
   }
 
-  /** Takes bytes without decoding them, for callers that do so in slices. The bytes must not change until `decodeNext` returns false. */
+  /** Adds bytes without decoding them, for callers that decode in slices. The bytes must not change until `decodeNext` returns false. */
   feed(bytes: Uint8Array): void {
     if (this.#from === this.#to) {
       this.#buffer = bytes;
@@ -178,7 +179,7 @@ export class SnapshotDecoder {
     return true;
   }
 
-  /** Moves the waiting bytes to a buffer of its own, with room for `more`. */
+  /** Moves the pending bytes to a new buffer with space for `more` bytes. */
   #move(more: number): void {
     const waiting = this.#buffer.subarray(this.#from, this.#to);
     this.#buffer = new Uint8Array(2 * waiting.length + more);
@@ -192,7 +193,7 @@ export class SnapshotDecoder {
   end(): ReplicaState {
     const sessions = this.#table;
     if (!this.#isEnded || this.#from < this.#to || this.#facts === undefined || sessions === undefined) {
-      throw new DecodeError("a snapshot that ends early");
+      throw new DecodeError("snapshot is truncated");
     }
     return { ...this.#facts, sessions, chunks: this.#chunks };
   }
@@ -209,14 +210,14 @@ export class SnapshotDecoder {
     const reader = new ByteReader(content);
     const type = reader.u8();
     if ((this.#facts === undefined) !== (type === PART.facts) || this.#isEnded) {
-      throw new DecodeError("a part of a snapshot in the wrong order");
+      throw new DecodeError("snapshot parts are out of order");
     }
     if (type === PART.facts) this.#facts = readFacts(reader);
     else if (type === PART.sessions && this.#count === 0) this.#sessions.push(Uint8Array.from(reader.rest()));
     else if (type === PART.chunk)
       this.#onChunk(decodeMessagePack(reader.rest(), chunkFormOf(this.#facts as ReplicaFacts)));
     else if (type === PART.end) this.#onEnd(reader);
-    else throw new DecodeError("a part of a snapshot of an unknown kind");
+    else throw new DecodeError("unknown kind of snapshot part");
     if (type === PART.facts || type === PART.sessions || this.#table !== undefined) return;
     // This is the first part after the table, so the table is complete.
     this.#reading = readSessions(Buffer.concat(this.#sessions));
@@ -229,7 +230,7 @@ export class SnapshotDecoder {
   }
 
   #onEnd(reader: ByteReader): void {
-    if (reader.varint() !== this.#count) throw new DecodeError("a snapshot that lacks chunks");
+    if (reader.varint() !== this.#count) throw new DecodeError("snapshot is missing chunks");
     reader.end();
     this.#isEnded = true;
   }
@@ -237,7 +238,7 @@ export class SnapshotDecoder {
 
 function readFacts(reader: ByteReader): ReplicaFacts {
   const format = reader.u8();
-  if (format !== FORMAT) throw new DecodeError(`a snapshot of format ${format}`);
+  if (format !== FORMAT) throw new DecodeError(`unsupported snapshot format ${format}`);
   const facts = {
     incarnation: reader.id() as IncarnationId,
     position: reader.varint(),
@@ -288,5 +289,5 @@ function partLength(bytes: Uint8Array): { readonly total: number; readonly conte
     if (content === 0 || content > LIMITS.snapshotPartBytesMax + 1) break;
     return { total: at + 1 + content, content };
   }
-  throw new DecodeError("a part of a snapshot with an impossible length");
+  throw new DecodeError("invalid length of a snapshot part");
 }

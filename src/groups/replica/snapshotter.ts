@@ -6,16 +6,13 @@ import { Chunker } from "./chunker.ts";
 import type { Replica } from "./replica.ts";
 import { nextTurn, workSlice } from "./slices.ts";
 
-/** If more bytes wait for the disk, the next slice of the state waits for them. */
+/** If more bytes than this are waiting for the disk, the next slice of the state waits for them. */
 const WAITING_BYTES_MAX = 4 * LIMITS.snapshotChunkBytes;
-/**
- * The next snapshot waits for this many times as long as entries waited for the last one. If they did not wait, the time counts for which it kept the
- * processor.
- */
+/** The next snapshot is delayed by this multiple of the time that the last one blocked entries, or of its CPU time if it blocked none. */
 const REST_FACTOR = 10;
-/** The pause after the machine's `snapshot` threw, or gave a value that cannot be encoded. Commands may have changed that meanwhile. */
+/** The delay after `snapshot` threw or returned a value that cannot be encoded. Commands may have fixed the state by then. */
 const RETRY_AFTER_US = 60_000_000;
-/** The pause after the disk refused a snapshot. */
+/** The delay after the disk rejected a snapshot. */
 const RETRY_WRITE_AFTER_US = 1_000_000;
 
 export interface SnapshotterOptions {
@@ -28,7 +25,7 @@ export interface SnapshotterOptions {
   readonly everyEntries: number;
   /** True while no snapshot may be taken. */
   readonly keepsLog?: () => boolean;
-  /** Resolves when all writes that were begun are durable. A snapshot never goes further than the log on disk. */
+  /** Resolves when all writes started so far are durable. A snapshot never goes further than the log on disk. */
   readonly written: () => Promise<void>;
   /**
    * Resolves when the log records all commands up to this index that failed. Until then the outcome of a command may change, and with it the state.
@@ -42,11 +39,10 @@ export interface SnapshotterOptions {
 }
 
 /**
- * Takes snapshots of the replica, and releases the log before them.
- *
- * Only the log decides when: at each `everyEntries`th index, or after so many bytes. So members with the same settings have the same snapshots. The
- * state is read in slices, so that the rest of the program goes on. No entry is applied until it is read, unless the machine captures its state at
- * once. The bytes are written to the disk in the background.
+ * Takes snapshots of the replica, and compacts the log before them.
+ * The timing depends only on the log (every `everyEntries` entries, or after a number of bytes), so members with the same settings have the same snapshots. The
+ * state is read in slices to keep the event loop responsive. No entry is applied meanwhile, unless the state machine captures its state in one step. The bytes
+ * are written to disk in the background.
  */
 export class Snapshotter {
   readonly #o: SnapshotterOptions;
@@ -83,7 +79,7 @@ export class Snapshotter {
     return replica.index >= index && this.#mayTake;
   }
 
-  /** A snapshot is being taken, or a member needs one that waits for its turn or for room on the disk. */
+  /** A snapshot is being taken, or a member needs one that is delayed or waiting for disk space. */
   get isPending(): boolean {
     return this.#isSaving || this.#wanted !== undefined;
   }
@@ -93,7 +89,7 @@ export class Snapshotter {
     return !this.#isSaving && this.#o.replica.hasSnapshots && this.#nowUs() >= this.#restUntilUs;
   }
 
-  /** Takes a snapshot. `resume` is called once entries may be applied again, perhaps at once. */
+  /** Takes a snapshot. `resume` is called once entries may be applied again, possibly immediately. */
   take(entry: LogPosition, resume: () => void): void {
     const { replica } = this.#o;
     const pieces = replica.encodeSnapshot();
@@ -134,7 +130,7 @@ export class Snapshotter {
   /**
    * Reads and writes the whole state.
    *
-   * @param resume - called as soon as the state is read, also if that fails. Undefined if entries are applied meanwhile
+   * @param resume - called as soon as the state is read, even if that fails. Undefined if entries are applied meanwhile
    * @returns false if there is no snapshot
    */
   async #read(
@@ -191,10 +187,7 @@ export class Snapshotter {
     this.#o.onSaved(place.index, this.#tailStart(place.index));
   }
 
-  /**
-   * The end of the part of the log that is no longer needed. Some entries that the snapshot covers are kept, for members that were away for a
-   * moment.
-   */
+  /** The index up to which the log can be compacted. Some entries that the snapshot covers are kept for members that were briefly disconnected. */
   #tailStart(snapshot: Index): Index {
     const { raft, everyEntries, pinned } = this.#o;
     const earliest = Math.max(raft.base.index, snapshot - everyEntries);
@@ -207,11 +200,11 @@ export class Snapshotter {
   #onFailed(cause: unknown): void {
     if (this.#o.scope.isClosed || MosaikError.is(cause, "closed")) return;
     if (MosaikError.is(cause, "storage-full"))
-      this.#o.logger.warn({ cause }, "no room for a snapshot; the log is kept");
+      this.#o.logger.warn({ cause }, "not enough disk space for a snapshot, so the log is not compacted");
     else this.#o.onFailure(cause);
   }
 
-  /** Called when the disk refused a snapshot that another member still needs. */
+  /** Called when the disk rejected a snapshot that another member still needs. */
   #wantAgain(index: Index): void {
     this.#wanted ??= index;
     this.#rest(RETRY_WRITE_AFTER_US);
@@ -221,7 +214,7 @@ export class Snapshotter {
     this.#rest(RETRY_AFTER_US);
     if (this.#isRefused) return;
     this.#isRefused = true;
-    const message = "the machine's state cannot be encoded, so there are no snapshots, and the log grows";
+    const message = "the state cannot be encoded, so no snapshots are taken and the log keeps growing";
     this.#o.logger.warn({ cause }, message);
   }
 

@@ -3,18 +3,18 @@ import { digestOfChunk } from "./digest.ts";
 import type { Replica } from "./replica.ts";
 import { nextTurn, workSlice } from "./slices.ts";
 
-/** Commands wait for this long at most. They wait on all members at once. */
+/** The longest that commands may be blocked. They are blocked on all members at the same time. */
 const READING_MS_MAX = 200;
-/** The digest of a captured state takes this long at most, since the other members have to report theirs at about the same time. */
+/** The time limit for the digest of a captured state, because all members must report theirs at about the same time. */
 const CAPTURED_MS_MAX = 1_000;
 
 /**
- * A digest of 32 bits of the machine's state, which is read in slices. The order of the chunks does not count, since a restored machine may give
- * them in another one. A state that takes long is not compared. See `Replica.capturesState` for whether entries may be applied meanwhile.
+ * Computes a 32-bit digest of the state, reading it in slices. Chunk order is ignored, because a restored state machine may yield a different order. A state
+ * that takes too long is not compared. See `Replica.capturesState` for whether entries may be applied meanwhile.
  *
- * @param isWanted - asked between slices
- * @returns undefined if the machine cannot give its state, if it takes too long, or if the digest is no longer wanted
- * @throws what the machine's `snapshot` throws, and `not-encodable`
+ * @param isWanted - checked between slices
+ * @returns undefined if the state machine cannot provide its state, if it takes too long, or if the digest is no longer wanted
+ * @throws whatever the state machine's `snapshot` throws, and `not-encodable`
  */
 export async function stateDigest(
   { env, scope }: { readonly env: Env; readonly scope: Scope },

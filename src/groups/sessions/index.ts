@@ -1,6 +1,6 @@
 /**
- * Sessions make sure that each command is applied once. A member process numbers its commands within a session, and every replica knows which
- * numbers it has applied. A receipt names a command, so that its outcome can be asked for later.
+ * Sessions ensure that each command is applied only once. Each process numbers its commands within a session, and every replica tracks which numbers it has
+ * applied. A receipt identifies a command, so that its outcome can be looked up later.
  */
 export { decodeReceipt, encodeReceipt, type ReceiptParts } from "./receipts.ts";
 export { encodeSessions, readSessions } from "./session-codec.ts";

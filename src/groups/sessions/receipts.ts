@@ -1,10 +1,7 @@
 import { badOption, type Receipt } from "../../env/index.ts";
 import type { SessionIndex } from "./session-table.ts";
 
-/**
- * The content of a receipt, which names one batch of one session. The key distinguishes that session from one with the same index in another
- * incarnation.
- */
+/** The content of a receipt, which identifies one batch of one session. The key distinguishes that session from one with the same index in another incarnation. */
 export interface ReceiptParts {
   readonly key: string;
   readonly session: SessionIndex;
@@ -19,7 +16,7 @@ export function encodeReceipt({ key, session, number, count }: ReceiptParts): Re
   return `m1.${key}.${session}.${number}.${count}` as Receipt;
 }
 
-/** @throws `bad-option` for what is no receipt */
+/** @throws `bad-option` if the value is not a receipt */
 export function decodeReceipt(receipt: unknown): ReceiptParts {
   const [, key = "", session, number, count] = (typeof receipt === "string" ? PATTERN.exec(receipt) : null) ?? [];
   const parts = { key, session: Number(session), number: Number(number), count: Number(count) };

@@ -11,10 +11,10 @@ const RECORD_BYTES_MIN = 1 + KEY_BYTES + 32 + 1 + 4;
 const PIECE_BYTES = 32 * 1024;
 /** Records that are read in one step. */
 const RECORDS_AT_ONCE = 8;
-/** Open sessions in a table. There may be more than `LIMITS.sessionsMax` for a moment, until the leader has ended others. */
+/** Maximum open sessions in a table. There may briefly be more than `LIMITS.sessionsMax`, until the leader has ended some. */
 const COUNT_MAX = 2 * LIMITS.sessionsMax;
 
-/** Encodes the table in pieces, for a snapshot. Equal tables give equal pieces. The table must not change between two pieces. */
+/** Encodes the table in pieces, for a snapshot. Equal tables produce equal pieces. The table must not change between two pieces. */
 export function* encodeSessions(table: SessionTable): Generator<Uint8Array, void, void> {
   const writer = new ByteWriter(PIECE_BYTES + 1024);
   writer.u8(FORMAT);
@@ -29,20 +29,20 @@ export function* encodeSessions(table: SessionTable): Generator<Uint8Array, void
 }
 
 /**
- * Reads the joined pieces of `encodeSessions`. Each step reads a few records, since a full table takes some 50 ms.
+ * Reads the joined pieces of `encodeSessions`. Each step reads a few records, because a full table takes some 50 ms.
  *
- * @throws DecodeError also for a table that no replica could have, as one with a session twice
+ * @throws DecodeError even for a well-formed table that no replica could have, such as one with a duplicate session
  */
 export function* readSessions(bytes: Uint8Array): Generator<void, SessionTable, void> {
   const reader = new ByteReader(bytes);
   const format = reader.u8();
-  if (format !== FORMAT) throw new DecodeError(`a session table of format ${format}`);
+  if (format !== FORMAT) throw new DecodeError(`unsupported session table format ${format}`);
   const open = new Map<SessionIndex, SessionRecord>();
   const keys = new Set<string>();
   let latest = 0;
   for (const [session, record] of readRecords(reader)) {
     if (session <= latest) throw new DecodeError("sessions out of order");
-    if (keys.has(record.key)) throw new DecodeError("two sessions with one key");
+    if (keys.has(record.key)) throw new DecodeError("two sessions have the same key");
     latest = session;
     keys.add(record.key);
     open.set(session, record);
@@ -50,10 +50,10 @@ export function* readSessions(bytes: Uint8Array): Generator<void, SessionTable, 
   }
   const ended = new Map<SessionIndex, SessionRecord>();
   for (const [session, record] of readRecords(reader)) {
-    if (open.has(session)) throw new DecodeError("a session that is open and ended");
-    if (session === 0 || ended.has(session)) throw new DecodeError("an ended session that comes twice or has no index");
+    if (open.has(session)) throw new DecodeError("a session is both open and ended");
+    if (session === 0 || ended.has(session)) throw new DecodeError("an ended session is duplicated or has no index");
     ended.set(session, record);
-    if (ended.size > LIMITS.sessionsMax) throw new DecodeError("more ended sessions than are remembered");
+    if (ended.size > LIMITS.sessionsMax) throw new DecodeError("too many ended sessions");
     if (ended.size % RECORDS_AT_ONCE === 0) yield;
   }
   reader.end();
@@ -81,12 +81,12 @@ function* readRecords(reader: ByteReader): Generator<[SessionIndex, SessionRecor
 
 function readRecent(reader: ByteReader, count: number): number[] {
   const rejected = reader.u32();
-  if (count < 32 && rejected >>> count !== 0) throw new DecodeError("a rejected batch that the session does not have");
+  if (count < 32 && rejected >>> count !== 0) throw new DecodeError("a nonexistent batch is marked as rejected");
   const recent: number[] = [];
   for (let i = 0; i < count; i++) {
     const place = reader.varint();
     const isRejected = (rejected & (1 << i)) !== 0;
-    if (isRejected && place === 0) throw new DecodeError("a rejection without a position");
+    if (isRejected && place === 0) throw new DecodeError("a rejected batch has no position");
     recent.push(isRejected ? -place : place);
   }
   return recent;

@@ -2,12 +2,10 @@ import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
 
-/**
- * The id of a session: the index of the entry that opened it. So it is unique in a log.
- */
+/** A session's id: the index of the entry that opened it, which is unique within a log. */
 export type SessionIndex = Index;
 
-/** The last batches of a session whose positions are remembered, for callers that ask with a receipt. */
+/** How many of a session's latest batches have their positions remembered, for lookups by receipt. */
 export const SESSION_RECENT_MAX = 32;
 
 /** What each replica knows of one session. */
@@ -19,8 +17,8 @@ export interface SessionRecord {
   /** The number of the last batch that was applied. */
   last: number;
   /**
-   * The positions of the last batches. Batch `n` is at `(n - 1) % SESSION_RECENT_MAX`, with the position of its last command. The number is negative
-   * if one of its commands was rejected, and 0 if the machine was halted.
+   * The positions of the last batches. Batch `n` is at `(n - 1) % SESSION_RECENT_MAX`, with the position of its last command. The number is negative if one of
+   * its commands was rejected, and 0 if the state machine was halted.
    */
   readonly recent: number[];
 }
@@ -33,19 +31,18 @@ export type BatchOutcome =
   | { readonly type: "never" }
   /** It may still be applied. */
   | { readonly type: "pending" }
-  /** The session is not known, or no longer. */
+  /** The session is unknown, or has been forgotten. */
   | { readonly type: "forgotten" };
 
 const NO_SESSION = { session: 0, record: undefined };
 
 /**
  * The sessions of a group. They are part of the replicated state, and only applied entries change them.
- *
- * Leaders keep at most `LIMITS.sessionsMax` sessions open. The table remembers as many ended ones, the latest, so that an owner that was away learns
- * which of its batches were applied. A record has at most some 300 bytes.
+ * Leaders keep at most `LIMITS.sessionsMax` sessions open. The table remembers the same number of recently ended ones, so that an owner that was disconnected
+ * can learn which of its batches were applied. A record takes at most about 300 bytes.
  */
 export class SessionTable {
-  /** Open sessions are in the order of their opening, ended ones in that of their end. The order is part of the state. */
+  /** Open sessions are ordered by when they opened, and ended ones by when they ended. The order is part of the state. */
   readonly #open: Map<SessionIndex, SessionRecord>;
   readonly #ended: Map<SessionIndex, SessionRecord>;
   readonly #byKey = new Map<string, SessionIndex>();
@@ -62,7 +59,7 @@ export class SessionTable {
     for (const [session, { key }] of this.#open) this.#byKey.set(key, session);
   }
 
-  /** A copy that stays as it is while this table changes. */
+  /** A copy that is unaffected by later changes to this table. */
   copy(): SessionTable {
     const open = new Map<SessionIndex, SessionRecord>();
     for (const [session, record] of this.#open) open.set(session, { ...record, recent: record.recent.slice() });
@@ -74,16 +71,16 @@ export class SessionTable {
   get size(): number {
     return this.#open.size;
   }
-  /** Open sessions in the order of their opening. */
+  /** Open sessions, in the order in which they opened. */
   get open(): ReadonlyMap<SessionIndex, Readonly<SessionRecord>> {
     return this.#open;
   }
-  /** Ended sessions in the order of their end. The oldest are forgotten. */
+  /** Ended sessions, in the order in which they ended. The oldest are forgotten. */
   get ended(): ReadonlyMap<SessionIndex, Readonly<SessionRecord>> {
     return this.#ended;
   }
 
-  /** Applies an opening. If the key is known, the opening was sent twice, and the first one counts. */
+  /** Opens a session. If the key is known, the request was sent twice, and the first one counts. */
   begin(index: SessionIndex, key: string, owner: PeerId): SessionIndex {
     const known = this.#byKey.get(key);
     if (known !== undefined) return known;
@@ -93,7 +90,7 @@ export class SessionTable {
     return index;
   }
 
-  /** Applies an end. No batch of this session is applied from now on. @returns the number of its last batch, or undefined if it was not open */
+  /** Ends a session, so that none of its batches is applied from now on. @returns the number of its last batch, or undefined if it was not open */
   end(session: SessionIndex): number | undefined {
     const record = this.#open.get(session);
     if (record === undefined) return undefined;
@@ -120,10 +117,9 @@ export class SessionTable {
   }
 
   /**
-   * Decides whether batch `number` of this session is applied now. If so, notes it as applied.
+   * Decides whether batch `number` of this session is applied now. If so, marks it as applied.
    *
-   * `duplicate`: it was applied before. `unknown`: the session was never opened, or has ended. `gap`: an earlier number is missing, which leaders
-   * prevent.
+   * `duplicate`: it was applied before. `unknown`: the session was never opened, or has ended. `gap`: an earlier number is missing, which leaders prevent.
    */
   admit(session: SessionIndex, number: number): "apply" | "duplicate" | "unknown" | "gap" {
     const record = this.#recordOf(session);
@@ -135,7 +131,7 @@ export class SessionTable {
     return "apply";
   }
 
-  /** Notes the position of the last command of batch `number`, which was just admitted. */
+  /** Records the position of the last command of batch `number`, which was just admitted. */
   notePosition(session: SessionIndex, number: number, position: number, isRejected: boolean): void {
     const record = this.#recordOf(session);
     if (record !== undefined) record.recent[(number - 1) % SESSION_RECENT_MAX] = isRejected ? -position : position;

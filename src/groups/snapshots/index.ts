@@ -1,6 +1,6 @@
 /**
- * Transfers snapshots between members: the server sends the chunks of the store's snapshot, and the fetcher takes them from several members at once.
- * Also loads what a store holds.
+ * Transfers snapshots between members: the server sends chunks of the store's snapshot, and the fetcher downloads them from several members concurrently. Also
+ * loads the content of a store.
  */
 
 export { loadSnapshot, loadStore, loadStoreInUse, loadStoreOrClose, type StoreContent } from "./load-store.ts";

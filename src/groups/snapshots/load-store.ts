@@ -16,24 +16,24 @@ export interface StoreContent {
 /** What `loadStore` needs besides the store. */
 export interface StoreLoaderOptions {
   readonly env: Pick<Env, "clock" | "after">;
-  /** This member's machine, which takes the chunks of the snapshot. */
+  /** This member's state machine, which receives the snapshot's chunks. */
   readonly runtime: Pick<MachineRuntime, "intake">;
 }
 
 /**
  * Loads the content of a store.
  *
- * @throws `storage-failed` for a log that begins after the end of its snapshot; DecodeError for a snapshot of another version
+ * @throws `storage-failed` for a log that starts after the end of its snapshot; DecodeError for a snapshot of another version
  */
 export async function loadStore(storage: Storage, loader: StoreLoaderOptions): Promise<StoreContent> {
   const stored = await loadStoreInUse(storage, loader);
   if (stored !== undefined) return stored;
-  throw mosaikError("storage-failed", "the log begins after the end of its snapshot", {
+  throw mosaikError("storage-failed", "the store is missing entries between its snapshot and the start of its log", {
     details: { path: storage.storeId },
   });
 }
 
-/** As `loadStore`, but closes the store if that fails, so that it can be opened again. */
+/** Like `loadStore`, but closes the store if that fails, so that it can be opened again. */
 export async function loadStoreOrClose(storage: Storage, loader: StoreLoaderOptions): Promise<StoreContent> {
   try {
     return await loadStore(storage, loader);
@@ -44,9 +44,9 @@ export async function loadStoreOrClose(storage: Storage, loader: StoreLoaderOpti
 }
 
 /**
- * Loads the content of a store that is in use. Entries that are released meanwhile may be missing.
+ * Loads the content of a store that is in use. Entries that are compacted meanwhile may be missing.
  *
- * @returns undefined if the log begins after the end of the snapshot, since a newer snapshot was stored meanwhile
+ * @returns undefined if the log starts after the end of the snapshot, because a newer snapshot was stored meanwhile
  * @throws DecodeError for a snapshot of another version
  */
 export async function loadStoreInUse(storage: Storage, loader: StoreLoaderOptions): Promise<StoreContent | undefined> {
@@ -58,7 +58,7 @@ export async function loadStoreInUse(storage: Storage, loader: StoreLoaderOption
   return { base, entries, snapshot };
 }
 
-/** Loads the snapshot of a store. It reads chunk by chunk and decodes in slices, so that the rest of the program has its turn between them. */
+/** Loads a store's snapshot. It reads chunk by chunk and decodes in slices, yielding to the event loop between them. */
 export async function loadSnapshot(
   storage: Storage,
   { env, runtime }: StoreLoaderOptions,

@@ -9,18 +9,18 @@ import type { MachineRuntime } from "../machine/index.ts";
 import { type ReplicaState, SnapshotDecoder, workSlice } from "../replica/index.ts";
 import { type FetchedSnapshot, isValidChunk, type SnapshotTransfer, snapshotKeyOf } from "./snapshot-transfer.ts";
 
-/** Members that are asked for a snapshot at once. */
+/** Maximum members asked for a snapshot concurrently. */
 const ASKED_MAX = 8;
-/** Offers are compared after this time. If there are none yet, the first one that comes is taken. */
+/** Offers are compared after this time. If there are none yet, the first one to arrive is used. */
 const OFFERS_WITHIN_MS = 100;
 const ASK_AGAIN_AFTER_MS = 1_000;
-/** A source that is silent for this long is replaced. */
+/** A source that is unresponsive for this long is replaced. */
 const CHUNK_SILENT_MS = 1_500;
-/** Chunks that one source is asked for at once. */
+/** Maximum chunks requested from one source concurrently. */
 const ASKED_OF_SOURCE_MAX = 2;
-/** Chunks that are in memory or on their way. This bounds the memory of a transfer. */
+/** Maximum chunks in memory or in flight. This bounds a transfer's memory use. */
 const WINDOW_CHUNKS = 8;
-/** Refused snapshots that are remembered. */
+/** Maximum rejected snapshots remembered. */
 const REFUSED_MAX = 64;
 
 export interface SnapshotFetcherOptions {
@@ -28,7 +28,7 @@ export interface SnapshotFetcherOptions {
   readonly scope: Scope;
   readonly storage: Pick<Storage, "createSnapshot">;
   readonly incarnation: IncarnationId;
-  /** This member's machine. It may not understand a snapshot of a later version. */
+  /** This member's state machine, which may not understand a snapshot from a later version. */
   readonly runtime: Pick<MachineRuntime, "version" | "intake">;
   readonly bonds: () => readonly Bond[];
   readonly leader: () => PeerId | undefined;
@@ -39,11 +39,10 @@ export interface SnapshotFetcherOptions {
 }
 
 /**
- * Fetches a snapshot from several members at once. It uses the leader only if no other member has the snapshot.
- *
- * Members that took a snapshot at the same index hold the same bytes, so each chunk may come from any of them. The hashes of the chunks are those
- * that most members offer. Each chunk is checked, decoded and written as it arrives. A source that is silent, disconnected or wrong is replaced.
- * When none is left, the fetcher asks again, and the transfer goes on where it was.
+ * Fetches a snapshot from several members concurrently. It uses the leader only if no other member has the snapshot.
+ * Members that took a snapshot at the same index have the same bytes, so each chunk may come from any of them. The expected chunk hashes are those that most
+ * members offer. Each chunk is verified, decoded and written as it arrives. A source that is unresponsive, disconnects or sends bad data is replaced. When none
+ * is left, the fetcher asks again, and the transfer resumes where it stopped.
  */
 export class SnapshotFetcher {
   readonly #o: SnapshotFetcherOptions;
@@ -67,14 +66,14 @@ export class SnapshotFetcher {
     return this.#timer !== undefined || this.#transfer !== undefined;
   }
 
-  /** A transfer is under way. */
+  /** A transfer is in progress. */
   get isFetching(): boolean {
     return this.#transfer !== undefined;
   }
 
   /**
-   * Called when a snapshot of this index or a later one is needed, often again and again. The last call counts, since an earlier index may have come
-   * from a peer that lied.
+   * Called, often repeatedly, when a snapshot of this index or a later one is needed. The last call wins, because an earlier index may have come from a
+   * dishonest peer.
    */
   want(index: Index): void {
     this.#wanted = index;
@@ -105,7 +104,7 @@ export class SnapshotFetcher {
       this.#dishonestPeers.add(bond.peer);
       return this.#dropSource(transfer, bond, frame.chunk);
     }
-    // This view keeps the whole frame in memory. That is no waste, since a frame is little more than its chunk.
+    // This view keeps the whole frame in memory, which wastes little because a frame is barely larger than its chunk.
     transfer.arrived.set(frame.chunk, frame.data);
     this.#advance(transfer);
   }
@@ -173,7 +172,7 @@ export class SnapshotFetcher {
     return last === undefined || first.includes(last) ? first : [...first, last];
   }
 
-  /** Chooses the snapshot that most members offer. If several have as many offers, it takes the leader's, and then the latest. */
+  /** Chooses the snapshot that most members offer. Ties go to the leader's snapshot, then to the latest. */
   #choose(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -256,7 +255,7 @@ export class SnapshotFetcher {
     if (transfer.sources.size === 0 && this.#timer === undefined) this.#ask();
   }
 
-  /** The source with the fewest open requests. The leader is the last choice, since it has other work. */
+  /** The source with the fewest pending requests. The leader is the last choice, because it has other work. */
   #sourceFor({ sources, asked }: SnapshotTransfer): Bond | undefined {
     const leader = this.#o.leader();
     const load = new Map<Bond, number>();
@@ -286,7 +285,7 @@ export class SnapshotFetcher {
     this.#pump(transfer);
   }
 
-  /** Decodes and writes the next chunk, if it is here. It works in slices, so that the rest of the program has its turn between them. */
+  /** Decodes and writes the next chunk if it has arrived. It works in slices, yielding to the event loop between them. */
   #advance(transfer: SnapshotTransfer): void {
     const data = transfer.arrived.get(transfer.next);
     if (data === undefined || transfer.isPausing) return this.#pump(transfer);
@@ -334,7 +333,7 @@ export class SnapshotFetcher {
     );
   }
 
-  /** A full disk may have room later, so the fetcher tries again. Any other error stops the member. */
+  /** A full disk may have space later, so the fetcher tries again. Any other error stops the member. */
   #onWriteFailed(transfer: SnapshotTransfer, cause: unknown): void {
     if (this.#transfer !== transfer || this.#o.scope.isClosed) return;
     this.#drop();
@@ -348,16 +347,16 @@ export class SnapshotFetcher {
     try {
       state = transfer.decoder.end();
       if (state.incarnation !== this.#o.incarnation || state.establishedIndex > index) {
-        throw new DecodeError("a snapshot of another history");
+        throw new DecodeError("snapshot belongs to a different history of the group");
       }
       if (state.machine.version > this.#o.runtime.version)
-        throw new DecodeError("a snapshot of a later version of the machine");
+        throw new DecodeError("snapshot is from a newer version of the state machine");
     } catch (cause) {
       if (!(cause instanceof DecodeError)) throw cause;
       return this.#onInvalidSnapshot(transfer);
     }
     this.#o.scope.spawn(async () => {
-      // The snapshot takes all its room on the disk before the log is given up for it.
+      // The snapshot must be completely on disk before it replaces the log.
       const sealed = transfer.written.then(() => transfer.writer).then((writer) => writer.seal());
       const isSealed = await sealed.then(
         () => true,

@@ -6,9 +6,9 @@ import { type Bond, chunksOf, HASH_BYTES, type SnapshotFrame } from "../bonds/in
 
 /** A snapshot is closed when no member has asked for it for this long. */
 const IDLE_US = 10_000_000;
-/** Snapshots that are open for other members at once. If there are more, the oldest is closed. */
+/** Maximum snapshots open for other members. Beyond that, the oldest is closed. */
 const OPEN_SNAPSHOTS_MAX = 2;
-/** Chunks that are read for one peer at once. Further requests are ignored, and the peer must repeat them. */
+/** Maximum concurrent chunk reads per peer. Further requests are ignored, and the peer must repeat them. */
 const READS_PER_PEER_MAX = 4;
 
 /** An open snapshot that other members fetch. */
@@ -115,7 +115,7 @@ export class SnapshotServer {
     for (const bond of asking) if (bond.isOpen) this.#offer(bond, shelved);
   }
 
-  /** Hashes all chunks, one in each turn of the event loop. Undefined if the snapshot has too many chunks, or if the server was stopped. */
+  /** Hashes all chunks, one per event-loop tick. Undefined if the snapshot has too many chunks, or if the server was stopped. */
   async #hash(reader: SnapshotReader): Promise<Uint8Array | undefined> {
     const count = chunksOf(reader.head.bytes);
     if (count > LIMITS.snapshotChunksMax) return undefined;

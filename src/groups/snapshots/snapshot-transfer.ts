@@ -28,14 +28,14 @@ export interface SnapshotTransfer {
   readonly arrived: Map<number, Uint8Array>;
   /** The next chunk to decode and write. */
   next: number;
-  /** The decoding of the next chunk waits for another turn of the event loop. */
+  /** Decoding of the next chunk is waiting for the next event-loop tick. */
   isPausing: boolean;
-  /** Resolves when all writes so far are done. `writing` counts those under way. */
+  /** Resolves when all writes so far are done. `writing` counts those in flight. */
   written: Promise<void>;
   writing: number;
 }
 
-/** True if this chunk has the length and the hash that the offer gave. */
+/** True if this chunk has the length and the hash from the offer. */
 export function isValidChunk({ offer, count }: SnapshotTransfer, chunk: number, data: Uint8Array): boolean {
   const last = offer.bytes - (count - 1) * LIMITS.snapshotChunkBytes;
   if (data.length !== (chunk === count - 1 ? last : LIMITS.snapshotChunkBytes)) return false;

@@ -1,4 +1,4 @@
-/** Who votes: spares are added, dead voters are replaced, one at a time. */
+/** Manages the set of voters: promotes learners and replaces dead voters, one change at a time. */
 
 export { type MembershipChange, votersTarget } from "./membership.ts";
 export { RestoreGate } from "./restore-gate.ts";

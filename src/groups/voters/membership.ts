@@ -5,9 +5,9 @@ import type { MemberId } from "../../raft/index.ts";
 export interface MembershipView {
   readonly self: MemberId;
   readonly voters: readonly MemberId[];
-  /** Readers that could vote at once, the best first. They are caught up, and were connected for long enough. */
+  /** Learners that could be promoted now, best first. They have caught up and have been connected long enough. */
   readonly spares: readonly MemberId[];
-  /** Voters that were silent for too long, or whose peer has another store now. */
+  /** Voters that have been unresponsive for too long, or whose peer now has a different store. */
   readonly dead: ReadonlySet<MemberId>;
   /** Voters that asked to leave. */
   readonly leaving: ReadonlySet<MemberId>;
@@ -24,7 +24,7 @@ export interface MembershipView {
 
 /** What a leader needs to replace voters that have lost the role `vote`. */
 export interface Succession {
-  /** Voters that the leader's rule refuses. The leader may be one of them. */
+  /** Voters that the leader's rule rejects. The leader may be one of them. */
   readonly unfit: ReadonlySet<MemberId>;
   /** The number of voters before a successor was added. */
   readonly votersBefore: number;
@@ -32,28 +32,27 @@ export interface Succession {
   readonly isOwn?: boolean;
 }
 
-/** A change of the voters by one member. */
+/** A change that adds or removes one voter. */
 export interface MembershipChange {
   readonly type: "add" | "remove";
   readonly member: MemberId;
-  /** The new voter, or the spare that will replace the removed one. Undefined if nobody has to. */
+  /** The new voter, or the learner that will replace the removed one. Undefined if no replacement is needed. */
   readonly newcomer: MemberId | undefined;
   readonly voters: readonly MemberId[];
 }
 
 /**
- * Decides the next change of the voters, if there is one. A pure function.
+ * Decides the next change to the voters, if any. A pure function.
  *
- * 1. A voter that asked to leave is removed. The leader itself hands over first, so it is never removed here.
- * 2. A lost voter is removed if an operator asks for it, also without a spare: of five voters with two dead all others are needed, of three only two.
- * 3. A dead voter is removed only when a spare can replace it. Failures alone never shrink a group, or a minority would become its own majority step by
- *    step.
- * 4. A voter that does not fit `require.vote` is alive, so its successor is added first, and then it is removed. Without a successor it stays: a wrong
- *    rule must not cost the quorum. If it fits again after its successor was added, one voter that is too many is removed, a silent one first.
- * 5. Voters are added up to the largest odd number that `maxVoters` and the connected members allow. An even number survives no more failures than the odd
- *    one below it, so spares wait for the next odd number. From an odd number voters are added only while none is missing.
- *
- * Each change needs a majority of the *new* voters that answered just now, or it could not be committed. `RollCall` asks them once more before the change.
+ * 1. A voter that asked to leave is removed. The leader transfers leadership first, so it is never removed here.
+ * 2. A lost voter is removed at an operator's request, even without a replacement: five voters with two dead need all three others, but three voters need only
+ *    two.
+ * 3. A dead voter is removed only when a learner can replace it. Failures alone never shrink a group, or a minority could gradually become a majority.
+ * 4. A voter that does not satisfy `require.vote` is still alive, so its successor is added before it is removed. Without a successor it stays, because a wrong
+ *    rule must not cost the quorum. If it satisfies the rule again after its successor was added, the excess voter is removed, preferably an unresponsive one.
+ * 5. Voters are added up to the largest odd number that `maxVoters` and the connected members allow. An even number tolerates no more failures than the odd one
+ *    below it, so learners wait until the next odd number can be reached. An odd number grows only while no voter is missing.
+ * Each change needs a majority of the *new* voters to have answered just now, or it could not be committed. `RollCall` checks them again before the change.
  */
 export function decideMembership(view: MembershipView): MembershipChange | undefined {
   const change = leaving(view) ?? writeOff(view) ?? replacement(view) ?? resizing(view);
@@ -90,19 +89,19 @@ function replacement({ self, voters, dead, spares }: MembershipView): Membership
   );
 }
 
-/** Succession and growth both pass through an even number of voters, so only one of them may be under way. */
+/** Succession and growth both pass through an even number of voters, so only one of them may be in progress. */
 function resizing(view: MembershipView): MembershipChange | undefined {
   const { self, voters, maxVoters, heard, succession } = view;
   const isEven = voters.length % 2 === 0;
   const others = voters.filter((voter) => voter !== self);
   if (succession !== undefined && succession.unfit.size > 0) {
     if (!isEven) return addition(view);
-    // An unfit leader hands over first, and the next leader removes it.
+    // An unfit leader transfers leadership first, and the next leader removes it.
     const unfit =
       succession.unfit.has(self) && !succession.isOwn ? undefined : others.find((voter) => succession.unfit.has(voter));
     return voters.length > succession.votersBefore ? removal(voters, unfit) : growth(view);
   }
-  // A successor was added, and then the voter that it was to replace fitted again.
+  // A successor was added, and then the voter that it was to replace satisfied the rule again.
   const isTooMany =
     voters.length > LIMITS.votersMax || (succession !== undefined && isEven && voters.length > maxVoters);
   // A leader that leaves has added one voter more on purpose, and a restored group grows to `expect` whatever `maxVoters` is.
@@ -112,7 +111,7 @@ function resizing(view: MembershipView): MembershipChange | undefined {
 
 function growth(view: MembershipView): MembershipChange | undefined {
   const { self, voters, spares, maxVoters, leaving: asked, votersNeeded = 0 } = view;
-  // A leader that wants to leave does not count itself, since another member must take over.
+  // A leader that wants to leave does not count itself, because another member must take over.
   const staying = voters.length - (asked.has(self) && voters.includes(self) ? 1 : 0);
   const needed = staying + spares.length >= votersNeeded ? votersNeeded : 0;
   return staying < Math.max(needed, votersTarget(staying + spares.length, maxVoters)) ? addition(view) : undefined;
@@ -121,7 +120,7 @@ function growth(view: MembershipView): MembershipChange | undefined {
 function addition({ voters, spares, heard }: MembershipView): MembershipChange | undefined {
   const [member] = spares;
   if (member === undefined) return undefined;
-  // Of four voters three must live. So a missing voter comes back or is replaced before the fourth one is added.
+  // Four voters need three alive, so a missing voter must come back or be replaced before the fourth is added.
   if (voters.length % 2 === 1 && !voters.every((voter) => heard.has(voter))) return undefined;
   return { type: "add", member, newcomer: member, voters: [...voters, member].sort() };
 }

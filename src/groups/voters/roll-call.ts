@@ -3,7 +3,7 @@ import type { Bond } from "../bonds/index.ts";
 import { TICK_MS } from "../driver/index.ts";
 import type { MembershipChange } from "./membership.ts";
 
-/** A living member answers within this time. */
+/** A live member answers within this time. */
 const ANSWER_TICKS = 1_000 / TICK_MS;
 
 /** `asked`: some answers are still missing. */
@@ -17,10 +17,9 @@ interface Call {
 }
 
 /**
- * Checks before a change of the voters that enough of the new ones are alive. Earlier answers prove nothing, since the connection to a machine without
- * power looks open for seconds. If a dead member got a vote, the group might never commit again, not even its removal.
- *
- * The question is a strong read that only a leader confirms. Version 0.1.0 members answer it as well.
+ * Checks, before the voters change, that enough of the new set are alive. Earlier answers prove nothing, because a connection to a host that lost power looks
+ * open for seconds. If a dead member became a voter, the group might never commit again, not even its removal.
+ * The probe is a strong read, which only a leader confirms. Version 0.1.0 members answer it too.
  */
 export class RollCall {
   readonly #self: MemberId;
@@ -34,7 +33,7 @@ export class RollCall {
   }
 
   /**
-   * Asks about a change, at each tick while it is due.
+   * Probes the members for a change. Called on each tick while the change is due.
    *
    * @param count - the ticks since the last call
    * @returns `silent` if the newcomer of the change did not answer

@@ -59,7 +59,7 @@ const dan = member("dan");
 const eve = member("eve");
 
 describe("a leader looks after its voters", () => {
-  it("promotes spares that were in sight long enough, when two complete the next odd number", () => {
+  it("promotes learners that were reachable long enough, when two complete the next odd number", () => {
     const others = [...view({}).others, seen("dan"), seen("eve")];
     const [first] = [dan, eve].sort();
     deepEqual(firstChange(new VoterManager(TIMING, new Map()), view({ others })), [
@@ -112,7 +112,7 @@ describe("a leader looks after its voters", () => {
     equal(changes, 0);
   });
 
-  it("a spare that goes out of sight begins anew; one that was removed before waits twice as long", () => {
+  it("a learner that becomes unreachable restarts its wait; one that was removed before waits twice as long", () => {
     const with2 = view({ others: [...view({}).others, seen("dan"), seen("eve")] });
     const voterManager = new VoterManager(TIMING, new Map());
     for (let tick = 0; tick < 3; tick++) equal(voterManager.tick(1, with2), undefined);
@@ -151,7 +151,7 @@ describe("a leader looks after its voters", () => {
   });
 
   it("a store that is lost counts for no majority, though it answered a moment ago: a silent voter is not removed beside it", () => {
-    // Whoever comes first is looked at first.
+    // Members are checked in order of arrival.
     const [one, two] = ["bob", "cyd"].sort((a, b) => (member(a) < member(b) ? -1 : 1)) as [string, string];
     const others = [seen(one, { role: "voter" }), seen(two, { role: "reader" }, "another store")];
     const lost = follower(member(two), 1);

@@ -8,24 +8,22 @@ import { memberId, peerOf } from "../entries/index.ts";
 import { decideMembership, type MembershipChange, votersTarget } from "./membership.ts";
 import { WrittenOff } from "./written-off.ts";
 
-/** A reader that lacks at most this many entries counts as caught up. */
+/** A learner that lacks at most this many entries counts as caught up. */
 const CAUGHT_UP_ENTRIES = 1_000;
-/** Members report their progress once a second. Older reports do not count. */
+/** Members report their progress once per second. Older reports do not count. */
 const TOLD_TICKS_MAX = 2_500 / TICK_MS;
-/** A voter whose last answer is at most this old counts as heard. */
+/** A voter whose last answer is at most this old counts as responsive. */
 const HEARD_HEARTBEATS = 2;
 /** A voter is missing after this many unanswered heartbeats. */
 const MISSED_HEARTBEATS = 4;
-/**
- * A voter without a disk is dead once it was not connected for this long. Either its process has ended, or the process comes back as a new member.
- */
+/** A voter without a disk is dead after being disconnected this long. Its process has either exited or will come back as a new member. */
 const GONE_TICKS = 1_000 / TICK_MS;
 
 export interface VoterManagerTiming {
   readonly heartbeatTicks: number;
-  /** A spare is connected for so long before it gets a vote. Each removal of a peer doubles the time for it. */
+  /** How long a learner must be connected before it is promoted. Each removal of a peer doubles its waiting time. */
   readonly promoteAfterTicks: number;
-  /** A voter is silent for so long before it counts as dead. */
+  /** How long a voter must be unresponsive before it counts as dead. */
   readonly removeDeadAfterTicks: number;
 }
 
@@ -44,15 +42,15 @@ export interface GroupView {
   /** The leader itself wants to leave. */
   readonly isLeaving: boolean;
   readonly maxVoters: number;
-  /** The option `expect` of this leader. It is probably the number of founders. */
+  /** This leader's `expect` option, which is probably the number of initial members. */
   readonly expect?: number | undefined;
   /** The number of voters that a restored group needs before it serves. */
   readonly votersNeeded?: number | undefined;
-  /** True if the peer may vote, and its machine can apply all that the group agreed on. Undefined until both are known. */
+  /** True if the peer may vote, and its state machine can apply everything that the group agreed on. Undefined until both are known. */
   canVote(peer: PeerId): boolean | undefined;
   /** Undefined in a group without `require`. */
   readonly roles?: Pick<GroupRoles, "refuses"> | undefined;
-  /** True while discovery finds the peer, which takes a killed process for gone after some 10 s. */
+  /** True while discovery lists the peer. Discovery drops a killed process after about 10 s. */
   isDiscovered(peer: PeerId): boolean;
 }
 
@@ -64,8 +62,8 @@ interface Telling {
 }
 
 /**
- * Decides who votes: spares get votes, and dead voters are replaced. Time counts in ticks of a leader with a quorum, so that a leader that was cut off or
- * slept takes nobody for dead.
+ * Decides which members vote: promotes learners and replaces dead voters. Time is counted in ticks of a leader with a quorum, so that a leader that was
+ * partitioned or suspended does not mistake others for dead.
  */
 export class VoterManager {
   readonly #timing: VoterManagerTiming;
@@ -76,16 +74,16 @@ export class VoterManager {
   /** Ticks since each voter without a disk lost its connection. */
   readonly #goneTicks = new Map<MemberId, number>();
   #ticks = 0;
-  /** Readers that could get a vote now. */
+  /** Learners that could be promoted now. */
   #vacancies: ReadonlySet<PeerId> = new Set();
-  /** Members that have not told their machines yet. */
+  /** Members that have not reported their state machine yet. */
   #unknown: ReadonlySet<PeerId> = new Set();
-  /** Members that may not vote, so that no vote is vacant for them. */
+  /** Members that may not vote, so no voter slot is open for them. */
   #barred: ReadonlySet<PeerId> = new Set();
   #isGrowing = false;
   /** The last odd number of voters in this term. */
   #oddCount: number | undefined;
-  /** Members that asked to leave. Their removal does not delay the next vote of their peers. */
+  /** Members that asked to leave. Their removal does not delay their peer's next promotion. */
   #leaving: ReadonlySet<MemberId> = new Set();
 
   /** @param removals - how often each peer was removed. It outlives this term of leadership */
@@ -108,7 +106,7 @@ export class VoterManager {
     const heardWithin = HEARD_HEARTBEATS * this.#timing.heartbeatTicks;
     const heard = view.progress.filter(({ silentTicks }) => silentTicks <= heardWithin).map(({ member }) => member);
     const dead = new Set(this.#deadOf(view));
-    // A spare answers no appends yet, so its connection has to do. A store that its peer has lost may have answered a moment ago.
+    // A learner answers no appends yet, so being connected is enough. A store that its peer has lost may have answered a moment ago.
     const living = [view.self, ...heard, ...readers].filter((member) => !dead.has(member));
     return decideMembership({
       self: view.self,
@@ -122,7 +120,7 @@ export class VoterManager {
       ),
       heard: new Set(living),
       maxVoters: view.maxVoters,
-      // A leader that finds an even number takes it for a succession that its predecessor began, unless the group was founded with as many.
+      // A leader that inherits an even number assumes that its predecessor started a succession, unless the group was formed with that many.
       succession: view.roles && {
         unfit,
         votersBefore: this.#oddCount ?? (view.voters.length === view.expect ? view.expect : view.voters.length - 1),
@@ -132,8 +130,8 @@ export class VoterManager {
   }
 
   /**
-   * True if this member could get a vote, or if the number of voters is about to grow. Undefined until the member has told its machine: a wrong "no" would
-   * let a deploy go on too soon.
+   * True if this member could be promoted, or if the number of voters is about to grow. Undefined until the member has reported its state machine, because a
+   * wrong "no" would let a deploy continue too soon.
    */
   isVacantFor(peer: PeerId): boolean | undefined {
     if (this.#barred.has(peer)) return false;
@@ -142,10 +140,10 @@ export class VoterManager {
   }
 
   /**
-   * An operator gave up this voter. It is removed if it counts as lost. Otherwise nothing is noted, since the operator's node may tell its caller that the
-   * voter stays. It repeats the request if the caller still waits.
+   * Handles an operator's request to remove this voter. It is removed if it counts as lost. Otherwise the request is dropped, because the operator's node may
+   * report to its caller that the voter stays. That node repeats the request if the caller is still waiting.
    *
-   * @returns undefined if it is no voter
+   * @returns undefined if the member is not a voter
    */
   writeOff(voter: MemberId, view: GroupView): { readonly answer: RemovalAnswer; readonly waitMs: number } | undefined {
     if (!view.voters.includes(voter)) return undefined;
@@ -155,7 +153,7 @@ export class VoterManager {
     return removal;
   }
 
-  /** A spare did not answer. It starts its waiting time again, like a new member. */
+  /** A learner did not answer, so its waiting time restarts, as for a new member. */
   onSilent(member: MemberId): void {
     this.#inSightTicks.set(member, 0);
   }
@@ -168,8 +166,8 @@ export class VoterManager {
   }
 
   /**
-   * Readers that are caught up, the most useful first. A peer whose former store still has a vote is among them. That store counts as dead and loses its
-   * vote first, so that no peer ever has two. In a restored group the first entry is the whole state, so a reader must have that one.
+   * Learners that have caught up, most useful first. This includes a peer whose previous store is still a voter: that store counts as dead and is removed
+   * first, so that no peer ever has two votes. In a restored group the first entry is the whole state, so a learner must have it.
    */
   #readersOf({ others, incarnation, commit, voters, canVote, votersNeeded }: GroupView): MemberId[] {
     return candidatesOf({ others, incarnation, canVote })
@@ -182,15 +180,15 @@ export class VoterManager {
   }
 
   /**
-   * Finds the readers that could get a vote: a voter is missing, unfit or about to leave, or this reader would allow more voters. A vote that needs yet
-   * another reader does not count, since a start must not depend on that of others.
+   * Finds the learners that could be promoted, because a voter is missing, unfit or about to leave, or because this learner would allow more voters. A slot
+   * that needs yet another learner does not count, because one node's startup must not depend on another's.
    */
   #findVacancies(view: GroupView, readers: readonly MemberId[], isAnyUnfit: boolean): void {
     const { voters, maxVoters, roles } = view;
     const isMissing = isAnyUnfit || this.#isAnyMissing(view);
     const spares = readers.filter((member) => this.#isReady(member));
     const hasRoomFor = (more: number): boolean => voters.length < votersTarget(voters.length + more, maxVoters);
-    // A voter that died just before this reader came looks alive for some heartbeats, so each voter has to answer once more. Raft counts the ticks of a turn
+    // A voter that died just before this learner joined looks alive for a few heartbeats, so each voter must answer once more. Raft counts the current ticks
     // later, hence one heartbeat less.
     const isAnyUnheard = (member: MemberId): boolean => {
       const heardWithin = (this.#inSightTicks.get(member) ?? 0) - this.#timing.heartbeatTicks;
@@ -208,8 +206,8 @@ export class VoterManager {
   }
 
   /**
-   * True if a voter is missing. Just after an election all count as missing until each had the time to answer. Raft counts the ticks of this turn later,
-   * so that time is one heartbeat longer.
+   * True if a voter is missing. Right after an election, all count as missing until each has had time to answer. Raft counts the current ticks later, so that
+   * time is one heartbeat longer.
    */
   #isAnyMissing({ progress, others, isLeaving }: GroupView): boolean {
     const { heartbeatTicks } = this.#timing;
@@ -237,7 +235,7 @@ export class VoterManager {
     }
   }
 
-  /** Compares a report with the commit index of its moment, since under load more is committed between two reports than a spare may lack. */
+  /** Compares a report with the commit index at the time of the report, because under load more is committed between two reports than a learner may lack. */
   #isCaughtUp(peer: PeerId, commit: Index): boolean {
     const telling = this.#tellings.get(peer);
     if (telling === undefined) return false;
@@ -246,13 +244,13 @@ export class VoterManager {
   }
 
   /**
-   * A voter whose connection just broke must keep its vote. So one that is silent counts as lost only if it would also be replaced by a spare, or if
-   * discovery does not find its node any more.
+   * A voter whose connection just broke must keep its vote. So an unresponsive voter counts as lost only if a learner would replace it anyway, or if discovery
+   * no longer lists its node.
    */
   #removalOf(voter: MemberId, view: GroupView): { readonly answer: RemovalAnswer; readonly waitMs: number } {
     const { heartbeatTicks, removeDeadAfterTicks } = this.#timing;
     if (this.#deadOf(view).includes(voter)) return { answer: "due", waitMs: 0 };
-    // To a new leader all voters look alive, until each had the time to answer.
+    // To a new leader, all voters look alive until each has had time to answer.
     const isNew = this.#ticks <= (HEARD_HEARTBEATS + 1) * heartbeatTicks;
     if (!isNew && this.#isHeard(voter, view)) {
       const others = view.voters.filter((other) => other !== voter);
@@ -299,11 +297,11 @@ export class VoterManager {
     return progress
       .filter(({ member, silentTicks }) => {
         const now = others.find(({ peer }) => peer === peerOf(member));
-        // A peer whose store is not open yet says nothing about it.
+        // A peer does not report its store until the store is open.
         const isTold = now !== undefined && now.status.storeId !== NO_STORE;
         const hasAnotherStore = isTold && memberOf(now) !== member;
         const isGone = (this.#goneTicks.get(member) ?? 0) >= GONE_TICKS;
-        // A voter that is no member any more has lost its connection, and gets none.
+        // A voter that is no longer admitted as a member has lost its connection and cannot reconnect.
         if (roles?.refuses("member", peerOf(member)) === true) return true;
         return hasAnotherStore || isGone || silentTicks >= this.#timing.removeDeadAfterTicks;
       })
@@ -311,7 +309,7 @@ export class VoterManager {
   }
 }
 
-/** Members that may get a vote. */
+/** Members that may be promoted. */
 function candidatesOf({ others, incarnation, canVote }: Pick<GroupView, "others" | "incarnation" | "canVote">) {
   return others.filter(({ peer, status }) => {
     return status.incarnation === incarnation && status.isEligible && !status.isLeaving && canVote(peer) === true;

@@ -6,14 +6,13 @@ const REQUEST_TICKS = 2_000 / TICK_MS;
 
 /**
  * Voters that an operator asked to remove.
- *
- * A request ends when nobody repeats it, so that a command that was interrupted removes no voter later. It also ends when the voter answers, and with the
- * term of its leader.
+ * A request expires unless it is repeated, so that an interrupted command cannot remove a voter later. It is also dropped when the voter answers, and when the
+ * leader's term ends.
  */
 export class WrittenOff {
   readonly #ticksLeft = new Map<MemberId, number>();
 
-  /** The caller has checked that it is a voter, so there are never more than voters. */
+  /** The caller has checked that this is a voter, so the map never outgrows the set of voters. */
   note(voter: MemberId): void {
     this.#ticksLeft.set(voter, REQUEST_TICKS);
   }
