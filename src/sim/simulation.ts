@@ -43,7 +43,7 @@ const OPEN = "replicas differ, and too few voters have reported";
 /** A leader's message if two voters are left, since the others have closed meanwhile. */
 const UNDECIDED = "replicas differ, and no majority agrees";
 /** The end of a member's message that its machine is halted. */
-const HALTED = "This member stores and votes, and answers nothing";
+const HALTED = "This member still stores the log and votes, but cannot serve requests";
 
 /** The invariant that a node breaks when it logs this error. */
 function brokenBy(message: string): RunInvariantName {

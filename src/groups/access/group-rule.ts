@@ -40,8 +40,8 @@ export function checkGroupRule(rule: GroupRule | undefined): CheckedRule {
  */
 export function assertSameRule(name: string, known: CheckedRule, given: CheckedRule): void {
   if (GROUP_ROLES.every((role) => isSame(known[role], given[role]))) return;
-  const mend = "give the same functions and validators, or leave `require` out, or change it by `group.update`";
-  throw mosaikError("definition-conflict", `group \`${name}\` is open here with another \`require\`: ${mend}`, {
+  const fix = "pass the same functions and validators, omit `require`, or change it with `group.update`";
+  throw mosaikError("definition-conflict", `group \`${name}\` is already open on this node with a different \`require\`: ${fix}`, {
     details: { name },
   });
 }

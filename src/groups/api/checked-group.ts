@@ -111,7 +111,7 @@ export class CheckedGroup<M extends AnyMachine> extends GroupHandle<M> {
   override whileLeader(work: Work, options?: Wait): Promise<void> {
     return checked(options, WAIT, () => {
       // Without this check the mistake would show when this node first leads, perhaps months later.
-      if (typeof work !== "function") throw badOption("work", `must be a function, and is ${kindOf(work)}`);
+      if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
       return super.whileLeader(work, options);
     });
   }
@@ -126,7 +126,7 @@ export class CheckedGroup<M extends AnyMachine> extends GroupHandle<M> {
   override removeVoter(voter: PeerId, options?: Wait): Promise<void> {
     return checked(options, WAIT, () => {
       if (voter === undefined)
-        throw badOption("voter", "is missing: write `removeVoter(peer)`, with the id of the lost peer");
+        throw badOption("voter", "is missing: call `removeVoter(peer)` with the ID of the lost peer");
       checkPeer("voter", voter);
       return super.removeVoter(voter, options);
     });
@@ -201,11 +201,11 @@ function isNearlyOption(field: string): boolean {
 
 /** The advice for a call whose second argument holds no options. */
 function adviceOnSecond(method: string, value: unknown, options: unknown): string {
-  if (typeof options === "function") return `a callback would never be called: write \`await group.${method}(...)\``;
+  if (typeof options === "function") return `callbacks are not supported: write \`await group.${method}(...)\``;
   if (options === "weak" || options === "strong") return `write \`{ consistency: "${options}" }\``;
-  if (typeof value === "string") return `a name and its input go together: write \`${method}({ ${value}: ... })\``;
-  if (typeof options === "number") return `a deadline is given as \`{ timeoutMs: ${options} }\``;
-  return `options are an object, as \`{ timeoutMs: 5_000 }\`, and not ${kindOf(options)}`;
+  if (typeof value === "string") return `pass the name and its input as one object: write \`${method}({ ${value}: ... })\``;
+  if (typeof options === "number") return `pass a timeout as \`{ timeoutMs: ${options} }\``;
+  return `options must be an object such as \`{ timeoutMs: 5_000 }\`, got ${kindOf(options)}`;
 }
 
 function mistakeInMany(
@@ -217,7 +217,7 @@ function mistakeInMany(
   if (!Array.isArray(commands)) {
     return wrongCall(
       "commands",
-      `\`${method}\` needs an array, and got ${kindOf(commands)}: write \`${method}([...])\``,
+      `\`${method}\` needs an array, got ${kindOf(commands)}: write \`${method}([...])\``,
     );
   }
   return options === undefined ? undefined : caught(() => checkCallOptions(options, CALL));
@@ -236,10 +236,10 @@ function checkConsistency(consistency: unknown): void {
   if (consistency === undefined || consistency === "strong" || consistency === "weak") return;
   const position = (consistency as { readonly atLeast?: unknown } | null)?.atLeast;
   if (Number.isSafeInteger(position) && (position as number) >= 0) return;
-  const found = position === undefined ? `is ${kindOf(consistency)}` : `\`atLeast\` is ${kindOf(position)}`;
+  const found = position === undefined ? kindOf(consistency) : `${kindOf(position)} for \`atLeast\``;
   const meant = typeof consistency === "string" ? nearestName(consistency, ["strong", "weak"]) : undefined;
   const advice = meant === undefined ? "" : `; did you mean \`${meant}\`?`;
-  throw badOption("consistency", `must be \`strong\`, \`weak\` or \`{ atLeast: position }\`, and ${found}${advice}`);
+  throw badOption("consistency", `must be \`strong\`, \`weak\` or \`{ atLeast: position }\`, got ${found}${advice}`);
 }
 
 /** Checks the arguments of waits, since a wait for something impossible would never end. */
@@ -274,11 +274,11 @@ function checkedWhen(when: GroupWhen): GroupWhen {
 function checkPeer(option: string, peer: unknown): void {
   if (peer === undefined || UniqueId.is(peer)) return;
   const isWait = typeof peer === "object" && peer !== null && "signal" in peer;
-  const fix = isWait ? "; options come second: `(undefined, { signal })`" : "";
-  throw badOption(option, `must be the id of a peer, 64 hex digits, and is ${kindOf(peer)}${fix}`);
+  const fix = isWait ? "; options are the second argument: `(undefined, { signal })`" : "";
+  throw badOption(option, `must be a peer ID (64 hex digits), got ${kindOf(peer)}${fix}`);
 }
 
 function checkPosition(option: string, position: unknown): void {
   if (Number.isFinite(Number(position)) && typeof position !== "object") return;
-  throw badOption(option, `must be a \`position\`, as \`execute\` gives it, and is ${kindOf(position)}`);
+  throw badOption(option, `must be a \`position\` returned by \`execute\`, got ${kindOf(position)}`);
 }

@@ -190,7 +190,7 @@ export class ClientCalls {
       const standing = roles.standingOf("write", this.#selfId);
       if (standing.type === "admitted") return "agreed";
       if (standing.type === "refused") return writeRefused(values, standing.reason);
-      const text = `\`require\` had not judged this node before the deadline, so the command was not sent: ${standing.reason}`;
+      const text = `the command was not sent, because \`require\` did not finish checking this node before the deadline: ${standing.reason}`;
       return isLate ? this.#offline(text, values) : "waiting";
     };
   }
@@ -224,7 +224,7 @@ export class ClientCalls {
       if (MosaikError.is(cause)) return cause;
     }
     // The program has changed the values since.
-    return mosaikError("not-encodable", "a command holds a value that not all members can read yet", {
+    return mosaikError("not-encodable", "a command contains a value that not all members can read yet", {
       outcome: "not-applied",
       hidden: { rejected: values },
     });
@@ -232,12 +232,12 @@ export class ClientCalls {
 
   #encode(values: readonly unknown[]): EncodedBatch {
     if (values.length > LIMITS.batchCommandsMax) {
-      throw tooLarge(`a batch has at most ${LIMITS.batchCommandsMax} commands`, values);
+      throw tooLarge(`a batch can have at most ${LIMITS.batchCommandsMax} commands`, values);
     }
     const { compatibility } = this.#member;
     const formMax = compatibility.agreedForm ?? valueFormOf(compatibility.own);
     const batch = encodeBatch(values, this.#runtime.writeCommand, formMax);
-    if (batch === undefined) throw tooLarge(`a batch has at most ${LIMITS.batchBytesMax} bytes`, values);
+    if (batch === undefined) throw tooLarge(`a batch can have at most ${LIMITS.batchBytesMax} bytes`, values);
     return batch;
   }
 
@@ -263,7 +263,7 @@ export class ClientCalls {
   }
 
   async #reached(position: number, options: Deadline): Promise<void> {
-    if (!Number.isSafeInteger(position) || position < 0) throw badOption("consistency", "needs a position from 0 on");
+    if (!Number.isSafeInteger(position) || position < 0) throw badOption("consistency", `requires a position that is a non-negative integer, got ${position}`);
     if (this.#member.position >= position) return;
     const isThere = (): true | undefined => (this.#member.position >= position ? true : undefined);
     await this.#until(isThere, options, () =>
@@ -293,7 +293,7 @@ export class ClientCalls {
     return this.#until(
       () => isAgreed() || undefined,
       options,
-      () => this.#offline("this member was bringing its state in line with the others until the deadline"),
+      () => this.#offline("this member was still resynchronizing its state with the group at the deadline"),
     );
   }
 
@@ -358,7 +358,7 @@ type Final = Exclude<BatchOutcome, { readonly type: "pending" }>;
 export function checkTimeout(given: unknown): number {
   const timeoutMs = parseNumber(given);
   if (typeof timeoutMs === "number" && timeoutMs > 0) return timeoutMs;
-  throw badOption("timeoutMs", "must be a number of milliseconds above 0; `Infinity` is no deadline");
+  throw badOption("timeoutMs", "must be a positive number of milliseconds, or `Infinity` for no timeout");
 }
 
 function tooLarge(message: string, values: readonly unknown[]): MosaikError {

@@ -179,7 +179,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   async recover({ acceptDataLoss, force, signal }: RecoverOptions): Promise<void> {
     this.#assertOpen();
     if (acceptDataLoss !== true)
-      throw badOption("acceptDataLoss", "must be true: what lost members alone held is gone");
+      throw badOption("acceptDataLoss", "must be true, because recovery discards any write that only the lost members had");
     signal?.throwIfAborted();
     const { recovery } = this.#member.founder;
     await this.#whileOpen(signal, (either) => recovery.run(force === true ? "all" : "none", this.#timeoutMs, either));
@@ -252,7 +252,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     const lost = new AbortController();
     const ended = new AbortController();
     const watch = this.#until(() => (this.#leasedTerm() === term ? undefined : true), ended.signal).then(
-      () => lost.abort(mosaikError("closed", "this node no longer leads")),
+      () => lost.abort(mosaikError("closed", "this node is no longer the leader")),
       (cause: unknown) => lost.abort(cause),
     );
     const endListening = whenAborted(signal, (reason) => lost.abort(reason));

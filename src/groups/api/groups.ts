@@ -141,14 +141,14 @@ export class GroupRegistry implements Groups {
     const timeoutMs = checkTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     const known = this.#joined.get(memberOptions.groupId);
     if (known !== undefined && !known.isRetired && !known.member.isClosed) {
-      if (options.from !== undefined) throw conflict(name, "its own state: an import makes a new group");
+      if (options.from !== undefined) throw conflict(name, "existing state, and `from` can only create a new group");
       assertSame(name, known.options, memberOptions);
       if (options.require !== undefined) assertSameRule(name, known.member.roles.rule, memberOptions.rule);
       this.#compareCode(name, known.machine, options.machine);
       return this.#handle(known, timeoutMs, options.machine);
     }
     if (known === undefined && this.#joined.size >= LIMITS.groupsPerNetworkMax) {
-      throw mosaikError("overloaded", `a network has at most ${LIMITS.groupsPerNetworkMax} groups`, {
+      throw mosaikError("overloaded", `a node can join at most ${LIMITS.groupsPerNetworkMax} groups`, {
         hidden: { rejected: [name] },
       });
     }
@@ -229,7 +229,7 @@ export class GroupRegistry implements Groups {
   #compareCode(name: string, known: AnyMachine, given: AnyMachine = noMachine): void {
     if (known === given || codeOf(known) === codeOf(given)) return;
     const text =
-      "the machine of a group has other code than at its first join, which goes on; close the group to change it";
+      "the state machine's code has changed since the group was first joined, and the old code is still in use; close the group and join it again to use the new code";
     this.#context.logger.warn({ group: name, machine: known.name }, text);
   }
 
@@ -281,11 +281,11 @@ export class GroupRegistry implements Groups {
     const { storage: usual, hasLastingIdentity = usual.isDurable } = this.#context;
     if (storage === undefined || (storage === "file" && usual.isDurable)) return usual;
     if (storage === "memory") return this.#memory;
-    if (storage === "file") throw badOption("storage", "`file` needs a `dataDir` in `Network.create`");
+    if (storage === "file") throw badOption("storage", "`file` requires a `dataDir` in `Network.create`");
     checkFactory(storage);
     if (storage.isDurable && !hasLastingIdentity) {
-      const need = "is durable, and this node would be another peer after a restart, which the group does not know";
-      throw badOption("storage", `${need}: give \`Network.create\` an \`identity\`, or a \`dataDir\``);
+      const need = "is durable, but this node gets a new peer ID on every restart, so the group would not recognize it";
+      throw badOption("storage", `${need}: pass an \`identity\` or a \`dataDir\` to \`Network.create\``);
     }
     return storage;
   }
@@ -338,24 +338,24 @@ function describe({ member, options }: Joined): JoinedMember {
 function checkFactory(storage: unknown): asserts storage is StorageFactory {
   const isObject = typeof storage === "object" && storage !== null;
   if (!isObject || typeof Reflect.get(storage, "open") !== "function") {
-    const allowed = "must be `memory`, or `file` on a network with a `dataDir`, or a `StorageFactory`";
-    const call = typeof storage === "function" ? ": call it, and give what it returns" : "";
-    throw badOption("storage", `${allowed}, and is ${kindOf(storage)}${isObject ? " without `open`" : ""}${call}`);
+    const allowed = "must be `memory`, `file` (which requires a `dataDir`) or a `StorageFactory`";
+    const call = typeof storage === "function" ? ": call it and pass the result" : "";
+    throw badOption("storage", `${allowed}, got ${kindOf(storage)}${isObject ? " without `open`" : ""}${call}`);
   }
   if (typeof Reflect.get(storage, "isDurable") === "boolean") return;
-  throw badOption("storage", "must say with `isDurable`, true or false, whether its stores outlive the process");
+  throw badOption("storage", "must have a boolean `isDurable` that states whether its stores survive a restart");
 }
 
 function checkGroupName(name: unknown): void {
   if (typeof name !== "string") {
     throw badOption(
       "name",
-      `must be a string, and is ${kindOf(name)}: write \`network.groups.join("orders", options)\``,
+      `must be a string, got ${kindOf(name)}: write \`network.groups.join("orders", options)\``,
     );
   }
   const bytes = Buffer.byteLength(name);
   if (bytes === 0 || bytes > LIMITS.nameBytesMax) {
-    throw badOption("name", `must have 1 to ${LIMITS.nameBytesMax} bytes, and has ${bytes}`);
+    throw badOption("name", `must be 1 to ${LIMITS.nameBytesMax} bytes long, got ${bytes}`);
   }
 }
 
@@ -363,15 +363,15 @@ function checkGroupName(name: unknown): void {
 function assertSame(name: string, known: JoinOptions, other: JoinOptions): void {
   const [a, b] = [known.runtime, other.runtime];
   const machine = `machine \`${a.name}\``;
-  if (a.name !== b.name) throw conflict(name, `${machine}, and this is \`${b.name}\``);
-  if (a.version !== b.version) throw conflict(name, `version ${a.version} of ${machine}, and this is ${b.version}`);
-  if (a.codecName !== b.codecName) throw conflict(name, `codec \`${a.codecName}\`, and this is \`${b.codecName}\``);
+  if (a.name !== b.name) throw conflict(name, `${machine}, got \`${b.name}\``);
+  if (a.version !== b.version) throw conflict(name, `version ${a.version} of ${machine}, got version ${b.version}`);
+  if (a.codecName !== b.codecName) throw conflict(name, `codec \`${a.codecName}\`, got \`${b.codecName}\``);
   const [only, added] = [without(a.commandNames, b.commandNames), without(b.commandNames, a.commandNames)];
-  if (only !== "") throw conflict(name, `a ${machine} that has ${only} as well`);
-  if (added !== "") throw conflict(name, `a ${machine} that has no ${added}`);
+  if (only !== "") throw conflict(name, `a ${machine} that also has ${only}`);
+  if (added !== "") throw conflict(name, `a ${machine} that does not have ${added}`);
   if (known.storage === other.storage) return;
   const kind = known.storage.isDurable ? "file" : "memory";
-  throw conflict(name, known.isCustomStorage ? "a storage factory, and this is another one" : `storage \`${kind}\``);
+  throw conflict(name, known.isCustomStorage ? "a different storage factory" : `storage \`${kind}\``);
 }
 
 /** The source text of a machine's functions, without the variables that they use. */
@@ -399,5 +399,5 @@ function checkState(runtime: MachineRuntime): void {
 }
 
 function conflict(name: string, open: string): MosaikError {
-  return mosaikError("definition-conflict", `group \`${name}\` is open here with ${open}`, { details: { name } });
+  return mosaikError("definition-conflict", `group \`${name}\` is already open on this node with ${open}`, { details: { name } });
 }

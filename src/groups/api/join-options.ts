@@ -8,9 +8,9 @@ import type { GroupTuning, GroupUpdate, OpenOptions, RoleOptions } from "./types
 const JOIN_OPTIONS = "machine expect leadership timeoutMs secret require maxVoters storage discard from tuning".split(
   " ",
 );
-const IN_CREATE = "`Network.create(name, options)` has it";
-const MACHINE = "a machine is given as `{ machine: Counter, expect: 3 }`";
-const EXPECT = "`expect` says how many members found the group";
+const IN_CREATE = "pass it to `Network.create(name, options)`";
+const MACHINE = "pass a state machine as `{ machine: Counter, expect: 3 }`";
+const EXPECT = "use `expect` to set how many members are needed to form the group";
 /** Options that users of other products look for here, with the right ones. */
 const ELSEWHERE: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
@@ -20,8 +20,8 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   ),
   ...Object.fromEntries("name commands queries state".split(" ").map((name) => [name, MACHINE])),
   ...Object.fromEntries("size members replicas nodes count quorum".split(" ").map((name) => [name, EXPECT])),
-  ...Object.fromEntries(["write", "vote"].map((name) => [name, `it goes into \`require: { ${name}: ... }\``])),
-  observer: '`leadership: "observer"` says it',
+  ...Object.fromEntries(["write", "vote"].map((name) => [name, `put it in \`require: { ${name}: ... }\``])),
+  observer: "use `leadership: \"observer\"`",
 };
 const TUNING =
   "heartbeatIntervalMs electionTimeoutMs promoteAfterMs removeDeadAfterMs sessionTtlMs snapshotEveryEntries".split(" ");
@@ -30,7 +30,7 @@ const RELUCTANT_FACTOR = 3;
 /** Finds misspelt options, and those of another call. @throws `bad-option` */
 export function checkJoinFields(options: unknown): void {
   if (options === undefined)
-    throw badOption("expect", `is missing: write \`join(name, { expect: 3 })\` if 3 members found the group`);
+    throw badOption("expect", "is missing: write `join(name, { expect: 3 })` to form the group once 3 members have joined");
   checkFields(options, "options", JOIN_OPTIONS, ELSEWHERE);
   const { tuning } = options as OpenOptions;
   if (tuning !== undefined) checkSpelling(tuning, "tuning", TUNING);
@@ -41,7 +41,7 @@ export function checkGroupUpdate(change: GroupUpdate): {
   readonly secrets: readonly Secret[] | undefined;
   readonly rule: CheckedRule | undefined;
 } {
-  const fixed = Object.fromEntries(JOIN_OPTIONS.map((name) => [name, "it changes only with another `join`"]));
+  const fixed = Object.fromEntries(JOIN_OPTIONS.map((name) => [name, "it can only be set in `join`"]));
   checkFields(change, "change", ["secret", "require"], { ...ELSEWHERE, ...fixed });
   const secrets = change.secret === undefined ? undefined : secretsOf(change.secret);
   return { secrets, rule: change.require === undefined ? undefined : checkGroupRule(change.require) };
@@ -52,13 +52,13 @@ export function sourceOf(options: RoleOptions & OpenOptions): OpenOptions["from"
   const { from } = options;
   if (from === undefined) return undefined;
   if (typeof from === "string")
-    throw badOption("from", "must have the bytes of an export: write `createReadStream(path)`");
+    throw badOption("from", "must be the bytes of an export: write `createReadStream(path)`");
   const isIterable =
     typeof from === "object" && from !== null && (Symbol.asyncIterator in from || Symbol.iterator in from);
-  if (!isIterable) throw badOption("from", `must be an iterable of the bytes of an export, and is ${kindOf(from)}`);
+  if (!isIterable) throw badOption("from", `must be an iterable of the bytes of an export, got ${kindOf(from)}`);
   // A `Uint8Array`, as from `readFile`, is an iterable of numbers.
   if ("expect" in options && expectOf(options) === 1) return from instanceof Uint8Array ? [from] : from;
-  throw badOption("from", "needs `expect: 1`: others join what this member makes of it");
+  throw badOption("from", "requires `expect: 1`: this member imports the state, and the others join afterwards");
 }
 
 export function expectOf(options: RoleOptions): number {
@@ -66,10 +66,10 @@ export function expectOf(options: RoleOptions): number {
   if (Number.isInteger(expect) && (expect as number) >= 1 && (expect as number) <= LIMITS.expectMax) {
     return expect as number;
   }
-  const rule = `a whole number from 1 to ${LIMITS.expectMax}: how many members found the group (more may join it later)`;
-  if (expect === undefined) throw badOption("expect", `is missing; it is ${rule}`);
-  const reason = Number.isNaN(expect) ? ", as `Number(...)` makes of a variable that is not set" : "";
-  throw badOption("expect", `must be ${rule}, and is ${kindOf(expect)}${reason}`);
+  const rule = `an integer from 1 to ${LIMITS.expectMax} (the number of members needed to form the group; more can join later)`;
+  if (expect === undefined) throw badOption("expect", `is missing: it must be ${rule}`);
+  const reason = Number.isNaN(expect) ? "; check for `Number(...)` of an unset variable" : "";
+  throw badOption("expect", `must be ${rule}, got ${kindOf(expect)}${reason}`);
 }
 
 export function timingOf({ tuning, ...options }: RoleOptions & OpenOptions): Timing {
@@ -77,7 +77,7 @@ export function timingOf({ tuning, ...options }: RoleOptions & OpenOptions): Tim
   const ms = (name: keyof GroupTuning, otherwise: number, min: number, max: number, least = ""): number => {
     const value = Number(tuning?.[name] ?? otherwise);
     if (value >= min && value <= max) return value;
-    throw badOption(`tuning.${name}`, `must be from ${min}${least} to ${max}, and is ${kindOf(tuning?.[name])}`);
+    throw badOption(`tuning.${name}`, `must be from ${min}${least} to ${max}, got ${kindOf(tuning?.[name])}`);
   };
   const heartbeatIntervalMs = ms("heartbeatIntervalMs", 150, 25, 60_000);
   const electionTimeoutMs = ms(
@@ -103,19 +103,19 @@ export function maxVotersOf(given: unknown): number {
   const maxVoters = parseNumber(given);
   if (Number.isInteger(maxVoters) && (maxVoters as number) >= 1 && (maxVoters as number) <= LIMITS.votersMax)
     return maxVoters as number;
-  throw badOption("maxVoters", `must be a whole number from 1 to ${LIMITS.votersMax}, and is ${kindOf(maxVoters)}`);
+  throw badOption("maxVoters", `must be an integer from 1 to ${LIMITS.votersMax}, got ${kindOf(maxVoters)}`);
 }
 
 export function snapshotEveryOf({ tuning }: OpenOptions): number {
   const every = parseNumber(tuning?.snapshotEveryEntries ?? 16_384);
   if (Number.isInteger(every) && (every as number) >= 8 && (every as number) <= 100_000_000) return every as number;
-  throw badOption("tuning.snapshotEveryEntries", `must be a whole number from 8 to 100000000, and is ${kindOf(every)}`);
+  throw badOption("tuning.snapshotEveryEntries", `must be an integer from 8 to 100000000, got ${kindOf(every)}`);
 }
 
 export function discardOf(discard: unknown): IncarnationId | undefined {
   if (discard === undefined || UniqueId.is(discard)) return discard as IncarnationId | undefined;
-  const problem = "must be the id of an incarnation, 64 hex digits, as `group.when.rival()` and the log give it";
-  throw badOption("discard", `${problem}, and is ${kindOf(discard)}`);
+  const problem = "must be an incarnation ID (64 hex digits) from `group.when.rival()` or the log";
+  throw badOption("discard", `${problem}, got ${kindOf(discard)}`);
 }
 
 function factorOf(options: object): number {

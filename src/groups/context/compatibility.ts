@@ -152,7 +152,7 @@ export class Compatibility {
     const agreed = this.#required;
     if (agreed === undefined || version >= agreed.version) return undefined;
     if (raftNode?.voters.some((voter) => peerOf(voter) === peer) === true) return undefined;
-    return `the group is at version ${agreed.version} of its machine; version ${version} is too old`;
+    return `the group runs version ${agreed.version} of its state machine; version ${version} is too old`;
   }
 
   /** What a member must support: the agreement, or until a restored group has one, the version of its state. */

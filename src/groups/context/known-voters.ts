@@ -48,7 +48,7 @@ export class KnownVoters {
   /** Adds voters from the bytes of `encode`. @throws DecodeError nothing is added then */
   load(bytes: Uint8Array): void {
     const reader = new ByteReader(bytes);
-    if (reader.u8() !== VERSION) throw new DecodeError("voters of a later version");
+    if (reader.u8() !== VERSION) throw new DecodeError("the list of voters was written by a newer version");
     const voters: [PeerId, KnownVoter][] = [];
     for (let left = reader.count(VOTERS_MAX, 35); left > 0; left--) {
       const peer = reader.id() as PeerId;

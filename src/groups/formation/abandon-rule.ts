@@ -81,17 +81,17 @@ export class AbandonRule {
 
   /** The reason to set the store aside, if there is one. */
   verdictOn(raftNode: RaftNode): string | undefined {
-    if (this.#hasSuccessor(raftNode)) return "its group was begun anew from a log that holds all of it";
+    if (this.#hasSuccessor(raftNode)) return "its group was recovered from a log that contains all of its entries";
     if (this.isExtinct(raftNode))
-      return "all its voters kept it in memory, and their processes have ended: the group begins empty";
-    if (this.#isOutlived(raftNode)) return "the voters that this observer followed kept it in memory, and have exited";
-    if (this.#isEmpty(raftNode)) return "it holds nothing, and neither does anybody in sight";
-    if (this.#founderWentTo(raftNode) !== undefined) return "its founder gave it up before it held anything";
-    if (this.#isGone(raftNode)) return "nothing is left of the incarnation that this observer followed";
+      return "all of its voters were in-memory and have exited, so the group restarts empty";
+    if (this.#isOutlived(raftNode)) return "the voters that this observer followed were in-memory and have exited";
+    if (this.#isEmpty(raftNode)) return "it is empty, and no reachable member has any entries";
+    if (this.#founderWentTo(raftNode) !== undefined) return "the member that formed its group abandoned it while it was still empty";
+    if (this.#isGone(raftNode)) return "the incarnation that this observer followed no longer exists";
     if (this.#isOvertaken(raftNode)) return "its restored state never served, and the group has formed without it";
     if (raftNode.role !== "voter") return undefined;
-    if (raftNode.isOpen) return this.#isLeft(raftNode) ? "its other voters left before it held a command" : undefined;
-    return this.#isStuck(raftNode) ? "it did not open in time" : undefined;
+    if (raftNode.isOpen) return this.#isLeft(raftNode) ? "the other voters left before any command was written" : undefined;
+    return this.#isStuck(raftNode) ? "its group did not finish forming in time" : undefined;
   }
 
   /** The incarnation that an abandoned store joins directly, so that it cannot follow the abandoned one again. */

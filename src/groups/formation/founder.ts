@@ -102,7 +102,7 @@ export class Founder {
       directory: options.directory,
       discard: options.discard,
       raftNode: () => (this.#isBusy ? undefined : this.#raftNode),
-      onTaken: (raftNode, by) => this.#setAside(raftNode, "it held nothing, and its founder follows another one", by),
+      onTaken: (raftNode, by) => this.#setAside(raftNode, "it was empty, and its group merged into another incarnation", by),
     });
     this.#abandonRule = new AbandonRule({
       merging: this.merging,
@@ -208,7 +208,7 @@ export class Founder {
 
   async #startWithEmptyStore(storage: Storage): Promise<void> {
     const { diskSpace } = this.#o.context;
-    await diskSpace.until(() => storage.setAside("its group had begun without the restored state"));
+    await diskSpace.until(() => storage.setAside("its group had formed without the restored state"));
     this.restore.reportDiscarded();
     const next = await diskSpace.until(() => this.#o.openStorage());
     this.#isBindingRestored = false;
@@ -233,7 +233,7 @@ export class Founder {
   #refuseImport(): boolean {
     const { roles, selfId, onStop } = this.#o.context;
     const standing = roles.standingOf("vote", selfId);
-    if (standing.type === "refused") onStop(notAllowed("found this group from an export", standing.reason));
+    if (standing.type === "refused") onStop(notAllowed("form this group from an export", standing.reason));
     return standing.type === "refused";
   }
 
@@ -301,7 +301,7 @@ export class Founder {
       raftNode.leader !== bond.peer
     )
       return;
-    if (!this.#isBusy) this.#setAside(raftNode, "its leader dissolved the incarnation before it opened");
+    if (!this.#isBusy) this.#setAside(raftNode, "its leader dissolved the group before it finished forming");
   }
 
   /**
@@ -315,10 +315,10 @@ export class Founder {
     const peer = UniqueId.short(by);
     logger.warn(
       { group: UniqueId.short(groupId), peer, storeId: UniqueId.short(storage.storeId) },
-      "the group's store is an older copy, or one of two; it is set aside, and this member is a new one",
+      "the group's store is an outdated or duplicate copy and has been quarantined; this node rejoins as a new member",
     );
     if (this.#raftNode !== undefined) this.#endRaftNode(this.#raftNode);
-    this.#replace(storage, `peer ${peer} saw a later state of this store: it was rolled back, or copied`);
+    this.#replace(storage, `peer ${peer} saw a later state of this store, so it was rolled back or copied`);
   }
 
   /** Ends the old store in the same turn as the last check, so that the new one holds all promises. */
@@ -340,7 +340,7 @@ export class Founder {
     const commandsInDoubt = inDoubt.read(beginning.inDoubt);
     const { successor, incarnation, origin } = beginning;
     const { diskSpace } = this.#o.context;
-    await diskSpace.until(() => successor.replace(`the group was begun anew from it, as ${incarnation}`));
+    await diskSpace.until(() => successor.replace(`the group was recovered from it as incarnation ${incarnation}`));
     this.#left = [...this.#left, origin.incarnation].slice(-LEFT_MAX);
     const storage = await diskSpace.until(() => this.#o.openStorage());
     const stored = await loadStoreOrClose(storage, this.#o.context);
@@ -419,7 +419,7 @@ export class Founder {
     const { logger, name } = this.#o.context;
     logger.warn(
       { group: name, incarnations: incarnations.map(UniqueId.short) },
-      "the bootstrap addresses lead to two groups of this name, so this member joins neither: leave out the address of the other cluster",
+      "the bootstrap addresses belong to two different groups with this name, so this member joins neither: remove the other cluster's address",
     );
   }
 
@@ -487,7 +487,7 @@ export class Founder {
     entries: readonly Entry[],
     termMax = Number.POSITIVE_INFINITY,
   ): void {
-    assert(storage.incarnation === undefined, "only a free store is bound");
+    assert(storage.incarnation === undefined, "only an unbound store can be bound");
     this.#termBefore = Math.max(this.#termBefore, storage.hardState.term);
     const term = Math.min(this.#termBefore, termMax);
     const change: StorageWrite = { incarnation, entries, hardState: { term, votedFor: undefined } };
@@ -546,7 +546,7 @@ export class Founder {
   #setAside(raftNode: RaftNode, reason: string, next?: IncarnationId): void {
     const { logger, groupId } = this.#o.context;
     const fields = { group: UniqueId.short(groupId), incarnation: UniqueId.short(raftNode.incarnation), reason };
-    logger[raftNode.isOpen ? "warn" : "info"](fields, "a store was set aside");
+    logger[raftNode.isOpen ? "warn" : "info"](fields, "a store was quarantined");
     this.#endRaftNode(raftNode);
     const hardState = { term: this.#termBefore, votedFor: undefined };
     const first = next !== undefined || isAlone(raftNode) ? { incarnation: next, hardState } : undefined;
@@ -576,7 +576,7 @@ export class Founder {
       const storage = await diskSpace.until(() => this.#o.openStorage());
       const next = first?.incarnation;
       if (storage.incarnation !== next)
-        throw mosaikError("storage-failed", "a new store is not free", { details: { path: UniqueId.short(groupId) } });
+        throw mosaikError("storage-failed", "a newly opened store already belongs to an incarnation", { details: { path: UniqueId.short(groupId) } });
       const stored = next === undefined ? undefined : await loadStoreOrClose(storage, this.#o.context);
       // Others must learn of the free store and of the backup at once.
       if (next === undefined) await this.restore.resume();

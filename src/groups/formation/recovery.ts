@@ -16,7 +16,7 @@ import { isNewer, type Seen } from "./formation-rules.ts";
 /** A living member may need this long to be found and connected. Recovery waits so long after the last open question. */
 const LOOK_AROUND_MS = 1_000;
 const LOOK_EVERY_MS = 50;
-const RECOVER = "begin this group anew";
+const RECOVER = "recover this group";
 
 function refused(reason: RecoverRefusal, peers: readonly PeerId[] = []): MosaikError<"recover-refused"> {
   return mosaikError("recover-refused", REASONS[reason], { outcome: "not-applied", details: { reason, peers } });
@@ -24,16 +24,16 @@ function refused(reason: RecoverRefusal, peers: readonly PeerId[] = []): MosaikE
 
 const REASONS: Readonly<Record<RecoverRefusal, string>> = {
   leader: "the group has a leader",
-  majority: "a majority of the voters is connected, and may elect a leader",
-  "newer-log": "a connected member has a newer log; recover there",
-  recovered: "a connected member has already begun the group anew",
+  majority: "a majority of the voters is connected and can elect a leader",
+  "newer-log": "a connected member has a newer log; run the recovery on that member",
+  recovered: "a connected member has already recovered the group",
   "no-answer":
-    "no bootstrap address answered, or a member has not answered yet or is kept apart by `require`, so the others may be up; check, then use `force: true`, or `--force` in a shell",
-  observer: "an observer never votes, so no group begins with it",
-  "no-log": "this member has no store of a group that is open",
-  "no-snapshot": "the machine gives no snapshot that the group could begin with",
-  "under-way": "another attempt is under way",
-  changed: "this member's log or store changed meanwhile",
+    "other members may still be running: no bootstrap address responded, or a member has not responded yet or is blocked by `require`; make sure that they are down, then use `force: true` (`--force` in the CLI)",
+  observer: "an observer cannot recover a group, because it never votes",
+  "no-log": "this member has no data from a fully formed group",
+  "no-snapshot": "the state machine does not support snapshots, which recovery requires",
+  "under-way": "another recovery is in progress",
+  changed: "this member's log or store changed during the recovery",
   leaving: "this member is about to leave the group",
 };
 
@@ -161,7 +161,7 @@ export class Recovery {
     for (;;) {
       const nowUs = context.env.clock.monotonicUs();
       const isJudged = context.roles.standingOf("vote", context.selfId).type !== "undecided";
-      if (!isJudged && nowUs >= deadlineUs) throw notAllowed(RECOVER, "`require.vote` has not judged it in time");
+      if (!isJudged && nowUs >= deadlineUs) throw notAllowed(RECOVER, "`require.vote` did not finish checking it in time");
       if (isLoaded() && isJudged) {
         const raftNode = this.#recoverable(force === "all");
         knownSinceUs = this.#isSurroundingsKnown ? (knownSinceUs ?? nowUs) : undefined;
@@ -261,6 +261,6 @@ export function logRecovered(
   const { incarnation: succeeds, last, position } = origin;
   logger.warn(
     { group: groupId, incarnation, succeeds, position, index: last.index, commit },
-    "recovered: the group was begun anew from this member's log; what lost members alone had acknowledged is gone",
+    "recovered: the group was rebuilt from this member's log; writes that only the lost members had acknowledged are gone",
   );
 }

@@ -90,7 +90,7 @@ export class Health {
   /** The reason why an online member is not ready. */
   get waitingForVote(): string {
     const name = `\`${this.#o.group}\``;
-    return `group ${name} has a vacant vote, and this member waits for it: leave the other members running until it is ready`;
+    return `this member is waiting to be promoted to voter in group ${name}: keep the other members running until it is ready`;
   }
 
   /**
@@ -134,8 +134,8 @@ export class Health {
     if (refusal === undefined) return problems.end("storage-full", "");
     const { isWantOfRoom, cause } = refusal;
     const text = isWantOfRoom
-      ? `the disk of this node has no room for what group \`${group}\` writes: free some space`
-      : `the disk of this node refuses what group \`${group}\` writes: ${isError(cause.cause) ? cause.cause.message : cause.message}`;
+      ? `this node has no disk space left for group \`${group}\`: free some space`
+      : `this node cannot write the data of group \`${group}\` to disk: ${isError(cause.cause) ? cause.cause.message : cause.message}`;
     problems.begin("storage-full", "", text, { fields: { cause } });
   }
 
@@ -167,7 +167,7 @@ export class Health {
     const who = this.#describe(other.peer);
     return {
       code: "waiting",
-      text: `group \`${this.#o.group}\` waits for ${who}, which has a backup to restore: if that takes long, that node's problems say why`,
+      text: `group \`${this.#o.group}\` is waiting for ${who} to restore a backup: if this persists, check that node's problems`,
     };
   }
 
@@ -181,8 +181,8 @@ export class Health {
     const awaited = members.filter(({ status }) => status.index === 0).map(({ peer }) => this.#describe(peer));
     const absent = needed - 1 - members.length;
     if (absent > 0) awaited.push(`${absent} more to start`);
-    const text = `group \`${group}\` was restored from a backup, and serves once ${needed} voters have the state (\`expect\`)`;
-    return { code: "waiting", text: awaited.length === 0 ? text : `${text}; it waits for ${awaited.join(", ")}` };
+    const text = `group \`${group}\` was restored from a backup, and will serve once ${needed} voters have the state (\`expect\`)`;
+    return { code: "waiting", text: awaited.length === 0 ? text : `${text}; waiting for ${awaited.join(", ")}` };
   }
 
   /** True if only observers have this group's state, and new in-memory members follow them instead of forming a group. */
@@ -205,8 +205,8 @@ export class Health {
   get #unansweredByStore(): string | undefined {
     const method = this.#o.customCalls?.unanswered;
     if (method === undefined) return undefined;
-    const text = `the store of group \`${this.#o.group}\` does not answer \`${method}\``;
-    return `${text}: see whether its database hangs, then restart the node`;
+    const text = `the store of group \`${this.#o.group}\` is not responding to \`${method}\``;
+    return `${text}: check whether its database is hanging, then restart the node`;
   }
 
   #tellLost(silent: readonly PeerId[]): void {
@@ -249,9 +249,9 @@ export class Health {
     for (const theirs of rivals) {
       this.#rivals.add(theirs);
       const there = bonds.all.find(({ status }) => status.incarnation === theirs);
-      const who = there === undefined ? "elsewhere" : `with ${this.#describe(there.peer)}`;
-      const both = `group \`${group}\` exists twice, and both serve: ${this.#o.member.raftNode?.incarnation} here, ${theirs} ${who}`;
-      const fix = "choose one; members of the other `join` with the id of theirs as `discard`";
+      const who = there === undefined ? "elsewhere" : `on ${this.#describe(there.peer)}`;
+      const both = `group \`${group}\` has a split brain, and both incarnations are serving: ${this.#o.member.raftNode?.incarnation} here, ${theirs} ${who}`;
+      const fix = "choose the one to keep, then have the members of the other `join` again with its ID as `discard`";
       problems.begin("rival", theirs, `${both}; ${fix}`, { isLogged: true });
     }
   }
@@ -281,10 +281,10 @@ export class Health {
     // This member gets a vote soon, and can lead then.
     if (bonds.all.some(({ status }) => couldLead(status, raftNode?.incarnation))) return undefined;
     const missing = this.#missing.map(({ who }) => who).sort();
-    const start = missing.length === 0 ? "" : `start ${missing.join(" or ")} again, or `;
-    const one = raftNode?.isOpen === true ? "start one more member" : "restart one of those here";
-    const fix = `${start}${one} with another \`leadership\``;
-    return `group \`${group}\` has nobody to lead it, since all voters here joined with \`leadership: "never"\`: ${fix}`;
+    const start = missing.length === 0 ? "" : `restart ${missing.join(" or ")}, or `;
+    const one = raftNode?.isOpen === true ? "start one more member" : "restart one of the connected voters";
+    const fix = `${start}${one} with a different \`leadership\``;
+    return `group \`${group}\` cannot elect a leader, because all reachable voters joined with \`leadership: "never"\`: ${fix}`;
   }
 
   get #silent(): readonly MemberId[] {

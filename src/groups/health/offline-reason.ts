@@ -31,29 +31,29 @@ export interface OfflineReason {
 /** Tells why the group has no leader, as far as this member knows. */
 export function whyOffline({ group, expect, voters, members, known, isUnfit }: OfflineView): OfflineReason {
   const name = `\`${group}\``;
-  const refused = known > members ? `; ${known - members} more known, but not connected: the log says why` : "";
+  const refused = known > members ? `; ${known - members} more discovered but not connected: see the log for the reason` : "";
   if (voters?.count === 0)
-    return { code: "waiting", text: `this member follows group ${name}, and nobody here has its first entry yet` };
+    return { code: "waiting", text: `this member has joined group ${name}, but no reachable member has its first log entry yet` };
   if (voters !== undefined) {
     const { count, missing } = voters;
     const seen = count - missing.length;
     const needed = majorityOf(count);
-    if (seen >= needed) return { code: "waiting", text: `group ${name} elects a leader` };
-    const lost = `group ${name} has ${seen} of its ${count} voters here, and needs ${needed}`;
-    const fix = "start them again, or call `recover` if they are lost for ever";
+    if (seen >= needed) return { code: "waiting", text: `group ${name} is electing a leader` };
+    const lost = `group ${name} has no quorum: ${seen} of ${count} voters reachable, ${needed} needed`;
+    const fix = "restart them, or call `recover` if they are permanently lost";
     return { code: "no-quorum", text: `${lost}. Missing: ${missing.map(silence).sort().join(", ")}; ${fix}` };
   }
   if (expect === undefined)
-    return { code: "waiting", text: `no member of group ${name} that votes is connected${refused}` };
+    return { code: "waiting", text: `no voter of group ${name} is connected${refused}` };
   const founders = members + (isUnfit === true ? 0 : 1);
-  if (founders >= expect) return { code: "waiting", text: `group ${name} has its founders, and begins` };
-  const waits = `group ${name} waits for its founders, and ${founders} of ${expect} are here (\`expect\`)${refused}`;
+  if (founders >= expect) return { code: "waiting", text: `group ${name} has enough members and is forming` };
+  const waits = `group ${name} is waiting for its initial members: ${founders} of ${expect} connected (\`expect\`)${refused}`;
   if (isUnfit === true)
     return {
       code: "waiting",
       text: `${waits}; \`require.vote\` has not admitted this node, so start members that it admits`,
     };
-  return { code: "waiting", text: `${waits}; start the others, with the same \`bootstrap\` and \`secret\`` };
+  return { code: "waiting", text: `${waits}; start the others with the same \`bootstrap\` and \`secret\`` };
 }
 
 /** Unresponsive voters may only be partitioned away, so only an operator can decide that their group is gone. */
@@ -68,17 +68,17 @@ export function heldByObserver(group: string): OfflineReason {
 export function voterLost(group: string, count: number, missing: readonly MissingVoter[], one: MissingVoter): string {
   const seen = count - missing.length;
   const left = seen - majorityOf(count);
-  const more = left === 0 ? "one more failure stops the group" : `${left + 1} more failures stop the group`;
+  const more = left === 0 ? "one more failure would stop group" : `${left + 1} more failures would stop group`;
   // Of three voters with one lost both others are needed, also after its removal.
   const isWorthRemoving = seen - majorityOf(seen) > left;
   const remove = isWorthRemoving
-    ? ". If it is lost for good and there is no other, `mosaik remove` takes its vote"
+    ? ". If it is permanently lost and cannot be replaced, remove it with `mosaik remove`"
     : "";
-  return `voter ${silence(one)}; ${more} \`${group}\`. Start it again, or another member in its place${remove}`;
+  return `voter ${silence(one)}; ${more} \`${group}\`. Restart it or start a replacement${remove}`;
 }
 
 function silence({ who, heardMs }: MissingVoter): string {
-  return heardMs === undefined ? `${who} was not heard yet` : `${who} is silent since ${utcText(heardMs)}`;
+  return heardMs === undefined ? `${who} has not been seen yet` : `${who} has been unreachable since ${utcText(heardMs)}`;
 }
 
 function majorityOf(voters: number): number {

@@ -65,7 +65,7 @@ export class RoleProblems {
   }
 
   #notAdmitted(reason: string): string {
-    return `\`require\` of group \`${this.#o.group}\` does not admit this node (${reason}): give it the ticket or tags that the rule asks for`;
+    return `\`require\` of group \`${this.#o.group}\` does not admit this node (${reason}): give it the ticket or tags that the rule requires`;
   }
 
   /** Voters that do not fit, while no member is there to take their votes. An observer knows too few members to tell. */
@@ -81,8 +81,8 @@ export class RoleProblems {
       const standing = roles.standingOf("vote", peer);
       if (standing.type !== "refused") return [];
       const who = peer === selfId ? "this node" : `voter ${describe(peer)}`;
-      const text = `${who} may not vote in group \`${group}\` (${standing.reason}), and keeps its vote until it is replaced`;
-      return [[peer, `${text}: start a member that fits \`require.vote\`, or mend the rule or the ticket`]];
+      const text = `${who} may not vote in group \`${group}\` (${standing.reason}), but remains a voter until it is replaced`;
+      return [[peer, `${text}: start a member that satisfies \`require.vote\`, or fix the rule or the ticket`]];
     });
   }
 
@@ -97,9 +97,9 @@ export class RoleProblems {
       const options = lacking.map(([, option]) => option).join(", ");
       const fix =
         (bond.link.features & GROUP_FEATURE.roles) === 0
-          ? "runs an earlier version: upgrade it"
-          : "has joined without the rule: give it the same `require`";
-      const text = `group \`${group}\` does not enforce ${options}, since voter ${describe(bond.peer)} ${fix}`;
+          ? "runs an older version: upgrade it"
+          : "joined without the rule: configure it with the same `require`";
+      const text = `group \`${group}\` does not enforce ${options}, because voter ${describe(bond.peer)} ${fix}`;
       return [[bond.peer, text]];
     });
   }
@@ -108,12 +108,12 @@ export class RoleProblems {
 function whyApart({ why }: KeptApart, who: string, group: string): string {
   switch (why) {
     case "refusing":
-      return `${who} does not admit this node to group \`${group}\`: its problems say which ticket or tag this node lacks`;
+      return `${who} does not admit this node to group \`${group}\`: check that node's problems to see which ticket or tag this node lacks`;
     case "serving":
-      return `${who} serves group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, or leave the rule out until all have it`;
+      return `${who} serves group \`${group}\`, but this node's \`require\` does not admit it: give it the missing ticket or tag, or remove the rule until all members have one`;
     case "unheard":
-      return `${who} may serve group \`${group}\`, and \`require\` of this node does not admit it: give it the ticket or tag that it lacks, or stop it if it is a stray node`;
+      return `${who} may be serving group \`${group}\`, but this node's \`require\` does not admit it: give it the missing ticket or tag, or stop it if it is a stray node`;
     case "undecided":
-      return `group \`${group}\` waits until ${who} and this node have judged each other: if that takes long, their problems say why`;
+      return `group \`${group}\` is waiting for ${who} and this node to check each other's credentials: if this persists, check the problems on both nodes`;
   }
 }

@@ -77,15 +77,15 @@ export class LeaveProtocol {
    */
   async transfer(to: PeerId | undefined, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
     const raftNode = this.#o.member.raftNode;
-    if (raftNode?.role !== "voter") this.#o.roles.assertOwn("write", "move the leadership of this group");
+    if (raftNode?.role !== "voter") this.#o.roles.assertOwn("write", "transfer the leadership of this group");
     const before = raftNode?.leader;
     if (raftNode === undefined || before === undefined)
-      throw this.#offline("there is no leader that could hand over", "not-applied");
+      throw this.#offline("cannot transfer leadership, because the group has no leader", "not-applied");
     if (to === before) return;
     const standing = to === undefined ? undefined : this.#o.roles.standingOf("vote", to);
-    if (standing?.type === "refused") throw notAllowed("hand over to a member that may not vote", standing.reason);
+    if (standing?.type === "refused") throw notAllowed("transfer leadership to a member that is not allowed to vote", standing.reason);
     if (to !== undefined && this.#o.bonds.get(to)?.status.neverLeads === true)
-      throw this.#offline('this member joined with `leadership: "never"`', "not-applied");
+      throw this.#offline("cannot transfer leadership to a member that joined with `leadership: \"never\"`", "not-applied");
     if (raftNode.isLeader) raftNode.duties.handOver(to);
     else await this.#askToHandOver(before, to, timeoutMs, signal);
     const isDone = (): true | undefined => {
@@ -126,8 +126,8 @@ export class LeaveProtocol {
     const isLast = this.#isLast();
     this.stay();
     throw isLast
-      ? mosaikError("last-voter", "there is no other member to take over the group")
-      : this.#offline("no leader released this member in time, or its new store was not open yet");
+      ? mosaikError("last-voter", "cannot leave, because no other member can take over the group")
+      : this.#offline("could not leave in time: no leader removed this member, or its new store was not open yet");
   }
 
   /**

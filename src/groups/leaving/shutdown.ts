@@ -110,7 +110,7 @@ export class Shutdown {
     // Work that is under way ends first, so that it opens no store and no connection meanwhile.
     await scope.close(cause ?? mosaikError("closed", "the group was closed"));
     await bonds.close();
-    await beforeClose?.().catch((refusal) => logger.warn({ group: name, cause: refusal }, "its store stays here"));
+    await beforeClose?.().catch((refusal) => logger.warn({ group: name, cause: refusal }, "could not quarantine the group's store, so it remains on this node"));
     await storage()
       ?.close()
       .catch(() => undefined);
@@ -130,5 +130,5 @@ function storageFailed(group: string, cause: unknown): MosaikError {
 /** The error of a member that stopped. An unknown cause is a bug. */
 function stopCause(cause: unknown): MosaikError {
   if (MosaikError.is(cause)) return cause;
-  return mosaikError("closed", "the group's member stopped, because of a bug", { cause });
+  return mosaikError("closed", "the group's member stopped because of a bug", { cause });
 }

@@ -111,11 +111,11 @@ export class VoterRemoval {
   #failure({ answer, unanswered }: Request, wasAsked: boolean): MosaikError {
     if (answer !== undefined && answer.answer !== "due" && unanswered.size === 0)
       return answer.answer === "not-allowed"
-        ? notAllowed(REMOVE, "it does not fit `require.write` of the leader")
+        ? notAllowed(REMOVE, "it does not satisfy the leader's `require.write`")
         : refused(answer.answer, answer.waitMs);
     const text = wasAsked
       ? "the leader did not remove the voter in time"
-      : "there is no leader that could remove a voter";
+      : "cannot remove the voter, because the group has no leader";
     const outcome: Outcome = wasAsked ? "unknown" : "not-applied";
     const details = { state: this.#member.state };
     return mosaikError("group-offline", text, { outcome, details, hidden: { rejected: [] } });
@@ -127,17 +127,17 @@ function isFinal(answer: Answer | undefined): boolean {
 }
 
 const REASONS: Readonly<Record<RemoveRefusal, string>> = {
-  answers: "the voter answers, so it is not lost; to take its vote, call `leave` there, or stop its node first",
-  "heard-lately": "the voter was heard a moment ago, and may come back",
-  needed: "the voter answers, and without it the others would be no majority; replace the lost voters first",
-  "no-voter": "this peer is no voter of the group",
-  "last-voter": "this is the last voter of the group, and holds its data",
+  answers: "the voter is still responding; to remove it, call `leave` on it or stop its node first",
+  "heard-lately": "the voter responded recently and may come back",
+  needed: "the voter is still responding, and the group would lose its quorum without it; replace the lost voters first",
+  "no-voter": "this peer is not a voter of the group",
+  "last-voter": "cannot remove the last voter, because it holds the group's data",
   "earlier-version":
-    "the leader runs an earlier version, which cannot remove a voter; hand leadership over to this node, then try again",
+    "the leader runs an older version that cannot remove voters; transfer leadership to this node, then try again",
 };
 
 function refused(reason: RemoveRefusal, waitMs = 0): MosaikError<"remove-refused"> {
-  const wait = waitMs === 0 ? "" : `; if it stays silent, try again in ${Math.ceil(waitMs / 1_000)} s`;
+  const wait = waitMs === 0 ? "" : `; if it stays unreachable, try again in ${Math.ceil(waitMs / 1_000)} s`;
   return mosaikError("remove-refused", `${REASONS[reason]}${wait}`, {
     outcome: "not-applied",
     details: { reason, waitMs },

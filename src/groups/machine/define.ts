@@ -91,11 +91,11 @@ export function defineMachine<
   name: string,
   machine: { readonly state: () => State; readonly commands: Commands } & MachineParts<State, Queries, Chunk>,
 ): Machine<State, Commands, string extends keyof Queries ? Nothing : Queries> {
-  if (typeof name === "object") throw badOption("name", 'comes first: write `defineMachine("counter", { ... })`');
+  if (typeof name === "object") throw badOption("name", 'must be the first argument: write `defineMachine("counter", { ... })`');
   checkName("name", name);
   checkFields(machine, "machine", ["state", "commands", "version", "queries", "snapshot", "restore"]);
   if (typeof machine.state === "object" && machine.state !== null) {
-    throw badOption("state", "must be a function that makes an empty state, and is an object: write `() => ({ ... })`");
+    throw badOption("state", "must be a function that returns the initial state, got an object: write `() => ({ ... })`");
   }
   checkSynchronous("state", machine.state);
   const version = checkVersion(machine.version);
@@ -155,7 +155,7 @@ class NamedMachine<State extends object, Chunk> implements TriableMachine<NamedC
     if (typeof this.#state !== "object" || this.#state === null) {
       throw badOption(
         "state",
-        `must make an object, as \`() => ({ value: 0 })\` does, and made ${kindOf(this.#state)}`,
+        `must return an object, such as \`() => ({ value: 0 })\`, got ${kindOf(this.#state)}`,
       );
     }
     checkNotPromise("state", this.#state);
@@ -233,11 +233,11 @@ function queryOf(handlers: Handlers, query: unknown): { readonly handler: AnyQue
 
 function handlersOf<F extends AnyCommand | AnyQuery>(option: string, handlers: unknown): ReadonlyMap<string, F> {
   if (typeof handlers !== "object" || handlers === null) {
-    throw badOption(option, `must be an object of functions, and is ${kindOf(handlers)}`);
+    throw badOption(option, `must be an object of functions, got ${kindOf(handlers)}`);
   }
   const entries = Object.entries(handlers);
   const max = LIMITS.machineHandlersMax;
-  if (entries.length > max) throw badOption(option, `has ${entries.length} fields, and at most ${max} are allowed`);
+  if (entries.length > max) throw badOption(option, `can have at most ${max} fields, got ${entries.length}`);
   for (const [name, handler] of entries) {
     checkName(name === "" ? `${option}[""]` : `${option}.${name.slice(0, 80)}`, name, LIMITS.handlerNameBytesMax);
     checkSynchronous(`${option}.${name}`, handler);
@@ -247,11 +247,11 @@ function handlersOf<F extends AnyCommand | AnyQuery>(option: string, handlers: u
 
 function checkSnapshot(snapshot: unknown, restore: unknown): void {
   if (snapshot === undefined || snapshot === false) {
-    if (restore !== undefined) throw badOption("restore", "needs a `snapshot` function");
+    if (restore !== undefined) throw badOption("restore", "requires a `snapshot` function");
     return;
   }
-  if (typeof snapshot !== "function") throw badOption("snapshot", "must be a function, or false");
-  if (typeof restore !== "function") throw badOption("restore", "must be a function, since there is a `snapshot`");
+  if (typeof snapshot !== "function") throw badOption("snapshot", "must be a function or `false`");
+  if (typeof restore !== "function") throw badOption("restore", "must be a function when `snapshot` is set");
 }
 
 /** Reads `"name"` or `{ name: input }`. Undefined fields are ignored if another one is defined. */
@@ -261,9 +261,9 @@ function nameAndInput(option: "command" | "query", value: unknown, handlers: Han
     const call = option === "command" ? "execute" : "query";
     const fix =
       Array.isArray(value) && option === "command"
-        ? "`executeMany` takes several"
+        ? "use `executeMany` to send several commands"
         : `write \`${call}({ name: input })\``;
-    throw badOption(option, `must be a name or an object with one field, and is ${kindOf(value)}: ${fix}`);
+    throw badOption(option, `must be a name or an object with one field, got ${kindOf(value)}: ${fix}`);
   }
   const fields = value as Readonly<Record<string, unknown>>;
   const only = onlyFieldOf(fields);
@@ -296,7 +296,7 @@ function prepare(handlers: Handlers, value: unknown): NamedCommand {
   if (schema === undefined) return { name, input };
   const checked = validate(schema, input);
   if (!checked.ok) {
-    throw mosaikError("schema-rejected", `command \`${name}\` of \`${handlers.machine}\` does not fit its schema`, {
+    throw mosaikError("schema-rejected", `command \`${name}\` of \`${handlers.machine}\` does not match its schema`, {
       outcome: "not-applied",
       details: { issues: checked.issues },
       hidden: { rejected: [value] },

@@ -222,7 +222,7 @@ function createAlike<C>({ name, create }: RuntimeParts<C>): TriableMachine<C> {
     return create();
   } catch (cause) {
     if (MosaikError.is(cause, "bad-option")) throw cause;
-    const message = `machine \`${name}\` threw when its empty state was made`;
+    const message = `state machine \`${name}\` threw while creating its initial state`;
     throw mosaikError("bad-option", message, { details: { option: "machine" }, cause });
   } finally {
     leaveCommand(outer);
@@ -243,7 +243,7 @@ function writeCommand<C>(parts: RuntimeParts<C>, writer: ByteWriter, value: unkn
   const bytes = writer.length - start;
   const bytesMax = LIMITS.commandBytesMax;
   if (bytes <= bytesMax) return;
-  const reason = `has ${bytes} bytes of at most ${bytesMax}: split it, or keep it elsewhere and send where`;
+  const reason = `must be at most ${bytesMax} bytes, got ${bytes}: split it, or store it elsewhere and send a reference`;
   throw refusal("too-large", parts, { command, value, reason, details: { bytesMax } });
 }
 
@@ -269,7 +269,7 @@ function reasonOf(cause: unknown, isNamed: boolean): string {
   if (!isError(cause)) return "the codec threw";
   const message = cause.message.replace(/ \([a-z-]+\)$/, "");
   const place = isNamed ? message.replace(/^value\[1\]/, "input") : message;
-  return /is an? (instance|function|symbol)/.test(place) ? `${place}; commands take plain data` : place;
+  return /is an? (instance|function|symbol)/.test(place) ? `${place}; commands accept only plain data` : place;
 }
 
 /** A command that reads more values than this is not checked for what it leaves in the state. */

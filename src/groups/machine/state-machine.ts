@@ -65,7 +65,7 @@ export function defineStateMachine<C, Q, R extends NotAsync, A extends NotAsync>
   checkName("name", name);
   checkFields(options, "options", ["create", "codec", "version"]);
   const version = checkVersion(options.version);
-  if (typeof options.create !== "function") throw badOption("create", "must be a function that makes an empty machine");
+  if (typeof options.create !== "function") throw badOption("create", "must be a function that returns a new state machine");
   checkSynchronous("create", options.create);
   if (options.codec !== undefined) checkCodec("codec", options.codec);
   const runtime = makeRuntime<C>({

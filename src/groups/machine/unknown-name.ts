@@ -14,7 +14,7 @@ export class UnknownCommand extends DecodeError {
   readonly unknownCommand: string;
 
   constructor(command: string) {
-    super("a command that this machine does not have");
+    super("a command that this state machine does not define");
     this.unknownCommand = command;
   }
 }
@@ -41,14 +41,14 @@ export function wrongFields(
 ): MosaikError {
   const known = option === "command" ? names.commands : names.queries;
   const call = option === "command" ? "execute" : "query";
-  if (types.isPromise(fields)) return badOption(option, `is ${kindOf(fields)}`);
-  const problem = `must have one field, and has ${given.length}`;
+  if (types.isPromise(fields)) return badOption(option, `must be a name or an object with one field, got ${kindOf(fields)}`);
+  const problem = `must have exactly one field, got ${given.length}`;
   if (given.length > 1 && !given.some((field) => known.has(field))) {
     // `{ type: "add", payload: 1 }`, as other libraries have it.
     const tagged = given.map((field) => fields[field]).find((value) => typeof value === "string" && known.has(value));
     return badOption(option, `${problem}: write \`${call}({ ${tagged ?? "name"}: input })\``);
   }
-  const fix = given.length > 1 && option === "command" ? ": `executeMany([...])` takes several" : "";
+  const fix = given.length > 1 && option === "command" ? ": use `executeMany([...])` to send several commands" : "";
   return badOption(option, `${problem}${fix}`);
 }
 
@@ -58,17 +58,17 @@ export function unknownName(option: "command" | "query", given: string, names: H
   const name = `\`${given.slice(0, 80)}\``;
   const machine = `\`${names.machine}\``;
   if (names.machine === NO_MACHINE) {
-    return wrongCall(option, `${name} needs a machine: write \`join(name, { machine, expect })\``);
+    return wrongCall(option, `${name} requires a state machine: write \`join(name, { machine, expect })\``);
   }
   if (others.has(given)) {
-    const advice = option === "command" ? "a query: `group.query` takes it" : "a command: `group.execute` takes it";
+    const advice = option === "command" ? "a query: use `group.query`" : "a command: use `group.execute`";
     return wrongCall(option, `${name} of ${machine} is ${advice}`);
   }
   const problem = `${machine} has no ${option} ${name}`;
   const meant = nearestName(given, known.keys());
   if (meant !== undefined) return wrongCall(option, `${problem}; did you mean \`${meant}\`?`);
-  if (known.size === 0) return wrongCall(option, `${problem}, nor any other`);
+  if (known.size === 0) return wrongCall(option, `${problem}; it defines none`);
   const told = [...known.keys()].slice(0, NAMES_TOLD_MAX);
   const rest = known.size > told.length ? `, and ${known.size - told.length} more` : "";
-  return wrongCall(option, `${problem}; it has ${told.join(", ")}${rest}`);
+  return wrongCall(option, `${problem}; it defines ${told.join(", ")}${rest}`);
 }

@@ -589,7 +589,7 @@ export class GroupMember implements MemberView {
     if (MosaikError.is(cause, "group-full")) return void this.#scope.after(0, () => this.shutdown.stop(cause));
     this.#machineFailure = machineFailed(failure, "not-applied");
     const reason = neededBuild ?? "the state machine failed";
-    const text = `${reason}. This member stores and votes, and answers nothing`;
+    const text = `${reason}. This member still stores the log and votes, but cannot serve requests`;
     this.#o.logger.error({ group: this.#o.name, position, command, cause }, text);
     this.#o.problems.begin("ended", "machine", `group \`${this.#o.name}\`: ${text}`, { isLogged: true });
     this.proposer.fail(machineFailed(failure, "unknown"), this.#machineFailure);
@@ -602,8 +602,8 @@ export class GroupMember implements MemberView {
     this.roles.close();
     this.#o.problems.forget();
     if (cause !== undefined) {
-      const text = `this node's member of group \`${this.#o.name}\` ended: ${cause.message}`;
-      const fix = "once that is mended, restart the node, or `join` again";
+      const text = `this node's member of group \`${this.#o.name}\` has stopped: ${cause.message}`;
+      const fix = "fix the cause, then restart the node or call `join` again";
       this.#o.problems.begin("ended", "", `${text}; ${fix}`, { isLogged: true });
     }
     this.proposer.close(cause);

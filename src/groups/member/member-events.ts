@@ -59,7 +59,7 @@ export class MemberEvents {
     const { path, reason } = predecessor;
     this.#logger.warn(
       { group: this.#name, path, reason },
-      "the group's store was damaged, and was set aside. This member begins with an empty store, and without a vote",
+      "the group's store was damaged and has been quarantined. This member rejoins as a non-voter with an empty store",
     );
   }
 
@@ -94,7 +94,7 @@ export class MemberEvents {
         .map(({ peer }) => UniqueId.short(peer));
       this.#logger.error(
         { group: this.#name, ours: raftNode?.incarnation, theirs, peers: peers.slice(0, RIVALS_MAX) },
-        "rival-incarnation: this group exists twice, and both serve; set one aside with `discard`",
+        "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `discard`",
       );
     }
   }

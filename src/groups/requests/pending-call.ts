@@ -132,14 +132,14 @@ function errorOf(
 ): MosaikError {
   if (one.type === "rejected") {
     const { reason, data } = one.rejection;
-    return mosaikError("command-rejected", `the machine rejected the command at position ${position}: ${reason}`, {
+    return mosaikError("command-rejected", `the state machine rejected the command at position ${position}: ${reason}`, {
       outcome,
       details: { reason },
       hidden: { data },
     });
   }
   const { command, thrown } = one.failed;
-  return mosaikError("command-failed", `\`${command}\` threw at position ${one.failed.position}; it has no effect`, {
+  return mosaikError("command-failed", `\`${command}\` threw at position ${one.failed.position} and had no effect`, {
     outcome,
     details: { command },
     hidden: { rejected },

@@ -16,7 +16,7 @@ export function noLeaderBeforeDeadline(
   { state, reason }: NoLeaderReason,
   cause: unknown,
 ): MosaikError {
-  return mosaikError("group-offline", `no leader took the command before the deadline, so it was not sent: ${reason}`, {
+  return mosaikError("group-offline", `the command was not sent, because no leader was available before the deadline: ${reason}`, {
     outcome: "not-applied",
     details: { state },
     hidden: { rejected },
@@ -30,7 +30,7 @@ export function closedBeforeSending(cause: unknown): MosaikError {
 
 /** The error of a command that was not sent, since too many others are under way. The caller can wait for those and call again. */
 export function overloaded(rejected: readonly unknown[]): MosaikError {
-  return mosaikError("overloaded", "too many commands of this node are under way", {
+  return mosaikError("overloaded", "this node has too many commands in flight: wait for some to finish, then retry", {
     outcome: "not-applied",
     hidden: { rejected },
   });
@@ -38,7 +38,7 @@ export function overloaded(rejected: readonly unknown[]): MosaikError {
 
 /** The error of a command that was not sent, since the leader has no room for it. */
 export function storageFull(rejected: readonly unknown[], path: string): MosaikError {
-  return mosaikError("storage-full", "the group's disks have no room for the command; it was not sent", {
+  return mosaikError("storage-full", "the command was not sent, because the group is out of disk space", {
     outcome: "not-applied",
     details: { path },
     hidden: { rejected },
@@ -53,7 +53,7 @@ export function outcomeUnknown(
   offline?: NoLeaderReason,
 ): MosaikError {
   const why = offline === undefined || offline.state === "online" ? "" : `: ${offline.reason}`;
-  return mosaikError("outcome-unknown", `the command was sent, and its outcome is not known${why}`, {
+  return mosaikError("outcome-unknown", `the command was sent, but its outcome is unknown${why}`, {
     outcome: "unknown",
     details: { receipt },
     hidden: { rejected },
@@ -78,7 +78,7 @@ export function unsupported(rejected: readonly unknown[], members: readonly Peer
     const message = "the leader cannot decode the command: check that the codec can decode everything that it encodes";
     return mosaikError("not-encodable", message, { outcome: "not-applied", hidden: { rejected } });
   }
-  const text = `${members.length} of the members run a version of the machine without this command`;
+  const text = `this command is missing from the state machine version on ${members.length} of the members: upgrade them first`;
   return mosaikError("command-unsupported", text, {
     outcome: "not-applied",
     details: { members },
@@ -93,7 +93,7 @@ export function writeRefused(rejected: readonly unknown[], reason: string): Mosa
 
 /** @param position - the command's position, or a later one at which the state includes it */
 export function resultUnavailable(position: number): MosaikError {
-  return mosaikError("result-unavailable", "the command was applied, and this member does not have its result", {
+  return mosaikError("result-unavailable", "the command was applied, but its result is not available on this member", {
     outcome: "applied",
     details: { position },
   });
@@ -101,7 +101,7 @@ export function resultUnavailable(position: number): MosaikError {
 
 /** The error of a command that was rejected or failed, if its reason is lost. Only the replica that applied it for its caller knew the reason. */
 export function rejectedWithoutReason(position: number, count: number): MosaikError {
-  return mosaikError("command-rejected", `the machine rejected the command at position ${position}`, {
+  return mosaikError("command-rejected", `the state machine rejected the command at position ${position}`, {
     outcome: count === 1 ? "not-applied" : "applied",
     details: { reason: "unknown" },
     hidden: { data: undefined },

@@ -47,7 +47,7 @@ export class ReadRequests {
   add(waiter: ReadWaiter): void {
     if (this.#closed !== undefined) throw this.#closed;
     if (this.#count >= LIMITS.readsMax) {
-      throw mosaikError("overloaded", "too many strong reads wait for a leader", { hidden: { rejected: [] } });
+      throw mosaikError("overloaded", "too many strong reads are waiting for a leader", { hidden: { rejected: [] } });
     }
     this.#count++;
     this.#gathering.push(waiter);

@@ -53,13 +53,13 @@ export function snapshotRefused(reason: SnapshotRefusal, cause?: unknown): Mosai
 
 const REASONS: Readonly<Record<SnapshotRefusal, string>> = {
   "no-state": "this member has no state yet",
-  "no-snapshot": "the machine gives no snapshot, or takes none",
-  changed: "the log was shortened faster than it could be read; try again",
-  "group-exists": "the group exists, here or in sight; an import makes a new one",
-  damaged: "these are not the bytes of an export, or not all of them",
-  "source-failed": "the source threw; `cause` has it",
-  "other-machine": "the export is of another machine",
-  "newer-version": "the export is of newer code, or of a newer version of the machine",
+  "no-snapshot": "the state machine does not support taking or restoring snapshots",
+  changed: "the log was compacted faster than it could be read; try again",
+  "group-exists": "the group already exists on this node or a reachable one, and an import can only create a new group",
+  damaged: "the data is not an export, or is damaged or truncated",
+  "source-failed": "reading the source failed; see `cause`",
+  "other-machine": "the export is from a different state machine",
+  "newer-version": "the export is from a newer version of mosaik or of the state machine",
 };
 
 export interface ExportSummary {
@@ -109,7 +109,7 @@ export async function* exportState(
     if (pause.isDue) await pause.take();
   }
   if (entriesLeftOut > 0) {
-    const message = "the backup leaves out later log entries, which may hold acknowledged writes; `recover` keeps them";
+    const message = "the backup omits later log entries, which may hold acknowledged writes; `recover` keeps them";
     context.logger.warn({ group: context.name, ...summary }, message);
   }
   yield Uint8Array.from(hash.digest());
@@ -164,7 +164,7 @@ export class ExportReader {
 
   /** @throws DecodeError */
   end(): ReplicaState {
-    if (!this.#hash.digest().equals(this.#rest)) throw new DecodeError("the hash at the end is not that of the bytes");
+    if (!this.#hash.digest().equals(this.#rest)) throw new DecodeError("the checksum does not match the data");
     return this.#decoder.end();
   }
 
@@ -291,7 +291,7 @@ export async function writeImport(
 ): Promise<boolean> {
   replica.beginIncarnation(incarnation);
   const pieces = replica.encodeSnapshot();
-  assert(pieces !== undefined, "what was restored can be given again");
+  assert(pieces !== undefined, "a restored state machine can take a snapshot");
   const pause = new Pause(context, undefined);
   return writeNewIncarnation({ context, storage, incarnation, pieces, last: BEGIN, term: BEGIN.term, pause, mayBegin });
 }

@@ -62,17 +62,17 @@ export class Restore {
     const standing = this.#context.roles.standingOf("vote", this.#context.selfId);
     if (standing.type === "refused") {
       const why = `this node may not vote (\`not-allowed\`: ${standing.reason})`;
-      const fix = "move it to another node by `mosaik restore`, and delete this one";
+      const fix = "run `mosaik restore` on another node, and delete this copy";
       return { isRefused: true, text: this.#refusalOf(this.#backup.path, why, fix) };
     }
-    const begins = `${this.#group} begins with the backup that waits on this node`;
+    const begins = `${this.#group} will be restored from the backup on this node`;
     const { expect = 1 } = this.#context;
     const others =
       expect === 1
-        ? "once another node answers, since the group may exist"
+        ? "once another node responds, because the group may already exist"
         : `once ${expect} members are connected (\`expect\`): start the others`;
-    const until = this.#read === undefined ? "once it is read" : others;
-    return { isRefused: false, text: `${begins}, ${until}` };
+    const until = this.#read === undefined ? "once the backup has been read" : others;
+    return { isRefused: false, text: `${begins} ${until}` };
   }
 
   /**
@@ -121,7 +121,7 @@ export class Restore {
     this.#read = undefined;
     this.#refusal = undefined;
     if (isObserver) {
-      this.#refuse(path, "this member never votes", "move it to another node by `mosaik restore`, and delete this one");
+      this.#refuse(path, "this member never votes", "run `mosaik restore` on another node, and delete this copy");
       return version;
     }
     try {
@@ -133,7 +133,7 @@ export class Restore {
       if (scope.isClosed || !MosaikError.is(cause)) throw cause;
       const { message, cause: origin } = cause;
       const reason = isError(origin) ? `${message} (${origin.message})` : message;
-      this.#refuse(path, reason, "run `mosaik restore` with the right file, or delete this one for an empty group");
+      this.#refuse(path, reason, "run `mosaik restore` with the correct file, or delete this one to start with an empty group");
       // The disk may answer the next time.
       const mayPass = MosaikError.is(cause, "snapshot-refused") && cause.details.reason === "source-failed";
       return mayPass ? undefined : version;
@@ -188,7 +188,7 @@ export class Restore {
   /** Reports that a restored state was quarantined. If its backup is still there, `end` reports that instead. */
   reportDiscarded(): void {
     if (this.isWaiting) return;
-    const text = `${this.#group} formed without the restored state while this node was down, so that state was set aside`;
+    const text = `${this.#group} formed without the restored state while this node was down, so that state was quarantined`;
     this.#context.problems.begin("restore-failed", "existed", `${text}; ${RESTORE_AGAIN} with the original file`);
   }
 
@@ -208,13 +208,13 @@ export class Restore {
         logger.info({ group: name, path }, `${this.#group} was restored from the backup of another node`);
       } else if (backup !== undefined) {
         const path = await backup.setAside();
-        const text = `${this.#group} existed already, so its backup was not restored, and lies in ${path} now`;
+        const text = `${this.#group} already existed, so its backup was not restored and has been moved to ${path}`;
         problems.begin("restore-failed", "existed", `${text}; ${RESTORE_AGAIN} with this file`);
       }
     } catch (cause) {
       // The state matters more than the file.
       const reason = isError(cause) ? cause.message : String(cause);
-      problems.begin("restore-failed", "kept", `delete ${backup?.path}, which this node cannot do: ${reason}`);
+      problems.begin("restore-failed", "kept", `this node could not delete ${backup?.path}: ${reason}; delete it manually`);
     }
     this.#forget();
   }
@@ -234,6 +234,6 @@ export class Restore {
   }
 
   #refusalOf(path: string, reason: string, fix: string): string {
-    return `${this.#group} does not begin, since the backup in ${path} cannot be restored: ${reason}; ${fix}`;
+    return `${this.#group} cannot form, because the backup in ${path} cannot be restored: ${reason}; ${fix}`;
   }
 }

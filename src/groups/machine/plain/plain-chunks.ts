@@ -129,7 +129,7 @@ export class PlainPieces implements IterableIterator<unknown> {
     const next = level.items.next();
     if (next.done === true) return undefined;
     if (level.kind !== "record" || next.value[0] !== "__proto__") return next.value;
-    throw refusal(`${this.#nameOf(level)}.__proto__ is a field that would pass for a prototype`);
+    throw refusal(`${this.#nameOf(level)}.__proto__ is not allowed, because it would be mistaken for the prototype`);
   }
 
   #open(value: object, parent: Level | undefined): PlainPiece {
@@ -142,7 +142,7 @@ export class PlainPieces implements IterableIterator<unknown> {
       return [FILL, [value]];
     }
     const container = value as Container;
-    if (this.#containers.has(container)) throw refusal(`${name()} holds itself, so it has no end`);
+    if (this.#containers.has(container)) throw refusal(`${name()} is a circular reference`);
     this.#containers.add(container);
     this.#levels.push({ container, kind, items: itemsOf(container, kind), held: undefined, key: undefined, length: 0 });
     const told = kind === "set" ? new Set<never>() : KIND[kind];
@@ -224,20 +224,20 @@ export class PlainStateBuilder implements ChunkCollector {
 
   /** @throws DecodeError for what `plainChunks` never makes */
   add(chunk: unknown): void {
-    if (!Array.isArray(chunk)) throw new DecodeError("a piece of a state that is no array");
+    if (!Array.isArray(chunk)) throw new DecodeError("a snapshot chunk is not an array");
     const [what, argument, key] = chunk as unknown[];
     const current = this.#path[this.#path.length - 1];
     if (what === OPEN) this.#open(current, argument, key);
-    else if (current === undefined) throw new DecodeError("a piece before the beginning or after the end of its state");
+    else if (current === undefined) throw new DecodeError("a snapshot chunk is outside the state's root object");
     else if (what === FILL && Array.isArray(argument)) fill(current, argument);
     else if (what === HOLES && Array.isArray(current)) leaveOut(current, argument);
     else if (what === CLOSE) this.#path.pop();
-    else throw new DecodeError("an unknown piece of a state");
+    else throw new DecodeError("a snapshot chunk has an unknown type");
   }
 
   /** The state itself, not a copy, so only one machine may take it. @throws DecodeError */
   take(): object {
-    if (this.#root === undefined || this.#path.length > 0) throw new DecodeError("a state that ends early");
+    if (this.#root === undefined || this.#path.length > 0) throw new DecodeError("the snapshot's state is truncated");
     return this.#root;
   }
 
