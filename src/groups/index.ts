@@ -1,22 +1,22 @@
 /**
- * Groups: a state machine on several nodes, kept equal by Raft.
+ * Groups: a state machine replicated across nodes with Raft.
  *
  * The path of a command, from `execute` on one node to `apply` on all members:
  *
- * 1. `ClientCalls` (`api/`) encodes it, and makes the promise of the call: a `PendingCall` (`requests/`).
- * 2. `Proposer` (`requests/`) first opens a session, which is a log entry of its own. In it the command gets a number. The proposer sends the command
- *    again and again until this node has applied it. `LeaderRoute` (`member/`) passes it to the present leader, which may be this node.
- * 3. `AuthorCheck` and `CommandCheck` (`leading/`) let the leader take it if its author may write, and all members know such a command.
- * 4. `LeaderAppender` (`leading/`) makes log entries, in order and without repetition.
- * 5. `RaftDriver` (`driver/`) gives the entries to the Raft core, which says what to write and what to send. `StoreWriter` writes them.
- * 6. A majority has the entries on disk, so Raft commits them, and `ReplicaRunner` (`replica-runner/`) gets them on each member.
- * 7. `Replica` (`replica/`) applies them to the program's machine, and tells the outcomes to `Proposer.onBatch`. On the node where the call began, that resolves
- *    its `PendingCall`.
+ * 1. `ClientCalls` (`api/`) encodes it and creates a `PendingCall` (`requests/`), which holds the caller's promise.
+ * 2. `Proposer` (`requests/`) opens a session, which takes one log entry, and numbers the command within it. It resends the command until
+ *    this node has applied it. `LeaderRoute` (`member/`) forwards it to the current leader, which may be this node.
+ * 3. On the leader, `AuthorCheck` and `CommandCheck` (`leading/`) verify that the author may write and that all members support the command.
+ * 4. `LeaderAppender` (`leading/`) creates log entries, in order and without duplicates.
+ * 5. `RaftDriver` (`driver/`) passes the entries to the Raft core, which decides what to write and send. `StoreWriter` writes them.
+ * 6. Once a majority has stored the entries, Raft commits them, and `ReplicaRunner` (`replica-runner/`) receives them on each member.
+ * 7. `Replica` (`replica/`) applies them to the state machine and reports the outcomes to `Proposer.onBatch`. On the
+ *    calling node, that resolves the `PendingCall`.
  *
- * A `GroupMember` (`member/`) owns the parts of one member. Its `Founder` (`formation/`) gives the store an incarnation: it founds the group with others, or follows one
- * that exists. Then a `RaftNode` (`node/`) runs on the store. Members without a vote fetch entries with a `LogFetcher` (`fetching/`).
+ * A `GroupMember` (`member/`) owns the parts of one member. Its `Founder` (`formation/`) binds the store to an incarnation by forming a group or joining an existing
+ * one. A `RaftNode` (`node/`) then runs on the store. Non-voters fetch entries with a `LogFetcher` (`fetching/`).
  *
- * The folders import only those before them: `access`, `entries`, `machine`, `sessions`; `replica`; `bonds`; `snapshots`, `requests`, `fetching`; `driver`;
+ * Each folder imports only from earlier ones: `access`, `entries`, `machine`, `sessions`; `replica`; `bonds`; `snapshots`, `requests`, `fetching`; `driver`;
  * `context`, `voters`; `failed-commands`, `comparison`, `leading`; `replica-runner`; `node`; `restoring`; `formation`; `health`, `leaving`; `member`; `api`.
  * `docs/internals/groups.md` has states, frames and invariants.
  */

@@ -43,7 +43,7 @@ function report(
 }
 
 function lost(voter: string, more: Partial<ReportedProblem> = {}): ReportedProblem {
-  const message = `voter \`${voter}\` is silent since 2026-12-24 13:54 UTC; one more failure stops the group \`orders\``;
+  const message = `voter \`${voter}\` has been unreachable since 2026-12-24 13:54 UTC; one more failure would stop group \`orders\``;
   return { code: "voter-lost", key: idOf(voter), group: hash("orders"), message, sinceMs: NOW_MS - 8_000, ...more };
 }
 
@@ -122,7 +122,7 @@ test("one fact that concerns several groups is told once", () => {
     survey([report("ada", groups, [lost("cyd"), lost("cyd", { group: jobs.id, message })])]),
   );
   equal(problems.length, 1);
-  match(problems[0]?.message ?? "", /stops the group `jobs`\. The same applies to `orders`$/);
+  match(problems[0]?.message ?? "", /would stop group `jobs`\. The same applies to `orders`$/);
   deepEqual(problems[0]?.groups, ["jobs", "orders"]);
 });
 

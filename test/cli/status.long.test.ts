@@ -95,7 +95,7 @@ describe("mosaik status", () => {
     deepEqual([exitCode, verdict, problems.length], [1, "degraded", 1]);
     const [problem] = problems;
     equal(problem?.code, "voter-lost");
-    ok(problem.message.startsWith(`voter \`cyd\` at ${cyd.address} is silent since `), problem.message);
+    ok(problem.message.startsWith(`voter \`cyd\` at ${cyd.address} has been unreachable since `), problem.message);
     ok(problem.sinceMs >= sinceMs - 1_000 && problem.sinceMs <= Date.now());
     deepEqual(
       groups.map(({ name, votersConnected, missing }) => [name, votersConnected, missing]),
@@ -124,7 +124,7 @@ describe("mosaik status", () => {
     const sentence = stdout.replace(/\n {2}/g, " ");
     match(
       sentence,
-      /✗ group `jobs` has 1 of its 3 voters here, and needs 2\. Missing: `bob` at .*, `cyd` at .*; start them/,
+      /✗ group `jobs` has no quorum: 1 of 3 voters reachable, 2 needed\. Missing: `bob` at .*, `cyd` at .*; restart them/,
     );
     match(sentence, /The same applies to `orders`/);
   });

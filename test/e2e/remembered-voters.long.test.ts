@@ -37,6 +37,9 @@ test("two of three come back without the host that both had as `bootstrap`, and 
       await back[0]?.clock.sleep(50, { signal: signal() });
     }
   };
-  match(await lost(), new RegExp(`^voter \`first\` at ${at} is silent since .* UTC; one more failure stops the group`));
+  match(
+    await lost(),
+    new RegExp(`^voter \`first\` at ${at} has been unreachable since .* UTC; one more failure would stop group`),
+  );
   deepEqual(back[0]?.status().groups[0]?.votersConnected, 2);
 });

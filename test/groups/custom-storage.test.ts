@@ -99,7 +99,7 @@ const FAULTS: readonly Fault[] = [
     make: openWith(() => {
       throw new Error("no such table");
     }),
-    problem: /^ended: .*`open` failed: no such table.*restart the node, or `join` again/,
+    problem: /^ended: .*`open` failed: no such table.*restart the node or call `join` again/,
   },
   {
     name: "rejects as it opens",
@@ -127,11 +127,11 @@ const FAULTS: readonly Fault[] = [
       })),
     problem: /^ended: .*`open` answered something that cannot be read: no row/,
   },
-  { name: "never opens", make: openWith(never), problem: /^waiting: .*does not answer `open`: see whether/ },
+  { name: "never opens", make: openWith(never), problem: /^waiting: .*is not responding to `open`: check whether/ },
   {
     name: "never writes",
     make: (inner) => factoryOf(inner, () => ({ write: never })),
-    problem: /^waiting: .*does not answer `write`/,
+    problem: /^waiting: .*is not responding to `write`/,
   },
   {
     name: "fails to write",
@@ -196,7 +196,7 @@ describe("options of a custom store", () => {
   it("a durable one needs an identity that lasts", async () => {
     await using network = await Network.create("options", { logger: false });
     const join = (): unknown => network.groups.join("a", { expect: 1, storage: durable });
-    throws(join, isOption("storage", /give `Network.create` an `identity`, or a `dataDir`/));
+    throws(join, isOption("storage", /pass an `identity` or a `dataDir` to `Network.create`/));
   });
 
   it("an identity makes the same peer in each run, and goes without a `dataDir`", async () => {

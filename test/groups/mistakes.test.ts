@@ -24,24 +24,27 @@ scenario(
     const machine = Counter;
     const rows: readonly (readonly [unknown, RegExp])[] = [
       [undefined, /`expect` is missing/],
-      [{ machine }, /`expect` is missing; it is a whole number from 1 to 5: how many members found the group/],
-      [{ expect: "three" }, /must be a whole number from 1 to 5.* and is a string/],
-      [{ expect: "" }, /and is an empty string/],
-      [{ expect: Number("three") }, /is NaN, as `Number\(\.\.\.\)` makes of a variable that is not set/],
+      [
+        { machine },
+        /`expect` is missing: it must be an integer from 1 to 5 \(the number of members needed to form the group/,
+      ],
+      [{ expect: "three" }, /must be an integer from 1 to 5.*, got a string/],
+      [{ expect: "" }, /, got an empty string/],
+      [{ expect: Number("three") }, /got NaN; check for `Number\(\.\.\.\)` of an unset variable/],
       [{ expect: 7 }, /and is 7/],
       [{ statemachine: machine, expect: 1 }, /did you mean `machine`/],
       [{ machine: Promise.resolve(machine), expect: 1 }, /must come from `defineMachine`/],
-      [machine, /a machine is given as `\{ machine: Counter, expect: 3 \}`/],
-      [{ expect: 1, bootstrap: "a:1" }, /`Network\.create\(name, options\)` has it/],
-      [{ size: 3 }, /`expect` says how many members found the group/],
+      [machine, /pass a state machine as `\{ machine: Counter, expect: 3 \}`/],
+      [{ expect: 1, bootstrap: "a:1" }, /pass it to `Network\.create\(name, options\)`/],
+      [{ size: 3 }, /use `expect` to set how many members are needed to form the group/],
       [{ expect: 1, leadership: "observr" }, /did you mean `observer`/],
       [{ expect: 1, leadership: "nevr" }, /did you mean `never`/],
       [{ expect: 1, tuning: { electionTimeout: 500 } }, /did you mean `electionTimeoutMs`/],
       [{ expect: 1, tuning: { electionTimeoutMs: 500 } }, /from 600 \(4 heartbeat intervals\)/],
-      [{ expect: 1, storage: "file" }, /needs a `dataDir`/],
+      [{ expect: 1, storage: "file" }, /requires a `dataDir`/],
       [{ expect: 1, from: "/backup" }, /createReadStream\(path\)/],
-      [{ expect: 1, machine: stateless(() => undefined) }, /as `\(\) => \(\{ value: 0 \}\)` does, and made undefined/],
-      [{ expect: 1, machine: stateless(() => 0) }, /must make an object, .* and made 0/],
+      [{ expect: 1, machine: stateless(() => undefined) }, /as `\(\) => \(\{ value: 0 \}\)`, got undefined/],
+      [{ expect: 1, machine: stateless(() => 0) }, /must return an object, .*, got 0/],
     ];
     for (const [options, message] of rows) throws(() => join("counter", options), { code: "bad-option", message });
     throws(() => join(machine, { expect: 1 }), /write `network\.groups\.join\("orders", options\)`/);
@@ -60,40 +63,40 @@ scenario(
       fields: [() => loose["execute"]?.("add", { by: 1 }), /write `execute\(\{ add: \.\.\. \}\)`/],
       items: [() => loose["query"]?.("value", []), /write `query\(\{ value: \.\.\. \}\)`/],
       action: [() => loose["execute"]?.({ type: "add", payload: 1 }), /write `execute\(\{ add: input \}\)`/],
-      promise: [() => loose["execute"]?.(Promise.resolve({ add: 1 })), /is a promise \(is an `await` missing\?\)/],
+      promise: [() => loose["execute"]?.(Promise.resolve({ add: 1 })), /got a promise \(is an `await` missing\?\)/],
       callback: [() => loose["execute"]?.({ add: 1 }, () => {}), /write `await group\.execute\(\.\.\.\)`/],
-      deadline: [() => loose["feed"]?.({ add: 1 }, 5_000), /is given as `\{ timeoutMs: 5000 \}`/],
+      deadline: [() => loose["feed"]?.({ add: 1 }, 5_000), /pass a timeout as `\{ timeoutMs: 5000 \}`/],
       weak: [() => loose["query"]?.("value", "weak"), /write `\{ consistency: "weak" \}`/],
       uncalled: [() => loose.when["online"], /write `await ….when\.online\(\)`/],
       limit: [() => loose.when["offline"]?.(5_000), /`\{ signal: AbortSignal\.timeout\(5000\) \}`/],
       event: [() => loose.when["offline"]?.(() => {}), /callbacks are not supported/],
-      to: [() => loose["transferLeadership"]?.({ signal }), /options come second/],
-      lost: [() => loose["removeVoter"]?.(), /write `removeVoter\(peer\)`/],
+      to: [() => loose["transferLeadership"]?.({ signal }), /options are the second argument/],
+      lost: [() => loose["removeVoter"]?.(), /call `removeVoter\(peer\)`/],
       command: [() => loose["execute"]?.({ ad: 1 }), /^`counter` has no command `ad`; did you mean `add`\?/],
-      strange: [() => loose["execute"]?.("launch"), /^`counter` has no command `launch`; it has add/],
-      queried: [() => loose["execute"]?.("value"), /^`value` of `counter` is a query: `group\.query` takes it/],
+      strange: [() => loose["execute"]?.("launch"), /^`counter` has no command `launch`; it defines add/],
+      queried: [() => loose["execute"]?.("value"), /^`value` of `counter` is a query: use `group\.query`/],
       query: [() => loose["query"]?.("valu"), /did you mean `value`\?/],
-      commanded: [() => loose["query"]?.({ add: 1 }), /^`add` of `counter` is a command: `group\.execute` takes it/],
-      nothing: [() => loose["execute"]?.(), /and is undefined: write `execute\(\{ name: input \}\)`/],
-      list: [() => loose["execute"]?.([{ add: 1 }]), /and is an array: `executeMany` takes several/],
-      two: [() => loose["execute"]?.({ add: 1, set: 2 }), /has 2: `executeMany\(\[\.\.\.\]\)` takes several/],
+      commanded: [() => loose["query"]?.({ add: 1 }), /^`add` of `counter` is a command: use `group\.execute`/],
+      nothing: [() => loose["execute"]?.(), /got undefined: write `execute\(\{ name: input \}\)`/],
+      list: [() => loose["execute"]?.([{ add: 1 }]), /got an array: use `executeMany` to send several/],
+      two: [() => loose["execute"]?.({ add: 1, set: 2 }), /got 2: use `executeMany\(\[\.\.\.\]\)` to send several/],
       misspelt: [() => loose["execute"]?.({ add: 1 }, { timeout: 100 }), /did you mean `timeoutMs`/],
       signal: [() => loose["execute"]?.({ add: 1 }, signal), /write `\{ signal \}`/],
       controller: [() => loose["feed"]?.({ add: 1 }, { signal: new AbortController() }), /pass its `signal`/],
       many: [() => loose["executeMany"]?.({ add: 1 }), /write `executeMany\(\[\.\.\.\]\)`/],
-      feedMany: [() => loose["feedMany"]?.(new Set([{ add: 1 }])), /needs an array, and got an object/],
+      feedMany: [() => loose["feedMany"]?.(new Set([{ add: 1 }])), /needs an array, got an object/],
       consistency: [
         () => loose["query"]?.("value", { consistency: "strog" }),
         /`strong`, `weak` or .* did you mean `strong`/,
       ],
-      atLeast: [() => loose["query"]?.("value", { consistency: { atLeast: "1" } }), /`atLeast` is a string/],
-      work: [() => loose["whileLeader"]?.(), /`work` must be a function, and is undefined/],
+      atLeast: [() => loose["query"]?.("value", { consistency: { atLeast: "1" } }), /got a string for `atLeast`/],
+      work: [() => loose["whileLeader"]?.(), /`work` must be a function, got undefined/],
       when: [() => loose.when["offline"]?.(signal), /write `\{ signal \}`/],
       timeout: [
         () => loose.when["offline"]?.({ timeoutMs: 100 }),
         /write `\{ signal: AbortSignal\.timeout\(5_000\) \}`/,
       ],
-      reaches: [() => loose.when["reaches"]?.({ position: 9 }), /as `execute` gives it, and is an object/],
+      reaches: [() => loose.when["reaches"]?.({ position: 9 }), /returned by `execute`, got an object/],
       leaderIs: [() => loose.when["leaderIs"]?.("ada"), /64 hex digits/],
       recover: [() => loose["recover"]?.(), /`acceptDataLoss` must be true/],
       leave: [() => loose["leave"]?.({ signal: 5 }), /must be an AbortSignal, got 5/],
@@ -150,7 +153,7 @@ scenario(
     const end = await group.closed;
     equal(end?.code, "bad-option");
     equal(end?.cause, cause);
-    equal(end?.message, "machine `m` threw when its empty state was made (bad-option)");
+    equal(end?.message, "state machine `m` threw while creating its initial state (bad-option)");
   },
   [1],
 );
@@ -164,7 +167,7 @@ scenario(
     const lone = network.groups.join("counter", { machine: Counter, expect: 2 }) as unknown as Loose;
     await rejects(async () => lone["query"]?.("valeu"), /`counter` has no query `valeu`; did you mean `value`\?/);
     equal(nodes.nowMs(), 0);
-    const message = /`add` needs a machine: write `join\(name, \{ machine, expect \}\)`/;
+    const message = /`add` requires a state machine: write `join\(name, \{ machine, expect \}\)`/;
     await rejects(async () => group["execute"]?.({ add: 1 }), { code: "bad-option", message });
   },
   [1],

@@ -77,7 +77,7 @@ scenario(
     await nodes.sleep(10_000);
     deepEqual([bob.isLeader, bob.leader], [false, undefined]);
     const sentence =
-      /^group `counter` has nobody to lead it, .* start `ada` at 10\.0\.0\.1:7000 again, or start one more member/;
+      /^group `counter` cannot elect a leader, .* restart `ada` at 10\.0\.0\.1:7000, or start one more member/;
     for (const name of ["bob", "cyd"]) {
       await told(nodes, name, "no-candidate", sentence);
       equal(problemsOf(nodes, name).length, 1);
@@ -115,7 +115,7 @@ scenario(
       deepEqual(problemsOf(nodes, name), [
         [
           "no-candidate",
-          'group `counter` has nobody to lead it, since all voters here joined with `leadership: "never"`: restart one of those here with another `leadership`',
+          'group `counter` cannot elect a leader, because all reachable voters joined with `leadership: "never"`: restart one of the connected voters with a different `leadership`',
         ],
       ]);
     }

@@ -243,7 +243,7 @@ scenario("an observer whose incarnation is gone starts over in another, and says
   deepEqual(await dan.query("value"), { position: 1, result: 7 });
   equal((await dan.execute({ add: 1 })).result, 8);
   ok(changes.some((change) => (change as { type: string }).type === "reset"));
-  const told = nodes.log.filter(({ message }) => message === "a store was set aside");
+  const told = nodes.log.filter(({ message }) => message === "a store was quarantined");
   deepEqual(
     told.map(({ node, level }) => [node, level]),
     [["dan", "warn"]],

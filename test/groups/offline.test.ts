@@ -13,7 +13,7 @@ scenario(
   "a caller that waits for a group in vain learns what is missing, from the error and the log",
   async (nodes) => {
     const [ada] = await nodes.join(["ada"], { expect: 3 });
-    const reason = /: group `counter` waits for its founders, and 1 of 3 are here \(`expect`\)/;
+    const reason = /: group `counter` is waiting for its initial members: 1 of 3 connected \(`expect`\)/;
     const offline = { code: "group-offline", outcome: "not-applied", details: { state: "joining" }, message: reason };
     await rejects(async () => ada?.execute({ add: 1 }, { timeoutMs: 5_000 }), offline);
     await rejects(async () => ada?.query("value", { consistency: "weak" }), { message: reason });
@@ -27,7 +27,7 @@ scenario(
     const Other = defineMachine("other", { state: () => ({}), commands: {} });
     const bob = (await nodes.start("bob")).groups.join("counter", { expect: 3, machine: Other });
     await nodes.sleep(20_000);
-    match(told(nodes, "ada")[1] ?? "", /1 of 3 are here .*; 1 more known, but not connected/);
+    match(told(nodes, "ada")[1] ?? "", /1 of 3 connected .*; 1 more discovered but not connected/);
     await bob.close();
 
     const [cyd, dan] = await nodes.join(["cyd", "dan"], { expect: 3 });
@@ -38,13 +38,13 @@ scenario(
     equal(MosaikError.is(error), true);
     await rejects(
       async () => ada?.query("value", { timeoutMs: 3_000 }),
-      /group `counter` has 1 of its 3 voters here, and needs 2/,
+      /group `counter` has no quorum: 1 of 3 voters reachable, 2 needed/,
     );
     await nodes.sleep(10_000);
-    match(told(nodes, "ada").at(-1) ?? "", /group `counter` has 1 of its 3 voters here, and needs 2/);
+    match(told(nodes, "ada").at(-1) ?? "", /group `counter` has no quorum: 1 of 3 voters reachable, 2 needed/);
 
     const observer = (await nodes.start("eve")).groups.join("far", { leadership: "observer", machine: Counter });
-    await rejects(observer.query("value", { timeoutMs: 1_000 }), /: no member of group `far` that votes is connected/);
+    await rejects(observer.query("value", { timeoutMs: 1_000 }), /: no voter of group `far` is connected/);
   },
   [1],
 );

@@ -30,9 +30,14 @@ scenario(
       disks.get(name)?.crash();
     };
     kill("cyd");
-    await told(nodes, "ada", "voter-lost", /^voter `cyd` at .* is silent since .*; one more failure stops the group/);
+    await told(
+      nodes,
+      "ada",
+      "voter-lost",
+      /^voter `cyd` at .* has been unreachable since .*; one more failure would stop group/,
+    );
     kill("bob");
-    await told(nodes, "ada", "no-quorum", /has 1 of its 3 voters here, and needs 2.*`bob`.*`cyd`.*`recover`/);
+    await told(nodes, "ada", "no-quorum", /has no quorum: 1 of 3 voters reachable, 2 needed.*`bob`.*`cyd`.*`recover`/);
     await start("bob");
     await over(nodes, "ada", "no-quorum");
     await told(nodes, "ada", "voter-lost", /^voter `cyd`/);
@@ -45,7 +50,8 @@ scenario(
 scenario(
   "rival names both, and ends once one of them is discarded",
   async (nodes) => {
-    const error = "rival-incarnation: this group exists twice, and both serve; set one aside with `discard`";
+    const error =
+      "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `discard`";
     expectErrors(nodes, error, error);
     nodes.invariants.allowRivals();
     const groups: Counters[] = [];
@@ -60,7 +66,7 @@ scenario(
     const idOf = (name: string): string =>
       (nodes.network(name).inspect().groups as [{ incarnation: string }])[0].incarnation;
     const sentence = new RegExp(
-      `exists twice, and both serve: ${idOf("ada")} here, ${idOf("bob")} with \`bob\`.*\`discard\``,
+      `has a split brain, and both incarnations are serving: ${idOf("ada")} here, ${idOf("bob")} on \`bob\`.*\`discard\``,
     );
     await told(nodes, "ada", "rival", sentence);
     const discard = idOf("bob") as Counters["id"];
@@ -81,12 +87,7 @@ scenario(
     disk.setRoom(0);
     const padding = Array.from({ length: 60 }, () => group.execute({ note: "x".repeat(1_000) }, { timeoutMs: 60_000 }));
     const written = Promise.allSettled(padding);
-    await told(
-      nodes,
-      "ada",
-      "storage-full",
-      /the disk of this node has no room for what group `counter` writes: free some space/,
-    );
+    await told(nodes, "ada", "storage-full", /this node has no disk space left for group `counter`: free some space/);
     disk.setRoom();
     await over(nodes, "ada", "storage-full");
     await written;
@@ -111,7 +112,7 @@ scenario(
     };
     const { groups } = await nodes.start("ada", { storage });
     const group = groups.join("counter", { expect: 1, machine: Counter });
-    await told(nodes, "ada", "ended", /member of group `counter` ended: .*no permission to write .*`join` again/);
+    await told(nodes, "ada", "ended", /member of group `counter` has failed: .*no permission to write .*`join` again/);
     isBroken = false;
     await group.close();
     const again = groups.join("counter", { expect: 1, machine: Counter });

@@ -50,7 +50,7 @@ scenario("a dead voter, and then a lost majority, are told by name, with what to
   deepEqual([lost?.code, lost?.group, others], ["voter-lost", "cron", []]);
   match(
     lost?.message ?? "",
-    /^voter `cyd` at 10\.0\.0\.\d:7000 is silent since .* UTC; one more failure stops the group/,
+    /^voter `cyd` at 10\.0\.0\.\d:7000 has been unreachable since .* UTC; one more failure would stop group/,
   );
   deepEqual([ada.status().ready, ada.status().groups[0]?.votersConnected], [true, 2], "and the group goes on");
   deepEqual(lines(nodes, "ada", "warn"), [lost?.message]);
@@ -61,7 +61,10 @@ scenario("a dead voter, and then a lost majority, are told by name, with what to
   ok(error instanceof DOMException, "the reason of the signal, as it is");
   deepEqual(codes(ada), ["no-quorum"]);
   const [{ message } = { message: "" }] = ada.status().problems;
-  match(message, /has 1 of its 3 voters here, and needs 2.*`bob` at .* is silent since .*`cyd` at .* `recover`/);
+  match(
+    message,
+    /has no quorum: 1 of 3 voters reachable, 2 needed.*`bob` at .* has been unreachable since .*`cyd` at .* `recover`/,
+  );
   equal((error.cause as Error).message.startsWith(message), true);
   equal(lines(nodes, "ada", "warn").at(-1), message);
 

@@ -6,7 +6,7 @@ import { FileDisk } from "../disks/file-disk.ts";
 import { Counter, type Counters, expectErrors, type Nodes, scenario } from "./nodes.ts";
 
 const FORCED = { acceptDataLoss: true, force: true } as const;
-const RIVAL = "rival-incarnation: this group exists twice, and both serve; set one aside with `discard`";
+const RIVAL = "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `discard`";
 
 /** Ada has a disk that may lack the room to open a store. The others are in memory. */
 class Cast {

@@ -148,8 +148,8 @@ scenario(
       groups.push(network.groups.join("counter", { expect: 2, machine: Counter }));
     }
     const [ada, bob] = groups as [Counters, Counters];
-    await told(nodes, "ada", "restore-failed", /`counter` does not begin.*not the bytes.*run `mosaik restore`/);
-    await told(nodes, "bob", "waiting", /`counter` waits for .*, which has a backup to restore/);
+    await told(nodes, "ada", "restore-failed", /`counter` cannot form.*not an export.*run `mosaik restore`/);
+    await told(nodes, "bob", "waiting", /`counter` is waiting for .* to restore a backup/);
     await nodes.sleep(30_000);
     deepEqual(
       groups.map(({ state }) => state),
@@ -171,7 +171,7 @@ scenario(
     backups.bytes = bytes.subarray(1);
     const network = await nodes.start("ada", { network: "shop", bootstrap: [], backups });
     const ada = network.groups.join("counter", { expect: 1, machine: Counter });
-    await told(nodes, "ada", "restore-failed", /does not begin/);
+    await told(nodes, "ada", "restore-failed", /cannot form/);
     backups.bytes = undefined;
     deepEqual(await stateOf(nodes, ada), [0, 0]);
     await ada.execute({ add: 7 });
@@ -395,7 +395,7 @@ scenario(
     for (const isRestarted of [false, true]) {
       if (isRestarted) ada = await start("ada");
       await rejects(ada.execute({ add: 1 }, { timeoutMs: 4_000 }), { outcome: "not-applied" });
-      await told(nodes, "ada", "waiting", /serves once 3 voters have the state.*waits for 2 more to start/);
+      await told(nodes, "ada", "waiting", /will serve once 3 voters have the state.*waiting for 2 more to start/);
       equal(ada.isLeader, false);
       nodes.kill("ada");
     }
@@ -496,7 +496,8 @@ scenario(
     await rejects(restored.execute({ add: 1 }, { timeoutMs: 8_000 }), { outcome: "not-applied" });
     equal(incarnationAt(nodes, first.name), incarnation);
     await told(nodes, first.name, "rival", /exists twice/);
-    const rival = "rival-incarnation: this group exists twice, and both serve; set one aside with `discard`";
+    const rival =
+      "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `discard`";
     expectErrors(nodes, rival, rival, rival, rival);
   },
   SEEDS,
@@ -574,7 +575,7 @@ scenario(
     await nodes.sleep(1_000);
     nodes.kill(first.name);
     await rejects(late.execute({ add: 1 }, { timeoutMs: 8_000 }), { outcome: "not-applied" });
-    await told(nodes, "late", "waiting", /serves once 5 voters have the state/);
+    await told(nodes, "late", "waiting", /will serve once 5 voters have the state/);
   },
   SEEDS,
 );

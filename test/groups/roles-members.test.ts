@@ -95,7 +95,7 @@ for (const away of ["the member", "the newcomer"]) {
       const cyd = await join("cyd", theirs);
       await nodes.sleep(60_000);
       equal(inspected(nodes, "cyd").incarnation, undefined);
-      await told(nodes, "cyd", "waiting", /waits until .* and this node have judged each other/);
+      await told(nodes, "cyd", "waiting", /is waiting for .* and this node to check each other's credentials/);
       ok(
         !nodes
           .network("cyd")
@@ -120,13 +120,13 @@ scenario("problems name the voters that do not enforce the rule, until they do",
     nodes,
     "ada",
     "not-enforced",
-    /`require`, `require.write`, `require.vote`, since voter `old` .* earlier version/,
+    /`require`, `require.write`, `require.vote`, because voter `old` .* older version/,
   );
   await told(
     nodes,
     "ada",
     "not-enforced",
-    /enforce `require.write`, `require.vote`, since voter `lax` .* without the rule/,
+    /enforce `require.write`, `require.vote`, because voter `lax` .* without the rule/,
   );
   for (const name of ["old", "lax"]) {
     await nodes.network(name).close();
@@ -145,7 +145,7 @@ scenario(
     throws(() => join({ write: "orders" }), { code: "bad-option", details: { option: "require.write" } });
     throws(() => join({ wirte: {} }), /did you mean `write`/);
     throws(() => join({ vote: { maxRttMs: 5 } }), { details: { option: "require.vote.maxRttMs" } });
-    throws(() => groups.join("counter", { expect: 1, write: {} } as never), /it goes into `require: { write/);
+    throws(() => groups.join("counter", { expect: 1, write: {} } as never), /put it in `require: { write/);
     const first = join(ROLES);
     join({ ...ROLES, tags: ["in"] });
     join(undefined);
@@ -165,7 +165,7 @@ scenario("nodes that come with a rule found no second group beside members that 
   const late = await member(nodes, "late", ALL, { expect: 1 });
   await nodes.sleep(100_000);
   equal(inspected(nodes, "late").incarnation, undefined);
-  await told(nodes, "late", "waiting", /serves group `counter`, and `require` of this node does not admit it/);
+  await told(nodes, "late", "waiting", /serves group `counter`, but this node's `require` does not admit it/);
   retag(nodes, "ada", ALL);
   await nodes.within(10_000, late.when.online());
   equal(await counted(late, "strong"), 7);
@@ -203,7 +203,7 @@ scenario(
     const late = await member(nodes, "late", ["new"], { expect: 1, require: { tags: "new" } });
     await nodes.sleep(70_000);
     equal(inspected(nodes, "late").incarnation, undefined);
-    await told(nodes, "late", "waiting", /may serve group `counter`, and `require` of this node does not admit it/);
+    await told(nodes, "late", "waiting", /may be serving group `counter`, but this node's `require` does not admit it/);
     for (const name of ["ada", "late"]) retag(nodes, name, ["old", "new"]);
     await nodes.within(10_000, late.when.online());
     equal(await counted(late, "strong"), 7);
@@ -218,6 +218,6 @@ scenario("a refused node that may serve the group lets `recover` go on only with
   await nodes.sleep(10_000);
   for (const name of ["bob", "cyd"]) nodes.kill(name);
   await nodes.sleep(120_000);
-  await rejects(ada.recover({ acceptDataLoss: true }), { code: "recover-refused", message: /kept apart by `require`/ });
+  await rejects(ada.recover({ acceptDataLoss: true }), { code: "recover-refused", message: /blocked by `require`/ });
   await ada.recover({ acceptDataLoss: true, force: true });
 });

@@ -124,7 +124,7 @@ scenario(
     await rejects(ada.update({ secret: NEW, require: { write: 5 as never } }), {
       details: { option: "require.write" },
     });
-    await rejects(ada.update({ expect: 3 } as never), /it changes only with another `join`/);
+    await rejects(ada.update({ expect: 3 } as never), /it can only be set in `join`/);
     await rejects(ada.update({ secret: [] as never }), { code: "bad-option" });
     await rejects(ada.update(undefined as never), { code: "bad-option" });
     await nodes.sleep(5_000);

@@ -37,7 +37,7 @@ scenario("only members that fit `vote` found the group, and the others are ready
   const ada = await member(nodes, "ada", ALL);
   await member(nodes, "bob", ALL);
   await nodes.sleep(15_000);
-  await told(nodes, "ada", "waiting", /2 of 3 are here/);
+  await told(nodes, "ada", "waiting", /2 of 3 connected/);
   equal(inspected(nodes, "ada").incarnation, undefined);
   await member(nodes, "cyd", ALL);
   await nodes.within(30_000, ada.when.online());
@@ -60,7 +60,7 @@ for (const count of [1, 3, 5]) {
         nodes,
         "ada",
         "unfit-voter",
-        /this node may not vote in group `counter` \(it lacks the tag `vote`\).*start a member that fits/,
+        /this node may not vote in group `counter` \(it lacks the tag `vote`\).*start a member that satisfies/,
       );
       equal(await untilVoters(nodes, ada, names), count);
       equal(ada.isLeader, count === 1);
@@ -127,7 +127,7 @@ scenario("a member that may not vote forms no group from an export or a backup",
 
   expectErrors(nodes, "the group's member stopped");
   const bob = await member(nodes, "bob", WRITER, { expect: 1, from }, { bootstrap: [] });
-  match((await refusalOf(bob.when.online())).message, /may not found this group from an export/);
+  match((await refusalOf(bob.when.online())).message, /may not form this group from an export/);
 
   const backup = {
     path: "backup",

@@ -105,7 +105,7 @@ scenario("while `write` is undecided a call waits, and its deadline hands the co
   const error = await ada.execute({ add: 1 }, { timeoutMs: 3_000 }).catch((cause: unknown) => cause);
   ok(MosaikError.is(error, "group-offline"), String(error));
   deepEqual([error.outcome, error.details.rejected], ["not-applied", [{ add: 1 }]]);
-  match(error.message, /had not judged this node .*the key server is away/);
+  match(error.message, /did not finish checking this node .*the key server is away/);
   const bob = await member(nodes, "bob", [], { expect: 1, require: undefined }, { tickets: badge });
   const calls = Promise.all([ada.execute({ add: 1 }), bob.execute({ add: 1 })]);
   await nodes.sleep(5_000);

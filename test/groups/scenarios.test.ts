@@ -10,7 +10,8 @@ import { Counter, type Counters, expectErrors, type Nodes, scenario } from "./no
 
 const T0_MS = 11_000;
 const SECRET = "a secret of the group";
-const RIVAL_MESSAGE = "rival-incarnation: this group exists twice, and both serve; set one aside with `discard`";
+const RIVAL_MESSAGE =
+  "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `discard`";
 
 /** The names of the members with which this one has a bond. */
 function bonded(nodes: Nodes, group: Pick<Group, "members">, self: string): string[] {

@@ -48,7 +48,7 @@ async function backUp(group: List): Promise<Uint8Array[]> {
 
 scenario("a backup of a restarted survivor has what is known to be committed, and reports the rest", async (nodes) => {
   const from = await backUp((await survivor(nodes)).group);
-  const warning = nodes.log.find(({ message }) => message.startsWith("the backup leaves out"));
+  const warning = nodes.log.find(({ message }) => message.startsWith("the backup omits"));
   deepEqual([warning?.fields["position"], warning?.fields["entriesLeftOut"]], [2, 1]);
   const network = await nodes.start("dan", { network: "other", bootstrap: [], hasUnseenHistory: true });
   const restored = network.groups.join("list", { expect: 1, machine: list(), from });
@@ -94,6 +94,6 @@ scenario("an observer loses its lock as soon as it sees that the group has forme
     20_000,
     nodes.until(() => !lease.isHeld),
   );
-  const hasJoined = nodes.log.some(({ node, message }) => node === "observer" && message === "a store was set aside");
+  const hasJoined = nodes.log.some(({ node, message }) => node === "observer" && message === "a store was quarantined");
   equal(hasJoined, false, "the lock ends before the observer joins the new group");
 });

@@ -104,7 +104,10 @@ describe("a visitor", () => {
     const degraded = await until("degraded");
     const [lost] = degraded.problems.filter(({ groups }) => groups.includes("orders"));
     equal(lost?.code, "voter-lost");
-    match(lost?.message ?? "", /^voter `cyd` at 10\.0\.0\.3:7000 is silent since .* UTC; one more failure stops/);
+    match(
+      lost?.message ?? "",
+      /^voter `cyd` at 10\.0\.0\.3:7000 has been unreachable since .* UTC; one more failure would stop/,
+    );
     deepEqual(degraded.groups.find(({ name }) => name === "orders")?.missing, ["cyd"]);
 
     simulation.node("bob").crash();

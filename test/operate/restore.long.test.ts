@@ -66,7 +66,7 @@ describe("mosaik restore", () => {
     for (const content of [flipped, bytes.subarray(0, -1), Buffer.from("something else"), Buffer.alloc(0)]) {
       writeFileSync(wrong, content);
       const { exitCode, stderr } = await mosaik(["restore", "orders", wrong, "--data-dir", folder]);
-      match(stderr, /^mosaik: .*not the bytes of an export, or not all of them/);
+      match(stderr, /^mosaik: .*not an export, or is damaged or truncated/);
       equal(exitCode, 1);
       deepEqual(readdirSync(folder), []);
     }

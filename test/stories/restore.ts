@@ -114,7 +114,10 @@ story("while a backup cannot be restored nobody founds the group, and all say wh
   await sim.sleep(20_000);
   for (const [node, group] of groups) {
     if (group.state === "online") throw new RunViolation("durability", `${node.name} began without the backup`);
-    match(problemsOf(node), node === ada ? /restore-failed: .* not all of them/ : /waiting: .*waits for .* backup/);
+    match(
+      problemsOf(node),
+      node === ada ? /restore-failed: .* damaged or truncated/ : /waiting: .*is waiting for .* backup/,
+    );
   }
   // Somebody puts the right one there.
   sim.putBackup(ada, "counter", bytes);
@@ -130,7 +133,7 @@ story("a backup beside a group that exists is not restored, and its node says so
   let group = join(cyd, 2);
   await sim.until(() => group.state === "online", { withinMs: 60_000 });
   equal((await group.query("value", { timeoutMs: 30_000 })).result, 7);
-  match(problemsOf(cyd), /restore-failed: group `counter` existed already.*counter\.refused/);
+  match(problemsOf(cyd), /restore-failed: group `counter` already existed.*counter\.refused/);
 
   // It is not tried again, even if the node loses its store.
   cyd.crash();

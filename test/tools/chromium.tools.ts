@@ -175,7 +175,10 @@ describe("the page of a group that loses its nodes", () => {
     await kill((nodes[2] as Node).process);
     await headline("Works, but one more failure stops it");
     const problem = page.locator("section[aria-labelledby=problems] li").first();
-    match((await problem.textContent()) ?? "", /voter <img .*> at 127\.0\.0\.1:\d+ is silent since .*Start it again/s);
+    match(
+      (await problem.textContent()) ?? "",
+      /voter <img .*> at 127\.0\.0\.1:\d+ has been unreachable since .*Restart it/s,
+    );
     await problem.getByRole("button", { name: "Copy mosaik status jobs" }).waitFor();
     await page.locator("figure", { hasText: "stock" }).locator(".marks .silent").first().waitFor();
     await examine(page, "degraded");

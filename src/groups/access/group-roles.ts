@@ -18,7 +18,6 @@ const OPTIONS: Readonly<Record<GroupRole, string>> = {
 };
 
 export interface GroupRolesOptions {
-  /** The name of the group. */
   readonly name: string;
   readonly selfId: PeerId;
   readonly rule: CheckedRule;
@@ -28,22 +27,22 @@ export interface GroupRolesOptions {
   readonly onChange: (peer: PeerId) => void;
 }
 
-/** A connected member, as far as its vote depends on it. */
+/** The fields of a connected member that determine whether it may vote. */
 interface Candidate {
   readonly peer: PeerId;
   readonly status: { readonly isEligible: boolean; readonly isUnfit: boolean };
 }
 
 /**
- * What this node's `require` says of the members of one group, and of this node itself. Other members may have other rules, as during a deploy. So
- * the rules decide what is sent and appended, and never what a replica applies.
+ * Evaluates this node's `require` for the members of one group, including this node. Other members may have different
+ * rules, for example during a deploy, so rules only control what is sent and appended, never what a replica applies.
  *
  * A role without a rule has no watch, so a group without `require` costs nothing.
  */
 export class GroupRoles {
   /**
-   * Tells commands that keep the machine in order, such as the expiry of keys. A voter may send them without the role `write`, since no other member
-   * would. Undefined if the machine has none.
+   * Identifies maintenance commands, such as key expiry. A voter may send them without the `write` role, because no
+   * other member would. Undefined if the state machine has none.
    */
   isUpkeep: ((command: unknown) => boolean) | undefined;
   readonly #o: GroupRolesOptions;
@@ -63,7 +62,7 @@ export class GroupRoles {
     return this.#rule;
   }
 
-  /** The `RULE_BIT` of each role whose rule keeps somebody out. 0 without `require`. */
+  /** The `RULE_BIT` of each role that has a restrictive rule. 0 without `require`. */
   get bits(): number {
     return this.#bits;
   }
@@ -90,22 +89,22 @@ export class GroupRoles {
     return this.standingOf(role, peer).type === "admitted";
   }
 
-  /** False while a validator cannot judge. */
+  /** False while a validator is undecided. */
   refuses(role: GroupRole, peer: PeerId): boolean {
     return this.standingOf(role, peer).type === "refused";
   }
 
-  /** True if a member may found the group or get a vote, by its own rule and by that of this node. */
+  /** True if both the member's own rule and this node's rule allow it to form the group or vote. */
   mayVote({ peer, status }: Candidate): boolean {
     return status.isEligible && !status.isUnfit && this.admits("vote", peer);
   }
 
-  /** Whether a peer may remove a voter or move the leadership. Writers may, and so may voters, who decide such things anyway. */
+  /** Whether a peer may remove a voter or transfer leadership. Writers may, and so may voters, which control both anyway. */
   standingToManage(peer: PeerId, isVoter: boolean): Standing {
     return isVoter ? ADMITTED : this.standingOf("write", peer);
   }
 
-  /** Whether a visitor, which has no entry, may see what members see. */
+  /** Whether an inspection client, which has no discovery entry, may see what members see. */
   decide(shown: Credentials): Standing | Promise<Standing> {
     if (!this.has("member")) return ADMITTED;
     if (this.#isClosed) return CLOSED;
@@ -118,16 +117,16 @@ export class GroupRoles {
     this.standingOf("vote", peer);
   }
 
-  /** @throws `not-allowed` if this node is refused the role. An undecided node passes */
+  /** @throws `not-allowed` if this node is denied the role. An undecided node passes */
   assertOwn(role: GroupRole, action: string): void {
     const standing = this.ownStanding(role);
     if (standing.type === "refused") throw notAllowed(action, standing.reason);
   }
 
   /**
-   * Takes another rule, or asks the same one again. Resolves within `LIMITS.judgeMsMax`.
+   * Replaces the rule, or evaluates the same one again. Resolves within `LIMITS.judgeMsMax`.
    *
-   * @param holders - the peers that have each role now. They keep it until the new rule has answered
+   * @param holders - the peers that currently have each role. They keep it until the new rule has decided
    */
   async update(rule: CheckedRule, holders: Readonly<Record<GroupRole, readonly PeerId[]>>): Promise<void> {
     this.#rule = rule;
@@ -153,7 +152,7 @@ export class GroupRoles {
 
 /**
  * @param action - what this node may not do, as in "write to this group"
- * @param reason - what the rule says of this node
+ * @param reason - why the rule denies it
  */
 export function notAllowed(
   action: string,

@@ -2,14 +2,14 @@ import { type AdmissionRule, asList, checkAdmissionRule } from "../../discovery/
 import { mosaikError, type Options } from "../../env/index.ts";
 
 /**
- * Who may be in a group, and which of those members may write and vote. The member that is asked checks it, and so does
- * the leader, each by its own rule. So give all members the same one.
+ * Controls which nodes may join a group, and which members may write and vote. The member that receives a call and the
+ * leader each enforce their own rule, so configure the same rule on all members.
  */
 export type GroupRule = AdmissionRule &
   Options<{
-    /** Who may send commands. Other members read and watch. Default: all members. */
+    /** Which members may send commands. The others can only read and watch. Default: all members. */
     write: AdmissionRule;
-    /** Who may found the group, vote and lead. Default: all members. */
+    /** Which members may form the group, vote and lead. Default: all members. */
     vote: AdmissionRule;
   }>;
 
@@ -18,7 +18,7 @@ export type GroupRole = "member" | "write" | "vote";
 
 export const GROUP_ROLES: readonly GroupRole[] = ["member", "write", "vote"];
 
-/** The bits by which a member's status tells which rules it has. They never change. */
+/** The bits with which a member's status reports its rules. They must never change. */
 export const RULE_BIT: Readonly<Record<GroupRole, number>> = { member: 1, write: 2, vote: 4 };
 
 /** The option `require`, as one rule for each role. */
@@ -34,16 +34,20 @@ export function checkGroupRule(rule: GroupRule | undefined): CheckedRule {
 }
 
 /**
- * Refuses a second `join` with another rule. Functions and validators are compared by identity, since equal source text may trust other keys.
+ * Rejects a second `join` with a different rule. Functions and validators are compared by identity, because the same source text may trust different keys.
  *
  * @throws `definition-conflict`
  */
 export function assertSameRule(name: string, known: CheckedRule, given: CheckedRule): void {
   if (GROUP_ROLES.every((role) => isSame(known[role], given[role]))) return;
   const fix = "pass the same functions and validators, omit `require`, or change it with `group.update`";
-  throw mosaikError("definition-conflict", `group \`${name}\` is already open on this node with a different \`require\`: ${fix}`, {
-    details: { name },
-  });
+  throw mosaikError(
+    "definition-conflict",
+    `group \`${name}\` is already open on this node with a different \`require\`: ${fix}`,
+    {
+      details: { name },
+    },
+  );
 }
 
 function isSame(a: AdmissionRule, b: AdmissionRule): boolean {

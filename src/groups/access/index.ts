@@ -1,4 +1,4 @@
-/** Access: who may be in a group, who may write, and who may vote, by this node's `require`. */
+/** Access control: which nodes may join a group, write and vote, according to this node's `require`. */
 
 export { GroupRoles, notAllowed } from "./group-roles.ts";
 export {

@@ -38,11 +38,11 @@ type QueryOptions = Deadline & Options<{ consistency: Consistency }>;
 const WAIT = ["signal"];
 const CALL = [...WAIT, "timeoutMs"];
 const QUERY = [...CALL, "consistency"];
-/** Names that other libraries look for. An object that has them would be taken for a promise, for example. */
+/** Property names that other libraries probe for. An object with `then`, for example, would be mistaken for a promise. */
 const TELLING = ["then", "toJSON", "toString", "valueOf", "inspect", "nodeType", "asymmetricMatch"];
 
 /**
- * The handle that `join` returns. It rejects wrong calls at once, with the right one in the message. The compiler does the same for TypeScript.
+ * The handle that `join` returns. It validates arguments for JavaScript callers, and its errors show the correct call.
  */
 export class CheckedGroup<M extends AnyMachine> extends GroupHandle<M> {
   constructor(
@@ -110,7 +110,7 @@ export class CheckedGroup<M extends AnyMachine> extends GroupHandle<M> {
 
   override whileLeader(work: Work, options?: Wait): Promise<void> {
     return checked(options, WAIT, () => {
-      // Without this check the mistake would show when this node first leads, perhaps months later.
+      // Otherwise the mistake would only surface when this node first becomes leader, perhaps months later.
       if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
       return super.whileLeader(work, options);
     });
@@ -149,7 +149,7 @@ export class CheckedGroup<M extends AnyMachine> extends GroupHandle<M> {
     return super.export(options);
   }
 
-  /** Names the right call for `group.add(1)`, as clients of other products have it. */
+  /** Suggests the correct call for `group.add(1)`, a style that other client libraries use. */
   #answer(method: "execute" | "query", what: string, handlers: object): void {
     for (const name of Object.keys(handlers)) {
       if (name in this || TELLING.includes(name)) continue;
@@ -161,7 +161,7 @@ export class CheckedGroup<M extends AnyMachine> extends GroupHandle<M> {
   }
 }
 
-/** Runs a method after its options were checked. It begins at once, and all errors reject. */
+/** Validates the options, then starts the method synchronously. All errors become rejections. */
 function checked<T>(options: Wait | undefined, known: readonly string[], work: () => Promise<T>): Promise<T> {
   const begun = (async () => {
     checkCallOptions(options, known);
@@ -187,11 +187,11 @@ function mistakeIn(
   });
 }
 
-/** True for an object with options. @param isNamed - the first argument is a name, so the program may mean the second for its input */
+/** True for an options object. @param isNamed - the first argument is a name, so the second may be meant as its input */
 function isOptions(options: unknown, isNamed: boolean): boolean {
   if (typeof options !== "object" || options === null || Array.isArray(options)) return false;
   const fields = Object.keys(options);
-  // Programs pass one object to several calls, so unknown fields are fine beside known ones.
+  // Applications pass one object to several calls, so unknown fields are allowed next to known ones.
   return !isNamed || fields.length === 0 || fields.some((field) => QUERY.includes(field) || isNearlyOption(field));
 }
 
@@ -199,11 +199,12 @@ function isNearlyOption(field: string): boolean {
   return nearestName(field, QUERY) !== undefined;
 }
 
-/** The advice for a call whose second argument holds no options. */
+/** The hint for a call whose second argument is not an options object. */
 function adviceOnSecond(method: string, value: unknown, options: unknown): string {
   if (typeof options === "function") return `callbacks are not supported: write \`await group.${method}(...)\``;
   if (options === "weak" || options === "strong") return `write \`{ consistency: "${options}" }\``;
-  if (typeof value === "string") return `pass the name and its input as one object: write \`${method}({ ${value}: ... })\``;
+  if (typeof value === "string")
+    return `pass the name and its input as one object: write \`${method}({ ${value}: ... })\``;
   if (typeof options === "number") return `pass a timeout as \`{ timeoutMs: ${options} }\``;
   return `options must be an object such as \`{ timeoutMs: 5_000 }\`, got ${kindOf(options)}`;
 }
@@ -213,12 +214,9 @@ function mistakeInMany(
   commands: unknown,
   options: unknown,
 ): MosaikError | undefined {
-  // A value without a length would look like an empty list, and be lost without a word.
+  // A value without a length would look like an empty list and be dropped silently.
   if (!Array.isArray(commands)) {
-    return wrongCall(
-      "commands",
-      `\`${method}\` needs an array, got ${kindOf(commands)}: write \`${method}([...])\``,
-    );
+    return wrongCall("commands", `\`${method}\` needs an array, got ${kindOf(commands)}: write \`${method}([...])\``);
   }
   return options === undefined ? undefined : caught(() => checkCallOptions(options, CALL));
 }
@@ -242,7 +240,7 @@ function checkConsistency(consistency: unknown): void {
   throw badOption("consistency", `must be \`strong\`, \`weak\` or \`{ atLeast: position }\`, got ${found}${advice}`);
 }
 
-/** Checks the arguments of waits, since a wait for something impossible would never end. */
+/** Validates the arguments of `when`, because waiting for something impossible would hang forever. */
 function checkedWhen(when: GroupWhen): GroupWhen {
   const names = Object.keys(when) as (keyof GroupWhen)[];
   const entries = names.map((name) => {

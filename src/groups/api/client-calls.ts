@@ -33,7 +33,7 @@ import {
 import { type BatchOutcome, decodeReceipt, type ReceiptParts } from "../sessions/index.ts";
 import type { Consistency, Deadline } from "./types.ts";
 
-/** Turns the calls of a program into commands and reads of the group, and their outcomes into results and errors. */
+/** Turns the application's calls into commands and reads, and their outcomes into results and errors. */
 export class ClientCalls {
   readonly #env: Env;
   readonly #member: GroupMember;
@@ -43,7 +43,7 @@ export class ClientCalls {
   readonly #assertOpen: () => void;
   readonly #mayStayUnhandled: MayStayUnhandled;
 
-  /** @param options - `assertOpen` throws if the handle is closed. `mayStayUnhandled` is true for errors that a program may ignore */
+  /** @param options - `assertOpen` throws if the handle is closed. `mayStayUnhandled` is true for errors that may go unhandled */
   constructor(options: {
     env: Env;
     member: GroupMember;
@@ -63,9 +63,9 @@ export class ClientCalls {
   }
 
   /**
-   * Sends commands to the group as one batch. Resolves once this member has applied them. The whole path: see `index.ts`.
+   * Sends commands to the group as one batch. Resolves once this member has applied them. See `groups/index.ts` for the full path.
    *
-   * @param toResult - makes the result from their outcomes
+   * @param toResult - builds the result from their outcomes
    */
   submit<R>(values: readonly unknown[], options: Deadline, toResult: ResultOf<R>): Promise<Positioned<R>> {
     const { signal } = options;
@@ -74,11 +74,11 @@ export class ClientCalls {
       this.#assertAlive();
       const { proposer, position } = this.#member;
       if (values.length === 0) return Promise.resolve({ position, result: toResult(NO_BATCH, values) });
-      // This comes before the encoding, so that refused calls cost little during an overload.
+      // Checked before encoding, so that rejected calls are cheap during an overload.
       if (!proposer.hasRoomFor(values, 0)) throw overloaded(values);
       const permission = this.#member.roles.bits === 0 ? undefined : this.#permissionOf(values);
       const batch = this.#encode(values);
-      // Form 2 has values that older members cannot read. `support` tells whether all members can apply the commands.
+      // Form 2 has values that older members cannot read. `support` reports whether all members can apply the commands.
       const agreement = batch.form === 1 ? this.#supportOf(values) : this.#supportOfForm2(values);
       const support = permission === undefined ? agreement : both(permission, agreement);
       const beginUs = this.#env.clock.monotonicUs();
@@ -114,7 +114,7 @@ export class ClientCalls {
     }
   }
 
-  /** Answers a query from the state. @param isThere - the answer waits for this first */
+  /** Answers a query from the state. @param isThere - awaited first */
   async #answer(
     query: unknown,
     isWeak: boolean,
@@ -150,7 +150,7 @@ export class ClientCalls {
       () => outcomeUnknown(receipt, []),
     );
     if ("outcomes" in fate) {
-      // The program gets a copy, since it may ask again.
+      // Return a copy, because the application may ask again.
       const results = copyOf(resultsOf(fate, []));
       return { position: fate.position, result: parts.count === 1 ? results[0] : results };
     }
@@ -169,14 +169,14 @@ export class ClientCalls {
     const fate = raftNode.replica.sessions.outcomeOf(session, key, number);
     if (fate.type === "applied" && !(raftNode.isSound && raftNode.isFinal(fate.position ?? 0))) return undefined;
     if (fate.type !== "pending") return fate;
-    // The session belongs to a former process of this node. It ends once this process opens one.
+    // The session belongs to a previous process of this node. It ends once this process opens one.
     const isOurs = raftNode.replica.sessions.ownerOf(session) === this.#selfId;
     if (isOurs && proposer.session !== session) proposer.wantSession();
     return undefined;
   }
 
   /**
-   * Tells later whether this node may write, while its own rule has not decided. Undefined if it may.
+   * Returns a deferred write permission check while this node's rule is undecided. Undefined if the node may write.
    *
    * @throws `not-allowed`
    */
@@ -195,7 +195,7 @@ export class ClientCalls {
     };
   }
 
-  /** Tells later whether these commands may be sent. Undefined, as nearly always, if the group has agreed on all of them. */
+  /** Returns a deferred check of whether these commands may be sent. Undefined in the usual case that the group has agreed on all of them. */
   #supportOf(values: readonly unknown[]): Submission["support"] {
     const { compatibility } = this.#member;
     if (compatibility.isComplete || compatibility.own.commands.length === 0) return undefined;
@@ -223,7 +223,7 @@ export class ClientCalls {
     } catch (cause) {
       if (MosaikError.is(cause)) return cause;
     }
-    // The program has changed the values since.
+    // The application has modified the values in the meantime.
     return mosaikError("not-encodable", "a command contains a value that not all members can read yet", {
       outcome: "not-applied",
       hidden: { rejected: values },
@@ -263,7 +263,8 @@ export class ClientCalls {
   }
 
   async #reached(position: number, options: Deadline): Promise<void> {
-    if (!Number.isSafeInteger(position) || position < 0) throw badOption("consistency", `requires a position that is a non-negative integer, got ${position}`);
+    if (!Number.isSafeInteger(position) || position < 0)
+      throw badOption("consistency", `requires a position that is a non-negative integer, got ${position}`);
     if (this.#member.position >= position) return;
     const isThere = (): true | undefined => (this.#member.position >= position ? true : undefined);
     await this.#until(isThere, options, () =>
@@ -277,9 +278,9 @@ export class ClientCalls {
   }
 
   /**
-   * Holds an answer back until all commands before it are final. A new answer would not help, since a client may repeat a failing command without end.
+   * Delays an answer until all earlier commands are final. Querying again would not help, because a client may retry a failing command forever.
    *
-   * @returns false if the state was replaced, so that the answer does not count
+   * @returns false if the state was replaced, which invalidates the answer
    */
   async #becameFinal(raftNode: RaftNode, isWeak: boolean, options: Deadline): Promise<boolean> {
     const { replica } = raftNode;
@@ -337,14 +338,14 @@ function both(first: NonNullable<Submission["support"]>, second: Submission["sup
   };
 }
 
-/** Stands for the outcomes of a call without commands. */
+/** The outcome of a call without commands. */
 const NO_BATCH: AppliedBatch = { session: 0, number: 0, position: 0, lastName: "", outcomes: [] };
 
 function answerOf({ replica }: RaftNode, query: unknown): Positioned<unknown> {
   return { position: replica.position, result: copyOf(replica.query(query)) };
 }
 
-/** True if the command can only have one of these names. This avoids its schema, which would take longer than all other steps. */
+/** True if the command's name must be one of these. Skips its schema, which would take longer than all other steps. */
 function isNamedBy(names: ReadonlySet<string>, value: unknown): boolean {
   if (typeof value === "string") return names.has(value);
   if (typeof value !== "object" || value === null) return false;

@@ -1,6 +1,6 @@
 import { hash, UniqueId } from "../../identity/index.ts";
 
-/** The id of a group, which all members make from its name. Visitors make it too, without the code of groups. */
+/** Derives a group's ID from its name. Inspection clients use this too, without loading the rest of the groups code. */
 export function groupIdOf(network: UniqueId, name: string): UniqueId {
   return UniqueId.derive(network, UniqueId.toBytes(hash(name)));
 }

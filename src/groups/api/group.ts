@@ -34,7 +34,7 @@ import { watchUse } from "./signal-use.ts";
 import type { Consistency, Deadline, Group, GroupUpdate, GroupWhen, Member, RecoverOptions } from "./types.ts";
 import { mayStayUnhandledIn } from "./unhandled-errors.ts";
 
-/** A handle of this node's member. The member closes with its last handle. */
+/** A handle to this node's member of a group. The member closes with its last handle. */
 export class GroupHandle<M extends AnyMachine> implements Group<M> {
   readonly id: UniqueId;
   readonly name: string;
@@ -112,7 +112,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     return [...members.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
-  /** The whole path of a command: see `index.ts`. */
+  /** See `groups/index.ts` for the full path of a command. */
   execute<const X extends CommandOf<M>>(command: X, options: Deadline = {}): Promise<Positioned<CommandResult<M, X>>> {
     return this.#calls.submit([command], options, resultOf) as Promise<Positioned<CommandResult<M, X>>>;
   }
@@ -179,7 +179,10 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   async recover({ acceptDataLoss, force, signal }: RecoverOptions): Promise<void> {
     this.#assertOpen();
     if (acceptDataLoss !== true)
-      throw badOption("acceptDataLoss", "must be true, because recovery discards any write that only the lost members had");
+      throw badOption(
+        "acceptDataLoss",
+        "must be true, because recovery discards any write that only the lost members had",
+      );
     signal?.throwIfAborted();
     const { recovery } = this.#member.founder;
     await this.#whileOpen(signal, (either) => recovery.run(force === true ? "all" : "none", this.#timeoutMs, either));
@@ -217,7 +220,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   close({ signal }: Wait = {}): Promise<void> {
     if (this.#closing === undefined) {
       this.#closing = this.#release().then(() => this.#resolveClosed(undefined));
-      // Waits on this handle end, also if other handles keep the member open.
+      // Ends the waits on this handle, even if other handles keep the member open.
       this.#ended.abort(mosaikError("closed", "this handle is closed"));
       for (const watch of [...this.#watches]) watch.end();
       this.#member.conditions.notify();
@@ -243,7 +246,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     return raftNode?.driver.hasLease === true && raftNode.knowsTermBase ? this.#leadingTerm() : undefined;
   }
 
-  /** Runs the work of a leader. @returns true if it was told to end before it was done */
+  /** Runs the leader's work. @returns true if it was aborted before it finished */
   async #lead(
     term: number,
     work: (leadership: { readonly term: number; readonly signal: AbortSignal }) => void | Promise<void>,
@@ -259,7 +262,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     const isHeard = watchUse(lost);
     try {
       await work({ term, signal: lost.signal });
-      // Work that never looked at the signal has ended by itself. It must not run twice in one term.
+      // Work that never checked the signal finished normally, and must not run twice in one term.
       return isHeard() && lost.signal.aborted;
     } catch (error) {
       if (lost.signal.aborted) return true;
@@ -314,7 +317,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 }
 
-/** Turns the end of the group into undefined. An abort stays an error. */
+/** Returns undefined if the group closed. Rethrows an abort. */
 function endOfGroup(error: unknown): undefined {
   if ((error as { code?: unknown } | null)?.code === "closed") return undefined;
   throw error;

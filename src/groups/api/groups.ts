@@ -34,18 +34,18 @@ import {
 } from "./join-options.ts";
 import type { Group, GroupStatus, Groups, OpenOptions, RoleOptions } from "./types.ts";
 
-/** The protocol version and log format of this build. Tests of upgrades use others. */
+/** The protocol version and log format of this build. Upgrade tests override them. */
 export interface GroupCode {
   /** The version of the frames between members. */
   readonly versionMin: number;
   readonly versionMax: number;
   readonly features: number;
   readonly logFormat: number;
-  /** The group agrees on new features so long after all members have them. Default: ten minutes. */
+  /** How long after all members support a new feature the group enables it. Default: ten minutes. */
   readonly settleMs?: number;
   /** The states of all members are compared this often. Default: every ten minutes. */
   readonly compareEveryMs?: number;
-  /** The number of groups that get a connection of their own between two nodes. The others share one. Default: `LIMITS.ownConnectionsMax`. */
+  /** How many groups get a dedicated connection between two nodes. The rest share one. Default: `LIMITS.ownConnectionsMax`. */
   readonly ownConnectionsMax?: number;
 }
 /** The versions of this build. */
@@ -62,17 +62,17 @@ export const THIS_CODE: GroupCode = {
 };
 const DEFAULT_TIMEOUT_MS = 10_000;
 
-/** A member of this node, for the layers above. Its fields follow `update`. */
+/** A group membership of this node, as higher layers see it. Its fields reflect `update`. */
 export interface JoinedMember {
   readonly name: string;
   readonly id: UniqueId;
-  /** The group has a secret of its own. */
+  /** The group has a separate secret. */
   readonly hasSecret: boolean;
-  /** The secrets that it accepts, with its own first. Empty if it has none. */
+  /** The accepted secrets, starting with the one that it presents. Empty if it has none. */
   readonly secrets: readonly Secret[];
-  /** The group has a secret of its own, or `require` says who may be in it. Then only members may see its name and its content. */
+  /** The group has a secret or a `require` rule for membership, so only members may see its name and content. */
   readonly isHidden: boolean;
-  /** What `require` says of a visitor, as of a peer that wants to be a member. Admits all if there is no such rule. Resolves within `LIMITS.judgeMsMax`. */
+  /** Checks an inspection client against `require`, like a joining peer. Admits everyone if there is no rule. Resolves within `LIMITS.judgeMsMax`. */
   decide(shown: Credentials): Standing | Promise<Standing>;
   readonly member: GroupMember;
 }
@@ -83,11 +83,11 @@ export type GroupsContext = Pick<
   "env" | "selfId" | "networkId" | "endpoint" | "directory" | "storage" | "logger" | "probe" | "events" | "backups"
 > & {
   readonly problems: Problems;
-  /** The next run of this node is the same peer. Default: true if `storage` is durable. */
+  /** This node keeps its peer ID across restarts. Default: true if `storage` is durable. */
   readonly hasLastingIdentity?: boolean | undefined;
   /** Voters that are remembered from earlier runs. Default: none. */
   readonly knownVoters?: KnownVoters;
-  /** Called with each new member. The returned function is called at its end. */
+  /** Called with each new member. The returned function is called when the member closes. */
   readonly onJoined?: (joined: JoinedMember) => () => void;
   /** Makes this node behave as an older or newer build, for tests of upgrades. */
   readonly code?: GroupCode | undefined;
@@ -95,7 +95,7 @@ export type GroupsContext = Pick<
 
 interface Joined {
   readonly member: GroupMember;
-  /** The machine of the first `join`. Its functions run for all handles. */
+  /** The state machine of the first `join`. All handles use its functions. */
   readonly machine: AnyMachine;
   readonly options: JoinOptions;
   handles: number;
@@ -108,7 +108,7 @@ interface Joined {
   onGone: (() => void) | undefined;
 }
 
-/** Joins and finds the groups of this node. */
+/** Implements `network.groups`: joins groups and tracks this node's members. */
 export class GroupRegistry implements Groups {
   readonly #context: GroupsContext;
   readonly #joined = new Map<UniqueId, Joined>();
@@ -116,11 +116,11 @@ export class GroupRegistry implements Groups {
   readonly #knownVoters: KnownVoters;
   readonly #timers: SharedTimers;
   readonly #sharedLinks: SharedLinks;
-  /** For `memory` on a node whose groups are durable otherwise. */
+  /** Used for `storage: "memory"` on a node that is durable by default. */
   readonly #memory: StorageFactory;
   #isClosed = false;
 
-  /** Registers its protocol, so it has to be made before the endpoint listens. */
+  /** Registers its protocol, so it must be created before the endpoint listens. */
   constructor(context: GroupsContext) {
     this.#context = context;
     this.#code = context.code ?? THIS_CODE;
@@ -192,7 +192,7 @@ export class GroupRegistry implements Groups {
     return this.#joined.size;
   }
 
-  /** The whole state of all groups as plain JSON, for `inspect()`. */
+  /** The state of all groups as plain JSON, for `inspect()`. */
   inspect(): readonly object[] {
     return this.members.map(({ name, id, member }) => ({ name, id, ...inspectMember(member) }));
   }
@@ -208,7 +208,7 @@ export class GroupRegistry implements Groups {
     }));
   }
 
-  /** Hands leadership over and closes all members. Further calls return the same promise. */
+  /** Transfers leadership and closes all members. Further calls return the same promise. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.all([...this.#joined.values()].map((joined) => this.#closeMember(joined)));
@@ -225,7 +225,7 @@ export class GroupRegistry implements Groups {
     return new CheckedGroup(joined.member, joined.options, timeoutMs, release, machine as M);
   }
 
-  /** Warns if a module was changed while the program runs, since the first machine stays in use. */
+  /** Warns if a module was hot-reloaded with different code, because the first state machine stays in use. */
   #compareCode(name: string, known: AnyMachine, given: AnyMachine = noMachine): void {
     if (known === given || codeOf(known) === codeOf(given)) return;
     const text =
@@ -348,10 +348,7 @@ function checkFactory(storage: unknown): asserts storage is StorageFactory {
 
 function checkGroupName(name: unknown): void {
   if (typeof name !== "string") {
-    throw badOption(
-      "name",
-      `must be a string, got ${kindOf(name)}: write \`network.groups.join("orders", options)\``,
-    );
+    throw badOption("name", `must be a string, got ${kindOf(name)}: write \`network.groups.join("orders", options)\``);
   }
   const bytes = Buffer.byteLength(name);
   if (bytes === 0 || bytes > LIMITS.nameBytesMax) {
@@ -359,7 +356,7 @@ function checkGroupName(name: unknown): void {
   }
 }
 
-/** Compares two definitions by name, version, codec and commands. A module that is loaded again makes the same machine from new functions. @throws `definition-conflict` */
+/** Compares definitions by name, version, codec and commands, because a reloaded module has new function objects. @throws `definition-conflict` */
 function assertSame(name: string, known: JoinOptions, other: JoinOptions): void {
   const [a, b] = [known.runtime, other.runtime];
   const machine = `machine \`${a.name}\``;
@@ -374,7 +371,7 @@ function assertSame(name: string, known: JoinOptions, other: JoinOptions): void 
   throw conflict(name, known.isCustomStorage ? "a different storage factory" : `storage \`${kind}\``);
 }
 
-/** The source text of a machine's functions, without the variables that they use. */
+/** The source text of a state machine's functions, without the variables that they capture. */
 function codeOf({ commands, queries }: AnyMachine): string {
   return JSON.stringify([commands, queries], (_key, value) => (typeof value === "function" ? String(value) : value));
 }
@@ -387,8 +384,8 @@ function without(names: readonly string[], others: readonly string[]): string {
 }
 
 /**
- * Checks that the machine can make a state, since a member finds out only after it opened its store. An error of the `state` function itself may pass with time, so
- * the member waits for that.
+ * Checks early that the state machine can create a state, because a member only finds out after opening its store. An
+ * error thrown by `state` itself may be transient, so it is left to the member.
  */
 function checkState(runtime: MachineRuntime): void {
   try {
@@ -399,5 +396,7 @@ function checkState(runtime: MachineRuntime): void {
 }
 
 function conflict(name: string, open: string): MosaikError {
-  return mosaikError("definition-conflict", `group \`${name}\` is already open on this node with ${open}`, { details: { name } });
+  return mosaikError("definition-conflict", `group \`${name}\` is already open on this node with ${open}`, {
+    details: { name },
+  });
 }

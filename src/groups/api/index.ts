@@ -1,4 +1,4 @@
-/** The public side of groups: `groups.join`, the `Group` handle with its types and options, and the calls that it turns into commands and reads. */
+/** The public API of groups: `groups.join`, the `Group` handle, its types and options, and the translation of calls into commands and reads. */
 export { checkTimeout } from "./client-calls.ts";
 export { groupIdOf } from "./group-id.ts";
 export { type GroupCode, GroupRegistry, type GroupsContext, type JoinedMember, THIS_CODE } from "./groups.ts";

@@ -11,7 +11,7 @@ const JOIN_OPTIONS = "machine expect leadership timeoutMs secret require maxVote
 const IN_CREATE = "pass it to `Network.create(name, options)`";
 const MACHINE = "pass a state machine as `{ machine: Counter, expect: 3 }`";
 const EXPECT = "use `expect` to set how many members are needed to form the group";
-/** Options that users of other products look for here, with the right ones. */
+/** Hints for options that are commonly passed to `join` by mistake. */
 const ELSEWHERE: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
     "listen bootstrap dataDir identity advertise tags attributes tickets logger"
@@ -21,22 +21,25 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   ...Object.fromEntries("name commands queries state".split(" ").map((name) => [name, MACHINE])),
   ...Object.fromEntries("size members replicas nodes count quorum".split(" ").map((name) => [name, EXPECT])),
   ...Object.fromEntries(["write", "vote"].map((name) => [name, `put it in \`require: { ${name}: ... }\``])),
-  observer: "use `leadership: \"observer\"`",
+  observer: 'use `leadership: "observer"`',
 };
 const TUNING =
   "heartbeatIntervalMs electionTimeoutMs promoteAfterMs removeDeadAfterMs sessionTtlMs snapshotEveryEntries".split(" ");
 const RELUCTANT_FACTOR = 3;
 
-/** Finds misspelt options, and those of another call. @throws `bad-option` */
+/** Rejects misspelled options and those that belong to a different call. @throws `bad-option` */
 export function checkJoinFields(options: unknown): void {
   if (options === undefined)
-    throw badOption("expect", "is missing: write `join(name, { expect: 3 })` to form the group once 3 members have joined");
+    throw badOption(
+      "expect",
+      "is missing: write `join(name, { expect: 3 })` to form the group once 3 members have joined",
+    );
   checkFields(options, "options", JOIN_OPTIONS, ELSEWHERE);
   const { tuning } = options as OpenOptions;
   if (tuning !== undefined) checkSpelling(tuning, "tuning", TUNING);
 }
 
-/** Checks the whole change, so that a wrong one has no effect. @throws `bad-option` */
+/** Validates the whole change first, so that an invalid one has no effect. @throws `bad-option` */
 export function checkGroupUpdate(change: GroupUpdate): {
   readonly secrets: readonly Secret[] | undefined;
   readonly rule: CheckedRule | undefined;
@@ -47,7 +50,7 @@ export function checkGroupUpdate(change: GroupUpdate): {
   return { secrets, rule: change.require === undefined ? undefined : checkGroupRule(change.require) };
 }
 
-/** Checks the option `from`. It needs `expect: 1`, since another founder might begin with another state. */
+/** Validates `from`. It requires `expect: 1`, because other initial members might start with a different state. */
 export function sourceOf(options: RoleOptions & OpenOptions): OpenOptions["from"] {
   const { from } = options;
   if (from === undefined) return undefined;

@@ -1,10 +1,10 @@
-/** All ways to hear of an abort. The calls of Node use them too. */
+/** Every way to observe an abort. Node's own APIs use them too. */
 const WAYS = ["aborted", "reason", "onabort", "addEventListener", "throwIfAborted"] as const;
 
 /**
- * Watches whether a program uses the signal of a controller. Aborting the controller is no use.
+ * Detects whether the application uses a controller's signal. Aborting the controller does not count as use.
  *
- * @returns a function that tells whether it did
+ * @returns a function that reports whether it did
  */
 export function watchUse(controller: AbortController): () => boolean {
   const { signal } = controller;
@@ -33,7 +33,7 @@ export function watchUse(controller: AbortController): () => boolean {
   return () => isUsed;
 }
 
-/** Since Node 24, `AbortSignal.any` reads the state itself, which the signal has under a symbol. */
+/** From Node 24 on, `AbortSignal.any` reads the signal's state directly from a symbol property. */
 function watchState(signal: AbortSignal, onRead: () => void): void {
   const key = Object.getOwnPropertySymbols(signal).find(({ description }) => description === "kAborted");
   if (key === undefined) return;

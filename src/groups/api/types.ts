@@ -28,20 +28,20 @@ import type { Reset } from "../member/index.ts";
 /** How long a call may take. */
 export type Deadline = Wait &
   Options<{
-    /** After so long the call fails. Default: the `timeoutMs` of `join`. It costs less than a signal with a timer. */
+    /** The call fails after this many milliseconds. Cheaper than `AbortSignal.timeout`. Default: the `timeoutMs` of `join`. */
     timeoutMs: number;
   }>;
 
 /**
- * What a query sees. `strong`, the default: every write that had resolved anywhere before the query, on any member.
- * `weak`: the state of this member now, also without a majority. `atLeast`: the state of this member, once it has
- * applied that position.
+ * The consistency of a query. `strong` (the default) is linearizable: it sees every write that resolved on any member
+ * before the query. `weak` reads this member's current state, even without a quorum. `atLeast` reads this member's
+ * state once it has applied that position.
  */
 export type Consistency = "strong" | "weak" | Readonly<{ atLeast: number }>;
 /**
- * Whether this member may lead. `normal` is the default. A `reluctant` member leads only if nobody else can: it waits
- * three times as long before it stands for election, or as many times as the number says. One that says `never` votes
- * and keeps the data, for a small or distant machine. An `observer` reads and sends commands, and never votes.
+ * Whether this member may become leader. Default: `normal`. A `reluctant` member leads only if no other can: it waits
+ * three times as long (or the given factor) before starting an election. A `never` member votes and stores the data,
+ * which suits a small or distant host. An `observer` reads and writes, but never votes.
  */
 export type LeadershipPreference = "normal" | "reluctant" | Readonly<{ reluctant: number }> | "never" | "observer";
 /** One group, as this node sees it. */
@@ -49,9 +49,9 @@ export type GroupStatus = Readonly<{
   name: string;
   state: GroupState;
   leader: PeerId | undefined;
-  /** Commands that this member applied. */ position: number;
-  /** Members that vote; 0 until the group exists. More than half of them are needed. */ voters: number;
-  /** Voters that this node has a link to, itself included. */ votersConnected: number;
+  /** The position of the last command that this member applied. */ position: number;
+  /** The number of voters, or 0 until the group has formed. A quorum is more than half of them. */ voters: number;
+  /** The number of voters that this node is connected to, including itself. */ votersConnected: number;
 }>;
 export type Member = Readonly<{
   id: PeerId;
@@ -60,63 +60,63 @@ export type Member = Readonly<{
   position: number | undefined;
 }>;
 
-/** Times and sizes of a group. They may be changed one node at a time. */
+/** The timeouts and sizes of a group. You can change them one node at a time. */
 export type GroupTuning = Options<{
-  /** The leader sends a heartbeat so often. Default 150. */
+  /** How often the leader sends a heartbeat. Default 150. */
   heartbeatIntervalMs: number;
   /**
-   * A voter that hears no leader for so long, or up to twice as long, stands for election. At least 4 heartbeat
-   * intervals. Default 1,000.
+   * A voter starts an election after one to two times this long without contact with a leader. Must be at least 4
+   * heartbeat intervals. Default 1,000.
    */
   electionTimeoutMs: number;
-  /** A member gets a vote once the leader has had a link to it for so long. Default 1,000. */
+  /** How long a learner must be connected to the leader before it can be promoted to voter. Default 1,000. */
   promoteAfterMs: number;
-  /** A voter that is silent for so long counts as dead, and another member takes its place. Default 30,000. */
+  /** A voter that is unreachable for this long is considered dead and is replaced. Default 30,000. */
   removeDeadAfterMs: number;
   /**
-   * What the group remembers of a member's commands, to apply none twice, goes once that member was away for so long.
+   * How long the group keeps the session of an absent member. Sessions prevent commands from being applied twice.
    * Default 600,000.
    */
   sessionTtlMs: number;
   /**
-   * Log entries between two snapshots. An entry holds one command or more. Before a snapshot as many entries are kept.
-   * Default 16,384.
+   * The number of log entries between snapshots, and the number kept from before a snapshot. An entry holds one or more
+   * commands. Default 16,384.
    */
   snapshotEveryEntries: number;
 }>;
 export type OpenOptions = Options<{
-  /** The deadline of each call that has none of its own. Default 10,000. */ timeoutMs: number;
+  /** The default timeout of each call. Default 10,000. */ timeoutMs: number;
   /**
-   * The secret of this group, which members prove to each other. Default: all nodes of the network may join. Of an
-   * array, the first is shown and all are accepted.
+   * A secret that members must know to join this group. Default: any node in the network may join. With an array, the
+   * member presents the first secret and accepts all of them.
    */
   secret: OneOrMore<string>;
-  /** Who may be in the group, who may write, and who may vote. Default: all nodes of the network may do all of it. */
+  /** Restricts which nodes may join, write and vote. Default: no restrictions within the network. */
   require: GroupRule;
   /**
-   * The operator's answer to `when.rival`: if this node's store belongs to the group with this id, it is set aside, and
-   * the member joins the other one.
+   * Resolves a split brain (`when.rival`). If this node's store belongs to the incarnation with this ID, the store is
+   * quarantined and the member joins the other group.
    */
   discard: UniqueId;
-  /** Most voters, from 1 to 5. The leader gives votes to the largest odd number of members that it can. Default 5. */
+  /** The maximum number of voters, from 1 to 5. The leader aims for the largest possible odd number. Default 5. */
   maxVoters: number;
   /**
-   * The bytes of an `export`, to make a group of. Needs `expect: 1`; other members join without it, and so does this
-   * one at its next start. State, position and time go on; receipts are of the former group. If the bytes are refused,
-   * nothing is stored, the member closes, and `when.online` rejects with `snapshot-refused` or `machine-failed`.
+   * Creates the group from the bytes of an `export`. Requires `expect: 1`. Omit it on other members, and on this one
+   * after a restart. State, position and time carry over, but receipts do not. If the export is rejected, nothing is
+   * stored, the member closes, and `when.online` rejects with `snapshot-refused` or `machine-failed`.
    */
   from: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   /**
-   * Where this member keeps the group. Default: `file` with a `dataDir`, else `memory`. A `StorageFactory` keeps it in a
-   * store of your own. If that is durable, `Network.create` needs an `identity` or a `dataDir`.
+   * Where this member stores the group. Default: `file` with a `dataDir`, otherwise `memory`. Pass a `StorageFactory`
+   * for custom storage. If that storage is durable, `Network.create` needs an `identity` or a `dataDir`.
    */
   storage: "file" | "memory" | StorageFactory;
-  /** Times and sizes, for networks and disks that are slower or faster than usual. */
+  /** Timeouts and sizes, for unusually slow or fast networks and disks. */
   tuning: GroupTuning;
 }>;
 /**
- * `expect` is the number of members that found the group, from 1 to 5. It has no default, since a wrong guess makes two
- * groups. Once the group exists it has no effect, and more members may join. An observer needs none.
+ * `expect` is the number of members needed to form the group, from 1 to 5. It has no default, because a wrong guess can
+ * cause a split brain. Once the group exists, it has no effect and more members can join. Observers can omit it.
  */
 export type RoleOptions =
   | { readonly expect: number; readonly leadership?: Exclude<LeadershipPreference, "observer"> | undefined }
@@ -124,11 +124,11 @@ export type RoleOptions =
 /** The groups of this node. */
 export interface Groups {
   /**
-   * Makes this node a member of a group, and returns at once. `when.online` waits until it serves. A second call gives
-   * another handle of the same member.
+   * Joins a group and returns immediately. Use `when.online` to wait until the group is serving. Joining again returns
+   * another handle to the same member.
    *
    * @throws `bad-option`
-   * @throws `definition-conflict`: the group is open here with another machine, storage or `require`
+   * @throws `definition-conflict`: the group is already open on this node with a different state machine, storage or `require`
    */
   join<M extends AnyMachine = NoMachine>(
     name: string,
@@ -136,29 +136,29 @@ export interface Groups {
   ): Group<M>;
 }
 
-/** What `update` of a group changes. What is not named stays. */
+/** The options that `group.update` can change. Omitted options keep their value. */
 export type GroupUpdate = Options<{
-  /** The group's own secrets, as in `join`. Rotate in three steps, each on all members: `[old, new]`, `[new, old]`, `new`. */
+  /** The group's secrets, as in `join`. Rotate in three steps, each on all members: `[old, new]`, `[new, old]`, `new`. */
   secret: OneOrMore<string>;
-  /** Takes the place of the whole rule, with its `write` and `vote`. */
+  /** Replaces the whole rule, including `write` and `vote`. */
   require: GroupRule;
 }>;
 
 /** The options of `recover`. */
 export type RecoverOptions = Wait & {
-  /** Says that the caller knows: commands that only lost members acknowledged are lost. */
+  /** Confirms that you accept losing the commands that only the lost members acknowledged. */
   readonly acceptDataLoss: true;
 } & Options<{
     /**
-     * Goes on although a leader, a majority or a newer log is in sight, or nobody answered. If others still serve,
-     * there are two groups then.
+     * Recovers even if a leader, a majority or a newer log is reachable, or if no node responded. This causes a split
+     * brain if other members are still serving.
      */
     force: boolean;
   }>;
 
 /**
- * Waits for a state of this member; they resolve at once if it is so now. `online`: a leader serves, and this member
- * has caught up with it. `reaches`: this member has applied the position.
+ * Waits for a state of this member, and resolves immediately if it is already in that state. `online`: the group has a
+ * leader and this member has caught up. `reaches`: this member has applied the position.
  */
 export type ReplicaWhen = Conditions<"online" | "offline"> & {
   reaches(position: number, options?: Wait): Promise<void>;
@@ -169,53 +169,53 @@ export type GroupWhen = ReplicaWhen &
   Conditions<"leaderElected" | "leaderChanged", PeerId> & {
     leaderIs(peer: PeerId, options?: Wait): Promise<void>;
     /**
-     * Resolves with the id of another group of this name, founded out of this one's sight. Both serve until an operator
-     * decides (`discard`).
+     * Resolves on a split brain, with the ID of another group that formed separately under the same name. Both keep
+     * serving until an operator drops one with `discard`.
      */
     rival(options?: Wait): Promise<UniqueId>;
   };
 
-/** A member's handle of one group. */
+/** A handle to a group that this node has joined. */
 export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupStatus {
   readonly id: UniqueId;
   readonly isLeader: boolean;
   /**
-   * The term of the last leader seen, and 0 before the first. Each leader has a higher one, so a database can refuse
-   * writes of older terms. It keeps growing after a restore, a recovery or a full restart, and needs a 64-bit column.
+   * The term of the latest known leader, or 0 before the first. Each leader has a higher term, so you can use it as a
+   * fencing token. It keeps growing after a restore, a recovery or a full restart, and needs a 64-bit column.
    */
   readonly term: number;
   readonly members: readonly Member[];
   readonly when: GroupWhen;
   /**
-   * Sends a command to the group. Resolves once a majority has it and this member has applied it. A command is applied
-   * once, in the order of calls, however often it had to be sent. An election only makes the call take longer.
+   * Sends a command to the group. Resolves once a majority has stored it and this member has applied it. Commands are
+   * applied exactly once and in call order, even if they are resent. A leader election only delays the call.
    *
    * @param command - at most 1 MiB when encoded
-   * @param options.signal - ends the wait, not the command: if it was sent, the error is `outcome-unknown`
+   * @param options.signal - cancels the wait, not the command: if it was already sent, the error is `outcome-unknown`
    * @throws `group-offline`: it was never sent, and is in `details.rejected`
-   * @throws `outcome-unknown`: it was sent, and the deadline passed or the group closed. `details.receipt` is for
+   * @throws `outcome-unknown`: it was sent, but the deadline passed or the group closed. Pass `details.receipt` to
    *   `outcomeOf`
    * @throws `command-rejected`: the command threw a `Rejection`
    * @throws `command-failed`: the command threw something else, which is the `cause`. It had no effect
    * @throws `schema-rejected`, `not-encodable`, `too-large`, `overloaded`, `command-unsupported`, `storage-full`,
    *   `not-allowed`: it was not applied
-   * @throws `machine-failed`: the machine of this member cannot go on, as when its code is too old for the group
+   * @throws `machine-failed`: this member's state machine has halted, for example because its code is too old
    */
   execute<const X extends CommandOf<M>>(command: X, options?: Deadline): Promise<Positioned<CommandResult<M, X>>>;
   /**
-   * Sends commands as one batch: either the log gets all of them, side by side, or none. `position` is that of the
-   * last. If a command throws, the call rejects, and the others are applied all the same.
+   * Sends commands as one batch: either all of them are appended to the log consecutively, or none. `position` is that
+   * of the last command. If one throws, the call rejects, but the others are still applied.
    */
   executeMany<const X extends readonly CommandOf<M>[]>(
     commands: X,
     options?: Deadline,
   ): Promise<Positioned<CommandResults<M, X>>>;
-  /** As `execute`, without the result. A `Rejection` is no error here: the command took its position. */
+  /** Like `execute`, but discards the result. A `Rejection` is not an error here: the command still took a position. */
   feed(command: CommandOf<M>, options?: Deadline): Promise<Positioned<void>>;
-  /** As `executeMany`, without the results. */
+  /** Like `executeMany`, but discards the results. */
   feedMany(commands: readonly CommandOf<M>[], options?: Deadline): Promise<Positioned<void>>;
   /**
-   * Asks the state. See `Consistency` for what the answer has seen.
+   * Runs a query against the state. See `Consistency` for which writes it sees.
    *
    * @throws `group-offline`: no leader confirmed the read before the deadline
    */
@@ -224,10 +224,10 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
     options?: Deadline & Options<{ consistency: Consistency }>,
   ): Promise<Positioned<QueryResult<M, X>>>;
   /**
-   * Says what became of a command that ended with `outcome-unknown`. Waits until the answer is final: `undefined` means
-   * that the command was not applied and never will be. Any member can be asked, also after a restart.
+   * Looks up the outcome of a command that failed with `outcome-unknown`, and waits until it is final. `undefined`
+   * means that the command was not applied and never will be. Works on any member, even after a restart.
    *
-   * `result` is that of `execute` (a list for a batch) on the node that sent the command, as long as its process lives.
+   * In the process that sent the command, `result` is what `execute` would have returned (an array for a batch).
    * Elsewhere it is `undefined`.
    *
    * @throws `command-rejected`: it was rejected. On other nodes the reason is `unknown`
@@ -236,84 +236,84 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
    */
   outcomeOf(receipt: Receipt, options?: Deadline): Promise<Positioned<unknown> | undefined>;
   /**
-   * Runs `work` whenever this node leads, until the group closes. `signal` aborts before another node starts its own
-   * `work`. If a leader is lost, the next one waits for about two election timeouts. If it hands over, the next one
-   * starts at once. Work that ignores `signal`, and a process that was suspended, may go on too long: let the database
-   * that it writes to refuse an older `term`.
+   * Runs `work` whenever this node is the leader, until the group closes. `signal` aborts before another node starts
+   * its `work`. After a leadership transfer, the new leader starts immediately. After a failure, it starts 1.1 election
+   * timeouts after it is elected, once the old lease has expired. Work that ignores `signal`, or runs in a suspended
+   * process, can overrun, so have your database reject writes with an older `term`.
    *
-   * Work that returns is started again in the next term. If work throws before `signal` aborts, this node hands
-   * leadership over, and the call rejects.
+   * If `work` returns, it is started again in the next term. If it throws before `signal` aborts, this node transfers
+   * leadership and the call rejects.
    */
   whileLeader(
     work: (leadership: { readonly term: number; readonly signal: AbortSignal }) => void | Promise<void>,
     options?: Wait,
   ): Promise<void>;
   /**
-   * The commands that this member applies from now on. `reset` says that some were left out, since the reader was slow
-   * or the state came by a snapshot: query it anew.
+   * Streams the commands that this member applies from now on. A `reset` event means that some were skipped, because
+   * the consumer was slow or the member loaded a snapshot: query the state again.
    */
   watch(options?: Wait): Subscription<Applied<M> | Reset>;
   /**
-   * Asks the leader to hand over to this peer, or else to the voter whose log is longest. Resolves when this member
+   * Transfers leadership to the given peer, or by default to the voter with the longest log. Resolves when this member
    * sees the new leader.
    *
    * @throws `group-offline`: there was no new leader before the deadline
-   * @throws `not-allowed`: this node neither votes nor may write, or the peer does not fit `require.vote`
+   * @throws `not-allowed`: this node is not a voter and may not write, or the peer does not satisfy `require.vote`
    */
   transferLeadership(to?: PeerId, options?: Wait): Promise<void>;
   /**
-   * Takes the vote of a peer that is lost for good, where no other node can take its place. Of five voters with two lost
-   * all three others are needed; after both are removed, two of three are. If the peer comes back, it follows without a
-   * vote, and gets one by the usual rules. Resolves once the removal is committed.
+   * Removes a permanently lost voter that no other node can replace. With two of five voters lost, a quorum needs all
+   * three survivors; after both are removed, it needs only two. If the peer returns, it rejoins as a learner and can be
+   * promoted as usual. Resolves once the removal is committed.
    *
-   * @throws `remove-refused`, with a `reason`: the voter may be alive, for example
-   * @throws `group-offline`: no leader did it before the deadline
-   * @throws `not-allowed`: this node neither votes nor may write
+   * @throws `remove-refused`, with a `reason`: for example, the voter may still be alive
+   * @throws `group-offline`: no leader removed the voter before the deadline
+   * @throws `not-allowed`: this node is not a voter and may not write
    */
   removeVoter(voter: PeerId, options?: Wait): Promise<void>;
   /**
-   * Changes the secret or the rule of this member, for all its handles, and judges all members again. Those that do not
-   * fit any more, or have proved only a forgotten secret, are cut within a second. No other connection is touched.
-   * `update({})` is for a `where` that looks at a list. Nothing is stored: give the next `join` the same.
+   * Changes this member's secret or rule for all its handles, and checks all members again. Those that no longer satisfy the rule, or only
+   * know a removed secret, are disconnected within a second. Other connections are unaffected. Use `update({})` to re-run a `where` that
+   * depends on outside data. The change is not persisted, so pass the same options to the next `join`.
    *
    * @throws `bad-option`: nothing has changed
    */
   update(change: GroupUpdate): Promise<void>;
   /**
-   * Gives up this node's vote and its copy of the state, then closes. For a node with a `dataDir` that will not come
-   * back: after `close` alone the group expects it back. If the group is joined again before that, only this handle
-   * closes, and the node continues as a member.
+   * Leaves the group permanently: gives up this node's vote and its copy of the state, then closes. Use it to
+   * decommission a node with a `dataDir`, because after `close` the group expects the node to return. If the group is
+   * joined again before the call finishes, only this handle closes and the node remains a member.
    *
-   * @throws `last-voter`: no other member can take over. This one stays
-   * @throws `group-offline`: no leader let the member go before the deadline. It stays
+   * @throws `last-voter`: no other member can take over, so this node remains a member
+   * @throws `group-offline`: no leader removed this node before the deadline, so it remains a member
    */
   leave(options?: Wait): Promise<void>;
   /**
-   * A backup: the state of this member at its present `position`, as bytes for the `from` of `join`. It works without a
-   * majority, too. The bytes come in pieces of about 256 KiB, with a hash at the end. The group goes on, however slowly
-   * they are read. Meanwhile the process holds a second copy of the state.
+   * Creates a backup of this member's state at its current `position`, for the `from` option of `join`. Works even
+   * without a quorum. Yields chunks of about 256 KiB, followed by a checksum. A slow consumer does not block the group,
+   * but the process holds a second copy of the state until the export ends.
    *
-   * @throws `snapshot-refused`: there is no state yet, or the machine has no snapshots
+   * @throws `snapshot-refused`: there is no state yet, or the state machine does not support snapshots
    * @throws `machine-failed`, `storage-failed`, or the reason of the signal
    */
   export(options?: Wait): AsyncIterable<Uint8Array>;
   /**
-   * Begins the group anew from this member's copy, after a majority of the voters was lost for good. This member is the
-   * only voter at first, and others join as they find it. State, positions and receipts go on from the whole log of
-   * this member, also from entries that were not committed. Resolves once the new store is durable; the group serves a
-   * moment later (`when.online`).
+   * Rebuilds the group from this member's copy after a majority of the voters is permanently lost. This member starts
+   * as the only voter, and others join as they discover it. State, positions and receipts continue from this member's
+   * whole log, including uncommitted entries. Resolves once the new store is durable; the group starts serving shortly
+   * afterwards (`when.online`).
    *
-   * Commands that only lost members held are lost. Commands that were `outcome-unknown` may be applied. No command is
-   * applied twice. If a lost member comes back, it joins the new group if it holds nothing more, and else is a rival
-   * (`when.rival`).
+   * Commands that only the lost members held are lost. Commands that failed with `outcome-unknown` may be applied, but
+   * no command is applied twice. A lost member that returns joins the new group if it has no additional entries, and
+   * otherwise causes a split brain (`when.rival`).
    *
-   * A member that has just started first looks who is there, until its deadline. An abort has no effect once the new
-   * store is in place. After an error nothing has changed.
+   * A member that has just started first searches for other members, up to its timeout. Aborting has no effect once the
+   * new store is in place. If the call fails, nothing has changed.
    *
    * @throws `recover-refused`, with a `reason`
-   * @throws `not-allowed`: this node does not fit `require.vote`
-   * @throws `machine-failed`: the machine cannot go on, or threw at an entry that was not committed
-   * @throws `storage-full`: there is no room for a second copy
+   * @throws `not-allowed`: this node does not satisfy `require.vote`
+   * @throws `machine-failed`: the state machine has halted, or threw on an uncommitted entry
+   * @throws `storage-full`: there is not enough disk space for a second copy
    */
   recover(options: RecoverOptions): Promise<void>;
 }

@@ -2,8 +2,8 @@ import { allowUnhandled, isClosedOrAborted, MosaikError, type Wait } from "../..
 import type { MayStayUnhandled } from "../requests/index.ts";
 
 /**
- * Tells which errors of a group a program may ignore, if it does not await a call (see `allowUnhandled`): those of a close or of its own abort, also with an unknown
- * outcome. An overload does not count, since it loses commands while the program goes on.
+ * Decides which errors may go unhandled if the application does not await a call (see `allowUnhandled`): those caused by a close or by its
+ * own abort, even with an unknown outcome. Overload is excluded, because it drops commands while the application keeps running.
  */
 export function mayStayUnhandledIn(group: { readonly state: string }): MayStayUnhandled {
   return (error, signal) => {

@@ -38,15 +38,15 @@ export interface AgreedLog {
 
 const NONE: ReadonlySet<string> = new Set();
 
-/** A voter or spare, and the commands that it can apply. */
+/** A voter or learner, and the commands that it can apply. */
 interface Fellow {
   readonly peer: PeerId;
-  /** Its last word. Undefined if it has said nothing yet. */
+  /** What it last reported. Undefined if it has not reported yet. */
   readonly support: Support | undefined;
   readonly isInSight: boolean;
 }
 
-/** Knows which commands all members can apply: those that may be sent, those that the group can agree on next, and members that are too old. */
+/** Tracks which commands all members support: which may be sent, which the group can agree on next, and which members are too old. */
 export class Compatibility {
   readonly own: Support;
   readonly #o: CompatibilityOptions;
@@ -55,7 +55,7 @@ export class Compatibility {
   #isComplete = false;
   /** Commands that this node may have sent before the group agreed on them. */
   readonly #early = new Set<string>();
-  /** Commands that came to this leader before the group agreed on them. They are sent again, so each look forgets them. */
+  /** Commands that reached this leader before the group agreed on them. They are resent, so each check clears the set. */
   readonly #wanted = new Set<string>();
 
   constructor(options: CompatibilityOptions) {
@@ -95,11 +95,11 @@ export class Compatibility {
   }
 
   /**
-   * Tells whether commands may be sent. They may if all members know them, since the leader has the group agree on a command when it comes.
+   * Checks whether commands may be sent. It is enough that all members support them, because the leader proposes the agreement when a command arrives.
    *
-   * A member that is away counts by its last word, so that a command can be used for the first time while a member is down.
+   * An absent member's last report still counts, so that a command can be used for the first time while a member is down.
    *
-   * @param isLate - there is no more time to wait: a member that never said that it knows the commands counts as lacking them
+   * @param isLate - the deadline has passed, so a member that never reported support counts as lacking it
    */
   supportOf(names: readonly string[], isLate: boolean): CommandSupport {
     const agreed = this.agreedNames;
@@ -115,12 +115,12 @@ export class Compatibility {
     return "agreed";
   }
 
-  /** Notes a command that came to this leader before the group agreed on it. */
+  /** Records a command that reached this leader before the group agreed on it. */
   want(name: string): void {
     if (this.own.commands.includes(name)) this.#wanted.add(name);
   }
 
-  /** The members with an older machine than this peer, this one included. */
+  /** The members, including this one, whose state machine is older than this peer's. */
   behind({ machine }: Bond): readonly PeerId[] {
     const others = this.#fellows().filter(({ support }) => (support?.version ?? 0) < (machine?.version ?? 0));
     const own = others.some(({ peer }) => peer === this.#o.selfId) ? [] : [this.#o.selfId];
@@ -140,13 +140,13 @@ export class Compatibility {
     return decideVersion(agreed, known, { commands, isSettled });
   }
 
-  /** True if this peer can apply all that the group agreed on. Undefined until it has told its machine. */
+  /** True if this peer can apply everything that the group agreed on. Undefined until it has reported its state machine. */
   canApplyLog(bond: Bond | undefined): boolean | undefined {
     const agreed = this.#required;
     return agreed === undefined || (bond?.machine && canApply(bond.machine, agreed));
   }
 
-  /** The reason to refuse this peer, if any. A voter with older code is not refused: its vote is needed, although its machine is halted. */
+  /** The reason to reject this peer, if any. A voter with older code is accepted, because its vote is needed even though its state machine is halted. */
   refusalOf(peer: PeerId, version: number): string | undefined {
     const raftNode = this.#o.raftNode();
     const agreed = this.#required;
@@ -185,18 +185,18 @@ export class Compatibility {
     return [this.own, ...supports].flatMap((support) => (support?.format === RELEASED_FORMAT ? support.commands : []));
   }
 
-  /** This peer knew all these commands when it was last connected. It is back, and about to say so again. */
+  /** This peer supported all these commands when it was last connected. It has reconnected and is about to report again. */
   #knewAll(peer: PeerId, names: readonly string[]): boolean {
     const last = this.#o.bonds().memberVersions.lastOf(peer);
     return last !== undefined && names.every((name) => last.commands.includes(name));
   }
 
-  /** This member will say soon which commands it can apply. One that never connected counts as down, if it had the time to. */
+  /** This member is expected to report its commands soon. One that has had time to connect but never did counts as down. */
   #isAwaited({ support, isInSight }: Fellow): boolean {
     return support === undefined && (isInSight || !this.#o.bonds().memberVersions.hasLooked);
   }
 
-  /** Voters and spares, this member included. A reader that is too old already does not delay an agreement. */
+  /** Voters and learners, including this member. A learner that is already too old does not delay an agreement. */
   #fellows(): Fellow[] {
     const raftNode = this.#o.raftNode();
     if (raftNode === undefined) return [];

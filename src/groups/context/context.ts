@@ -13,7 +13,7 @@ import type { Compatibility } from "./compatibility.ts";
 import type { KnownVoters } from "./known-voters.ts";
 import type { PendingRestores } from "./pending-restores.ts";
 
-/** What the parts of a member share: its options, its connections, and the calls by which they report changes. */
+/** What the parts of a member share: its options, its connections, and the callbacks for reporting changes. */
 export interface MemberContext {
   readonly knownVoters: KnownVoters;
   readonly env: Env;
@@ -25,9 +25,9 @@ export interface MemberContext {
   readonly timing: Timing;
   /** The name of the group. */
   readonly name: string;
-  /** The largest number of voters. That of the leader is in force. */
+  /** The maximum number of voters. The leader's value applies. */
   readonly maxVoters: number;
-  /** The number of members that found the group. Undefined for a member that never votes. */
+  /** The number of members needed to form the group. Undefined for a member that never votes. */
   readonly expect?: number | undefined;
   readonly snapshotEveryEntries: number;
   /** Whole states are compared this often. Default: ten minutes. */
@@ -58,7 +58,7 @@ export interface MemberContext {
   /** The group is no longer idle. */
   stir(): void;
   onApplied(): void;
-  /** The replica got another state, without the commands that led to it. */
+  /** The replica's state was replaced without applying the commands that led to it. */
   onRestored(): void;
   onStorageFailure(cause: unknown): void;
   /** Stops the member, after a broken invariant or an impossible option. */
@@ -86,7 +86,7 @@ export type MemberOptions = Pick<
 > &
   Pick<BondsOptions, "endpoint" | "directory" | "secrets" | "settleMs" | "sharedLinks"> & {
     readonly storage: StorageFactory;
-    /** The option `require` of the first `join`. `GroupRoles` has the present one. */
+    /** The `require` of the first `join`. `GroupRoles` has the current one. */
     readonly rule: CheckedRule;
     /** The timers that all groups of this node share. */
     readonly timers: SharedTimers;
@@ -96,12 +96,12 @@ export type MemberOptions = Pick<
     readonly events?: EventLog | undefined;
     /** The commands and formats that this build can apply. */
     readonly support: Support;
-    /** The number of members that found the group. Undefined for a member that never votes. */
+    /** The number of members needed to form the group. Undefined for a member that never votes. */
     readonly expect: number | undefined;
-    /** If the store is of this incarnation, it is set aside at the start. */
+    /** A store of this incarnation is quarantined at startup. */
     readonly discard: IncarnationId | undefined;
-    /** An export from which the group is founded. */
+    /** An export to form the group from. */
     readonly from: AsyncIterable<Uint8Array> | Iterable<Uint8Array> | undefined;
-    /** Backups that wait on this node. Default: there are none. */
+    /** The backups waiting to be restored on this node. Default: none. */
     readonly backups?: PendingRestores | undefined;
   };

@@ -2,7 +2,7 @@ import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 
-/** Voters that are remembered. Of more, the last heard ones stay. */
+/** How many voters are remembered. The most recently seen are kept. */
 const VOTERS_MAX = 256;
 const VERSION = 1;
 
@@ -13,11 +13,11 @@ export interface KnownVoter {
   readonly heardMs: number;
 }
 
-/** Remembers name, address and last sign of life of the voters of this node's groups, also of lost ones. */
+/** Remembers the name, address and last contact of each voter in this node's groups, including lost voters. */
 export class KnownVoters {
-  /** Called when a voter is new, or has another name or address. */
+  /** Called when a voter is new, or its name or address has changed. */
   onNews: () => void = () => {};
-  /** In the order in which they were last heard. */
+  /** Ordered by last contact. */
   readonly #voters = new Map<PeerId, KnownVoter>();
 
   get all(): readonly (readonly [PeerId, KnownVoter])[] {

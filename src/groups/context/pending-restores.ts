@@ -1,17 +1,17 @@
-/** The backups that wait on this node, each for the founding of its group. `mosaik restore` puts them there. */
+/** The backups that `mosaik restore` has placed on this node. Each is restored when its group forms. */
 export interface PendingRestores {
   /** Returns the backup for the group of this name. Undefined if there is none. */
   find(group: string): Promise<PendingRestore | undefined>;
 }
 
 export interface PendingRestore {
-  /** Where it lies, for people. */
+  /** Its location, for messages. */
   readonly path: string;
-  /** Differs if somebody has put other bytes there. */
+  /** Changes when the file is replaced. */
   readonly version: string;
   read(): AsyncIterable<Uint8Array>;
   /** Deletes it. Durable once the promise resolves. */
   remove(): Promise<void>;
-  /** Renames it, so that no founder finds it again. @returns the new path, for people */
+  /** Renames it so that it is never restored again. @returns the new path, for messages */
   setAside(): Promise<string>;
 }

@@ -17,7 +17,7 @@ import {
 import type { LostMembers } from "./lost-members.ts";
 import type { Merging } from "./merging.ts";
 
-/** An incarnation that does not open, or has no leader, is abandoned after this time. So is one that was begun anew elsewhere. */
+/** An incarnation is abandoned after this time if it does not open, has no leader, or was recovered elsewhere. */
 const ABANDON_AFTER_MS = 10_000;
 /** An observer without a leader dials the last addresses of its missing voters this often. */
 const PROBE_EVERY_MS = 5_000;
@@ -79,18 +79,20 @@ export class AbandonRule {
     }
   }
 
-  /** The reason to set the store aside, if there is one. */
+  /** The reason to quarantine the store, if any. */
   verdictOn(raftNode: RaftNode): string | undefined {
     if (this.#hasSuccessor(raftNode)) return "its group was recovered from a log that contains all of its entries";
     if (this.isExtinct(raftNode))
       return "all of its voters were in-memory and have exited, so the group restarts empty";
     if (this.#isOutlived(raftNode)) return "the voters that this observer followed were in-memory and have exited";
     if (this.#isEmpty(raftNode)) return "it is empty, and no reachable member has any entries";
-    if (this.#founderWentTo(raftNode) !== undefined) return "the member that formed its group abandoned it while it was still empty";
+    if (this.#founderWentTo(raftNode) !== undefined)
+      return "the member that formed its group abandoned it while it was still empty";
     if (this.#isGone(raftNode)) return "the incarnation that this observer followed no longer exists";
     if (this.#isOvertaken(raftNode)) return "its restored state never served, and the group has formed without it";
     if (raftNode.role !== "voter") return undefined;
-    if (raftNode.isOpen) return this.#isLeft(raftNode) ? "the other voters left before any command was written" : undefined;
+    if (raftNode.isOpen)
+      return this.#isLeft(raftNode) ? "the other voters left before any command was written" : undefined;
     return this.#isStuck(raftNode) ? "its group did not finish forming in time" : undefined;
   }
 
@@ -99,7 +101,7 @@ export class AbandonRule {
     return this.#founderWentTo(raftNode) ?? this.#servingRivalOf(raftNode);
   }
 
-  /** True if the group was begun anew from a log that holds all of this one. Missing voters may still come, so this takes some time. */
+  /** True if the group was recovered from a log that contains all of this one. Missing voters may still return, so this takes some time. */
   #hasSuccessor(raftNode: RaftNode): boolean {
     if (raftNode.seesQuorum || !this.isLeaderlessForLong) return false;
     const own = this.#o.self().status;
@@ -107,11 +109,11 @@ export class AbandonRule {
   }
 
   /**
-   * True if a group in memory has lost all its other voters, so that it can never have a leader again. A voter with a command keeps its store, since that may be
-   * the last complete copy. `recover` goes on from there.
+   * True if an in-memory group has lost all its other voters and can never elect a leader again. A voter that holds a
+   * command keeps its store, because it may be the last complete copy, which `recover` can use.
    *
-   * A restarting proxy or a published port refuses connections in the name of a living voter. So the group must have been without a leader for as long as it
-   * takes until a silent voter counts as dead.
+   * A restarting proxy or a published port can refuse connections on behalf of a live voter, so the group must also
+   * have been leaderless for as long as it takes to declare a voter dead.
    */
   isExtinct(raftNode: RaftNode): boolean {
     const { status } = this.#o.self();
@@ -155,12 +157,12 @@ export class AbandonRule {
     return this.#o.lost.has(voter) && this.#o.context.bonds.get(peerOf(voter))?.member !== voter;
   }
 
-  /** The voters may have changed since this member heard of them, so this goes by what the others report. */
+  /** The voters may have changed since this member last learned of them, so this relies on what the others report. */
   #seesVoter({ incarnation }: RaftNode): boolean {
     return this.#o.others().some(({ status }) => status.incarnation === incarnation && status.role === "voter");
   }
 
-  /** True for a reader that has no entry and can get none. It must not keep others from founding the group. */
+  /** True for a learner that has no entries and cannot get any. It must not prevent others from forming the group. */
   #isEmpty(raftNode: RaftNode): boolean {
     if (this.#o.context.isObserver || raftNode.role === "voter" || raftNode.leader !== undefined) return false;
     if (raftNode.driver.raft.last.index > 0 || !this.isLeaderlessForLong) return false;
@@ -175,8 +177,9 @@ export class AbandonRule {
   }
 
   /**
-   * The present incarnation of a lone founder whose former one this reader follows. The founder's former store is gone, so the former incarnation never has a
-   * leader again, and the present one keeps its promises. A founder that cannot say that it left may have added voters. So this takes some time then.
+   * The current incarnation of a member that formed a group alone, if this learner still follows its previous one. The previous store is gone, so that incarnation
+   * never has a leader again, and the current one honors its guarantees. A member that cannot report that it left may have added voters, so in that case this takes
+   * some time.
    */
   #founderWentTo(raftNode: RaftNode): IncarnationId | undefined {
     const [founder] = raftNode.voters;

@@ -292,7 +292,7 @@ describe("founding", () => {
             const member = members.find(({ peer: id, status }) => memberId(id, status.storeId) === voter);
             ok(member?.status.role === "free" && member.status.isEligible);
           }
-          // Not in sight of a leader, nor of an open store.
+          // Neither a leader nor an open store is reachable.
           ok(others.every(({ status }) => status.leader === undefined && !status.isOpen));
         }
       }),

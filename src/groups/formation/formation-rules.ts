@@ -16,7 +16,7 @@ export interface Seen {
 /** What a member with a free store knows when it decides. */
 export interface FoundingView {
   readonly self: Seen;
-  /** The number of founders. Undefined for a member that never votes, and so never founds. */
+  /** The number of members needed to form the group. Undefined for a member that never votes, and so never forms one. */
   readonly expect: number | undefined;
   /** All connected members, in any order. */
   readonly others: readonly Seen[];
@@ -24,22 +24,22 @@ export interface FoundingView {
   readonly awaited: readonly PeerId[];
   /** A rule keeps a member apart from this one, or may have done so until now. That member may serve the group. Default: false. */
   readonly isKeptApart?: boolean;
-  /** A bootstrap address answered (or there is none), and each known member was connected or refused. A lone founder waits for this. */
+  /** A bootstrap address responded (or there is none), and each known member was connected or rejected. `expect: 1` waits for this. */
   readonly isSurroundingsKnown: boolean;
   /** Peers at the bootstrap addresses. Their incarnation wins over rivals, which may belong to another cluster that was reached by mistake. */
   readonly guides: readonly PeerId[];
-  /** The operator discarded this incarnation, and means another one. */
+  /** The operator discarded this incarnation in favor of another one. */
   readonly discarded?: IncarnationId | undefined;
-  /** Incarnations whose voters are all lost for good. */
+  /** Incarnations whose voters are all permanently lost. */
   readonly extinct: readonly IncarnationId[];
-  /** Incarnations that named this member as a founder, and that it did not accept, since it has a backup to restore. They can never open. */
+  /** Incarnations that named this member as an initial member, which it declined because it has a backup to restore. They can never open. */
   readonly declined: readonly IncarnationId[];
 }
 
 export type FoundingStep =
   /** Nothing to do until the view changes. */
   | { readonly type: "wait" }
-  /** Found with these voters, once this has been the decision for `afterDelays` bootstrap delays without a break. */
+  /** Form the group with these voters, once this has been the decision for `afterDelays` consecutive bootstrap delays. */
   | { readonly type: "found"; readonly voters: readonly MemberId[]; readonly afterDelays: number }
   /** Follow this incarnation, which is open. */
   | { readonly type: "follow"; readonly incarnation: IncarnationId }
@@ -49,16 +49,16 @@ export type FoundingStep =
 /**
  * Decides the next step of a member with a free store. A pure function.
  *
- * 1. A member never founds while it sees an open incarnation or a leader. It follows an open incarnation. Of rivals it takes that of the peers at the
- *    bootstrap addresses, or else the lowest id, and none whose members are about to start over in another one. If there is only a leader, it waits: that
- *    leader will name this member, or open its incarnation.
- * 2. With `expect: n`, the n free members with the lowest peer ids found the group. The lowest one founds at once. Each other one waits one delay for each
- *    lower id that it sees or may see soon, so that rivals are rare. They are harmless, since only one incarnation can open.
- * 3. With `expect: 1` a member founds alone after one delay, once there is nobody left to ask. A second group could acknowledge writes too, so it waits much longer
- *    for each member that has a lower id or is already bound to an incarnation.
+ * 1. A member never forms a group while it sees an open incarnation or a leader. It follows an open incarnation. Among
+ *    rivals, it picks that of the bootstrap peers, or else the lowest ID, but never one whose members are about to move
+ *    to another. If there is only a leader, it waits for that leader to name this member or open its incarnation.
+ * 2. With `expect: n`, the n free members with the lowest peer IDs form the group. The lowest does so immediately. Each other member waits one delay per lower ID
+ *    that it sees or may see soon, so that rivals are rare. They are harmless, because only one incarnation can open.
+ * 3. With `expect: 1`, a member forms the group alone after one delay, once no peer is left to ask. A second group could acknowledge writes
+ *    too, so it waits much longer for each member that has a lower ID or is already bound to an incarnation.
  * 4. A member with a backup to restore forms the group once `expect` members are connected, and `RestoreGate` holds it until they are voters. The others wait
  *    for that member, however long its disk takes. Of several with a backup, the lowest id goes first.
- * 5. Nobody founds while a rule keeps it apart from a member. In the view, only members that fit `require.vote` are eligible.
+ * 5. No member forms a group while a rule keeps it apart from another. In the view, only members that satisfy `require.vote` are eligible.
  */
 export function decideFounding(view: FoundingView): FoundingStep {
   const kept = view.others.filter(({ status }) => status.incarnation !== view.discarded);
@@ -88,7 +88,7 @@ export function decideFounding(view: FoundingView): FoundingStep {
   const eligible = [view.self, ...view.others.filter(({ status }) => status.isEligible)];
   const rank = rankOf(view.self, eligible) + view.awaited.filter((peer) => peer < view.self.peer).length;
   const founders = free.slice(0, view.expect);
-  // A founder votes. If it is not among the lowest ids, it takes the place of the last one.
+  // The member that forms the group must be a voter. If it is not among the lowest IDs, it replaces the last one.
   const voters = founders.includes(view.self) ? founders : [...founders.slice(0, -1), view.self];
   return { type: "found", voters: voters.map(({ peer, status }) => memberId(peer, status.storeId)), afterDelays: rank };
 }
@@ -101,8 +101,8 @@ function contendersOf({ self, others }: FoundingView): number {
 }
 
 /**
- * True if so many founders are connected that they would have seen an existing group. All others wait for a member with a backup, so it must not wait for a
- * bootstrap address that leads to nobody.
+ * True if enough initial members are connected that they would have seen an existing group. All others wait for a
+ * member with a backup, so it must not wait for an unreachable bootstrap address.
  */
 function areFoundersHere(view: FoundingView, expect: number, free: number): boolean {
   const { others, awaited, declined, isSurroundingsKnown } = view;
@@ -111,8 +111,8 @@ function areFoundersHere(view: FoundingView, expect: number, free: number): bool
 }
 
 /**
- * True if `self` must not found the group, since another member has a backup to restore. If both have one, the lower id goes first, unless the other one
- * has begun to bind its store. A member that never votes cannot restore its backup, and keeps only members without one from founding.
+ * True if `self` must not form the group, because another member has a backup to restore. If both have one, the lower ID goes first, unless
+ * the other has started to bind its store. A member that never votes cannot restore its backup, and only blocks members that have none.
  */
 export function restoresBefore({ peer, status }: Seen, self: Seen): boolean {
   if (!status.isRestoring || !self.status.isRestoring) return status.isRestoring;
@@ -162,15 +162,15 @@ export interface ProvisionalView {
 }
 
 /**
- * Decides whether to set a store aside whose incarnation is not open. Such an incarnation has promised nothing, so nothing is lost.
+ * Decides whether to quarantine a store whose incarnation is not open. Such an incarnation has acknowledged nothing, so nothing is lost.
  *
- * - It can never open, since one of its voters has a backup to restore, and so does not accept it.
- * - Its leader sees a member with a backup to restore. The leader alone decides that: it has not written the entry that opens the incarnation, while another
- *   voter may hold that entry already.
+ * - It can never open, because one of its voters has a backup to restore and declines it.
+ * - Its leader sees a member with a backup to restore. Only the leader decides this, because only it knows that the
+ *   opening entry has not been written; another voter may already hold that entry.
  * - A majority of its voters has another incarnation or other stores. Then it will never have a leader. If it has a leader, one such voter is enough, since
  *   it will never open.
  * - Its leader meets the leader of a better incarnation. An open one is better, then one that more voters hold, then the one with the lower id.
- * - Its leader could not open it in time, although enough members are connected to found another one, or another one is open.
+ * - Its leader could not open it in time, although enough members are connected to form another one, or another one is open.
  * - It has had no leader for that time, for the same reasons.
  */
 export function shouldSetAside(view: ProvisionalView): boolean {
@@ -228,7 +228,7 @@ export function seesCompany(incarnation: IncarnationId, others: readonly Seen[])
   return !others.some(isElsewhere) && others.some(({ status }) => status.role === "free");
 }
 
-/** True if all other voters say that they left this incarnation. */
+/** True if all other voters report that they left this incarnation. */
 export function haveOthersLeft(
   { self, voters, incarnation }: { self: MemberId; voters: readonly MemberId[]; incarnation: IncarnationId },
   others: readonly Seen[],
@@ -239,8 +239,8 @@ export function haveOthersLeft(
 }
 
 /**
- * True if the incarnation can never serve. A store never changes its incarnation, and a peer never gets a former store back, so voters that have gone are
- * gone for good.
+ * True if the incarnation can never serve. A store never changes its incarnation and a peer never gets a previous store
+ * back, so departed voters never return.
  */
 function isLost({ incarnation, voters, others, isLeader }: ProvisionalView): boolean {
   const gone = others.filter(({ peer, status }) => {
@@ -251,12 +251,12 @@ function isLost({ incarnation, voters, others, isLeader }: ProvisionalView): boo
   return isLeader ? gone.length > 0 : gone.length * 2 >= voters.length;
 }
 
-/** True if the incarnation ends for the backup of this member. */
+/** True if the incarnation must yield to this member's backup. */
 function givesWayTo({ peer, status }: Seen, { isLeader, voters }: ProvisionalView): boolean {
   return status.isRestoring && (isLeader || voters.includes(memberId(peer, status.storeId)));
 }
 
-/** True if this member leads an incarnation that is better than the own one. */
+/** True if this member leads a better incarnation than ours. */
 function isBetter({ peer, status }: Seen, view: ProvisionalView): boolean {
   const { incarnation, leader, isOpen } = status;
   if (incarnation === undefined || incarnation === view.incarnation || leader !== peer) return false;
@@ -269,7 +269,7 @@ function holdersOf(incarnation: IncarnationId, { self, others }: ProvisionalView
   return [self, ...others].filter(({ status }) => status.role === "voter" && status.incarnation === incarnation).length;
 }
 
-/** True if all voters hold the first entry. Then the incarnation opens by itself. */
+/** True if all voters hold the first entry, in which case the incarnation opens automatically. */
 function holdAll(view: ProvisionalView): boolean {
   return view.voters.every((voter) =>
     [view.self, ...view.others].some(
@@ -278,12 +278,12 @@ function holdAll(view: ProvisionalView): boolean {
   );
 }
 
-/** The part of a status that tells of the incarnation and its origins. */
+/** The part of a status that describes the incarnation and its origins. */
 type Lineage = Pick<MemberStatus, "incarnation" | "leader" | "last" | "origins">;
 
 /**
- * True if the incarnation of `later` was begun from a log that holds all committed entries of this member, whose own incarnation has no leader. Then this member
- * starts over in the later one, and the two are no rivals.
+ * True if the incarnation of `later` was recovered from a log that holds all committed entries of this member, whose
+ * own incarnation has no leader. This member then rejoins the later one, and the two are not rivals.
  *
  * By Raft's election rule, a log holds all committed entries of another one if it ends in a later term, or in the same term and not before it.
  */
@@ -298,8 +298,8 @@ export function isNewer(a: LogPosition, b: LogPosition): boolean {
 }
 
 /**
- * True if an observer can no longer follow its incarnation, while another one is open and has a leader. This holds for observers alone: they never vote, while a
- * majority of voters may still come back. The observer leaves only if it will follow the other incarnation, or it might go round in circles.
+ * True if an observer can no longer follow its incarnation, while another one is open and has a leader. This applies only to observers, which never vote, because a
+ * majority of voters may still return. The observer leaves only if it will follow the other incarnation, because it might otherwise loop.
  */
 export function isGone(own: MemberStatus, others: readonly Seen[], guides: readonly PeerId[] = []): boolean {
   if (own.incarnation === undefined || own.distance < DISTANCE_MAX) return false;

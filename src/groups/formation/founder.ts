@@ -26,11 +26,11 @@ import type { LostMembers } from "./lost-members.ts";
 import { isReleased, Merging } from "./merging.ts";
 import { logRecovered, type NewIncarnation, Recovery, tellProbe } from "./recovery.ts";
 
-/** A founder waits this long for each member with a lower id. A lone one waits once. */
+/** How long a member waits for each member with a lower ID before forming the group. With `expect: 1`, it waits once. */
 const BOOTSTRAP_DELAY_MS = 1_000;
-/** A member that has not reached all others looks around for so long before it follows an incarnation. A better one may appear in that time. */
+/** How long a member that has not reached all others waits before following an incarnation, in case a better one appears. */
 const LOOK_AROUND_MS = 100;
-/** If two clusters met by mistake, the members at the bootstrap addresses decide. A member waits for them for so long. */
+/** How long to wait for the members at the bootstrap addresses, which decide if two clusters meet by mistake. */
 const GUIDES_WAIT_MS = 5_000;
 /** The term of the first entry. All elections have later terms. */
 const GENESIS_TERM = 1;
@@ -41,22 +41,22 @@ export interface FounderOptions {
   readonly expect: number | undefined;
   readonly discard: IncarnationId | undefined;
   readonly lost: LostMembers;
-  /** An export from which the group is founded. */
+  /** An export to form the group from. */
   readonly source: AsyncIterable<Uint8Array> | Iterable<Uint8Array> | undefined;
-  /** Backups that wait on this node. */
+  /** The backups waiting to be restored on this node. */
   readonly backups: PendingRestores | undefined;
   readonly member: Pick<MemberView, "status">;
   readonly openStorage: () => Promise<Storage>;
   readonly begin: (raftNode: RaftNode) => void;
-  /** The former store ended. The new one is free, or goes on with the same state. */
+  /** The previous store was closed. The new one is free, or continues with the same state. */
   readonly end: (storage: Storage, isCarriedOn: boolean) => void;
 }
 
 /**
- * Gives a free store its incarnation: it founds one, accepts one that names this store, or follows one that is open. Also sets a store aside that leads
- * nowhere (`AbandonRule`). `formation-rules.ts` has the rules; this class has their timers and writes.
+ * Binds a free store to an incarnation: it forms one, accepts one that names this store, or follows an open one. Also quarantines a store
+ * that can never serve again (`AbandonRule`). `formation-rules.ts` has the rules; this class has their timers and writes.
  *
- * A store belongs to its incarnation durably before this member answers anything in its name, and never changes to another one.
+ * A store is durably bound before this member responds on its behalf, and never switches to a different incarnation.
  */
 export class Founder {
   readonly recovery: Recovery;
@@ -66,10 +66,10 @@ export class Founder {
   readonly #abandonRule: AbandonRule;
   #storage: Storage | undefined;
   #raftNode: RaftNode | undefined;
-  /** The store is being bound, set aside or replaced. */
+  /** The store is being bound, quarantined or replaced. */
   #isBusy = false;
   #isSucceeding = false;
-  /** The imported state with which the group begins. */
+  /** The imported state that the group starts with. */
   #imported: Replica | undefined;
   /** The store is being bound to a restored state, or is bound to it and not loaded yet. */
   #isBindingRestored = false;
@@ -80,29 +80,30 @@ export class Founder {
   #followingSinceUs: number | undefined;
   #timer: Timer | undefined;
   #left: readonly IncarnationId[] = [];
-  /** The latest term in which this member led alone. Programs fence with terms, so it must not lead in an earlier one. */
+  /** The latest term in which this member led alone. Applications use terms for fencing, so it must not lead in an earlier one. */
   #termBefore: Term = GENESIS_TERM;
   #extinct: readonly IncarnationId[] = [];
   /** Incarnations that named this member while it had a backup to restore. */
   #declined: readonly IncarnationId[] = [];
-  /** A first entry that names this member. It waits until the rules have judged all members, and those that they admit have answered. */
+  /** A first entry that names this member. It is held until the rules have checked all members, and the admitted ones have responded. */
   #held: Entry | undefined;
   /** The incarnations of the last warning that the bootstrap addresses lead to two groups. */
   #undecided = "";
-  /** Since then a lone leader sees free members, and no other incarnation. */
+  /** Since when a single-member leader has seen free members and no other incarnation. */
   #companySinceUs: number | undefined;
 
   constructor(options: FounderOptions) {
     this.#o = options;
     const { context, expect } = options;
-    // A program that brings its own export means that one.
+    // An export passed by the application takes precedence over backups.
     this.restore = new Restore(context, options.source === undefined ? options.backups : undefined);
     this.merging = new Merging({
       context,
       directory: options.directory,
       discard: options.discard,
       raftNode: () => (this.#isBusy ? undefined : this.#raftNode),
-      onTaken: (raftNode, by) => this.#setAside(raftNode, "it was empty, and its group merged into another incarnation", by),
+      onTaken: (raftNode, by) =>
+        this.#setAside(raftNode, "it was empty, and its group merged into another incarnation", by),
     });
     this.#abandonRule = new AbandonRule({
       merging: this.merging,
@@ -130,7 +131,7 @@ export class Founder {
     return this.#left;
   }
 
-  /** The store is free, and the group is to begin with an export. Others must not found it meanwhile. */
+  /** The store is free, and the group will start from an export. Other members must not form it in the meantime. */
   get isRestoring(): boolean {
     if (this.#raftNode !== undefined) return false;
     if (this.#isBindingRestored) return true;
@@ -138,7 +139,7 @@ export class Founder {
     return this.restore.isWaiting && this.#storage !== undefined;
   }
 
-  /** The group begins with the restored state of this member, though the member does not run yet. */
+  /** The group starts with this member's restored state, although the member is not running yet. */
   get isBindingRestored(): boolean {
     return this.#raftNode === undefined && this.#isBindingRestored;
   }
@@ -148,12 +149,12 @@ export class Founder {
     return this.#isFormingAlone && !this.#o.context.diskSpace.isFull;
   }
 
-  /** The store is being replaced. Until the new one is open, nothing here tells whether this member has a vote. */
+  /** The store is being replaced. Until the new one is open, it is unknown whether this member is a voter. */
   get isSucceeding(): boolean {
     return this.#isSucceeding;
   }
 
-  /** Goes on with the incarnation of the store, or looks for one. */
+  /** Resumes the store's incarnation, or searches for one. */
   async start(storage: Storage): Promise<void> {
     const { source, context } = this.#o;
     if (source !== undefined) this.#imported = await readImport(context, storage, source);
@@ -162,7 +163,7 @@ export class Founder {
       this.#followBackup(storage);
       return this.evaluate();
     }
-    // Nobody else may know of the restored state. Others would found an empty group while it is loaded.
+    // No other member may know of the restored state yet, and they would form an empty group while it loads.
     this.#isBindingRestored = isImported(storage);
     if (this.#isBindingRestored) context.onChange();
     if (this.#isBindingRestored && (await this.#hasBegunWithout(storage))) return this.#startWithEmptyStore(storage);
@@ -191,8 +192,8 @@ export class Founder {
   }
 
   /**
-   * A restored state that never ran has promised nothing. While its node was down, others may have begun the group without it. Once the backup is deleted,
-   * the state does not give way to a group that started empty, unless it would otherwise serve next to that one.
+   * A restored state that never ran has acknowledged nothing, and others may have formed the group while its node was down. Once the backup
+   * is deleted, the state does not yield to a group that started empty, unless both would otherwise serve.
    */
   async #hasBegunWithout({ incarnation }: Storage): Promise<boolean> {
     const endUs = this.#nowUs() + GUIDES_WAIT_MS * 1_000;
@@ -229,7 +230,7 @@ export class Founder {
     else this.#take(this.#decide());
   }
 
-  /** Stops a member that is to found the group from an export, and may not vote. @returns true if it has stopped */
+  /** Stops a member that should form the group from an export but may not vote. @returns true if it stopped */
   #refuseImport(): boolean {
     const { roles, selfId, onStop } = this.#o.context;
     const standing = roles.standingOf("vote", selfId);
@@ -273,10 +274,10 @@ export class Founder {
     const { roles, bonds } = this.#o.context;
     const standings = voters.map((voter) => roles.standingOf("vote", peerOf(voter)).type);
     this.#held = undefined;
-    // The founder may not know of the member that has refused this one, and that may serve the group.
+    // The sender may not know of the member that rejected this one, which may be serving the group.
     const apart = bonds.keptApart.map(({ why, isStray }) => (isStray === true ? "stray" : why));
     if (standings.includes("refused") || apart.includes("refusing") || apart.includes("serving")) return;
-    // A member that was admitted while the entry was held may serve the group. A new entry does not wait for dials, since others would found a rival.
+    // A member that was admitted while the entry was held may be serving the group. A new entry does not wait for dials, because others would form a rival.
     const mayBeServed = wasHeld && (bonds.awaited.length > 0 || this.#decide().type === "follow");
     if (standings.includes("undecided") || apart.length > 0 || mayBeServed) this.#held = entry;
     if (this.#held !== undefined) return;
@@ -285,13 +286,13 @@ export class Founder {
       return this.evaluate();
     }
     if (this.#isBusy) return;
-    // The founder has not heard of the backup yet.
+    // The sender does not know about the backup yet.
     if (this.#others().some(({ status }) => status.isRestoring)) return;
     this.#foundedHere = false;
     this.#bind(storage, incarnation, [entry]);
   }
 
-  /** The leader dissolves an incarnation that never opened. Ignored if another member says so. */
+  /** The leader dissolves an incarnation that never opened. Ignored if the sender is not the leader. */
   onDissolve(bond: Bond, incarnation: IncarnationId): void {
     const raftNode = this.#raftNode;
     if (
@@ -305,8 +306,8 @@ export class Founder {
   }
 
   /**
-   * Another member remembers a later state of this store. So an older copy was put back, or another process has a copy. The store forgot promises, so it must
-   * never vote again. A store that this process created cannot be a copy.
+   * Another member remembers a later state of this store, so it was rolled back or another process has a copy. It has
+   * lost acknowledged state and must never vote again. A store that this process created cannot be a copy.
    */
   onDoubted(by: PeerId): void {
     const storage = this.#storage;
@@ -321,7 +322,7 @@ export class Founder {
     this.#replace(storage, `peer ${peer} saw a later state of this store, so it was rolled back or copied`);
   }
 
-  /** Ends the old store in the same turn as the last check, so that the new one holds all promises. */
+  /** Stops the old store in the same tick as the last check, so that the new one holds everything that was acknowledged. */
   #begin(raftNode: RaftNode, beginning: NewIncarnation): Promise<void> {
     tellProbe(this.#o.context, raftNode, beginning);
     this.#endRaftNode(raftNode);
@@ -368,7 +369,7 @@ export class Founder {
       expect: this.#o.expect,
       others: this.#others(),
       awaited,
-      // Founders may be connected long before their rule admits a member that serves the group. So they wait for its first dial, too.
+      // The initial members may connect long before their rule admits a member that serves the group, so they also wait for its first dial.
       isKeptApart: (roles.has("member") ? awaited : bonds.keptApart).length > 0,
       isSurroundingsKnown: this.#o.directory.isBootstrapped && awaited.length === 0,
       guides: this.#o.directory.bootstrapPeers,
@@ -397,14 +398,14 @@ export class Founder {
     const { bonds, groupId } = this.#o.context;
     const { awaited } = bonds;
     const { directory } = this.#o;
-    // A dial that was refused because another one crossed it is no answer yet.
+    // A dial that was rejected because it crossed with another one does not count as a response.
     const isAwaited = (peer: PeerId): boolean =>
       bonds.get(peer) === undefined && directory.get(peer)?.groups.includes(groupId) === true;
     const guides = directory.bootstrapPeers;
     // One of them in this incarnation is enough. The others may be dead.
     const isGuided = guides.some((peer) => bonds.get(peer)?.status.incarnation === incarnation);
     const areGuidesKnown = isGuided || (directory.isBootstrapped && !guides.some(isAwaited));
-    // The operator gave it up for another one, whose members may just not be connected yet.
+    // The operator discarded it in favor of another one, whose members may not be connected yet.
     const isAnotherAwaited = !areGuidesKnown || incarnation === this.#o.discard;
     const waitMs = isAnotherAwaited ? GUIDES_WAIT_MS : awaited.length > 0 ? LOOK_AROUND_MS : 0;
     const leftMs = waitMs - (this.#nowUs() - this.#followingSinceUs) / 1_000;
@@ -460,8 +461,8 @@ export class Founder {
   }
 
   /**
-   * Decides once more whether the group begins with this state. While a large state is written, or the disk is full, a group may come into sight, and somebody
-   * may replace the backup.
+   * Checks again whether the group should start with this state. While a large state is being written, or the disk is
+   * full, an existing group may become reachable or the backup may be replaced.
    */
   async #mayFoundFrom(replica: Replica): Promise<boolean> {
     if (this.#imported === undefined && !(await this.restore.isCurrent(replica))) return false;
@@ -469,7 +470,7 @@ export class Founder {
     return decideFounding({ ...this.#view(), isSurroundingsKnown: true }).type === "found";
   }
 
-  /** The latest term in which a newcomer may begin. A later one would depose a 0.1.0 leader again and again. */
+  /** The latest term in which a new member may start. A later one would repeatedly depose a 0.1.0 leader. */
   #termMaxIn(incarnation: IncarnationId): Term {
     const members = this.#o.context.bonds.all.filter(({ status }) => status.incarnation === incarnation);
     if (!members.some(isReleased)) return Number.POSITIVE_INFINITY;
@@ -477,9 +478,9 @@ export class Founder {
   }
 
   /**
-   * Gives a free store its incarnation, first on disk.
+   * Binds a free store to its incarnation, on disk first.
    *
-   * @param termMax - the latest term to begin in, since a later one than the leader's would depose it
+   * @param termMax - the latest term to start in, because a term above the leader's would depose it
    */
   #bind(
     storage: Storage,
@@ -517,7 +518,7 @@ export class Founder {
     for (const bond of this.#o.context.bonds.all) this.onBondChange(bond);
   }
 
-  /** Begins the first election of a new group as soon as all voters can answer, without an election timeout. */
+  /** Starts a new group's first election as soon as all voters can respond, without waiting for an election timeout. */
   #campaignWhenAllHold(raftNode: RaftNode): void {
     if (!this.#foundedHere || this.#hasCampaigned || raftNode.role !== "voter" || raftNode.leader !== undefined) return;
     const holders = this.#others().filter(
@@ -542,7 +543,7 @@ export class Founder {
     this.#setAside(raftNode, reason, this.#abandonRule.nextOf(raftNode));
   }
 
-  /** @param next - the store that takes its place belongs to this incarnation from the beginning */
+  /** @param next - the incarnation that the replacement store is bound to from the start */
   #setAside(raftNode: RaftNode, reason: string, next?: IncarnationId): void {
     const { logger, groupId } = this.#o.context;
     const fields = { group: UniqueId.short(groupId), incarnation: UniqueId.short(raftNode.incarnation), reason };
@@ -561,9 +562,9 @@ export class Founder {
   }
 
   /**
-   * Sets a store aside and opens a new one.
+   * Quarantines a store and opens a new one.
    *
-   * @param left - the incarnation that this member has left for good. Others are told
+   * @param left - the incarnation that this member has permanently left, which is announced to the others
    * @param first - the first content of the new store
    */
   #replace(old: Storage, reason: string, left?: IncarnationId, first?: StorageWrite): void {
@@ -576,9 +577,11 @@ export class Founder {
       const storage = await diskSpace.until(() => this.#o.openStorage());
       const next = first?.incarnation;
       if (storage.incarnation !== next)
-        throw mosaikError("storage-failed", "a newly opened store already belongs to an incarnation", { details: { path: UniqueId.short(groupId) } });
+        throw mosaikError("storage-failed", "a newly opened store already belongs to an incarnation", {
+          details: { path: UniqueId.short(groupId) },
+        });
       const stored = next === undefined ? undefined : await loadStoreOrClose(storage, this.#o.context);
-      // Others must learn of the free store and of the backup at once.
+      // Others must learn of the free store and the backup at the same time.
       if (next === undefined) await this.restore.resume();
       this.#storage = storage;
       this.#raftNode = undefined;
@@ -589,7 +592,7 @@ export class Founder {
     });
   }
 
-  /** Replaces a store in one step, since the process may die at any time. */
+  /** Replaces a store atomically, because the process may crash at any time. */
   async #succeedBy(old: Storage, reason: string, first: StorageWrite): Promise<void> {
     const { diskSpace } = this.#o.context;
     const successor = await diskSpace.until(() => old.createSuccessor());
@@ -612,7 +615,7 @@ export class Founder {
     });
   }
 
-  /** Opens a lone leader's incarnation for free members that wait for it. It waits first: if there is another lone leader, one gives way. */
+  /** Opens a single-member incarnation for free members that are waiting for it. It waits first, so that one of two such leaders can yield. */
   #openForCompany(raftNode: RaftNode): void {
     if (!seesCompany(raftNode.incarnation, this.#others())) this.#companySinceUs = undefined;
     else this.#companySinceUs ??= this.#nowUs();
@@ -632,7 +635,7 @@ export class Founder {
     return this.#o.context.bonds.all.map(({ peer, status }) => this.#judged({ peer, status }));
   }
 
-  /** For founding, a member that may not vote is not eligible. */
+  /** A member that may not vote is not eligible to form the group. */
   #judged(seen: Seen): Seen {
     const { peer, status } = seen;
     return !status.isEligible || this.#o.context.roles.mayVote(seen)

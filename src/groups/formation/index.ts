@@ -1,6 +1,6 @@
 /**
- * Gives a new store its incarnation: the member founds a group with the others that `expect` asks for, is named by another founder, or follows an open
- * incarnation. The decisions are pure functions (`formation-rules.ts`), and the `Founder` carries them out.
+ * Group formation binds a new store to an incarnation. The member forms a group with `expect` members, is named as an initial member by
+ * another, or follows an open incarnation. The decisions are pure functions (`formation-rules.ts`), and `Founder` carries them out.
  */
 
 export { isSucceeded, restoresBefore, type Seen } from "./formation-rules.ts";

@@ -7,10 +7,10 @@ import { type Bond, LOST_TOLD_MAX } from "../bonds/index.ts";
 import { peerOf } from "../entries/index.ts";
 
 /**
- * Knows the members without a disk whose processes have ended. Their promises are gone for good.
+ * Tracks in-memory members whose processes have exited. Their votes and logs are permanently lost.
  *
- * The end of a process is proven if it closed its connection in order, if its address refuses connections, if another peer answers there, or if its peer has
- * another store. Silence proves nothing. Members tell each other, since a new one never saw the lost ones.
+ * A process has provably exited if it closed its connection gracefully, its address refuses connections, a different peer answers there, or
+ * its peer has a different store. A timeout proves nothing. Members share this knowledge, because a new member never saw the lost ones.
  */
 export class LostMembers {
   readonly #onLost: (members: readonly MemberId[]) => void;
@@ -45,7 +45,7 @@ export class LostMembers {
 
   /** Notes the store that a peer has. */
   noteStatus({ peer, member, status }: Bond): void {
-    // A firewall may have refused connections in its name, so it was taken for lost by mistake.
+    // A firewall may have refused connections on its behalf, so that it was wrongly considered lost.
     this.#lost.delete(member);
     this.#met.add(member);
     if (this.#met.size > LIMITS.bondsMax) this.#met.delete(this.#met.keys().next().value as MemberId);
@@ -65,7 +65,7 @@ export class LostMembers {
     if (isProofOfEnd(error)) this.#lose(peer);
   }
 
-  /** Notes lost members, found here or told by another member. */
+  /** Records lost members, detected here or reported by another member. */
   note(members: readonly MemberId[]): void {
     const news = members.filter((member) => !this.#lost.has(member));
     if (news.length === 0) return;
@@ -81,8 +81,8 @@ export class LostMembers {
 }
 
 /**
- * True if each address refused the connection, or belongs to another peer now. A silent address proves nothing. If all hosts use one port, the loopback address of
- * a peer leads to this node itself, which proves nothing either.
+ * True if every address refused the connection or now belongs to a different peer. An unresponsive address proves
+ * nothing. Nor does a peer's loopback address, which leads to this node itself if all hosts use the same port.
  */
 export function isProofOfEnd(error: unknown): boolean {
   if (!(error instanceof DialError)) return false;

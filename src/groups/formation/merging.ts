@@ -13,22 +13,22 @@ import { decideMerge, type LeaderPromises, staysBefore } from "./merge-rule.ts";
 type Ask = Extract<BondFrame, { type: "merge-ask" }>;
 type Reply = Extract<BondFrame, { type: "merge-reply" }>;
 
-/** A request is repeated this often until the answer comes. The other leader may first have to open its incarnation, or begin another term. */
+/** How often a request is repeated until it is answered. The other leader may first have to open its incarnation or start a new term. */
 const ASK_EVERY_MS = 100;
-/** A leader with users stops for at most this long. */
+/** The longest that a leader with clients pauses for a merge. */
 const OPEN_PATIENCE_MS = 1_000;
-/** A leader without an open incarnation gives way without an answer after this time, as it would to a 0.1.0 member. */
+/** A leader whose incarnation is not open yields without a response after this time, as it would to a 0.1.0 member. */
 const PROVISIONAL_PATIENCE_MS = 10_000;
-/** A leader that refused or was silent is asked again after this time. Each question stops the group for a moment. */
+/** When to ask again after a rejection or a timeout. Each request briefly pauses the group. */
 const ASK_AGAIN_MS = 10_000;
 const OPEN_ASK_AGAIN_MS = 60_000;
-/** A member tells within this time what its log holds. */
+/** A member reports what its log holds within this time. */
 const TOLD_MS = 1_500;
 /** Two connected leaders agree in much less than this time. Incarnations that are left after it are rivals. */
 const MERGE_MS = 3_000;
-/** A leader that takes others in does not ask to be taken for so long. */
+/** A leader that is absorbing another group does not request a merge for this long. */
 const TAKING_MS = 1_000;
-/** No member can have missed so many elections. */
+/** No member can have missed this many elections. */
 const TERM_STEP_MAX = 2 ** 20;
 
 export interface MergingOptions {
@@ -38,7 +38,7 @@ export interface MergingOptions {
   readonly discard: IncarnationId | undefined;
   /** Undefined if there is none, or if it is about to end. */
   readonly raftNode: () => RaftNode | undefined;
-  /** Another leader took over the promises of this one, and this member has to follow it. */
+  /** Another leader has taken over this one's guarantees, and this member must follow it. */
   readonly onTaken: (raftNode: RaftNode, by: IncarnationId) => void;
 }
 
@@ -52,8 +52,8 @@ interface Asked {
 }
 
 /**
- * Merges the groups of lone founders that meet late. The leader that has to give way asks the other one, and promises nothing until the answer. The leader that
- * is asked decides (`decideMerge`).
+ * Merges single-voter groups that formed before they could reach each other. The leader that must yield sends a
+ * request, and acknowledges nothing until the response. The other leader decides (`decideMerge`).
  */
 export class Merging {
   readonly #o: MergingOptions;
@@ -106,7 +106,7 @@ export class Merging {
     return !this.#isSeenFor(incarnation, PROVISIONAL_PATIENCE_MS);
   }
 
-  /** True if the two open incarnations may still merge. Until then they are no rivals. */
+  /** True if the two open incarnations may still merge. Until then they are not rivals. */
   isDue({ peer, status: { incarnation, position, role, leader, isServing } }: Seen): boolean {
     const raftNode = this.#o.raftNode();
     // A store that is about to end has no rivals.
@@ -132,12 +132,12 @@ export class Merging {
       return void bond.send({ type: "merge-reply", request, term: raftNode.term, isTaken: false });
     this.#stop();
     this.#notBeforeUs = this.#nowUs() + TAKING_MS * 1_000;
-    // An incarnation with several founders opens once all of them hold its first entry.
+    // An incarnation with several initial members opens once all of them hold its first entry.
     if (answer === "open" && isLone(raftNode)) raftNode.duties.wantOpen();
     if (!raftNode.isServing) return;
     if (answer === "later-term") raftNode.driver.leadAfter(term);
     if (answer !== "take") return;
-    // The asker repeats its request, and is taken once the higher base is committed.
+    // The requester retries, and is accepted once the higher base is committed.
     if (termBase > raftNode.termBase && mayRaiseTerms(this.#o.context)) return raftNode.duties.raiseTermBase(termBase);
     if (hasAnswered) raftNode.duties.noteAnswered();
     bond.send({ type: "merge-reply", request, term: raftNode.term, isTaken: true });
@@ -183,7 +183,7 @@ export class Merging {
     this.#stop();
   }
 
-  /** Ends the question. A later answer is ignored. */
+  /** Cancels the request. A later response is ignored. */
   #stop(): void {
     this.#timer?.cancel();
     this.#asked?.raftNode.duties.resume();
@@ -202,7 +202,7 @@ export class Merging {
     );
   }
 
-  /** The leader that this lone founder has to ask. */
+  /** The leader that this single voter must ask for a merge. */
   #takerOf(raftNode: RaftNode): Bond | undefined {
     if (!raftNode.isLeader || !isLone(raftNode) || raftNode.isUsed || this.#bound === raftNode) return undefined;
     if (this.#o.context.isLeaving()) return undefined;
@@ -223,11 +223,11 @@ export class Merging {
     const { incarnation, isOpen, position } = bond.status;
     if (incarnation === undefined || incarnation === this.#o.discard) return false;
     if (bond.machine === undefined || isReleased(bond)) return false;
-    // The group must not pass to a founder that had no right to found it.
+    // The group must not pass to a leader that was not allowed to form it.
     if (bond.status.leader === bond.peer && !this.#o.context.roles.admits("vote", bond.peer)) return false;
     if (this.#nowUs() < (this.#notAgainUs.get(incarnation) ?? 0)) return false;
     if (staysBefore({ incarnation, isOpen }, raftNode)) return true;
-    // The other leader asks this one, unless its group is used. It may take a moment to say so.
+    // The other leader asks this one, unless its group is used, which it may take a moment to report.
     return isOpen && (position > 0 || this.#isSeenFor(incarnation, TOLD_MS));
   }
 

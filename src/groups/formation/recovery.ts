@@ -13,7 +13,7 @@ import { drawIncarnation, writeNewIncarnation } from "../restoring/index.ts";
 import type { StoreContent } from "../snapshots/index.ts";
 import { isNewer, type Seen } from "./formation-rules.ts";
 
-/** A living member may need this long to be found and connected. Recovery waits so long after the last open question. */
+/** How long discovering and connecting to a live member may take. Recovery waits this long after the last pending attempt. */
 const LOOK_AROUND_MS = 1_000;
 const LOOK_EVERY_MS = 50;
 const RECOVER = "recover this group";
@@ -37,7 +37,7 @@ const REASONS: Readonly<Record<RecoverRefusal, string>> = {
   leaving: "this member is about to leave the group",
 };
 
-/** Which reasons against a recovery do not count: none, only that nobody answered who would know better, or all. */
+/** Which objections to a recovery are overridden: none, only the lack of a response from other members, or all. */
 export type RecoverForce = "none" | "no-answer" | "all";
 
 interface RecoverView {
@@ -68,7 +68,7 @@ function isBegunFrom(incarnation: IncarnationId, { isOpen, origins }: Seen["stat
   return isOpen && origins.some((origin) => origin.incarnation === incarnation);
 }
 
-/** The founder, as recovery needs it. */
+/** What recovery needs from the `Founder`. */
 interface RecoveryOptions {
   readonly context: MemberContext;
   readonly directory: PeerDirectory;
@@ -78,13 +78,13 @@ interface RecoveryOptions {
   /** Undefined if there is none, or if it is about to end. */
   readonly raftNode: () => RaftNode | undefined;
   readonly others: () => readonly Seen[];
-  /** Ends the old store at once, and goes on in the new one. */
+  /** Stops the old store immediately and continues with the new one. */
   readonly begin: (raftNode: RaftNode, beginning: NewIncarnation) => Promise<void>;
 }
 
 /**
- * Begins the group anew from this member's log, after a majority was lost. The new incarnation has a store of its own, and this member as its only voter.
- * Nothing changes before that store is complete.
+ * Rebuilds the group from this member's log after a majority was lost. The new incarnation gets a separate store, with
+ * this member as its only voter. Nothing changes until that store is complete.
  */
 export class Recovery {
   readonly #o: RecoveryOptions;
@@ -111,7 +111,7 @@ export class Recovery {
     }
   }
 
-  /** The reason why `run` would refuse at once. Without one it looks around, and may still find one. @throws `not-allowed` */
+  /** The error that `run` would throw immediately. Without one, `run` may still fail after searching for members. @throws `not-allowed` */
   refusal(): MosaikError<"recover-refused"> | undefined {
     try {
       this.#recoverable(false);
@@ -136,7 +136,7 @@ export class Recovery {
     await this.#o.begin(raftNode, beginning);
   }
 
-  /** Prepares the new store. If the old one was set aside meanwhile, its errors would mean nothing to the caller. @throws as `prepareRecovery` */
+  /** Prepares the new store. If the old one was quarantined meanwhile, its errors would mean nothing to the caller. @throws as `prepareRecovery` */
   async #prepare(raftNode: RaftNode, signal: AbortSignal | undefined): Promise<NewIncarnation> {
     const { context } = this.#o;
     try {
@@ -150,7 +150,7 @@ export class Recovery {
   }
 
   /**
-   * Looks for other members, since one that has just started is not connected yet. A reason against the recovery is reported as soon as it is known.
+   * Searches for other members, because a member that has just started is not connected yet. Fails as soon as it finds a reason not to recover.
    *
    * @throws `recover-refused`; the reason of `signal`, or of the member's end
    */
@@ -161,7 +161,8 @@ export class Recovery {
     for (;;) {
       const nowUs = context.env.clock.monotonicUs();
       const isJudged = context.roles.standingOf("vote", context.selfId).type !== "undecided";
-      if (!isJudged && nowUs >= deadlineUs) throw notAllowed(RECOVER, "`require.vote` did not finish checking it in time");
+      if (!isJudged && nowUs >= deadlineUs)
+        throw notAllowed(RECOVER, "`require.vote` did not finish checking it in time");
       if (isLoaded() && isJudged) {
         const raftNode = this.#recoverable(force === "all");
         knownSinceUs = this.#isSurroundingsKnown ? (knownSinceUs ?? nowUs) : undefined;
@@ -184,13 +185,13 @@ export class Recovery {
     const { context, raftNode, others, isEligible } = this.#o;
     context.scope.signal.throwIfAborted();
     context.roles.assertOwn("vote", RECOVER);
-    // A member that leaves sets its store aside. A new one would be left behind.
+    // A leaving member quarantines its store, and a new one would be left behind.
     if (context.isLeaving()) throw refused("leaving");
     return assertRecoverable({ raftNode: raftNode(), others: others(), isEligible, isForced });
   }
 }
 
-/** A complete and durable store in which the group begins anew. It has not replaced the old one yet. */
+/** A complete, durable store for the recovered group. It has not replaced the old one yet. */
 export interface NewIncarnation {
   readonly successor: Successor;
   readonly incarnation: IncarnationId;

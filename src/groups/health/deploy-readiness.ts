@@ -10,17 +10,17 @@ const REPLACE_MS = 15_000;
 type Context = Pick<MemberContext, "env" | "maxVoters" | "timing" | "isObserver" | "roles" | "bonds">;
 
 /**
- * Tells when a deploy may go on to the next member: this one is online, and no vote is vacant for it. A member that has just started has no vote yet. If the
- * next one were stopped then, the group would lose a voter with each step.
+ * Decides when a rolling deploy may continue with the next member: this one is online and is not waiting to be promoted. A member that has
+ * just started is not a voter yet, so stopping the next one too early would cost the group a voter at each step.
  *
- * Once reached, it stays so. When a voter dies, a load balancer must not remove its survivors.
+ * Readiness never reverts, because a load balancer must not remove the survivors when a voter dies.
  */
 export class DeployReadiness {
   readonly #c: Context;
   #isReached = false;
   #onlineSinceUs: number | undefined;
   #offlineSinceUs: number | undefined;
-  /** The last word of each leader. That of a former leader may arrive after that of the present one. */
+  /** The last report from each leader. A previous leader's report may arrive after the current leader's. */
   #told = new WeakMap<Bond, { readonly term: number; readonly isVacant: boolean }>();
 
   constructor(context: Context) {
@@ -48,7 +48,7 @@ export class DeployReadiness {
     this.#isReached = this.#c.isObserver || raftNode.isLeader || !this.#isVacant(raftNode);
   }
 
-  /** The store was set aside, so this is a new member. */
+  /** The store was quarantined, so this is a new member. */
   forget(): void {
     this.#isReached = false;
     this.#onlineSinceUs = undefined;

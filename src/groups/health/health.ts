@@ -14,11 +14,11 @@ import { heldByObserver, type MissingVoter, type OfflineReason, voterLost, whyOf
 import { RoleProblems } from "./role-problems.ts";
 import { SilentVoters } from "./silent-voters.ts";
 
-/** Starts and restarts take less than this. A member that waits for longer says so in the log. */
+/** Starts and restarts take less than this. A longer wait is logged. */
 const WAITING_QUIET_MS = 10_000;
-/** A voter that said goodbye is probably being restarted, and one that was not seen yet is about to start. */
+/** A voter that closed gracefully is probably restarting, and one that has not been seen yet is about to start. */
 const RESTART_QUIET_MS = 5_000;
-/** A connection that broke is back by then. */
+/** A broken connection is re-established within this time. */
 const SILENT_QUIET_MS = 500;
 /** A dead voter is replaced within this time. */
 const VOTE_QUIET_MS = 60_000;
@@ -33,7 +33,7 @@ export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds
   readonly rivals: () => readonly IncarnationId[];
 }
 
-/** Reports what is wrong with a group, as one member sees it: missing voters, and what this member waits for. */
+/** Reports a group's problems as one member sees them: missing voters, and what this member is waiting for. */
 export class Health {
   readonly #o: HealthOptions;
   readonly #lost = new Set<PeerId>();
@@ -48,7 +48,7 @@ export class Health {
     this.#o = options;
     this.#silentVoters = new SilentVoters(options.env.clock, options.timing);
     this.#roleProblems = new RoleProblems({ ...options, describe: (peer) => this.#describe(peer) });
-    // A former member that failed may have left problems behind.
+    // A previous member that failed may have left problems behind.
     options.problems.forget();
   }
 
@@ -75,7 +75,7 @@ export class Health {
     if (withoutCandidate !== undefined) return { code: "no-candidate", text: withoutCandidate };
     const restoring = this.#o.member.raftNode === undefined ? this.#restoring : this.#awaitingVoters;
     if (restoring !== undefined) return restoring;
-    // A member that is kept out must not be told to recover the group.
+    // Do not advise a member that is denied access to recover the group.
     const barrier = this.#hasMajority && !isObserver ? undefined : this.#roleProblems.barrier;
     if (barrier !== undefined) return { code: "waiting", text: barrier };
     if (this.#isHeldByObserver) return heldByObserver(group);
@@ -96,8 +96,8 @@ export class Health {
   /**
    * Updates the problems. Called once a second.
    *
-   * @param state - undefined if the member ends or has failed, which is reported elsewhere
-   * @param isReady - as `Readiness` has it
+   * @param state - undefined if the member is closing or has failed, which is reported elsewhere
+   * @param isReady - see `DeployReadiness`
    */
   look(state: GroupState | undefined, isReady: boolean): void {
     const { problems } = this.#o;
@@ -105,7 +105,7 @@ export class Health {
     this.#listen();
     if (state !== "online" || isReady) problems.end("waiting", "vote");
     else problems.begin("waiting", "vote", this.waitingForVote, { quietMs: VOTE_QUIET_MS });
-    // A leader without a majority steps down a moment later, and a lost leader is missed a moment later. The group takes no command until then, either.
+    // It takes a moment for a leader without a quorum to step down, or for a lost leader to be noticed. The group accepts no commands in that time either.
     const leader = this.#o.member.raftNode?.leader;
     const isLed = leader !== undefined && leader !== this.#o.selfId && !this.missingVoters.includes(leader);
     const isCutOff = leader !== undefined && !isLed && !this.#o.isObserver && !this.#hasMajority;
@@ -123,7 +123,7 @@ export class Health {
     const unanswered = this.#unansweredByStore;
     if (unanswered !== undefined && unanswered !== text) problems.begin("waiting", "store", unanswered);
     else problems.end("waiting", "store");
-    // During an election, too: the lost voter may be the former leader. The text of `no-candidate` names them already.
+    // Also during an election, because the lost voter may be the previous leader. The `no-candidate` message already names missing voters.
     const isJudge = state !== undefined && !this.#o.isObserver && this.#hasMajority && code !== "no-candidate";
     this.#tellLost(isJudge ? this.missingVoters : []);
   }
@@ -157,7 +157,7 @@ export class Health {
     logger.info({ group, leader, term }, `${who} leads group \`${group}\``);
   }
 
-  /** The reason to wait if a backup waits here, or at another member. */
+  /** The reason to wait if this or another member has a backup to restore. */
   get #restoring(): OfflineReason | undefined {
     const here = this.#o.founder.restore.reason;
     if (here?.isRefused === true) return { code: "restore-failed", text: here.text };
@@ -225,14 +225,14 @@ export class Health {
     }
   }
 
-  /** The time until the log tells that these voters are missing. */
+  /** How long to wait before logging that these voters are missing. */
   #quietMsOf(missing: readonly PeerId[]): number {
     const { env, bonds } = this.#o;
     const quietMs = missing.map((peer) => {
       const bond = bonds.get(peer);
       if (bond !== undefined && this.#silentVoters.has(bond.member)) return 0;
       const end = this.#closed.get(peer);
-      // Without an end there was no connection yet, as at the start of all nodes.
+      // No recorded close means that there has been no connection yet, as when all nodes start together.
       if (end === undefined || end.isOrderly) return RESTART_QUIET_MS;
       return Math.max(0, SILENT_QUIET_MS - (env.clock.monotonicUs() - end.atUs) / 1_000);
     });
@@ -295,7 +295,7 @@ export class Health {
     return this.#silent.map((voter) => this.#missingVoter(peerOf(voter)));
   }
 
-  /** True if a voter is connected, and answers. An observer has few connections, so it asks discovery. */
+  /** True if a voter is connected and responsive. An observer has few connections, so it relies on discovery. */
   #isSeen(voter: MemberId): boolean {
     const { bonds, directory, isObserver } = this.#o;
     if (voter === this.#o.member.raftNode?.self) return true;

@@ -4,19 +4,19 @@ import { type ProblemCode, utcText } from "../../env/index.ts";
 export interface MissingVoter {
   /** Name and address, as far as they are known. */
   readonly who: string;
-  /** The wall clock at its last sign of life. Undefined if there was none. */
+  /** The wall-clock time of the last contact. Undefined if there was none. */
   readonly heardMs: number | undefined;
 }
 
 export interface OfflineView {
   readonly group: string;
-  /** The number of members that found the group. Undefined for an observer. */
+  /** The number of members needed to form the group. Undefined for an observer. */
   readonly expect: number | undefined;
   /** Undefined while there is no group yet, and for an observer, which does not know the voters. */
   readonly voters: { readonly count: number; readonly missing: readonly MissingVoter[] } | undefined;
   /** The number of connected members that can vote. */
   readonly members: number;
-  /** This member may not vote, so it is no founder. Default: false. */
+  /** This member may not vote, so it does not count toward `expect`. Default: false. */
   readonly isUnfit?: boolean;
   /** The number of other members that can vote, as discovery knows them. */
   readonly known: number;
@@ -28,12 +28,16 @@ export interface OfflineReason {
   readonly text: string;
 }
 
-/** Tells why the group has no leader, as far as this member knows. */
+/** Explains why the group has no leader, as far as this member knows. */
 export function whyOffline({ group, expect, voters, members, known, isUnfit }: OfflineView): OfflineReason {
   const name = `\`${group}\``;
-  const refused = known > members ? `; ${known - members} more discovered but not connected: see the log for the reason` : "";
+  const refused =
+    known > members ? `; ${known - members} more discovered but not connected: see the log for the reason` : "";
   if (voters?.count === 0)
-    return { code: "waiting", text: `this member has joined group ${name}, but no reachable member has its first log entry yet` };
+    return {
+      code: "waiting",
+      text: `this member has joined group ${name}, but no reachable member has its first log entry yet`,
+    };
   if (voters !== undefined) {
     const { count, missing } = voters;
     const seen = count - missing.length;
@@ -43,8 +47,7 @@ export function whyOffline({ group, expect, voters, members, known, isUnfit }: O
     const fix = "restart them, or call `recover` if they are permanently lost";
     return { code: "no-quorum", text: `${lost}. Missing: ${missing.map(silence).sort().join(", ")}; ${fix}` };
   }
-  if (expect === undefined)
-    return { code: "waiting", text: `no voter of group ${name} is connected${refused}` };
+  if (expect === undefined) return { code: "waiting", text: `no voter of group ${name} is connected${refused}` };
   const founders = members + (isUnfit === true ? 0 : 1);
   if (founders >= expect) return { code: "waiting", text: `group ${name} has enough members and is forming` };
   const waits = `group ${name} is waiting for its initial members: ${founders} of ${expect} connected (\`expect\`)${refused}`;
@@ -64,12 +67,12 @@ export function heldByObserver(group: string): OfflineReason {
   return { code: "no-quorum", text: `${cause}: ${fix}` };
 }
 
-/** The message of a group that goes on without a voter. */
+/** The message for a group that has lost a voter but still has a quorum. */
 export function voterLost(group: string, count: number, missing: readonly MissingVoter[], one: MissingVoter): string {
   const seen = count - missing.length;
   const left = seen - majorityOf(count);
   const more = left === 0 ? "one more failure would stop group" : `${left + 1} more failures would stop group`;
-  // Of three voters with one lost both others are needed, also after its removal.
+  // With one of three voters lost, both others are needed even after it is removed.
   const isWorthRemoving = seen - majorityOf(seen) > left;
   const remove = isWorthRemoving
     ? ". If it is permanently lost and cannot be replaced, remove it with `mosaik remove`"
@@ -78,7 +81,9 @@ export function voterLost(group: string, count: number, missing: readonly Missin
 }
 
 function silence({ who, heardMs }: MissingVoter): string {
-  return heardMs === undefined ? `${who} has not been seen yet` : `${who} has been unreachable since ${utcText(heardMs)}`;
+  return heardMs === undefined
+    ? `${who} has not been seen yet`
+    : `${who} has been unreachable since ${utcText(heardMs)}`;
 }
 
 function majorityOf(voters: number): number {

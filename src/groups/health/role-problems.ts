@@ -5,7 +5,7 @@ import { type Bond, type Bonds, GROUP_FEATURE, type KeptApart } from "../bonds/i
 import { peerOf } from "../entries/index.ts";
 import type { MemberView } from "../node/index.ts";
 
-/** A ticket may come a moment after the start, and an unfit voter is replaced within this time. Neither is worth a warning. */
+/** A ticket may arrive shortly after startup, and an ineligible voter is replaced within this time. Neither deserves a warning. */
 const QUIET = { quietMs: 10_000 };
 const OPTIONS: readonly (readonly [GroupRole, string])[] = [
   ["member", "`require`"],
@@ -26,7 +26,7 @@ export interface RoleProblemsOptions {
 /** A problem with one member. */
 type Found = readonly [peer: PeerId, message: string];
 
-/** Reports where a group is not as its `require` says: this node is not admitted, a voter does not fit, or a voter does not enforce the rule. */
+/** Reports violations of a group's `require`: this node is not admitted, a voter is ineligible, or a voter does not enforce the rule. */
 export class RoleProblems {
   readonly #o: RoleProblemsOptions;
   /** The voters that open problems name. */
@@ -68,7 +68,7 @@ export class RoleProblems {
     return `\`require\` of group \`${this.#o.group}\` does not admit this node (${reason}): give it the ticket or tags that the rule requires`;
   }
 
-  /** Voters that do not fit, while no member is there to take their votes. An observer knows too few members to tell. */
+  /** Ineligible voters that no member can replace. An observer knows too few members to detect this. */
   #ofUnfitVoters(): readonly Found[] {
     const { roles, group, selfId, describe, bonds } = this.#o;
     const raftNode = this.#o.member.raftNode;

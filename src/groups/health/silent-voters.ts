@@ -4,32 +4,32 @@ import type { Bond } from "../bonds/index.ts";
 import { TICK_MS, type Timing } from "../driver/index.ts";
 import type { RaftNode } from "../node/index.ts";
 
-/** A leader hears each voter at each heartbeat. One is silent after this time, and after so many heartbeats. */
+/** Voters answer every heartbeat. One counts as unresponsive after both this time and this many heartbeats. */
 const HEARTBEATS_SILENT = { ms: 2_000, count: 4 };
-/** On a slow line heartbeats wait behind megabytes of entries. So a voter that was slow to answer gets more time, and less of it with each second. */
+/** On a slow link, heartbeats queue behind megabytes of entries, so a voter that was slow gets extra time, which decays each second. */
 const SLOW_LINE_FACTOR = 1.5;
 const LONGEST_MS_MAX = 5_000;
 const FORGETTING = 0.9;
-/** Without a leader, a member asks for votes again within two election timeouts. A voter is silent after two questions. */
+/** Without a leader, a member requests votes again within two election timeouts. A voter counts as unresponsive after two requests. */
 const ELECTION_TIMEOUTS_SILENT = 4;
-/** After a longer time between two looks this process was frozen itself. That says nothing about others. */
+/** A longer gap between two checks means that this process was frozen, which proves nothing about the others. */
 const LOOKS_MAX_US = 2_000_000;
 
 interface Heard {
   readonly atUs: number;
-  /** All bytes that had come over the connection by then. */
+  /** The total bytes received on the connection by then. */
   readonly bytes: number;
-  /** The longest time between two answers, of late. */
+  /** The longest recent gap between two responses. */
   readonly longestMs: number;
-  /** The voter is silent after this time. */
+  /** The voter counts as unresponsive after this time. */
   readonly patienceMs: number;
 }
 
 /**
- * Finds voters that are connected and do not answer. The connections of a frozen process stay for up to ten seconds.
+ * Detects voters that are connected but unresponsive. A frozen process keeps its connections for up to ten seconds.
  *
- * A leader judges by the answers to its heartbeats. While there is none, a member that may lead asks the others for their votes, so any byte is a sign of life.
- * All others need not hear of each other, and do not judge.
+ * A leader uses heartbeat responses. Without a leader, a member that may lead requests votes, so any byte is a sign of
+ * life. Other members expect no traffic from each other and detect nothing.
  */
 export class SilentVoters {
   readonly #clock: Clock;

@@ -14,11 +14,11 @@ export interface LeaveProtocolOptions
   extends Pick<MemberContext, "scope" | "bonds" | "conditions" | "selfId" | "isObserver" | "onChange"> {
   readonly roles: Pick<GroupRoles, "assertOwn" | "mayVote" | "standingOf">;
   readonly member: Pick<MemberView, "raftNode" | "state">;
-  /** While the store is being replaced, nothing tells whether this member has a vote. */
+  /** While the store is being replaced, it is unknown whether this member is a voter. */
   readonly founder: Pick<Founder, "isSucceeding">;
 }
 
-/** Gives up leadership or membership, in order and within a time limit. */
+/** Gives up leadership or membership gracefully, within a time limit. */
 export class LeaveProtocol {
   readonly #o: LeaveProtocolOptions;
   #isLeaving = false;
@@ -33,14 +33,14 @@ export class LeaveProtocol {
     return this.#isLeaving;
   }
 
-  /** Called each tick. A leader that leaves hands over as soon as it can. Until then it releases others. */
+  /** Called each tick. A leaving leader transfers leadership as soon as it can. Until then it releases other members. */
   tick(): void {
     const raftNode = this.#o.member.raftNode;
     if (this.#isLeaving && raftNode?.isLeader === true && !raftNode.driver.raft.isHandingOver)
       raftNode.duties.handOver();
   }
 
-  /** The leader says that this member has no vote, and gets none. A deposed leader cannot know that. */
+  /** The leader confirms that this member is not a voter and will not be promoted. A deposed leader cannot know that. */
   onReleased(by: Bond, incarnation: IncarnationId): void {
     if (!this.#isLeaving || this.#o.member.raftNode?.incarnation !== incarnation) return;
     const isDeposed = this.#o.bonds.all.some(
@@ -52,7 +52,7 @@ export class LeaveProtocol {
     this.#o.conditions.notify();
   }
 
-  /** Hands leadership to the best other voter. Resolves once this member no longer leads, or after `timeoutMs`. */
+  /** Transfers leadership to the best other voter. Resolves once this member no longer leads, or after `timeoutMs`. */
   async handOver(timeoutMs: number): Promise<void> {
     const raftNode = this.#o.member.raftNode;
     if (raftNode?.isLeader !== true) return;
@@ -70,7 +70,7 @@ export class LeaveProtocol {
   }
 
   /**
-   * Has the leader hand over, also if it is another member.
+   * Asks the leader, which may be this member, to transfer leadership.
    *
    * @throws `group-offline` leadership did not change in time. The outcome is `not-applied` if the leader was never asked
    * @throws `not-allowed`
@@ -83,9 +83,13 @@ export class LeaveProtocol {
       throw this.#offline("cannot transfer leadership, because the group has no leader", "not-applied");
     if (to === before) return;
     const standing = to === undefined ? undefined : this.#o.roles.standingOf("vote", to);
-    if (standing?.type === "refused") throw notAllowed("transfer leadership to a member that is not allowed to vote", standing.reason);
+    if (standing?.type === "refused")
+      throw notAllowed("transfer leadership to a member that is not allowed to vote", standing.reason);
     if (to !== undefined && this.#o.bonds.get(to)?.status.neverLeads === true)
-      throw this.#offline("cannot transfer leadership to a member that joined with `leadership: \"never\"`", "not-applied");
+      throw this.#offline(
+        'cannot transfer leadership to a member that joined with `leadership: "never"`',
+        "not-applied",
+      );
     if (raftNode.isLeader) raftNode.duties.handOver(to);
     else await this.#askToHandOver(before, to, timeoutMs, signal);
     const isDone = (): true | undefined => {
@@ -109,8 +113,8 @@ export class LeaveProtocol {
   }
 
   /**
-   * Gives up this member's vote, if it has one or may just be getting one. Resolves once that is committed. A member that begins the group anew gives up its vote
-   * in the new incarnation. Otherwise the new store would be left behind, as the only voter.
+   * Gives up this member's vote, if it has one or may be about to get one. Resolves once that is committed. A member that is recovering the
+   * group leaves the new incarnation, because the new store would otherwise be left behind as the only voter.
    *
    * @throws `last-voter` no other member could take over; `group-offline` no leader released this member in time
    */
@@ -131,15 +135,15 @@ export class LeaveProtocol {
   }
 
   /**
-   * Leaves without errors, before a member without a disk closes. It does not wait for what cannot happen.
+   * Leaves on a best-effort basis before an in-memory member closes. Never throws, and does not wait if leaving is impossible.
    *
-   * @param neededMs - the further time, after `timeoutMs`, while the group would lose its majority without this member
+   * @param neededMs - how much longer than `timeoutMs` to wait if the group would lose its quorum without this member
    */
   async leaveQuietly(timeoutMs: number, neededMs: number): Promise<void> {
     const raftNode = this.#o.member.raftNode;
     if (!this.#hasPart || (raftNode?.role === "voter" && !raftNode.replica.isOpen)) return;
     this.#begin();
-    // A member that disappeared without a word still counts, since only its link may be broken.
+    // A member that disappeared without notice still counts, because only its link may be broken.
     const seen = new Map<MemberId, MemberStatus>();
     const isDone = (): true | undefined => {
       for (const { member, status } of this.#o.bonds.all) seen.set(member, status);
@@ -152,8 +156,8 @@ export class LeaveProtocol {
   }
 
   /**
-   * True if the group has a majority now, would lose it without the members that leave, and could still give their votes to others. This member counts as a voter,
-   * since it may have become one a moment ago.
+   * True if the group has a quorum now, would lose it without the leaving members, and could still replace them. This
+   * member counts as a voter, because it may have just been promoted.
    */
   #isNeeded(seen: ReadonlyMap<MemberId, MemberStatus>): boolean {
     const raftNode = this.#o.member.raftNode;
@@ -167,7 +171,7 @@ export class LeaveProtocol {
     return inSight.some(([member, status]) => this.#couldTakeOver(peerOf(member), status));
   }
 
-  /** True if this member may have a vote. A reader may have become a voter without knowing it yet. */
+  /** True if this member may be a voter. A learner may have been promoted without knowing it yet. */
   get #hasPart(): boolean {
     if (this.#o.founder.isSucceeding) return true;
     const raftNode = this.#o.member.raftNode;

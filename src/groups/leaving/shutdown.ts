@@ -4,13 +4,12 @@ import type { Bonds } from "../bonds/index.ts";
 import type { LeaveProtocol } from "./leave-protocol.ts";
 
 const HANDOVER_TIMEOUT_MS = 1_000;
-/** A closing member without a disk waits so long for its release. */
+/** How long a closing in-memory member waits to be released. */
 const CLOSE_LEAVE_TIMEOUT_MS = 1_500;
-/** It waits so much longer if the group would end with it. */
+/** How much longer it waits if the group would not survive without it. */
 const CLOSE_NEEDED_TIMEOUT_MS = 3_500;
 
 export interface ShutdownOptions {
-  /** The name of the group. */
   readonly name: string;
   readonly logger: Logger;
   /** The store outlives the process. */
@@ -19,16 +18,16 @@ export interface ShutdownOptions {
   readonly bonds: Bonds;
   readonly leaveProtocol: LeaveProtocol;
   readonly storage: () => Storage | undefined;
-  /** Ends all calls that wait, and the work of the store. @param cause - undefined if the member was closed in order */
+  /** Ends all pending calls and the store's work. @param cause - undefined after a graceful shutdown */
   readonly onEnd: (cause: MosaikError | undefined) => void;
 }
 
-/** Ends a member, once: it is closed, leaves, or stops after a failure. Work that is under way ends first, then the connections, then the store. */
+/** Shuts a member down once, on close, on leave or after a failure. Stops in-flight work first, then the connections, then the store. */
 export class Shutdown {
   readonly #o: ShutdownOptions;
   #failure: MosaikError | undefined;
   #closing: Promise<void> | undefined;
-  /** The member is closed. Calls that end with it ask for this before `#closing` is set. */
+  /** The member is closed. Calls that fail because of the close read this before `#closing` is set. */
   #isShutDown = false;
   /** One token for each open handle that was joined since the last call of `leave`. */
   readonly #rejoined = new Set<symbol>();
@@ -42,7 +41,7 @@ export class Shutdown {
     this.#o = options;
   }
 
-  /** The end has begun. */
+  /** The shutdown has started. */
   get isUnderWay(): boolean {
     return this.#isShutDown || this.#closing !== undefined;
   }
@@ -51,7 +50,7 @@ export class Shutdown {
     return this.#failure;
   }
 
-  /** Hands leadership over. Resolves when this member no longer leads, at the latest after a second. */
+  /** Transfers leadership. Resolves when this member no longer leads, or after a second. */
   handOver(): Promise<void> {
     return this.#o.leaveProtocol.handOver(HANDOVER_TIMEOUT_MS);
   }
@@ -77,7 +76,7 @@ export class Shutdown {
     await this.#closing;
   }
 
-  /** Hands leadership over and closes. Further calls return the same promise. */
+  /** Transfers leadership and closes. Further calls return the same promise. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -87,7 +86,7 @@ export class Shutdown {
     this.stop(storageFailed(this.#o.name, cause));
   }
 
-  /** Ends at once, after a failure. All waiting calls get the cause. */
+  /** Stops immediately after a failure. All pending calls reject with the cause. */
   stop(cause: unknown): void {
     if (this.#closing !== undefined) return;
     const error = stopCause(cause);
@@ -97,7 +96,7 @@ export class Shutdown {
   }
 
   async #close(): Promise<void> {
-    // The group expects a member with a disk back. One without a disk never votes again, so it leaves.
+    // The group expects a durable member to return. An in-memory member never votes again, so it leaves.
     if (this.#o.isDurable) await this.handOver();
     else await this.#o.leaveProtocol.leaveQuietly(CLOSE_LEAVE_TIMEOUT_MS, CLOSE_NEEDED_TIMEOUT_MS);
     await this.#shutDown(undefined);
@@ -107,10 +106,15 @@ export class Shutdown {
     const { name, logger, scope, bonds, storage } = this.#o;
     this.#isShutDown = true;
     this.#o.onEnd(cause);
-    // Work that is under way ends first, so that it opens no store and no connection meanwhile.
+    // Stop in-flight work first, so that it cannot open a store or a connection during the shutdown.
     await scope.close(cause ?? mosaikError("closed", "the group was closed"));
     await bonds.close();
-    await beforeClose?.().catch((refusal) => logger.warn({ group: name, cause: refusal }, "could not quarantine the group's store, so it remains on this node"));
+    await beforeClose?.().catch((refusal) =>
+      logger.warn(
+        { group: name, cause: refusal },
+        "could not quarantine the group's store, so it remains on this node",
+      ),
+    );
     await storage()
       ?.close()
       .catch(() => undefined);
@@ -119,7 +123,7 @@ export class Shutdown {
 }
 
 function storageFailed(group: string, cause: unknown): MosaikError {
-  // A machine that cannot make its first state is no fault of the disk.
+  // A state machine that cannot create its initial state is not a storage failure.
   if (MosaikError.is(cause, "bad-option")) return cause;
   // The message of the cause ends in its own code, which `mosaikError` adds again.
   const reason = cause instanceof Error ? cause.message.replace(/ \([a-z-]+\)$/, "") : "the group's store failed";

@@ -14,15 +14,15 @@ const REMOVE = "remove a voter of this group";
 
 type Answer = Pick<RemovalFrame & { readonly type: "remove-voter-reply" }, "answer" | "waitMs">;
 
-/** A call that waits, and the leader's last answer to it. */
+/** A pending call and the leader's last response to it. */
 interface Request {
   readonly voter: MemberId;
   answer: Answer | undefined;
-  /** Requests without an answer, of each leader that was asked. Each of them may still remove the voter. */
+  /** The number of unanswered requests per leader. Each of those leaders may still remove the voter. */
   readonly unanswered: Map<PeerId, number>;
 }
 
-/** Has the leader remove a voter that is lost for good, also if the leader is another member. */
+/** Asks the leader, which may be this member, to remove a permanently lost voter. */
 export class VoterRemoval {
   readonly #c: MemberContext;
   readonly #member: MemberView;
@@ -34,7 +34,7 @@ export class VoterRemoval {
   }
 
   /**
-   * Resolves once this member knows that the removal is committed. A new leader is asked anew.
+   * Resolves once this member knows that the removal is committed. The request is repeated to each new leader.
    *
    * @throws `remove-refused`, `not-allowed`; `group-offline` there is no leader, or it did not do it in time; the reason of `signal`
    */
@@ -60,7 +60,7 @@ export class VoterRemoval {
       if (request.voter !== voter) continue;
       request.answer = { answer, waitMs };
       const left = (request.unanswered.get(bond.peer) ?? 0) - 1;
-      // In this leader's log the voter still votes. So what a former one may have begun can never be committed.
+      // The voter is still in this leader's log, so a removal that a previous leader started can never be committed.
       request.unanswered.clear();
       if (left > 0) request.unanswered.set(bond.peer, left);
     }
@@ -73,7 +73,7 @@ export class VoterRemoval {
     let wasAsked = false;
     for (;;) {
       const leftMs = Math.max(0, (endUs - clock.monotonicUs()) / 1_000);
-      // The answer to a last request would come too late, and nobody would know what became of it.
+      // The response to a last-moment request would arrive too late, leaving its outcome unknown.
       const isWorthwhile = !isFinal(request.answer) && (!wasAsked || leftMs >= ASK_EVERY_MS);
       if (isWorthwhile) wasAsked = this.#ask(request) || wasAsked;
       const isRefused = (): boolean => isFinal(request.answer) && request.unanswered.size === 0;
@@ -129,7 +129,8 @@ function isFinal(answer: Answer | undefined): boolean {
 const REASONS: Readonly<Record<RemoveRefusal, string>> = {
   answers: "the voter is still responding; to remove it, call `leave` on it or stop its node first",
   "heard-lately": "the voter responded recently and may come back",
-  needed: "the voter is still responding, and the group would lose its quorum without it; replace the lost voters first",
+  needed:
+    "the voter is still responding, and the group would lose its quorum without it; replace the lost voters first",
   "no-voter": "this peer is not a voter of the group",
   "last-voter": "cannot remove the last voter, because it holds the group's data",
   "earlier-version":

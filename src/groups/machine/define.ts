@@ -35,7 +35,7 @@ import { type HandlerNames, NO_MACHINE, UnknownCommand, unknownName, wrongFields
 
 const SCHEMA = Symbol.for("mosaik.schema");
 
-// biome-ignore lint/suspicious/noExplicitAny: once defined, a machine is called by name, and its types are known to callers alone
+// biome-ignore lint/suspicious/noExplicitAny: once defined, handlers are called by name, and only callers know their types
 type AnyCommand = Command<any>;
 // biome-ignore lint/suspicious/noExplicitAny: as above
 type AnyQuery = Query<any>;
@@ -51,36 +51,36 @@ interface NamedCommand {
   readonly input: unknown;
 }
 
-/** What `defineMachine` takes besides `state` and `commands`. */
+/** The options of `defineMachine` other than `state` and `commands`. */
 export interface MachineParts<State, Queries, Chunk> {
   /**
-   * The version of the machine: a positive integer, by default 1. Raise it when a command gets another effect, and look
-   * at `context.version` there.
+   * The state machine's version: a positive integer, 1 by default. Increase it when a command's behavior changes, and
+   * branch on `context.version` there.
    */
   readonly version?: number | undefined;
   /** Functions that read the state. */
   readonly queries?: Queries | undefined;
   /**
-   * Gives the state in pieces of plain data. A state that is plain data needs none. With `false` there are no
-   * snapshots, and the log is kept whole.
+   * Returns the state as chunks of plain data. Not needed if the state is plain data. `false` disables snapshots, so
+   * the log is never compacted.
    *
-   * `version` is the one that the group has agreed on. Write what a machine of that version can restore, so that a
-   * deploy can be taken back.
+   * `version` is the version that the group has agreed on. Write a format that this version can restore, so that a
+   * deploy can be rolled back.
    */
   readonly snapshot?: ((state: State, version: number) => Iterable<Chunk>) | false | undefined;
   /**
-   * Makes a state from the pieces of a snapshot, which was written for machines of `version`. Needed with a `snapshot`.
+   * Builds a state from the chunks of a snapshot that was written for `version`. Required if `snapshot` is set.
    */
   readonly restore?: ((chunks: Iterable<NoInfer<Chunk>>, version: number) => State) | undefined;
 }
 
 /**
- * Describes a state machine that a group replicates. `state` makes an empty state. Each member runs the same commands
- * in the same order, so a command uses its arguments and nothing else. Commands and queries are synchronous. A command
- * may change its state and its input: both are copies of its own.
+ * Defines a replicated state machine. `state` returns the initial state. Every member runs the same commands in the
+ * same order, so a command must depend only on its arguments. Commands and queries are synchronous. A command may
+ * modify its state and its input, because both are private copies.
  *
  * @param name - at most 256 bytes, the same on all members
- * @throws `bad-option`, with the field: a wrong name or version, an asynchronous command, an unknown field
+ * @throws `bad-option`, naming the field: an invalid name or version, an asynchronous command, an unknown field
  */
 export function defineMachine<
   State extends object,
@@ -91,11 +91,15 @@ export function defineMachine<
   name: string,
   machine: { readonly state: () => State; readonly commands: Commands } & MachineParts<State, Queries, Chunk>,
 ): Machine<State, Commands, string extends keyof Queries ? Nothing : Queries> {
-  if (typeof name === "object") throw badOption("name", 'must be the first argument: write `defineMachine("counter", { ... })`');
+  if (typeof name === "object")
+    throw badOption("name", 'must be the first argument: write `defineMachine("counter", { ... })`');
   checkName("name", name);
   checkFields(machine, "machine", ["state", "commands", "version", "queries", "snapshot", "restore"]);
   if (typeof machine.state === "object" && machine.state !== null) {
-    throw badOption("state", "must be a function that returns the initial state, got an object: write `() => ({ ... })`");
+    throw badOption(
+      "state",
+      "must be a function that returns the initial state, got an object: write `() => ({ ... })`",
+    );
   }
   checkSynchronous("state", machine.state);
   const version = checkVersion(machine.version);
@@ -125,8 +129,8 @@ export function defineMachine<
 }
 
 /**
- * Gives a command a schema (zod, valibot, arktype: any Standard Schema). The input is checked before it is sent, and
- * the command gets the schema's output. The schema must be synchronous.
+ * Adds a schema to a command (zod, valibot, arktype or any other Standard Schema). The input is validated before it is
+ * sent, and the command receives the schema's output. The schema must be synchronous.
  */
 export function command<State, In, Out, Result>(
   schema: Schema<Out, In>,
@@ -140,11 +144,11 @@ export function command<State, In, Out, Result>(
   return handler;
 }
 
-/** The state machine of a `defineMachine`. It finds the function of a command by its name. */
+/** The state machine behind `defineMachine`. Dispatches commands by name. */
 class NamedMachine<State extends object, Chunk> implements TriableMachine<NamedCommand> {
   readonly #handlers: Handlers;
   #state: State;
-  /** The machine has no `snapshot` function, so its state must be plain data. */
+  /** There is no `snapshot` function, so the state must be plain data. */
   readonly isPlain: boolean;
   readonly snapshot?: (version: number) => Iterable<unknown>;
   readonly restore?: (chunks: Iterable<unknown>, version: number) => void;
@@ -153,16 +157,13 @@ class NamedMachine<State extends object, Chunk> implements TriableMachine<NamedC
     this.#handlers = handlers;
     this.#state = machine.state();
     if (typeof this.#state !== "object" || this.#state === null) {
-      throw badOption(
-        "state",
-        `must return an object, such as \`() => ({ value: 0 })\`, got ${kindOf(this.#state)}`,
-      );
+      throw badOption("state", `must return an object, such as \`() => ({ value: 0 })\`, got ${kindOf(this.#state)}`);
     }
     checkNotPromise("state", this.#state);
     const { snapshot, restore } = machine;
     this.isPlain = snapshot === undefined;
     if (snapshot === false) return;
-    // The number of parameters tells the group whether the program writes snapshots for other versions.
+    // The parameter count indicates whether the application writes snapshots for other versions.
     if (snapshot === undefined) this.snapshot = (_version) => plainChunks(this.#state);
     else if (snapshot.length > 1) this.snapshot = (version) => snapshot(this.#state, version);
     else this.snapshot = () => snapshot(this.#state, machine.version ?? 1);
@@ -173,7 +174,7 @@ class NamedMachine<State extends object, Chunk> implements TriableMachine<NamedC
   }
 
   apply(command: NamedCommand, context: ApplyContext): unknown {
-    // The codec refuses all names that are not in `commands`.
+    // The codec rejects names that are not in `commands`.
     return this.#handlers.commands.get(command.name)?.(this.#state, command.input, context);
   }
 
@@ -276,8 +277,8 @@ function nameAndInput(option: "command" | "query", value: unknown, handlers: Han
 }
 
 /**
- * The name of the only field. Undefined if there is none, or several. Makes no array of names, since small commands
- * come by the hundred thousand.
+ * The name of the only field, or undefined if there is not exactly one. Avoids allocating an array, because this is on
+ * the hot path.
  */
 function onlyFieldOf(fields: object): string | undefined {
   let only: string | undefined;
@@ -320,5 +321,5 @@ function namedCodec(commands: ReadonlyMap<string, AnyCommand>): InlineCodec<Name
   };
 }
 
-/** The machine of a group without one: it elects a leader, and takes no commands. */
+/** The state machine of a group that only elects a leader and accepts no commands. */
 export const noMachine: NoMachine = defineMachine(NO_MACHINE, { state: () => ({}), commands: {} });

@@ -1,18 +1,18 @@
-// biome-ignore-all lint/suspicious/noGlobalAssign: it puts functions of the group in their place while a command runs
+// biome-ignore-all lint/suspicious/noGlobalAssign: the globals are replaced with deterministic versions while a command runs
 import { SeededRandom } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
 import type { ApplyContext } from "./types.ts";
 
 /**
- * The time and the random numbers of a command are made of these. They are the same on each replica, also after a
- * replay or a restore.
+ * The inputs of a command's time and random numbers. They are the same on every replica, even after a replay or a
+ * restore.
  */
 export type GroupValues = Pick<ApplyContext, "position" | "timeMs" | "groupId">;
 
 /**
- * The command that runs now. This is one object, since V8 writes a field of an object ten times as fast as a variable
- * of a module. It has copies of the values, not the command's context. If nothing else refers to the context, V8 does
- * not even make it for a command that does not use it.
+ * The running command. This is one object because V8 writes an object field ten times as fast as a module variable. It
+ * holds copies of the values rather than the context, so that V8 can skip allocating the context for a command that
+ * does not use it.
  */
 const now: {
   isRunning: boolean;
@@ -34,16 +34,15 @@ let GroupDate = groupDateOver(OuterDate);
 let groupRandom = groupRandomOver(outerRandom);
 
 /**
- * From here to `leaveCommand`, `Math.random`, `Date.now`, `new Date()` and `Date()` give the group's values, so that a
- * command that uses them has the same effect on each member. A command runs without a pause, so the rest of the process
+ * Until `leaveCommand`, `Math.random`, `Date.now`, `new Date()` and `Date()` return the group's values, so that a
+ * command that uses them has the same effect on every member. Commands are synchronous, so the rest of the process
  * never sees these values.
  *
- * `context.random` gives other numbers. Members of an older version draw from it alone, and must get the same ones.
+ * `context.random` is a separate sequence, because older members use only that one and must get the same numbers.
  *
- * A library that copied the functions when it was loaded still gets the values of its own computer. `performance` and
- * `crypto` give those too.
+ * A library that captured these functions at load time still gets the host's values, as do `performance` and `crypto`.
  *
- * @returns what `leaveCommand` takes
+ * @returns the argument for `leaveCommand`
  */
 export function enterCommand({ position, timeMs, groupId }: GroupValues): GroupValues | undefined {
   const outer = now.isRunning ? { position: now.position, timeMs: now.timeMs, groupId: now.groupId } : undefined;
@@ -56,7 +55,7 @@ export function enterCommand({ position, timeMs, groupId }: GroupValues): GroupV
   return outer;
 }
 
-/** Goes on to another command of the same entry. Called between `enterCommand` and `leaveCommand`. */
+/** Moves to the next command of the same entry. Called between `enterCommand` and `leaveCommand`. */
 export function nextCommand(position: number): void {
   now.position = position;
   if (now.random !== undefined) now.random = undefined;
@@ -69,7 +68,7 @@ export function leaveCommand(outer: GroupValues | undefined): void {
   else if (!now.isHeld) restoreGlobals();
 }
 
-/** Runs code that is no part of the command, such as a logger, with the platform's values. */
+/** Runs code that is not part of the command, such as a logger, with the platform's values. */
 export function outsideCommand(run: () => void): void {
   const { isRunning } = now;
   now.isRunning = false;
@@ -81,8 +80,8 @@ export function outsideCommand(run: () => void): void {
 }
 
 /**
- * Replaces the functions once for many commands, which `run` applies without a pause. Between two commands the
- * functions give the platform's values.
+ * Replaces the functions once for all the commands that `run` applies synchronously. Between commands, the functions
+ * return the platform's values.
  */
 export function whileCommandsRun<T>(run: () => T): T {
   if (now.isHeld || now.isRunning) return run();
@@ -117,13 +116,13 @@ function replaceGlobals(): void {
   }
 }
 
-/** With `--frozen-intrinsics`, and under a lockdown, `Math` cannot be changed, but another may take its place. */
+/** With `--frozen-intrinsics` or a lockdown, `Math` cannot be modified, but the global can be replaced. */
 function replaceFrozen(): void {
   try {
     outerMath = Math;
     Math = Object.create(outerMath, { random: { value: groupRandom } });
   } catch {
-    // The globals are frozen too: the command gets the values of this computer.
+    // The globals are frozen too, so the command gets the host's values.
   }
 }
 
@@ -143,7 +142,7 @@ function groupRandomOver(outer: () => number): () => number {
   return function random(): number {
     if (!now.isRunning) return outer();
     now.random ??= randomOf(now);
-    // 53 bits, as the platform gives: programs make ids of them.
+    // 53 bits, like the platform's version, because applications derive IDs from them.
     return ((now.random.uint32() >>> 5) * 2 ** 26 + (now.random.uint32() >>> 6)) / 2 ** 53;
   };
 }

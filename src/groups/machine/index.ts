@@ -1,20 +1,20 @@
 /**
  * The user's state machine, and how a group drives it.
  *
- * A machine is a definition: a name, how to make an empty state, and functions that change it (commands) or read it
- * (queries). Every member makes its own copy and applies the same commands in the same order, so all copies stay equal,
- * provided that commands look at nothing but their arguments. To keep that promise, every member, the proposer
- * included, applies what was decoded from the log's bytes, never the caller's own object, and `ApplyContext` brings
- * time and randomness that are the same everywhere.
+ * A state machine is a definition: a name, an initial state, and functions that change the state (commands) or read it
+ * (queries). Every member applies the same commands in the same order to its own copy, so the copies stay identical as
+ * long as commands depend only on their arguments. To that end, every member, including the proposer, applies what it
+ * decoded from the log, never the caller's object, and `ApplyContext` provides the same time and random numbers
+ * everywhere.
  *
- * `defineMachine` is what most use: named commands, inferred inputs and results. It is written on `StateMachine`, an
- * object with `apply` and `query` and its own codec. The group sees neither, only the `MachineRuntime` that both
- * attach.
+ * Most applications use `defineMachine`, which has named commands with inferred inputs and results. It is built on
+ * `StateMachine`, an object with `apply`, `query` and a custom codec. The group only sees the `MachineRuntime` that
+ * both attach.
  *
- * A command ends in one of three ways. It returns: the result goes to its caller. It throws a `Rejection`, before any
- * change: the caller gets `command-rejected`. It throws anything else: the caller gets `command-failed`, and the
- * command has no effect. If it threw while it changed the state, the state is damaged, and the group builds a new one.
- * From then on the command is tried on an overlay first (`trials.ts`, `overlay/`), where a throw changes nothing.
+ * A command has three possible outcomes. If it returns, the caller gets the result. If it throws a `Rejection` before
+ * changing anything, the caller gets `command-rejected`. If it throws anything else, the caller gets `command-failed`
+ * and the command has no effect: the state may be half-modified, so the group rebuilds it. From then on, the command is
+ * first tried on an overlay (`trials.ts`, `overlay/`), where a throw changes nothing.
  */
 
 export { command, defineMachine, type MachineParts, noMachine } from "./define.ts";

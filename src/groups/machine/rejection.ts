@@ -3,8 +3,8 @@ import { isBranded } from "../../env/index.ts";
 const BRAND = Symbol.for("mosaik.rejection");
 
 /**
- * A command throws it to refuse, before it changes anything. The caller gets `command-rejected`, with `reason` and
- * `data`. Whether a command refuses must depend on its arguments alone.
+ * Throw this from a command, before changing the state, to reject it. The caller gets `command-rejected` with `reason`
+ * and `data`. The decision must depend only on the command's arguments.
  */
 export class Rejection extends Error {
   override readonly name = "Rejection";
@@ -13,7 +13,7 @@ export class Rejection extends Error {
 
   /**
    * @param reason - a short, stable word for the caller to match on
-   * @param data - facts for the caller
+   * @param data - details for the caller
    */
   constructor(reason: string, data?: unknown) {
     super(`the command was rejected: ${reason}`);
@@ -23,7 +23,7 @@ export class Rejection extends Error {
   }
 }
 
-/** Also true for a `Rejection` of another copy of the package, as a machine from a library may throw. */
+/** Also true for a `Rejection` from another copy of the package, which a library's state machine may throw. */
 export function isRejection(error: unknown): error is Rejection {
   return isBranded(error, BRAND);
 }

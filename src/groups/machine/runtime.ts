@@ -10,7 +10,7 @@ import type { AnyMachine, ApplyContext } from "./types.ts";
 
 /** A command as every replica applies it: decoded from its bytes, at the proposer too. */
 export interface DecodedCommand {
-  /** For messages and events. A machine of `defineStateMachine` has one name for all: `apply`. */
+  /** For messages and events. With `defineStateMachine`, every command is named `apply`. */
   readonly name: string;
   readonly input: unknown;
   /** The command as the state machine takes it. */
@@ -22,12 +22,12 @@ export type CommandOutcome =
   | { readonly type: "applied"; readonly result: unknown }
   | { readonly type: "rejected"; readonly rejection: Rejection }
   /**
-   * The command threw another error than a `Rejection`. If `isUndone`, the state is as before. Otherwise it is damaged,
-   * and must not be used again.
+   * The command threw something other than a `Rejection`. If `isUndone`, the state is unchanged. Otherwise it is
+   * damaged and must not be used again.
    */
   | { readonly type: "failed"; readonly cause: unknown; readonly isUndone: boolean };
 
-/** The machine of one replica, with its state. */
+/** The state machine of one replica, with its state. */
 export interface MachineInstance {
   /**
    * Applies a command. Never throws.
@@ -36,28 +36,28 @@ export interface MachineInstance {
    *   hold
    */
   apply(command: DecodedCommand, context: ApplyContext, mayRefuse?: boolean): CommandOutcome;
-  /** True if `apply` may run the next command, or a later one, for a trial first. */
+  /** True if `apply` may run the next command, or a later one, as a trial first. */
   mayTry(mayRefuse: boolean): boolean;
   /**
-   * As `apply`, but without a trial. Called between `enterCommand` and `leaveCommand`. It is apart from `apply` for
-   * speed: here V8 makes no context for a command that does not use it, which saves a fifth of a small command's cost.
+   * Like `apply`, but without a trial. Called between `enterCommand` and `leaveCommand`. It is separate for speed: V8
+   * can skip allocating an unused context here, which saves a fifth of a small command's cost.
    */
   run(command: DecodedCommand, context: ApplyContext): CommandOutcome;
   /**
-   * Applies several commands in one call. Undefined if the machine has no `applyBatch`.
+   * Applies several commands in one call. Undefined if the state machine has no `applyBatch`.
    *
-   * @throws what the machine throws. The state is damaged then
+   * @throws whatever the state machine throws, which leaves the state damaged
    */
   readonly applyBatch:
     | ((commands: readonly DecodedCommand[], contexts: readonly ApplyContext[]) => readonly CommandOutcome[])
     | undefined;
-  /** @throws what the query throws; `bad-option` for one that the machine does not have */
+  /** @throws whatever the query throws; `bad-option` for an unknown query */
   query(query: unknown): unknown;
-  /** Undefined if the machine has no snapshots. The log is kept whole then. */
+  /** Undefined if the state machine has no snapshots, in which case the log is never compacted. */
   readonly snapshot: ((version: number) => Iterable<unknown>) | undefined;
   /**
-   * True if `snapshot` writes what a machine of the given version can restore. Otherwise it writes for its own version
-   * and later ones.
+   * True if `snapshot` writes a format that the given version can restore. Otherwise it writes for its own version and
+   * later ones.
    */
   readonly hasVersionedSnapshots: boolean;
   /** See `TriableMachine.downgrade`. */
@@ -70,7 +70,7 @@ export interface MachineInstance {
 /** A state machine that can run a command without changing its state. */
 export interface TriableMachine<C> extends StateMachine<C, unknown, unknown, unknown> {
   /**
-   * Runs a command on proxies. Undefined if it cannot run this machine's commands so.
+   * Runs a command on proxies. Undefined if this state machine does not support that.
    */
   readonly try?: ((command: C, context: ApplyContext, options: TrialOptions) => Trial) | undefined;
   /** Runs a command on a copy of the state. Returns undefined if it succeeds there, or if the state cannot be copied. */
@@ -80,8 +80,8 @@ export interface TriableMachine<C> extends StateMachine<C, unknown, unknown, unk
   /** Its snapshots hold the state as it is, so the state must be plain data. */
   readonly isPlain?: boolean;
   /**
-   * `snapshot` takes the whole state when it is called. Commands may be applied while its chunks are made. Without it
-   * they wait until the last chunk is made.
+   * `snapshot` captures the whole state when it is called, so commands can be applied while its chunks are produced.
+   * Otherwise commands wait for the last chunk.
    */
   readonly capturesState?: boolean;
   /**
@@ -92,7 +92,7 @@ export interface TriableMachine<C> extends StateMachine<C, unknown, unknown, unk
 }
 
 export interface TrialOptions {
-  /** The trial gives up after it has read so many values. */
+  /** The trial is aborted after reading this many values. */
   readonly stepsMax: number | undefined;
   /** The command also fails if it leaves a value that no snapshot can hold. */
   readonly isWatched: boolean;
@@ -117,24 +117,24 @@ export interface Trial {
   readonly steps: number;
 }
 
-/** What differs between machines of `defineMachine` and of `defineStateMachine`. */
+/** The parts that differ between `defineMachine` and `defineStateMachine`. */
 export interface RuntimeParts<C> {
   readonly name: string;
   readonly version: number;
   readonly commandNames: readonly string[];
   readonly codec: InlineCodec<C>;
   readonly create: () => TriableMachine<C>;
-  /** Default: keeps the chunks until `restore` takes them. */
+  /** Default: buffers the chunks for `restore`. */
   readonly intake?: () => ChunkCollector;
   /** Turns the caller's value into a command for the codec. @throws `schema-rejected`, `bad-option` */
   readonly prepare: (value: unknown) => C;
-  /** Undefined if queries have no names. @throws `bad-option` for a query that the machine does not have */
+  /** Undefined if queries have no names. @throws `bad-option` for an unknown query */
   readonly checkQuery?: (query: unknown) => void;
   readonly nameOf: (command: C) => string;
   readonly inputOf: (command: C) => unknown;
 }
 
-/** What a group needs of a machine, however it was defined. */
+/** What a group needs from a state machine, however it was defined. */
 export interface MachineRuntime {
   readonly name: string;
   readonly version: number;
@@ -145,13 +145,13 @@ export interface MachineRuntime {
   /**
    * Encodes a command, and appends it.
    *
-   * @param value - as the caller gave it to `execute`
+   * @param value - as passed to `execute`
    * @throws `schema-rejected`, `not-encodable`, `too-large` with the value in `details.rejected`; `bad-option` for a
    *   command that the machine does not have
    */
   writeCommand(writer: ByteWriter, value: unknown): void;
   /**
-   * Checks a query before it waits for anything. Undefined also for a machine of an earlier copy of the package.
+   * Validates a query before any waiting. Also undefined for a state machine from an older copy of the package.
    *
    * @throws `bad-option`
    */
@@ -159,24 +159,24 @@ export interface MachineRuntime {
   /** The name of the command in a value that `writeCommand` takes. */
   commandName(value: unknown): string;
   /**
-   * Decodes a command. Its bytes may come from a hostile peer, so a leader decodes each command before it appends it.
-   * No member can halt the others with garbage.
+   * Decodes a command. Its bytes may come from a hostile peer, so a leader decodes each command before appending it,
+   * which prevents one member from halting the others with garbage.
    *
-   * @throws what the codec throws (`DecodeError`), also for the name of a command that this machine does not have
+   * @throws whatever the codec throws (`DecodeError`), including for an unknown command name
    */
   readCommand(reader: ByteReader, bytes: number): DecodedCommand;
   /**
-   * Makes a machine with an empty state.
+   * Creates a state machine in its initial state.
    *
-   * @param former - the machine that it replaces, if a command damaged that one's state. The new one knows the commands
-   *   that threw there, since otherwise each throw would cost a rebuild
+   * @param former - the damaged instance that it replaces. The new one inherits the list of commands that threw,
+   *   because each throw would otherwise cost a rebuild
    */
   create(former?: MachineInstance): MachineInstance;
-  /** Gathers the chunks of a snapshot for one `restore` of one machine. */
+  /** Collects the chunks of a snapshot for a single `restore`. */
   intake(): ChunkCollector;
 }
 
-/** The version of a machine, 1 by default. @throws `bad-option` */
+/** The version of a state machine, 1 by default. @throws `bad-option` */
 export function checkVersion(version: unknown): number {
   if (version === undefined) return 1;
   if (!Number.isSafeInteger(version) || (version as number) < 1) {
@@ -213,8 +213,8 @@ export function makeRuntime<C>(parts: RuntimeParts<C>): MachineRuntime {
 }
 
 /**
- * Makes an empty machine. The program may put the time or random numbers into the first state. No entry defines them
- * yet, so they have fixed values, which are the same on all members.
+ * Creates a state machine in its initial state, which may use the time or random numbers. No log entry defines those
+ * yet, so they have fixed values that are the same on all members.
  */
 function createAlike<C>({ name, create }: RuntimeParts<C>): TriableMachine<C> {
   const outer = enterCommand(BEFORE_ANY_COMMAND);
@@ -262,7 +262,7 @@ function refusal<C>(
 }
 
 /**
- * Cuts off the code at the end of mosaik's own errors, since the outer error has it as well. A command with a name is
+ * Strips the code from the end of mosaik's own errors, because the outer error adds it again. A named command is
  * encoded as `[name, input]`, so `value[1]` is its input.
  */
 function reasonOf(cause: unknown, isNamed: boolean): string {
@@ -329,7 +329,7 @@ function applyDirectly(
 interface TrialRun {
   readonly machine: TriableMachine<unknown>;
   readonly trials: Trials;
-  /** Undefined if the command did not throw lately. */
+  /** Undefined if the command has not thrown recently. */
   readonly throwing: ThrowingCommand | undefined;
   readonly isWatched: boolean;
 }
@@ -399,7 +399,7 @@ function applyTogether(
   }
 }
 
-// A machine may come from another copy of the package, as a dependency of the user's own.
+// A state machine may come from another copy of the package, through one of the application's dependencies.
 const RUNTIME = Symbol.for("mosaik.machine/1");
 
 /** Attaches the runtime to a definition as a hidden field, and freezes the definition. */
@@ -408,7 +408,7 @@ export function attachRuntime<M extends AnyMachine>(machine: M, runtime: Machine
   return Object.freeze(machine);
 }
 
-/** The runtime of a machine. @throws `bad-option` for a value that no `define…` function made */
+/** The runtime of a state machine. @throws `bad-option` for a value that did not come from a `define…` function */
 export function runtimeOf(machine: AnyMachine): MachineRuntime {
   const runtime: unknown = typeof machine === "object" && machine !== null ? Reflect.get(machine, RUNTIME) : undefined;
   if (runtime === undefined)

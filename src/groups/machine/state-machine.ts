@@ -6,12 +6,12 @@ import type { ApplyContext, Machine, NotAsync, Nothing } from "./types.ts";
 
 /**
  * An object that holds a state and applies commands of one type, for `defineStateMachine`. All methods are synchronous.
- * `apply` and `applyBatch` use the state and their arguments, and nothing else.
+ * `apply` and `applyBatch` must depend only on the state and their arguments.
  */
 export interface StateMachine<C, Q, R, A> {
   /**
-   * Applies a command. To refuse, it throws a `Rejection` before the first change. After any other error the state is
-   * made anew from the last snapshot and the log, and all commands wait meanwhile: so check the input first.
+   * Applies a command. To reject it, throw a `Rejection` before changing anything. Any other error blocks all commands
+   * while the state is rebuilt from the last snapshot and the log, so validate the input first.
    */
   apply(command: C, context: ApplyContext): R;
   /**
@@ -22,41 +22,41 @@ export interface StateMachine<C, Q, R, A> {
   /** Answers a query. It must not change the state. */
   query(query: Q): A;
   /**
-   * Gives the state in pieces of plain data. Without this method there are no snapshots, and the log is kept whole.
+   * Returns the state as chunks of plain data. Without this method there are no snapshots, and the log is never compacted.
    *
-   * `version` is the one that the group has agreed on. Write what a machine of that version can restore, so that a
-   * deploy can be taken back.
+   * `version` is the version that the group has agreed on. Write a format that this version can restore, so that a
+   * deploy can be rolled back.
    */
   snapshot?(version: number): Iterable<unknown>;
-  /** Replaces the state by that of a snapshot, which was written for machines of `version`. */
+  /** Replaces the state with a snapshot that was written for `version`. */
   restore?(chunks: Iterable<unknown>, version: number): void;
 }
 
 export interface StateMachineOptions<C, Q, R, A> {
-  /** Makes an empty machine. It is called whenever a member needs one. */
+  /** Creates a state machine in its initial state. Called whenever a member needs one. */
   readonly create: () => StateMachine<C, Q, R, A>;
   /**
-   * The codec of commands, whose name must be the same on all members. Default: MessagePack of plain data. `decode`
-   * gets bytes of other nodes, so it should check them.
+   * The codec for commands. Its name must be the same on all members. Default: MessagePack for plain data. `decode`
+   * receives bytes from other nodes, so it should validate them.
    */
   readonly codec?: Codec<C> | undefined;
   /**
-   * The version of the machine: a positive integer, by default 1. Raise it when `apply` does something else, and look
-   * at `context.version` there.
+   * The state machine's version: a positive integer, 1 by default. Increase it when the behavior of `apply` changes,
+   * and branch on `context.version` there.
    */
   readonly version?: number | undefined;
 }
 
-/** What `defineStateMachine` makes. `state()` is `create()`. */
+/** The result of `defineStateMachine`. `state()` calls `create()`. */
 export interface StateMachineDefinition<C, Q, R, A> extends Machine<StateMachine<C, Q, R, A>, Nothing, Nothing> {
   readonly "~stateMachine": StateMachineOptions<C, Q, R, A>;
 }
 
 /**
- * Describes a state machine by an object that applies one type of command, in batches or with a codec of its own. Most
- * programs want `defineMachine`.
+ * Defines a state machine as an object with a single command type, which allows batching and a custom codec. Most
+ * applications should use `defineMachine`.
  *
- * @throws `bad-option` for a wrong name, codec or version
+ * @throws `bad-option` for an invalid name, codec or version
  */
 export function defineStateMachine<C, Q, R extends NotAsync, A extends NotAsync>(
   name: string,
@@ -65,7 +65,8 @@ export function defineStateMachine<C, Q, R extends NotAsync, A extends NotAsync>
   checkName("name", name);
   checkFields(options, "options", ["create", "codec", "version"]);
   const version = checkVersion(options.version);
-  if (typeof options.create !== "function") throw badOption("create", "must be a function that returns a new state machine");
+  if (typeof options.create !== "function")
+    throw badOption("create", "must be a function that returns a new state machine");
   checkSynchronous("create", options.create);
   if (options.codec !== undefined) checkCodec("codec", options.codec);
   const runtime = makeRuntime<C>({
@@ -73,7 +74,7 @@ export function defineStateMachine<C, Q, R extends NotAsync, A extends NotAsync>
     version,
     commandNames: [],
     codec: inlineCodec(options.codec ?? (messagePack as Codec<C>)),
-    // The same object serves all types of command: what differs is known to the author's code alone.
+    // One object handles all command types; only the application's code distinguishes them.
     create: () => options.create() as StateMachine<C, unknown, unknown, unknown>,
     prepare: (value) => value as C,
     nameOf: () => "apply",

@@ -1,9 +1,9 @@
 /**
  * Decides which commands a replica tries on an overlay before it runs them: those that threw before.
  *
- * A throw in the real state costs a rebuild of that state. A throw in a trial costs only a copy of it, so a client that
- * repeats a bad request slows others down less. The price is a second run of that command for everybody, so the trials end
- * when the command has not thrown for a while.
+ * A throw in the real state forces a rebuild, while a throw in a trial only costs a copy, so a client that repeats a
+ * bad request slows others down less. The price is that the command runs twice for every caller, so trials stop when it
+ * has not thrown for a while.
  */
 export class Trials {
   readonly #commands = new Map<string, ThrowingCommand>();
@@ -44,12 +44,12 @@ export class Trials {
 }
 
 /**
- * Each process that leads checks so many commands for what they leave in a plain state. If a new build stores a value
- * that no snapshot can hold, its commands fail at once, also in an old group, and not when the log has grown. Later on
- * only the next snapshot finds such a value.
+ * How many commands each leader process checks for values that a snapshot cannot hold. If a new build stores such a
+ * value, its commands fail immediately, even in an old group, rather than once the log has grown. After that, only the
+ * next snapshot detects it.
  */
 const WATCHED_COMMANDS = 1_000;
-/** Values that a command may read in trials after its last throw: some tenths of a second of work. */
+/** How many values a command may read in trials after its last throw: a few tenths of a second of work. */
 const STEPS_AT_FIRST = 1_000_000;
 /**
  * If a command throws again after its trials have ended, the next ones last longer by this factor. So the number of

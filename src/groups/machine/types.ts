@@ -5,11 +5,11 @@ import type { StateMachine, StateMachineDefinition } from "./state-machine.ts";
  * What a command may use besides its state and input. It is the same on all members, whenever they apply the command.
  */
 export type ApplyContext = Readonly<{
-  /** The number of this command in the group's history, from 1. Only a restore or `recover` leaves a gap. */ position: number;
-  /** The number of the log entry that holds it. Commands of one `executeMany` share it. */ index: number;
-  /** Raft's term of that entry. It is no fencing token: use `group.term` for that. */ term: number;
-  /** The time of the group, in ms since 1970. It never goes back. */ timeMs: number;
-  /** The version of the machine that all voters have. */ version: number;
+  /** The sequence number of this command, starting at 1. Only a restore or `recover` leaves a gap. */ position: number;
+  /** The index of its log entry. The commands of one `executeMany` share it. */ index: number;
+  /** The Raft term of that entry. It is not a fencing token: use `group.term` for that. */ term: number;
+  /** The group's time, in milliseconds since the Unix epoch. It never decreases. */ timeMs: number;
+  /** The state machine version that all voters support. */ version: number;
   groupId: UniqueId;
   networkId: UniqueId;
   random: () => number;
@@ -27,30 +27,30 @@ export type NotAsync =
   void | undefined | null | string | number | bigint | boolean | (object & { readonly then?: never });
 
 /**
- * A function that changes the state. To refuse, it throws a `Rejection` before the first change. After any other error
- * the command has no effect.
+ * A function that changes the state. To reject the command, throw a `Rejection` before changing anything. If it throws
+ * any other error, the command has no effect.
  */
-// biome-ignore lint/suspicious/noExplicitAny: a parameter's type is inferred from the annotation that the author gives; `unknown` would refuse it
+// biome-ignore lint/suspicious/noExplicitAny: a parameter's type is inferred from the annotation in the application; `unknown` would reject it
 export type Command<State> = (state: State, input: any, context: ApplyContext) => NotAsync;
 /** A function that reads the state, and does not change it. */
 // biome-ignore lint/suspicious/noExplicitAny: as above
 export type Query<State> = (state: State, input: any) => NotAsync;
 
-/** A replicated state machine, as `defineMachine` makes it. */
+/** A replicated state machine, as returned by `defineMachine`. */
 export interface Machine<State, Commands, Queries> {
   readonly name: string;
   readonly commands: Commands;
   readonly queries: Queries;
-  /** A new, empty state. */
+  /** Creates the initial state. */
   state(): State;
 }
 /** Any state machine, for functions that take one. */
 // biome-ignore lint/suspicious/noExplicitAny: the bound of a type parameter, where `unknown` would not match a machine's own types
 export type AnyMachine = Machine<any, any, any>;
-/** The commands or queries of a machine that has none. */
+/** The commands or queries of a state machine that has none. */
 // `{}` has no keys, so that no command fits; `Record<string, never>` would have all of them.
 export type Nothing = {};
-/** The machine of a group that only elects a leader. */
+/** The state machine of a group that only elects a leader. */
 export type NoMachine = Machine<object, Nothing, Nothing>;
 
 // biome-ignore lint/suspicious/noExplicitAny: matches a state of any type, in a position where parameters are compared
@@ -71,7 +71,7 @@ type Tagged<Handlers, Name extends keyof Handlers, Input> = [Input] extends [nev
   : { readonly [N in Name]: Input } & { readonly [N in Exclude<keyof Handlers, Name>]?: never };
 // biome-ignore lint/suspicious/noConfusingVoidType: an input may be declared as `void`, and is then none
 type Given<Input> = Exclude<Input, undefined | void>;
-/** An input that may be `undefined` may be left out, or given by a variable that may be. */
+/** An input that may be `undefined` can be omitted, or passed as a possibly undefined variable. */
 type Call<Handlers, Name extends keyof Handlers & string, Input = InputOf<Handlers[Name]>> = undefined extends Input
   ? Name | Tagged<Handlers, Name, [Given<Input>] extends [never] ? never : Given<Input> | undefined>
   : Tagged<Handlers, Name, Input>;
@@ -90,8 +90,8 @@ type Entries<Handlers> = {
 }[keyof Handlers & string];
 
 /**
- * The type of a machine's commands: `{ name: input }`, or `"name"` for a command without input. A machine of
- * `defineStateMachine` has a type of its own.
+ * The type of a state machine's commands: `{ name: input }`, or `"name"` for a command without input. With
+ * `defineStateMachine`, it is your own command type.
  */
 export type CommandOf<M extends AnyMachine> =
   M extends StateMachineDefinition<infer C, infer _Q, infer _R, infer _A> ? C : Calls<M["commands"]>;
@@ -100,7 +100,7 @@ export type CommandResult<M extends AnyMachine, X> =
   M extends StateMachineDefinition<infer _C, infer _Q, infer R, infer _A> ? R : Result<M["commands"], X>;
 /** The types of the results of `executeMany`, in order. */
 export type CommandResults<M extends AnyMachine, X> = { -readonly [I in keyof X]: CommandResult<M, X[I]> };
-/** The type of a machine's queries, in the form of `CommandOf`. */
+/** The type of a state machine's queries, in the same form as `CommandOf`. */
 export type QueryOf<M extends AnyMachine> =
   M extends StateMachineDefinition<infer _C, infer Q, infer _R, infer _A> ? Q : Calls<M["queries"]>;
 /** The type of a query's result. */

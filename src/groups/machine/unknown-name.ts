@@ -3,12 +3,12 @@ import { badOption, kindOf, type MosaikError, nearestName, wrongCall } from "../
 import { DecodeError } from "../../wire/index.ts";
 
 const NAMES_TOLD_MAX = 12;
-/** The machine of a group that was joined without one. */
+/** The name of the state machine of a group that was joined without one. */
 export const NO_MACHINE = "mosaik/none";
 
 /**
- * Thrown for a command in the log that this machine does not have. It is no garbage, since a leader refuses that. So
- * this member needs another build.
+ * Thrown for a command in the log that this state machine does not define. Leaders reject garbage, so this means that
+ * the member needs a different build.
  */
 export class UnknownCommand extends DecodeError {
   readonly unknownCommand: string;
@@ -19,13 +19,13 @@ export class UnknownCommand extends DecodeError {
   }
 }
 
-/** The name in an `UnknownCommand`, also if that comes from another copy of the package. */
+/** The name in an `UnknownCommand`, even one from another copy of the package. */
 export function unknownCommandOf(cause: unknown): string | undefined {
   const name: unknown = cause instanceof Error ? Reflect.get(cause, "unknownCommand") : undefined;
   return typeof name === "string" ? name : undefined;
 }
 
-/** The commands and queries of a machine, by name. */
+/** The commands and queries of a state machine, by name. */
 export interface HandlerNames {
   readonly machine: string;
   readonly commands: ReadonlyMap<string, unknown>;
@@ -41,10 +41,11 @@ export function wrongFields(
 ): MosaikError {
   const known = option === "command" ? names.commands : names.queries;
   const call = option === "command" ? "execute" : "query";
-  if (types.isPromise(fields)) return badOption(option, `must be a name or an object with one field, got ${kindOf(fields)}`);
+  if (types.isPromise(fields))
+    return badOption(option, `must be a name or an object with one field, got ${kindOf(fields)}`);
   const problem = `must have exactly one field, got ${given.length}`;
   if (given.length > 1 && !given.some((field) => known.has(field))) {
-    // `{ type: "add", payload: 1 }`, as other libraries have it.
+    // `{ type: "add", payload: 1 }`, the style of other libraries.
     const tagged = given.map((field) => fields[field]).find((value) => typeof value === "string" && known.has(value));
     return badOption(option, `${problem}: write \`${call}({ ${tagged ?? "name"}: input })\``);
   }
@@ -52,7 +53,7 @@ export function wrongFields(
   return badOption(option, `${problem}${fix}`);
 }
 
-/** The error for a command or query that the machine does not have. It suggests the one that was probably meant. */
+/** The error for an undefined command or query. Suggests the one that was probably meant. */
 export function unknownName(option: "command" | "query", given: string, names: HandlerNames): MosaikError {
   const [known, others] = option === "command" ? [names.commands, names.queries] : [names.queries, names.commands];
   const name = `\`${given.slice(0, 80)}\``;

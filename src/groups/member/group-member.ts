@@ -44,9 +44,9 @@ import { MemberEvents } from "./member-events.ts";
 import { Ticker } from "./ticker.ts";
 
 export type JoinOptions = MemberOptions & {
-  /** The problems of the group, for the case that visitors must not see its name. */
+  /** Reports the group's problems when inspection clients must not see its name. */
   readonly hiddenProblems: GroupProblems;
-  /** The program brought the factory of the store. */
+  /** The application supplied the storage factory. */
   readonly isCustomStorage: boolean;
   /** Resolves when this node's previous member of the group has closed. The store is opened only then. */
   readonly after?: Promise<unknown> | undefined;
@@ -57,8 +57,8 @@ const TICKS_PER_SECOND = 1_000 / TICK_MS;
 const ELECTION_TIMEOUTS_MAX = 4;
 
 /**
- * This node as a member of one group. It owns the connections to other members, the store with all that runs on it, and the node's own commands and reads on their
- * way to the leader.
+ * This node's membership in one group. Owns the connections to other members, the store and everything that runs on it,
+ * and this node's pending commands and reads.
  */
 export class GroupMember implements MemberView {
   readonly bonds: Bonds;
@@ -77,7 +77,6 @@ export class GroupMember implements MemberView {
   readonly readiness: DeployReadiness;
   readonly health: Health;
   readonly #o: MemberOptions;
-  /** What opens the stores of this member. */
   readonly #stores: StorageFactory;
   /** Undefined for the library's own stores. */
   readonly #customCalls: CustomCalls | undefined;
@@ -97,7 +96,7 @@ export class GroupMember implements MemberView {
   #wasOnline = false;
   #machineFailure: MosaikError | undefined;
   #isSendingSoon = false;
-  /** Ticks since the last look at slow matters, once a second. */
+  /** Ticks since the last once-per-second check. */
   #ticks = 0;
 
   constructor(given: JoinOptions) {
@@ -185,7 +184,7 @@ export class GroupMember implements MemberView {
     return this.state === "online";
   }
 
-  /** A deploy may go on to the next member. See `Readiness`. */
+  /** A rolling deploy may continue with the next member. See `DeployReadiness`. */
   get isReady(): boolean {
     return this.isOnline && this.readiness.isReached;
   }
@@ -199,12 +198,12 @@ export class GroupMember implements MemberView {
     return this.readiness.isReached && mayElect && isBrief && this.#raftNode?.isSound === true;
   }
 
-  /** The error that ended this member or its machine. */
+  /** The error that stopped this member or its state machine. */
   get failure(): MosaikError | undefined {
     return this.shutdown.failure ?? this.#machineFailure;
   }
 
-  /** The group has a secret of its own, or a rule for its members. Then only members may see its name and its content. */
+  /** The group has a secret or a membership rule, so only members may see its name and content. */
   get isHidden(): boolean {
     return this.bonds.secrets.all.length > 0 || this.roles.has("member");
   }
@@ -226,7 +225,7 @@ export class GroupMember implements MemberView {
     return { state: this.state, reason: this.health.offline.text };
   }
 
-  /** The cause for calls that waited in vain. Undefined once this member is ready. */
+  /** The `cause` for calls that timed out. Undefined once this member is ready. */
   get offlineError(): MosaikError | undefined {
     if (this.isReady) return undefined;
     const { state, reason } = this.offline;
@@ -255,7 +254,7 @@ export class GroupMember implements MemberView {
     };
   }
 
-  /** Takes other secrets or another rule, and judges all members again. Resolves when the rules have answered, within `LIMITS.judgeMsMax`. */
+  /** Replaces the secrets or the rule, and checks all members again. Resolves when the rules have decided, within `LIMITS.judgeMsMax`. */
   async update(secrets: readonly Secret[] | undefined, rule: CheckedRule = this.roles.rule): Promise<void> {
     const { selfId } = this.#o;
     if (secrets !== undefined) this.bonds.secrets.replace(secrets);
@@ -268,12 +267,12 @@ export class GroupMember implements MemberView {
     this.#onStandingChange(selfId);
   }
 
-  /** Brings the problems of this member up to date. Called once a second, and before others see them. */
+  /** Refreshes this member's problems. Called once a second, and before they are read. */
   updateProblems(): void {
     this.health.look(this.failure === undefined && !this.shutdown.isUnderWay ? this.state : undefined, this.isReady);
   }
 
-  /** Sends the commands and reads of this turn together. A lone founder opens its group for them. */
+  /** Sends the commands and reads of this event-loop tick together. A provisional single-member group opens for them. */
   sendSoon(): void {
     if (this.#isSendingSoon) return;
     this.#isSendingSoon = true;
@@ -287,8 +286,8 @@ export class GroupMember implements MemberView {
   }
 
   /**
-   * Asks the machine, and returns its answer itself, not a copy. So the caller must not change it. Undefined while this member has no state that may be
-   * read.
+   * Runs a query and returns the result without copying it, so the caller must not modify it. Undefined while this
+   * member has no readable state.
    */
   peek(query: unknown): unknown {
     return this.#raftNode?.isSound === true ? this.#raftNode.replica.query(query) : undefined;
@@ -316,7 +315,7 @@ export class GroupMember implements MemberView {
     return exportState(this.#context, this.#raftNode, signal);
   }
 
-  /** Whether the group is hidden may change with `update`, so it is asked for each problem. */
+  /** `update` can change whether the group is hidden, so this is checked for each problem. */
   #makeProblems({ problems, hiddenProblems }: JoinOptions): GroupProblems {
     return {
       get all() {
@@ -408,7 +407,7 @@ export class GroupMember implements MemberView {
   }
 
   async #open(after: JoinOptions["after"]): Promise<void> {
-    // Deadlines also pass while the store is opened.
+    // Deadlines must also expire while the store is opening.
     this.#ticker.restart();
     if (after !== undefined) {
       await after;
@@ -431,13 +430,13 @@ export class GroupMember implements MemberView {
   #begin(raftNode: RaftNode): void {
     this.#raftNode = raftNode;
     this.#ticker.restart();
-    // The status goes first, since others judge later questions by it.
+    // Send the status first, because other members evaluate later requests against it.
     this.#tellStatus();
     for (const bond of this.bonds.all) raftNode.onBond(bond);
     this.#onChange();
   }
 
-  /** A new store replaced the old one. @param isCarriedOn - the new store goes on with the same state */
+  /** A new store replaced the old one. @param isCarriedOn - the new store continues with the same state */
   #end(storage: Storage, isCarriedOn: boolean): void {
     this.#raftNode?.stop();
     this.#raftNode = undefined;
@@ -463,7 +462,7 @@ export class GroupMember implements MemberView {
     this.founder.onBondChange(bond);
   }
 
-  /** Called when a rule says something else of a peer, or of this node. */
+  /** Called when a rule's verdict on a peer or on this node changes. */
   #onStandingChange(peer: PeerId): void {
     this.bonds.enforce(peer);
     // A rule may answer while this member decides something else.
@@ -545,13 +544,13 @@ export class GroupMember implements MemberView {
     this.conditions.notify();
   }
 
-  /** Something is under way that needs ticks. */
+  /** Work that needs ticks is in flight. */
   get isBusy(): boolean {
     if (this.proposer.isBusy || this.reads.pending > 0 || this.leaveProtocol.isLeaving) return true;
     return this.#raftNode?.isUnsettled === true;
   }
 
-  /** Sends waiting calls again. Without any, an observer would connect to the leader for nothing. */
+  /** Resends pending calls. Without any, an observer would connect to the leader needlessly. */
   #resume(): void {
     if (this.proposer.isBusy || this.reads.pending > 0) this.sendSoon();
   }
@@ -585,7 +584,7 @@ export class GroupMember implements MemberView {
 
   #onMachineFailure(failure: MachineFailure): void {
     const { position, command, cause, neededBuild } = failure;
-    // This member may not hold the state. The replica tells so while it is being made, so the end comes a moment later.
+    // This member may not hold the state. The replica reports that from its constructor, so the stop is deferred.
     if (MosaikError.is(cause, "group-full")) return void this.#scope.after(0, () => this.shutdown.stop(cause));
     this.#machineFailure = machineFailed(failure, "not-applied");
     const reason = neededBuild ?? "the state machine failed";
@@ -602,7 +601,7 @@ export class GroupMember implements MemberView {
     this.roles.close();
     this.#o.problems.forget();
     if (cause !== undefined) {
-      const text = `this node's member of group \`${this.#o.name}\` has stopped: ${cause.message}`;
+      const text = `this node's member of group \`${this.#o.name}\` has failed: ${cause.message}`;
       const fix = "fix the cause, then restart the node or call `join` again";
       this.#o.problems.begin("ended", "", `${text}; ${fix}`, { isLogged: true });
     }
@@ -648,7 +647,7 @@ function statusOfRaftNode(
   };
 }
 
-/** Opens the store of a group. @param discard - a store of this incarnation is set aside, and a new one opened */
+/** Opens the store of a group. @param discard - a store of this incarnation is quarantined and replaced */
 async function openStore(
   factory: StorageFactory,
   group: UniqueId,
@@ -659,7 +658,7 @@ async function openStore(
   try {
     await store.setAside("discarded by the operator");
   } catch (cause) {
-    // It may be tried again, with the store opened anew.
+    // A retry opens the store again.
     await store.close().catch(() => undefined);
     throw cause;
   }

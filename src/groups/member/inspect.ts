@@ -2,7 +2,7 @@ import { GROUP_ROLES } from "../access/index.ts";
 import { peerOf } from "../entries/index.ts";
 import type { GroupMember } from "./group-member.ts";
 
-/** The whole state of a member as plain JSON, for `inspect()`. */
+/** The state of a member as plain JSON, for `inspect()`. */
 export function inspectMember(member: GroupMember): object {
   const { raftNode, bonds, proposer, reads, events } = member;
   return {

@@ -6,12 +6,12 @@ import type { NumberedBatch } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
 import type { Proposer, ReadRequests } from "../requests/index.ts";
 
-/** Sends this node's commands and strong reads to the present leader: to this member itself, to another one, or nowhere while there is none. */
+/** Routes this node's commands and strong reads to the current leader, which may be this member. Sends nothing while there is no leader. */
 export class LeaderRoute {
   readonly #selfId: PeerId;
   readonly #proposer: Proposer;
   readonly #reads: ReadRequests;
-  /** The present route. A new term or a new connection makes a new route, since commands on the old one may be lost. */
+  /** The current route. A new term or connection creates a new route, because commands on the old one may be lost. */
   #to: RaftNode | Bond | undefined;
   #term: Term = 0;
 
@@ -21,7 +21,7 @@ export class LeaderRoute {
     this.#reads = reads;
   }
 
-  /** Follows the leader. */
+  /** Points the route at the current leader. */
   update(raftNode: RaftNode | undefined, bonds: Pick<Bonds, "get">): void {
     if (raftNode?.isServing === true) return this.#change(raftNode, raftNode.term, () => this.#here(raftNode));
     const leader = raftNode?.leader;
@@ -32,7 +32,7 @@ export class LeaderRoute {
     this.#change(bond, bond.status.term, () => this.#there(bond));
   }
 
-  /** Takes an answer, if it comes from the member that was asked. */
+  /** Accepts a reply if it comes from the member that was asked. */
   onFrame(bond: Bond, frame: BondFrame): void {
     if (bond === this.#to) this.#onAnswer(frame);
   }
@@ -66,14 +66,14 @@ export class LeaderRoute {
       send: (session, batches) => {
         if (!this.#mayWrite(raftNode, batches)) return false;
         const answer = raftNode.commands.fromSelf(session, batches);
-        // The proposer is still sending, so the answer comes a moment later.
+        // The proposer is still sending, so the reply is deferred.
         if (answer !== undefined) queueMicrotask(() => this.#onAnswer(answer));
         return answer === undefined;
       },
     });
   }
 
-  /** Checks this node as its leader checks any author. The rule may have changed since a call began. */
+  /** Applies the leader's write check to this node itself. The rule may have changed since the call started. */
   #mayWrite(raftNode: RaftNode, batches?: readonly NumberedBatch[]): boolean {
     const verdict = raftNode.authors.judge(this.#selfId, batches);
     if (typeof verdict === "object") queueMicrotask(() => this.#onAnswer(verdict));

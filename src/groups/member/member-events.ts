@@ -7,11 +7,11 @@ import type { RaftNode } from "../node/index.ts";
 import type { AppliedCommand } from "../replica/index.ts";
 import type { GroupMember } from "./group-member.ts";
 
-/** Rivals that are reported. */
+/** The maximum number of rival incarnations to report. */
 const RIVALS_MAX = 16;
 
 /**
- * `group.watch` left out commands, because the reader was slow or the state came as a snapshot. Query the state again.
+ * `group.watch` skipped commands, because the consumer was slow or the member loaded a snapshot. Query the state again.
  */
 export type Reset = Readonly<{ type: "reset"; position: number }>;
 
@@ -19,11 +19,11 @@ export type Watch = SubscriptionQueue<AppliedCommand | Reset>;
 
 type Member = Pick<GroupMember, "raftNode" | "bonds" | "status" | "founder">;
 
-/** Tells the program what a member saw: applied commands, rivals and counters. */
+/** Reports a member's events to the application: applied commands, split brains and counters. */
 export class MemberEvents {
   readonly counters = { elections: 0, leaderChanges: 0 };
   readonly #reported = new Set<IncarnationId>();
-  /** The damaged store that the present one replaced. */
+  /** The damaged store that the current one replaced. */
   predecessor: SetAside | undefined;
   readonly #watchers = new Set<Watch>();
   readonly #logger: Logger;
@@ -64,8 +64,8 @@ export class MemberEvents {
   }
 
   /**
-   * Other open incarnations of this group with a connected member. They cannot merge any more, so the operator has to decide. An incarnation that was begun from
-   * the log of another one is no rival of it.
+   * Other open incarnations of this group that have a connected member. They can no longer merge, so an operator must
+   * choose. An incarnation that was recovered from another one's log is not its rival.
    */
   get rivals(): readonly IncarnationId[] {
     const { raftNode, bonds, founder } = this.#member;
@@ -83,7 +83,7 @@ export class MemberEvents {
     return ([...rivals] as IncarnationId[]).sort().slice(0, RIVALS_MAX);
   }
 
-  /** Logs each rival once, however often it comes and goes. */
+  /** Logs each rival once, even if it reconnects. */
   reportRivals(): void {
     const rivals = this.rivals.filter((rival) => !this.#reported.has(rival));
     for (const theirs of rivals.slice(0, RIVALS_MAX - this.#reported.size)) {
@@ -123,7 +123,7 @@ export class MemberEvents {
   }
 }
 
-/** Such an observer does not prove that its group still serves. If the group is dead, the observer joins the new one by itself. */
+/** Such an observer does not prove that its group still serves. If the group is dead, the observer joins the new one automatically. */
 function isLeaderlessObserver({ role, isEligible, leader }: MemberStatus): boolean {
   return role === "reader" && !isEligible && leader === undefined;
 }

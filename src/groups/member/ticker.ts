@@ -5,9 +5,9 @@ import type { GroupMember } from "./group-member.ts";
 
 /** A group counts as idle after this time without an event. */
 const RESTLESS_TICKS = 1_000 / TICK_MS;
-/** A member that waits for others looks around this often, and more rarely on a node with many groups. */
+/** How often a member that is waiting for others checks on them. Less often on a node with many groups. */
 const LOOK_MS = 1_000;
-/** Groups of a node that have a turn in one tick. With more, a small machine would do nothing else. */
+/** How many of a node's groups run in one tick. More would saturate a small host. */
 const TURNS_A_TICK = 16;
 
 export interface TickerOptions extends Pick<MemberOptions, "env" | "timers" | "groupCount" | "timing"> {
@@ -18,14 +18,14 @@ export interface TickerOptions extends Pick<MemberOptions, "env" | "timers" | "g
 }
 
 /**
- * Counts the time of a member in ticks. In a busy group each tick has a turn. In an idle group the ticks of a whole heartbeat interval come at once, and for all
- * groups of a node together, so that hundreds of groups cost little.
+ * Drives a member's timers in ticks. A busy group runs on every tick. An idle group gets a whole heartbeat interval of
+ * ticks in one batch, together with the node's other groups, so that hundreds of groups stay cheap.
  */
 export class Ticker {
   readonly #o: TickerOptions;
   readonly #ticksMax: number;
   #timer: Timer | undefined;
-  /** The number of ticks in the next turn, and its time. */
+  /** The size and time of the next batch of ticks. */
   #next = { count: 0, atMs: 0 };
   #restlessTicks = RESTLESS_TICKS;
 
@@ -39,17 +39,17 @@ export class Ticker {
     return this.#restlessTicks === 0 && !this.#o.member.isBusy && !this.#isWorking;
   }
 
-  /** Begins to count anew. */
+  /** Restarts the count. */
   restart(): void {
     this.#restlessTicks = RESTLESS_TICKS;
     this.#begin(1, TICK_MS);
   }
 
-  /** An event: the group is no longer idle. */
+  /** Marks the group as no longer idle. */
   stir(): void {
     this.#restlessTicks = RESTLESS_TICKS;
     const { count, atMs } = this.#next;
-    // The next turn is one tick away already.
+    // The next batch is already only one tick away.
     if (count === 1) return;
     const left = Math.ceil((atMs - this.#nowMs) / TICK_MS);
     const soon = this.#shortTurn;
@@ -57,13 +57,13 @@ export class Ticker {
     this.#begin(count - left + soon, soon * TICK_MS);
   }
 
-  /** This member leads, and a program works as long as it does. That program has to know at once when it no longer leads. */
+  /** This member is running leader-only work, which must be stopped as soon as leadership is lost. */
   get #isWorking(): boolean {
     const { raftNode, conditions } = this.#o.member;
     return raftNode?.isLeader === true && conditions.isAwaited;
   }
 
-  /** The length of a turn in a busy group, in ticks. */
+  /** The number of ticks per batch in a busy group. */
   get #shortTurn(): number {
     if (this.#isWorking) return 1;
     return Math.max(1, Math.min(Math.ceil(this.#o.groupCount() / TURNS_A_TICK), this.#ticksMax));
@@ -92,7 +92,7 @@ export class Ticker {
   }
 
   #rest(): void {
-    // This member has no heartbeats yet, since it waits for others or for its store.
+    // This member has no heartbeats yet, because it is waiting for other members or for its store.
     const isWaiting = this.#o.member.raftNode === undefined;
     const intervalMs = isWaiting ? LOOK_MS * Math.ceil(this.#shortTurn / 2) : this.#ticksMax * TICK_MS;
     const delayMs = Math.ceil(intervalMs - (this.#nowMs % intervalMs));

@@ -1,6 +1,6 @@
 /**
- * The calls of this node to its group. Commands wait in the `Proposer` until this node's replica has applied them. Strong reads wait in `ReadRequests`
- * until a leader has confirmed an index.
+ * This node's pending calls to its group. Commands wait in the `Proposer` until the local replica has applied them.
+ * Strong reads wait in `ReadRequests` until a leader has confirmed an index.
  */
 
 export { MemberFigures } from "./member-figures.ts";

@@ -1,22 +1,22 @@
 import { MosaikError } from "../../env/index.ts";
 import { Durations } from "../../metrics/index.ts";
 
-/** What a member measures, for the metrics of its group. */
+/** A member's measurements, for the metrics of its group. */
 export class MemberFigures {
   /** Calls of this node, from `execute` to their result. */
   readonly calls: Durations;
-  /** Turns in which the machine applied commands. */
+  /** Event-loop ticks in which the state machine applied commands. */
   readonly turns: Durations;
   /**
-   * Calls that failed, by the code of their error. The usual ones are there from the start, since Prometheus sees no
-   * growth in a counter that begins with 1.
+   * Failed calls by error code. The common codes start at 0, because Prometheus sees no increase in a counter that
+   * starts at 1.
    */
   readonly failed = new Map<string, number>([
     ["group-offline", 0],
     ["outcome-unknown", 0],
   ]);
   readonly #nowUs: () => number;
-  /** When the calls began whose commands were applied in this turn. The rest of the array is of earlier turns. */
+  /** The start times of the calls that were applied in this tick. The rest of the array is left over from earlier ticks. */
   readonly #begunUs: number[] = [];
   #appliedCount = 0;
 
@@ -35,7 +35,7 @@ export class MemberFigures {
     this.failed.set(code, (this.failed.get(code) ?? 0) + 1);
   }
 
-  /** Called after each turn of the machine. The clock is read once for all its calls, since that costs more than the rest. */
+  /** Called after each run of the state machine. Reads the clock once for all calls, because that is the most expensive step. */
   endTurn(): void {
     if (this.#appliedCount === 0) return;
     const nowUs = this.#nowUs();

@@ -6,19 +6,19 @@ import type { MemberFigures } from "./member-figures.ts";
 import type { Submission } from "./proposer.ts";
 
 /**
- * Makes the result of a call from what its commands returned.
+ * Builds the result of a call from what its commands returned.
  *
  * @param values - the caller's values, for the errors
  * @throws `command-rejected`, `command-failed`
  */
 export type ResultOf<R> = (batch: AppliedBatch, values: readonly unknown[]) => R;
 
-/** True for an error that is no fault of the call, so that the program need not handle it. See `quietIn`. */
+/** True for an error that the call did not cause, so the application need not handle it. See `mayStayUnhandledIn`. */
 export type MayStayUnhandled = (error: unknown, signal: AbortSignal | undefined) => boolean;
 
 /**
- * A call of the program that is under way. It settles its caller's promise once. A call has this one promise only, since small commands come by the
- * hundred thousand.
+ * A call in flight, which settles the caller's promise once. It allocates only that one promise, because this is on the
+ * hot path.
  */
 export class PendingCall<R> implements Submission {
   readonly promise: Promise<Positioned<R>>;
@@ -45,7 +45,7 @@ export class PendingCall<R> implements Submission {
       support,
       figures,
     }: Pick<Submission, "batch" | "values" | "deadlineUs" | "support"> & {
-      /** When the program made the call. */
+      /** When the application made the call. */
       readonly beginUs: number;
       readonly figures: MemberFigures;
     },
@@ -86,14 +86,14 @@ export class PendingCall<R> implements Submission {
 
   onFailed(error: MosaikError): void {
     this.#endListening();
-    // A caller that aborts gets its own reason if the command was not sent. Otherwise it gets the error, which says that the outcome is unknown.
+    // An aborted call rejects with the abort reason if the command was not sent, and otherwise with the `outcome-unknown` error.
     const isOwn = this.#signal?.aborted === true && error.outcome === "not-applied";
     this.#fail(isOwn ? this.#signal?.reason : error);
   }
 
   #fail(cause: unknown): void {
     this.#figures.onFailed(cause);
-    // A program may not await the call. Node ends a process for a rejection that nobody handles.
+    // The application may not await the call, and an unhandled rejection would terminate the process.
     if (this.#mayStayUnhandled(cause, this.#signal)) this.promise.catch(ignore);
     this.#reject(cause);
   }
@@ -132,11 +132,15 @@ function errorOf(
 ): MosaikError {
   if (one.type === "rejected") {
     const { reason, data } = one.rejection;
-    return mosaikError("command-rejected", `the state machine rejected the command at position ${position}: ${reason}`, {
-      outcome,
-      details: { reason },
-      hidden: { data },
-    });
+    return mosaikError(
+      "command-rejected",
+      `the state machine rejected the command at position ${position}: ${reason}`,
+      {
+        outcome,
+        details: { reason },
+        hidden: { data },
+      },
+    );
   }
   const { command, thrown } = one.failed;
   return mosaikError("command-failed", `\`${command}\` threw at position ${one.failed.position} and had no effect`, {

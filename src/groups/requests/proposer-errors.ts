@@ -10,25 +10,29 @@ export interface NoLeaderReason {
 }
 export const DEFAULT_NO_LEADER_REASON: NoLeaderReason = { state: "offline", reason: "no leader is known" };
 
-/** The error of a command that was not sent, since there was no leader. */
+/** The error for a command that was not sent because there was no leader. */
 export function noLeaderBeforeDeadline(
   rejected: readonly unknown[],
   { state, reason }: NoLeaderReason,
   cause: unknown,
 ): MosaikError {
-  return mosaikError("group-offline", `the command was not sent, because no leader was available before the deadline: ${reason}`, {
-    outcome: "not-applied",
-    details: { state },
-    hidden: { rejected },
-    cause,
-  });
+  return mosaikError(
+    "group-offline",
+    `the command was not sent, because no leader was available before the deadline: ${reason}`,
+    {
+      outcome: "not-applied",
+      details: { state },
+      hidden: { rejected },
+      cause,
+    },
+  );
 }
 
 export function closedBeforeSending(cause: unknown): MosaikError {
   return mosaikError("closed", "the group was closed before the command was sent", { outcome: "not-applied", cause });
 }
 
-/** The error of a command that was not sent, since too many others are under way. The caller can wait for those and call again. */
+/** The error for a command that was not sent because too many others are in flight. */
 export function overloaded(rejected: readonly unknown[]): MosaikError {
   return mosaikError("overloaded", "this node has too many commands in flight: wait for some to finish, then retry", {
     outcome: "not-applied",
@@ -36,7 +40,7 @@ export function overloaded(rejected: readonly unknown[]): MosaikError {
   });
 }
 
-/** The error of a command that was not sent, since the leader has no room for it. */
+/** The error for a command that was not sent because the leader is out of disk space. */
 export function storageFull(rejected: readonly unknown[], path: string): MosaikError {
   return mosaikError("storage-full", "the command was not sent, because the group is out of disk space", {
     outcome: "not-applied",
@@ -86,7 +90,7 @@ export function unsupported(rejected: readonly unknown[], members: readonly Peer
   });
 }
 
-/** @param reason - what the rule of this node, or that of the leader, says of this node */
+/** @param reason - why this node's rule, or the leader's, denies the write */
 export function writeRefused(rejected: readonly unknown[], reason: string): MosaikError {
   return notAllowed("write to this group", reason, rejected);
 }

@@ -20,28 +20,28 @@ import {
   writeRefused,
 } from "./proposer-errors.ts";
 
-/** The way to the present leader, which is this node or a connected one. */
+/** The route to the current leader, which is this node or a connected one. */
 export interface LeaderConnection {
-  /** Much of what was sent still waits in the link's queue. More would only pile up there, and be sent again later. */
+  /** The link's send queue is backed up. More would only pile up there and be resent later. */
   readonly isFull: boolean;
-  /** Undefined while the leader can append. If disks are full, the path of this node's store, or an empty text if it is not among them. */
+  /** Undefined while the leader can append. If disks are full, the path of this node's store, or an empty string if its disk is not one of them. */
   readonly noRoomAt: string | undefined;
   openSession(key: string): void;
   closeSession(key: string): void;
-  /** Sends batches. @returns false if no more should follow now. `pump` is called again when there is room */
+  /** Sends batches. @returns false on backpressure; `pump` is called again when it clears */
   send(session: Index, batches: readonly NumberedBatch[]): boolean;
 }
 
-/** The commands of one call, as `execute` and its variants hand them in. */
+/** The commands of one call to `execute` or one of its variants. */
 export interface Submission {
   readonly batch: CommandBatch;
   /** The caller's values, handed back when the call fails. */
   readonly values: readonly unknown[];
   readonly deadlineUs: number;
   /**
-   * Says whether its commands may be sent. An error says why they never may. Undefined if there is no need to ask.
+   * Checks whether its commands may be sent, and returns an error if they never may. Undefined if no check is needed.
    *
-   * @param isLate - the deadline has come
+   * @param isLate - the deadline has passed
    */
   readonly support?: ((isLate: boolean) => CommandSupport | MosaikError) | undefined;
   /** The caller does not ask for the results. */
@@ -56,25 +56,25 @@ export interface ProposedBatch {
   readonly bytes: number;
   /** The number of the batch in its session. 0 until it is sent. */
   number: number;
-  /** Its caller has an answer already. The batch is still sent again, since the numbers of a session have no gaps. */
+  /** The call has already settled. The batch is still resent, because a session's numbers must have no gaps. */
   isAbandoned: boolean;
-  /** Members that cannot apply it, as the leader said. The caller is told once the session has ended without this batch. */
+  /** The members that cannot apply it, according to the leader. The call fails once the session has ended without this batch. */
   unsupportedBy: readonly PeerId[] | undefined;
-  /** Why the leader does not let this node write. The caller is told once the session has ended without this batch. */
+  /** Why the leader denies this node's writes. The call fails once the session has ended without this batch. */
   refusedFor: string | undefined;
 }
 
 const FRAME_BYTES_MAX = 1024 * 1024;
 const RESEND_AFTER_US = 1_000_000;
-/** A leader without room hands over to a voter that has some. If this takes longer, no voter has room. */
+/** A leader with a full disk transfers leadership to a voter that has space. If that takes longer than this, no voter has any. */
 const NO_ROOM_AFTER_US = 2_000_000;
 
 /**
- * Sends the commands of this node to the leader. Batches are numbered when they are first sent, leave in order, and are sent again to each new
- * leader until this node's replica has applied them.
+ * Sends this node's commands to the leader. Batches are numbered when first sent, go out in order, and are resent to
+ * each new leader until the local replica has applied them.
  *
- * The group may end the session of a node that was away for long. Once this node's replica has applied that end, it is certain which batches were
- * applied, and that no other one of that session ever will be. Those whose callers still wait are sent in another session, under new numbers.
+ * The group may expire the session of a node that was away for a long time. Once the local replica has applied the expiry, it is certain which batches were applied,
+ * and that the rest never will be. Those whose callers are still waiting are renumbered and sent in a new session.
  *
  * Invariants:
  * - The numbers of a session have no gaps.
@@ -94,12 +94,12 @@ export class Proposer {
   #route: LeaderConnection | undefined;
   #isOpening = false;
   #nextNumber = 1;
-  /** The last number that went over the present route. */
+  /** The last number sent over the current route. */
   #sentUpTo = 0;
-  /** Since when no command of this node was applied, as of the last sweep. */
+  /** When a command of this node was last applied, as of the last sweep. */
   #progressUs = 0;
   #hasProgress = false;
-  /** Since when the leader has had no room. */
+  /** When the leader ran out of disk space. */
   #noRoomSinceUs: number | undefined;
   #bytes = 0;
   /** Why no call is accepted any more. */
@@ -113,7 +113,7 @@ export class Proposer {
 
   /**
    * @param drawKey - makes 32 random hex digits for each session
-   * @param offline - says why there is no leader
+   * @param offline - explains why there is no leader
    */
   constructor(
     drawKey: () => string,
@@ -151,7 +151,7 @@ export class Proposer {
     return this.#outcomes.get(receipt);
   }
 
-  /** Opens a session even if there is nothing to send. The group then ends the sessions that earlier processes of this peer left behind. */
+  /** Opens a session even if there is nothing to send. The group then ends the sessions of this peer's previous processes. */
   wantSession(): void {
     if (this.#session !== undefined || this.#end !== undefined) return;
     this.#wantsSession = true;
@@ -224,7 +224,7 @@ export class Proposer {
   }
 
   /**
-   * Called when this node's replica got its state by a snapshot. The state says which batches were applied meanwhile, but not their results.
+   * Called when the local replica has loaded a snapshot, which records which batches were applied but not their results.
    *
    * @param position - the position of that state
    */
@@ -251,8 +251,8 @@ export class Proposer {
   }
 
   /**
-   * Called when the log with this session is gone, or the group has forgotten the session. Nobody can tell the outcome of the sent commands any
-   * more.
+   * Called when the log with this session is gone, or the group has forgotten the session. The outcome of sent commands
+   * can no longer be determined.
    */
   onSessionLost(): void {
     for (const operation of [...this.#sent.values()]) {
@@ -284,8 +284,8 @@ export class Proposer {
   }
 
   /**
-   * Called when the leader lacks an earlier batch than those that it got. It is sent again at the next tick, by `GroupMember.#resume`. A
-   * leader that is full would ask without end if it were sent at once.
+   * Called when the leader is missing an earlier batch. `GroupMember.#resume` resends it on the next tick, because
+   * resending immediately to an overloaded leader would loop forever.
    */
   onRefused(session: Index, expected: number): void {
     if (session !== this.#session || expected === 0) return;
@@ -299,8 +299,8 @@ export class Proposer {
   }
 
   /**
-   * Called when the leader does not let this node write. Calls that were not sent fail at once. An earlier leader may have appended the others, so they
-   * wait for the end of the session, which the leader appends.
+   * Called when the leader denies this node's writes. Unsent calls fail immediately. A previous leader may have
+   * appended the others, so they wait for the end of the session, which the leader appends.
    */
   onWriteRefused(reason: string): void {
     for (const operation of this.#sent.values()) operation.refusedFor = reason;
@@ -332,7 +332,7 @@ export class Proposer {
   }
 
   /**
-   * Called when the machine on this node is halted, so that it cannot tell the outcome of any command.
+   * Called when this node's state machine has halted and can no longer report the outcome of any command.
    *
    * @param sent - the error for commands that were sent
    * @param unsent - the error for the others, and for later calls
@@ -352,8 +352,8 @@ export class Proposer {
   }
 
   /**
-   * Ends all calls. The outcome of sent commands is unknown, and the others were not applied. The session is closed too, so that the group can soon
-   * tell the outcomes.
+   * Fails all calls: sent commands have an unknown outcome, and the others were not applied. Also closes the session,
+   * so that the outcomes become final soon.
    */
   close(cause: unknown): void {
     this.#end ??= closedBeforeSending(cause);
@@ -376,8 +376,8 @@ export class Proposer {
   }
 
   /**
-   * Begins another session after the end of the last. The batches that are left were not applied. They are sent again if their callers still wait. A
-   * caller with a receipt can learn from it that its command was not applied.
+   * Starts a new session after the previous one ended. The remaining batches were not applied, and are resent if their
+   * callers are still waiting. A caller with a receipt can use it to learn that its command was not applied.
    */
   #beginNextSession(): void {
     const later = [...this.#waiting];
@@ -455,7 +455,7 @@ export class Proposer {
     this.#sent.set(operation.number, operation);
   }
 
-  /** Ends a call whose commands were not sent, since members cannot apply them, or this node may not write. */
+  /** Fails an unsent call, because some members cannot apply it or this node may not write. */
   #refuse(operation: ProposedBatch, reason: readonly PeerId[] | MosaikError): void {
     this.#waiting.delete(operation);
     this.#bytes -= operation.bytes;

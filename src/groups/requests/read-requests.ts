@@ -5,14 +5,14 @@ import { DEFAULT_NO_LEADER_REASON, type NoLeaderReason } from "./proposer-errors
 /** A strong read that waits for its index. */
 export interface ReadWaiter {
   readonly deadlineUs: number;
-  /** The local replica has applied the index. It is read now, but not within this call. */
+  /** The local replica has applied the index. The read runs next, but not within this call. */
   onReady(): void;
   onFailed(error: MosaikError): void;
 }
 
 /**
- * The strong reads of this node, as in Ongaro's thesis, section 6.4. Reads of one turn of the event loop share one request to the leader. A read
- * never joins a request that was sent before the read began, and request ids are never reused, so an old answer confirms no new read.
+ * This node's strong reads, as in section 6.4 of Ongaro's thesis. Reads from one event-loop tick share a request to the leader. A read
+ * never joins a request that was sent before it started, and request IDs are never reused, so an old response cannot confirm a new read.
  */
 export class ReadRequests {
   readonly #nowUs: () => number;
@@ -28,7 +28,7 @@ export class ReadRequests {
   #count = 0;
   #closed: MosaikError | undefined;
 
-  /** @param offline - says why there is no leader */
+  /** @param offline - explains why there is no leader */
   constructor(
     nowUs: () => number,
     applied: () => Index,
@@ -67,7 +67,7 @@ export class ReadRequests {
     if (waiters === undefined) return;
     this.#asked.delete(request);
     if (index === undefined) {
-      // The next tick or the next leader brings another request.
+      // The request is repeated on the next tick or to the next leader.
       this.#gathering.push(...waiters);
     } else if (index <= this.#applied()) {
       this.#ready(waiters);
@@ -166,7 +166,7 @@ export class ReadRequests {
   }
 }
 
-/** The leader's side of strong reads: remembers whom to answer. The ids that Raft gets are never reused. */
+/** The leader's side of strong reads: tracks which members await a reply. The IDs passed to Raft are never reused. */
 export class ReadServer {
   #nextId = 1;
   readonly #replies = new Map<number, (index: Index | undefined) => void>();

@@ -3,8 +3,8 @@ import type { MayStayUnhandled } from "./pending-call.ts";
 import type { ReadWaiter } from "./read-requests.ts";
 
 /**
- * A strong read that waits until the leader has confirmed it, and is then answered by this node's replica. The query is the program's code. It runs
- * after a promise that is made at the call, so it has the caller's `AsyncLocalStorage`.
+ * A strong read, which the local replica answers once the leader has confirmed it. The query is application code, so it
+ * is chained to a promise created during the call, which preserves the caller's `AsyncLocalStorage`.
  */
 export class StrongRead<T> implements ReadWaiter {
   readonly promise: Promise<T>;
@@ -13,7 +13,7 @@ export class StrongRead<T> implements ReadWaiter {
   readonly #signal: AbortSignal | undefined;
   #confirm: () => void = ignore;
   #reject: (cause: unknown) => void = ignore;
-  /** Stops listening to the caller's signal. Set once somebody listens. */
+  /** Stops listening to the caller's signal. Set when the listener is added. */
   endListening: () => void = ignore;
 
   /** @param answer - runs the query. It returns a promise if the replica cannot answer yet */
@@ -60,7 +60,7 @@ export class StrongRead<T> implements ReadWaiter {
     throw cause;
   };
 
-  /** A program may not await the read. Node ends a process for a rejection that nobody handles. */
+  /** The application may not await the read, and an unhandled rejection would terminate the process. */
   #hush(cause: unknown): void {
     if (this.#mayStayUnhandled(cause, this.#signal)) this.promise.catch(ignore);
   }

@@ -23,9 +23,9 @@ const VERSION = 1;
 const HEAD = Uint8Array.of(...MAGIC, VERSION);
 const HASH_BYTES = 32;
 const NAME_PIECE_BYTES = 32;
-/** The log of a group that is made from an export begins here, as if its first entry had led to the state. */
+/** The log of an imported group starts here, as if its first entry had produced the state. */
 const BEGIN = { index: 1, term: 1 };
-/** Positions and times above this would leave no room to count on. */
+/** Positions and times above this would leave too little headroom. */
 const NUMBER_MAX = 2 ** 52;
 
 /**
@@ -78,7 +78,7 @@ function exportRange({ driver: { raft }, replica, leader }: RaftNode): { upTo: n
 }
 
 /**
- * Gives the state that this member knows to be committed, as bytes. They come from a copy, so the group goes on however slowly they are read.
+ * Exports the state that this member knows to be committed. The bytes come from a copy, so a slow consumer does not block the group.
  *
  * @throws `snapshot-refused`, `machine-failed`; the reason of `signal`, or of the member's end
  */
@@ -135,7 +135,7 @@ export class ExportReader {
   /** The last bytes so far, which may be the hash. */
   #rest: Buffer = Buffer.alloc(0);
 
-  /** @param chunks - takes the chunks of the state, for the machine that restores them */
+  /** @param chunks - collects the chunks of the state for the state machine that restores them */
   constructor(chunks: ChunkCollector) {
     this.#decoder = new SnapshotDecoder(chunks);
   }
@@ -204,7 +204,7 @@ export async function readImport(
   return replica;
 }
 
-/** Reads a whole export without the machine that it is of, and keeps nothing of its state. @throws `snapshot-refused`; the reason of the scope's end */
+/** Validates a whole export without its state machine, and discards the state. @throws `snapshot-refused`; the reason of the scope's end */
 export async function checkExport(
   context: Pick<MemberContext, "env" | "scope">,
   source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
@@ -229,7 +229,7 @@ function checkNumbers({ position, timeMs }: ReplicaState): void {
 }
 
 /**
- * Decodes a whole export. Gives the program its turns meanwhile, since a source in memory would not. @internal
+ * Decodes a whole export. Yields to the event loop regularly, because an in-memory source would not. @internal
  *
  * @throws `snapshot-refused`
  */
@@ -281,7 +281,7 @@ export function isImported({ last, hardState, snapshot }: Storage): boolean {
   return snapshot?.index === BEGIN.index && last.index === BEGIN.index && hardState.term === firstTerm(BEGIN.term);
 }
 
-/** Founds a group of one member with this state, in one step. @param mayBegin - as for `writeNewIncarnation` @throws as `writeNewIncarnation` */
+/** Atomically forms a single-member group with this state. @param mayBegin - as for `writeNewIncarnation` @throws as `writeNewIncarnation` */
 export async function writeImport(
   context: MemberContext,
   storage: Storage,

@@ -7,7 +7,7 @@ import { encodeConfiguration, encodeIncarnation, memberId, START_MAX } from "../
 import { Chunker, type Replica, type ReplicaState } from "../replica/index.ts";
 import type { Pause } from "../replica-runner/index.ts";
 
-/** Terms that lost members may have used. A program fences with terms, so leaders of the new incarnation begin after them. */
+/** Terms that lost members may have used. Applications use terms for fencing, so the new incarnation skips them. */
 const TERMS_LEFT_OUT = 1_000;
 /** The id of a restored incarnation holds a fingerprint of its backup here, after as many random bytes. */
 const FINGERPRINT = { at: 8, bytes: 8 } as const;
@@ -53,11 +53,11 @@ export function drawIncarnation(context: MemberContext, state?: Replica, backup?
 }
 
 /**
- * Begins an incarnation in a free store, with this state and this member as its only voter. If that fails, the store stays free.
+ * Starts an incarnation in a free store, with this state and this member as its only voter. If that fails, the store stays free.
  *
  * @param options.pieces - the snapshot of the state
  * @param options.mayBegin - called once all of the state is written. False: the store stays free
- * @returns what `mayBegin` said
+ * @returns the result of `mayBegin`
  * @throws any error of `pieces`; `storage-full`, `storage-failed`; the reason of `pause`
  */
 export async function writeNewIncarnation(options: {

@@ -6,22 +6,22 @@ import type { Replica } from "../replica/index.ts";
 import { readFacts, readImport } from "./export.ts";
 import { isRestoredFrom } from "./new-incarnation.ts";
 
-/** A backup that cannot be restored is looked at again this often, since somebody may replace or delete it. */
+/** How often an unrestorable backup is checked again, because an operator may replace or delete it. */
 const LOOK_EVERY_MS = 5_000;
 /** A node that starts within this time with the same backup is part of the same restore. Later, its operator probably wants to go back to that backup. */
 const SAME_RESTORE_MS = 3_600_000;
 const RESTORE_AGAIN = "to restore it, stop all nodes, move their data directories away, and run `mosaik restore`";
 
-/** What the group waits for while a backup waits here. */
+/** What the group is waiting for while this node has a pending backup. */
 export interface WaitingReason {
-  /** The backup cannot be restored, so a person has to do something. */
+  /** The backup cannot be restored, so an operator must act. */
   readonly isRefused: boolean;
   readonly text: string;
 }
 
 /**
- * Founds the group from a backup that waits on this node, once. The backup goes away after the store with its state is durable, and before that store answers
- * anything. So after a crash either the store is free and the backup is there, or the store has the state and no command yet.
+ * Forms the group from this node's pending backup, exactly once. The backup is removed after the restored store is durable and before it
+ * serves. After a crash, therefore, either the store is free and the backup exists, or the store has the state and no commands yet.
  *
  * A member that follows the restore of another one keeps its own backup until that group serves, because the other one may die with the only copy.
  */
@@ -29,9 +29,9 @@ export class Restore {
   readonly #context: MemberContext;
   readonly #backups: PendingRestores | undefined;
   #backup: PendingRestore | undefined;
-  /** What was read, and the version of the backup that had it. */
+  /** The loaded state, and the version of the backup that it came from. */
   #read: { readonly state: Replica; readonly version: string } | undefined;
-  /** The version with which the group is being founded. */
+  /** The version of the backup that the group is being formed from. */
   #foundedWith: string | undefined;
   /** Why the backup cannot be restored. */
   #refusal: string | undefined;
@@ -46,12 +46,12 @@ export class Restore {
     this.#backups = backups;
   }
 
-  /** Looks for a backup. Called before the store opens, so that others learn of both at once. */
+  /** Looks for a backup. Called before the store opens, so that others learn of both at the same time. */
   async find(): Promise<void> {
     this.#backup = await this.#backups?.find(this.#context.name);
   }
 
-  /** A backup waits, whether or not it can be restored. */
+  /** A backup is pending, whether or not it can be restored. */
   get isWaiting(): boolean {
     return this.#backup !== undefined;
   }
@@ -76,9 +76,9 @@ export class Restore {
   }
 
   /**
-   * Reads the backup for a free store, and again whenever somebody replaces it. Resolves once the store is bound, or the backup was deleted.
+   * Reads the backup for a free store, and again whenever it is replaced. Resolves once the store is bound or the backup is deleted.
    *
-   * @param onChange - called when there is another state to begin with, or none
+   * @param onChange - called when the state to start from changes or disappears
    */
   async follow(storage: Storage, onChange: () => void): Promise<void> {
     const round = this.#round;
@@ -99,12 +99,12 @@ export class Restore {
     onChange();
   }
 
-  /** The state with which the group begins. Undefined while it is read, and if it cannot be restored. */
+  /** The state that the group starts with. Undefined while it is being read, or if it cannot be restored. */
   get state(): Replica | undefined {
     return this.#backup === undefined ? undefined : this.#read?.state;
   }
 
-  /** True if the backup that had this state still waits. If it was replaced or deleted, the state is forgotten, and `follow` sees to the rest. */
+  /** True if the backup with this state is still pending. If it was replaced or deleted, the state is dropped and `follow` handles the rest. */
   async isCurrent(state: Replica): Promise<boolean> {
     const found = await this.#backups?.find(this.#context.name);
     if (this.#read?.state !== state) return false;
@@ -126,15 +126,19 @@ export class Restore {
     }
     try {
       const state = await readImport(this.#context, storage, read());
-      // The store may have been bound meanwhile. Then nobody needs the state.
+      // The store may have been bound meanwhile, in which case the state is not needed.
       if (round === this.#round) this.#read = { state, version };
       return version;
     } catch (cause) {
       if (scope.isClosed || !MosaikError.is(cause)) throw cause;
       const { message, cause: origin } = cause;
       const reason = isError(origin) ? `${message} (${origin.message})` : message;
-      this.#refuse(path, reason, "run `mosaik restore` with the correct file, or delete this one to start with an empty group");
-      // The disk may answer the next time.
+      this.#refuse(
+        path,
+        reason,
+        "run `mosaik restore` with the correct file, or delete this one to start with an empty group",
+      );
+      // The read may succeed next time.
       const mayPass = MosaikError.is(cause, "snapshot-refused") && cause.details.reason === "source-failed";
       return mayPass ? undefined : version;
     }
@@ -155,7 +159,7 @@ export class Restore {
     this.#forget();
   }
 
-  /** The group serves, so a backup that was kept is set aside. */
+  /** The group is serving, so a kept backup is moved aside. */
   release(incarnation: IncarnationId): void {
     const kept = this.#kept;
     if (kept === undefined) return;
@@ -166,7 +170,7 @@ export class Restore {
     });
   }
 
-  /** The store is free again, so a backup that was kept waits again. */
+  /** The store is free again, so a kept backup is pending again. */
   async resume(): Promise<void> {
     await this.#releasing;
     if (this.#kept === undefined) return;
@@ -192,7 +196,7 @@ export class Restore {
     this.#context.problems.begin("restore-failed", "existed", `${text}; ${RESTORE_AGAIN} with the original file`);
   }
 
-  /** The store is bound for good, so the backup is never used again. */
+  /** The store is permanently bound, so the backup is never used again. */
   async end(outcome: "restored" | "spare" | "existed"): Promise<void> {
     this.#round++;
     const { problems, logger, name } = this.#context;
@@ -214,7 +218,11 @@ export class Restore {
     } catch (cause) {
       // The state matters more than the file.
       const reason = isError(cause) ? cause.message : String(cause);
-      problems.begin("restore-failed", "kept", `this node could not delete ${backup?.path}: ${reason}; delete it manually`);
+      problems.begin(
+        "restore-failed",
+        "kept",
+        `this node could not delete ${backup?.path}: ${reason}; delete it manually`,
+      );
     }
     this.#forget();
   }

@@ -4,10 +4,10 @@ import type { ViewContext } from "./overlay.ts";
 const HOLE = Symbol("hole");
 
 /**
- * A view of an array of the state, for a trial run. The command can change the view, and the array stays as it is.
+ * A copy-on-write view of an array in the state, for a trial run.
  *
- * The methods of arrays work on a proxy too, since the language defines them by what they read and write. Methods that
- * move every item would be slow on a proxy, so they work on a copy.
+ * Array methods work on a proxy, because the language defines them in terms of reads and writes. Methods that move
+ * every item would be slow that way, so they work on a copy.
  */
 export class ArrayOverlay implements ProxyHandler<unknown[]> {
   readonly #views: ViewContext;
@@ -64,7 +64,7 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
       this.#change(index, this.#views.keep(value));
       if (index >= this.#length) this.#length = index + 1;
     } else if (key === "length") {
-      // For a wrong length this throws the same error as the real array.
+      // For an invalid length, this throws the same error as the real array.
       const probe: unknown[] = [];
       probe.length = value as number;
       this.#truncate(probe.length);
@@ -186,7 +186,7 @@ export class ArrayOverlay implements ProxyHandler<unknown[]> {
 }
 
 type Method = (this: unknown, ...args: unknown[]) => unknown;
-/** @param items - the items as the overlay keeps them @param array - the view that the command has */
+/** @param items - the items as the overlay stores them @param array - the command's view */
 type MovingMethod = (items: unknown[], args: unknown[], views: ViewContext, array: unknown) => unknown;
 
 const MOVING: ReadonlyMap<PropertyKey, MovingMethod> = new Map<PropertyKey, MovingMethod>([

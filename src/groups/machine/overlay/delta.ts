@@ -1,6 +1,6 @@
 /**
- * The changes of a trial run to a record, a map or a set (the base), which itself stays as it is. An entry of the base
- * keeps its place when its value changes. One that is deleted and set again comes last.
+ * The changes that a trial run made to a record, map or set (the base), which itself is not modified. An entry keeps
+ * its position when its value changes, and moves to the end if it is deleted and set again.
  */
 export class Delta<Key> {
   /** New values, both of entries of the base and of added ones. */

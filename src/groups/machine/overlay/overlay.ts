@@ -5,7 +5,7 @@ import { RecordOverlay } from "./record-overlay.ts";
 import { TableOverlay } from "./table-overlay.ts";
 import { findUnstorable, type UnstorableValue } from "./unstorable-values.ts";
 
-/** What the views of single objects need of the `Overlay`. */
+/** What the views of individual objects need from the `Overlay`. */
 export interface ViewContext {
   /** The value as the command sees it. @param value - of the state, or kept by `keep` */
   view(value: unknown): unknown;
@@ -15,17 +15,17 @@ export interface ViewContext {
   find(value: unknown): unknown;
   /** Notes that the command may see something from now on that it would not see in the real state. */
   markInexact(): void;
-  /** Ends the trial run, since the overlay cannot behave like the real state. */
+  /** Aborts the trial run, because the overlay cannot behave like the real state. */
   giveUp(what: string): never;
 }
 
 /**
- * Runs a command for a trial, without any change to the state. The command reads the real state, and the overlay keeps
- * what it writes. So the cost depends on what the command does, not on the size of the state.
+ * Runs a command as a trial, without changing the state. The command reads the real state and the overlay captures its
+ * writes, so the cost depends on what the command does, not on the size of the state.
  *
- * The command sees records, arrays, maps and sets as proxies. Dates and typed arrays are copied when they are first
- * read. Each object has one view, so `===` gives the same results as in the state. Objects that the command made itself
- * are stored and returned as they are.
+ * The command sees records, arrays, maps and sets as proxies. Dates and typed arrays are copied on first read. Each
+ * object has one view, so `===` behaves as in the real state. Objects that the command created are stored and returned
+ * unchanged.
  */
 export class Overlay implements ViewContext {
   readonly #views = new Map<object, object>();
@@ -36,7 +36,7 @@ export class Overlay implements ViewContext {
   #isExact = true;
   #steps = 0;
 
-  /** @param stepsMax - the run ends after it has read so many values */
+  /** @param stepsMax - the run is aborted after reading this many values */
   constructor(stepsMax = Number.POSITIVE_INFINITY) {
     this.#stepsMax = stepsMax;
   }

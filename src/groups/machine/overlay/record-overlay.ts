@@ -1,7 +1,7 @@
 import { Delta } from "./delta.ts";
 import type { ViewContext } from "./overlay.ts";
 
-/** A view of a record of the state, for a trial run. The command can change the view, and the record stays as it is. */
+/** A copy-on-write view of a record in the state, for a trial run. */
 export class RecordOverlay implements ProxyHandler<object> {
   readonly #base: object;
   readonly #views: ViewContext;
@@ -66,7 +66,7 @@ export class RecordOverlay implements ProxyHandler<object> {
     const delta = this.#delta;
     const keys = Reflect.ownKeys(this.#base);
     if (delta === undefined) return keys;
-    // Integer keys come first, in ascending order. An object with these keys sorts them so.
+    // Integer keys come first, in ascending order. Adding the keys to an object sorts them that way.
     const order: Record<PropertyKey, true> = Object.create(null);
     for (const key of keys) if (!delta.removed.has(key)) order[key] = true;
     for (const key of delta.added) order[key] = true;
@@ -104,7 +104,7 @@ export class RecordOverlay implements ProxyHandler<object> {
     return this.#views.giveUp("an object is frozen");
   }
 
-  /** The field with its present value, as the overlay keeps it. */
+  /** The field with its current value, as the overlay stores it. */
   #fieldOf(key: PropertyKey): PropertyDescriptor | undefined {
     const field = this.#ofBase(key);
     if (this.#delta?.values.has(key) !== true) return field;

@@ -19,8 +19,8 @@ const SET_ALGEBRA: ReadonlySet<PropertyKey> = new Set([
 ]);
 
 /**
- * A view of a map or a set of the state, for a trial run. The command can change the view, and the table stays as it
- * is. A set counts as a map of each value to itself.
+ * A copy-on-write view of a map or set in the state, for a trial run. A set is treated as a map from each value to
+ * itself.
  */
 export class TableOverlay implements ProxyHandler<Table> {
   readonly #views: ViewContext;
@@ -50,7 +50,7 @@ export class TableOverlay implements ProxyHandler<Table> {
     if (key === "size") return this.#base.size - (this.#delta?.removed.size ?? 0) + (this.#delta?.added.size ?? 0);
     const method = this.#commonMethod(key) ?? (this.#isMap ? this.#mapMethod(key) : this.#setMethod(key));
     if (method !== undefined) return method;
-    // Code that asks for the class may go on to read internal data, which a proxy does not have.
+    // Code that checks the class may then read internal slots, which a proxy does not have.
     if (key === Symbol.toStringTag) this.#views.markInexact();
     return Reflect.get(this.#prototype, key, receiver);
   }
@@ -173,13 +173,13 @@ export class TableOverlay implements ProxyHandler<Table> {
   #clear(): void {
     this.#base = this.#isMap ? new Map() : new Set();
     if (this.#delta === undefined) return;
-    // Iterators that are under way go on with entries that are added from now on.
+    // Active iterators continue with the entries that are added from now on.
     this.#delta.values.clear();
     this.#delta.removed.clear();
     this.#delta.added.clear();
   }
 
-  /** Behaves like iterators of maps and sets: entries that are added meanwhile come too, and deleted ones do not. */
+  /** Behaves like a native map or set iterator: it includes entries added during iteration and skips deleted ones. */
   #iterate(pick: (key: unknown, value: unknown) => unknown): IterableIterator<unknown> {
     const base = this.#base;
     const first = base.keys();

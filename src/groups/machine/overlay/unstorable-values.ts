@@ -7,11 +7,11 @@ export interface UnstorableValue {
   readonly value: unknown;
 }
 
-/** Values that are searched. A wrong value beyond them is found when the next snapshot is taken. */
+/** How many values are searched. An invalid value beyond that is detected by the next snapshot. */
 const VALUES_MAX = 20_000;
 
 /**
- * Looks for a value that is no plain data: an instance of a class, a function, a symbol.
+ * Searches for a value that is not plain data: a class instance, a function or a symbol.
  *
  * @param sourceOf - the object behind a view of an overlay
  * @param isKnown - true for objects that need no search

@@ -162,7 +162,7 @@ describe("a plain state in pieces", () => {
   it("that holds itself is refused by name, instead of being written without end", () => {
     const root: { name: string; children: unknown[] } = { name: "root", children: [] };
     root.children.push({ name: "a", parent: root });
-    match(refusal({ root }), /^state\.root\.children\[0\]\.parent holds itself/);
+    match(refusal({ root }), /^state\.root\.children\[0\]\.parent is a circular reference/);
     const [map, set, list]: [Map<string, unknown>, Set<unknown>, unknown[]] = [new Map(), new Set(), []];
     map.set("me", map);
     set.add(set);

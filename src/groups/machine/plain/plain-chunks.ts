@@ -3,13 +3,12 @@ import { DecodeError, encodeMessagePack, type ValueForm } from "../../../wire/in
 import { kindOf } from "./plain-kinds.ts";
 
 /**
- * A piece of a state of plain data, for machines without a `snapshot` function. Pieces open, fill and close containers,
- * like the tokens of a JSON text. A small container is one item of the container around it, so a piece is small,
- * however
- * large the state is.
+ * A snapshot chunk of a plain-data state, for state machines without a `snapshot` function. Pieces open, fill and close
+ * containers, like JSON tokens. A small container is a single item of its parent, and pieces stay small however large
+ * the state is.
  *
- * 0.1.0 members know neither sets nor holes. Pieces that have them hold a value of form 2, so the codec refuses
- * them where such members may read.
+ * Version 0.1.0 supports neither sets nor holes. Pieces that have them contain a value of form 2, so the codec rejects
+ * them if such a member may read them.
  */
 type PlainPiece =
   | readonly [typeof OPEN, Kind | ReadonlySet<never>, unknown?]
@@ -51,7 +50,7 @@ interface Level {
 type Named = readonly [name: string, value: unknown];
 
 /**
- * Splits a state. A value that is no plain data stays as it is: the codec refuses it, and `explain` says where it is.
+ * Splits a state into pieces. A value that is not plain data is passed through: the codec rejects it, and `explain` reports its path.
  */
 export function plainChunks(state: object): PlainPieces {
   return new PlainPieces(state);
@@ -61,7 +60,7 @@ export function plainChunks(state: object): PlainPieces {
 export class PlainPieces implements IterableIterator<unknown> {
   readonly #state: object;
   readonly #levels: Level[] = [];
-  /** Open containers. One that holds itself would be written without end. */
+  /** The open containers, to detect circular references. */
   readonly #containers = new Set<Container>();
   /** The values of the last piece with their paths, for `explain`. */
   #named: () => readonly Named[] = () => [];
@@ -84,7 +83,7 @@ export class PlainPieces implements IterableIterator<unknown> {
   }
 
   /**
-   * Throws the reason why the codec refused the last piece, with the path: `state.orders[3].buyer is an instance of
+   * Throws the reason why the codec rejected the last piece, with the path: `state.orders[3].buyer is an instance of
    * Buyer`.
    *
    * @throws `not-encodable`
@@ -134,7 +133,7 @@ export class PlainPieces implements IterableIterator<unknown> {
 
   #open(value: object, parent: Level | undefined): PlainPiece {
     const kind = containerKindOf(value);
-    // The path is made only for an error, since it is long in a deep state.
+    // The path is only built for an error, because it is long in a deep state.
     const name = (): string =>
       parent === undefined ? "state" : this.#nameOf(parent) + stepOf(parent.kind, parent.key);
     if (kind === undefined) {
@@ -198,13 +197,13 @@ function refusal(message: string): MosaikError {
   return mosaikError("not-encodable", message, { outcome: "not-applied", hidden: { rejected: [] } });
 }
 
-/** Takes the chunks of a snapshot as they come. */
+/** Receives the chunks of a snapshot as they arrive. */
 export interface ChunkCollector extends Iterable<unknown> {
   /** @throws DecodeError */
   add(chunk: unknown): void;
 }
 
-/** Keeps all chunks, for a machine that restores itself from them. */
+/** Buffers all chunks, for a state machine with a custom `restore`. */
 export class ChunkList implements ChunkCollector {
   readonly #chunks: unknown[] = [];
 
@@ -217,7 +216,7 @@ export class ChunkList implements ChunkCollector {
   }
 }
 
-/** Builds a plain state from its pieces. It takes them one by one, so that a large state is built in small steps. */
+/** Builds a plain state from its pieces, one at a time, so that a large state is built in small steps. */
 export class PlainStateBuilder implements ChunkCollector {
   readonly #path: Container[] = [];
   #root: Container | undefined;
@@ -235,7 +234,7 @@ export class PlainStateBuilder implements ChunkCollector {
     else throw new DecodeError("a snapshot chunk has an unknown type");
   }
 
-  /** The state itself, not a copy, so only one machine may take it. @throws DecodeError */
+  /** Returns the state without copying it, so only one state machine may take it. @throws DecodeError */
   take(): object {
     if (this.#root === undefined || this.#path.length > 0) throw new DecodeError("the snapshot's state is truncated");
     return this.#root;
@@ -269,7 +268,7 @@ function* itemsOf(container: Container, kind: ContainerKind): Generator<readonly
   for (const key of Object.keys(container)) yield [key, (container as Record<string, unknown>)[key]];
 }
 
-/** The items of an array without its holes, since there may be billions of those. */
+/** The items of an array without its holes, of which there may be billions. */
 function* placesOf(array: readonly unknown[]): Generator<readonly [number, unknown], void, void> {
   let at = 0;
   for (; at < array.length; at++) {
@@ -292,14 +291,14 @@ function weigh(value: unknown, limit: number): number {
   if (typeof value !== "object" || value === null) return 1;
   const kind = kindOf(value);
   if (kind === "typed" || kind === "buffer") return 1 + ((value as ArrayBuffer).byteLength >>> 6);
-  // Without the limit, an object that holds itself would be followed without end.
+  // Without the limit, a circular reference would recurse forever.
   if (kind === undefined || kind === "date" || limit <= 0) return 1;
   // Holes count as well.
   if (kind === "array" && (value as unknown[]).length > limit) return limit + 1;
   let weight = 1;
   for (const [key, item] of itemsOf(value as Container, kind)) {
     weight += weigh(key, limit - weight);
-    // A set gives each value twice, so looking at both would double the work at each level.
+    // A set yields each value twice, so weighing both would double the work at each level.
     if (weight <= limit) weight += weigh(item, limit - weight);
     if (weight > limit) break;
   }
@@ -349,7 +348,7 @@ function add(container: Container, key: unknown, value: unknown): void {
   else throw new DecodeError("a field without a name");
 }
 
-/** One step of a path in a message. Only keys that look like names of a program are shown, since others may be data. */
+/** One step of a path in a message. Only keys that look like identifiers are shown, because others may be user data. */
 export function stepOf(kind: ContainerKind, key: unknown): string {
   if (kind === "array") return `[${String(key)}]`;
   if (kind === "map") return ".get(…)";

@@ -1,10 +1,10 @@
 import { kindOf } from "./plain-kinds.ts";
 
 /**
- * Copies plain data. A program that sorts or fills the result of a query changes its copy, and no replica.
+ * Deep-copies plain data, so that an application that modifies a query result cannot change a replica.
  *
- * Values that are no plain data are not copied, also within plain data. Shared and circular references are the same in
- * the copy. The depth is not limited.
+ * Values that are not plain data are not copied, even when nested. Shared and circular references are preserved. There
+ * is no depth limit.
  */
 export function copyOf<T>(value: T): T {
   return isObject(value) ? (new Copier().copy(value) as T) : value;
@@ -14,7 +14,7 @@ export function copyOf<T>(value: T): T {
 const SEARCHED_ONE_BY_ONE_MAX = 12;
 
 class Copier {
-  /** The objects met so far, and at the same place the copy of each. */
+  /** The objects visited so far, and the copy of each at the same index. */
   readonly #sources: object[] = [];
   readonly #copies: object[] = [];
   #places: Map<object, number> | undefined;
@@ -74,7 +74,7 @@ class Copier {
       }
       case "array": {
         const copy = (source as unknown[]).slice();
-        // The result of `match` has named fields beside its items.
+        // The result of `match` has named fields in addition to its items.
         if ("groups" in source) Object.assign(copy, source);
         if (copy.some(isObject)) this.#arrays.push(copy);
         return copy;
@@ -86,7 +86,7 @@ class Copier {
       case "date":
         return new ((source as Date).constructor as DateConstructor)((source as Date).getTime());
       case "typed":
-        // `Buffer` has a `slice` of its own, which copies nothing.
+        // `Buffer` overrides `slice` with a version that does not copy.
         return slice.call(source as Uint8Array);
       case "buffer":
         return copyOfBuffer(source as ArrayBuffer | DataView);

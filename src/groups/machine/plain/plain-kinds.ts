@@ -8,10 +8,9 @@ import { kindOf as kindOfValue } from "../../../wire/index.ts";
 export type PlainKind = "record" | "array" | "map" | "set" | "date" | "typed" | "buffer";
 
 /**
- * The kind of an object, or undefined if it is no plain data: an instance of a class of the user, a function, a
- * `RegExp`.
+ * The kind of an object, or undefined if it is not plain data, such as a class instance, a function or a `RegExp`.
  *
- * A state may hold what a command brings, so these are the kinds that the codec takes. Objects of other realms
+ * A state may store a command's input, so these are the kinds that the codec accepts. Objects from other realms
  * (`node:vm`, Jest) count too.
  */
 export function kindOf(value: object): PlainKind | undefined {
