@@ -248,7 +248,7 @@ describe("a data directory", () => {
     await ledger.check([first, second, rolledBack]);
     const [aside] = readdirSync(join(places[2] as string, "aside"));
     const reason = readFileSync(join(places[2] as string, "aside", aside as string, "reason"), "utf8");
-    ok(/rolled back, or copied/.test(reason), reason);
+    ok(/rolled back or copied/.test(reason), reason);
     await Promise.all([first, second, rolledBack].map((process) => process.end("SIGKILL")));
   });
 

@@ -31,7 +31,7 @@ scenario(
       [{ expect: "three" }, /must be an integer from 1 to 5.*, got a string/],
       [{ expect: "" }, /, got an empty string/],
       [{ expect: Number("three") }, /got NaN; check for `Number\(\.\.\.\)` of an unset variable/],
-      [{ expect: 7 }, /and is 7/],
+      [{ expect: 7 }, /got 7/],
       [{ statemachine: machine, expect: 1 }, /did you mean `machine`/],
       [{ machine: Promise.resolve(machine), expect: 1 }, /must come from `defineMachine`/],
       [machine, /pass a state machine as `\{ machine: Counter, expect: 3 \}`/],
@@ -187,7 +187,7 @@ scenario(
     await before.execute("go");
     const after = network.groups.join("steps", { machine: load(), expect: 1 });
     equal((await after.execute("go")).result, 2);
-    const warnings = () => nodes.log.filter(({ message }) => message.includes("other code")).length;
+    const warnings = () => nodes.log.filter(({ message }) => message.includes("code has changed")).length;
     equal(warnings(), 0);
     // The module is edited while the group is open. The functions of the first version stay in use, and the log says so.
     const edited = network.groups.join("steps", { machine: load(2), expect: 1 });

@@ -181,7 +181,7 @@ scenario(
     const other = await nodes.start("bob", { network: "shop", backups: later });
     const bob = other.groups.join("counter", { expect: 1, machine: Counter });
     deepEqual(await stateOf(nodes, bob), [1, 7]);
-    await told(nodes, "bob", "restore-failed", /existed already.*counter\.refused/);
+    await told(nodes, "bob", "restore-failed", /already existed.*counter\.refused/);
     deepEqual([later.bytes, later.aside], [undefined, bytes]);
   },
   SEEDS,
@@ -250,7 +250,7 @@ scenario(
     // It brings the two together.
     await join("cyd");
     deepEqual(await stateOf(nodes, ada), [1, 7]);
-    await told(nodes, "ada", "restore-failed", /existed already/);
+    await told(nodes, "ada", "restore-failed", /already existed/);
   },
   SEEDS,
 );
@@ -285,7 +285,7 @@ scenario(
     backups.bytes = later;
     deepEqual(await stateOf(nodes, ada), [0, 5]);
     deepEqual([backups.bytes, backups.aside], [undefined, later]);
-    await told(nodes, "ada", "restore-failed", /existed already/);
+    await told(nodes, "ada", "restore-failed", /already existed/);
   },
   SEEDS,
 );
@@ -340,7 +340,7 @@ scenario(
     await bob.execute({ add: 7 });
 
     deepEqual(await stateOf(nodes, await startAda()), [1, 7]);
-    await told(nodes, "ada", "restore-failed", /existed already/);
+    await told(nodes, "ada", "restore-failed", /already existed/);
     await nodes.sleep(10_000);
     const { problems } = nodes.network("bob").status();
     deepEqual(
@@ -495,7 +495,7 @@ scenario(
     const restored = await first.start();
     await rejects(restored.execute({ add: 1 }, { timeoutMs: 8_000 }), { outcome: "not-applied" });
     equal(incarnationAt(nodes, first.name), incarnation);
-    await told(nodes, first.name, "rival", /exists twice/);
+    await told(nodes, first.name, "rival", /has a split brain/);
     const rival =
       "rival-incarnation: split brain, two groups with this name are serving; drop one of them with `discard`";
     expectErrors(nodes, rival, rival, rival, rival);

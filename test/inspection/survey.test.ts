@@ -114,7 +114,7 @@ describe("a visitor", () => {
     const down = await until("down");
     const [stopped] = down.problems.filter(({ groups }) => groups.includes("orders"));
     deepEqual([stopped?.code, stopped?.level], ["no-quorum", "down"]);
-    match(stopped?.message ?? "", /1 of its 3 voters here.*`bob` at 10\.0\.0\.2:7000.*`cyd` at 10\.0\.0\.3:7000/);
+    match(stopped?.message ?? "", /1 of 3 voters reachable.*`bob` at 10\.0\.0\.2:7000.*`cyd` at 10\.0\.0\.3:7000/);
 
     await simulation.node("bob").restart();
     await simulation.node("cyd").restart();

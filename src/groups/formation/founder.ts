@@ -577,9 +577,7 @@ export class Founder {
       const storage = await diskSpace.until(() => this.#o.openStorage());
       const next = first?.incarnation;
       if (storage.incarnation !== next)
-        throw mosaikError("storage-failed", "a newly opened store already belongs to an incarnation", {
-          details: { path: UniqueId.short(groupId) },
-        });
+        throw mosaikError("storage-failed", "a new store is not free", { details: { path: UniqueId.short(groupId) } });
       const stored = next === undefined ? undefined : await loadStoreOrClose(storage, this.#o.context);
       // Others must learn of the free store and the backup at the same time.
       if (next === undefined) await this.restore.resume();
