@@ -219,7 +219,7 @@ describe("options of a custom store", () => {
     const join = (storage: unknown) => (): unknown =>
       network.groups.join("a", { expect: 1, storage: storage as StorageFactory });
     throws(join({}), isOption("storage", /without `open`/));
-    throws(join(null), isOption("storage", /and is null/));
+    throws(join(null), isOption("storage", /got null/));
     throws(
       join(() => durable),
       isOption("storage", /call it/),
