@@ -41,9 +41,7 @@ const QUERY = [...CALL, "consistency"];
 /** Property names that other libraries probe for. An object with `then`, for example, would be mistaken for a promise. */
 const TELLING = ["then", "toJSON", "toString", "valueOf", "inspect", "nodeType", "asymmetricMatch"];
 
-/**
- * The handle that `join` returns. It validates arguments for JavaScript callers, and its errors show the correct call.
- */
+/** The handle that `join` returns. It validates arguments for JavaScript callers, and its errors show the correct call. */
 export class CheckedGroup<M extends AnyMachine> extends GroupHandle<M> {
   constructor(
     member: GroupMember,

@@ -64,24 +64,15 @@ export type Member = Readonly<{
 export type GroupTuning = Options<{
   /** How often the leader sends a heartbeat. Default 150. */
   heartbeatIntervalMs: number;
-  /**
-   * A voter starts an election after one to two times this long without contact with a leader. Must be at least 4
-   * heartbeat intervals. Default 1,000.
-   */
+  /** A voter starts an election after one to two times this long without contact with a leader. Must be at least 4 heartbeat intervals. Default 1,000. */
   electionTimeoutMs: number;
   /** How long a learner must be connected to the leader before it can be promoted to voter. Default 1,000. */
   promoteAfterMs: number;
   /** A voter that is unreachable for this long is considered dead and is replaced. Default 30,000. */
   removeDeadAfterMs: number;
-  /**
-   * How long the group keeps the session of an absent member. Sessions prevent commands from being applied twice.
-   * Default 600,000.
-   */
+  /** How long the group keeps the session of an absent member. Sessions prevent commands from being applied twice. Default 600,000. */
   sessionTtlMs: number;
-  /**
-   * The number of log entries between snapshots, and the number kept from before a snapshot. An entry holds one or more
-   * commands. Default 16,384.
-   */
+  /** The number of log entries between snapshots, and the number kept from before a snapshot. An entry holds one or more commands. Default 16,384. */
   snapshotEveryEntries: number;
 }>;
 export type OpenOptions = Options<{

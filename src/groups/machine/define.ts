@@ -53,10 +53,7 @@ interface NamedCommand {
 
 /** The options of `defineMachine` other than `state` and `commands`. */
 export interface MachineParts<State, Queries, Chunk> {
-  /**
-   * The state machine's version: a positive integer, 1 by default. Increase it when a command's behavior changes, and
-   * branch on `context.version` there.
-   */
+  /** The state machine's version: a positive integer, 1 by default. Increase it when a command's behavior changes, and branch on `context.version` there. */
   readonly version?: number | undefined;
   /** Functions that read the state. */
   readonly queries?: Queries | undefined;
@@ -68,9 +65,7 @@ export interface MachineParts<State, Queries, Chunk> {
    * deploy can be rolled back.
    */
   readonly snapshot?: ((state: State, version: number) => Iterable<Chunk>) | false | undefined;
-  /**
-   * Builds a state from the chunks of a snapshot that was written for `version`. Required if `snapshot` is set.
-   */
+  /** Builds a state from the chunks of a snapshot that was written for `version`. Required if `snapshot` is set. */
   readonly restore?: ((chunks: Iterable<NoInfer<Chunk>>, version: number) => State) | undefined;
 }
 
@@ -276,10 +271,7 @@ function nameAndInput(option: "command" | "query", value: unknown, handlers: Han
   return { name, input: fields[name] };
 }
 
-/**
- * The name of the only field, or undefined if there is not exactly one. Avoids allocating an array, because this is on
- * the hot path.
- */
+/** The name of the only field, or undefined if there is not exactly one. Avoids allocating an array, because this is on the hot path. */
 function onlyFieldOf(fields: object): string | undefined {
   let only: string | undefined;
   for (const name in fields) {

@@ -3,10 +3,7 @@ import { SeededRandom } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
 import type { ApplyContext } from "./types.ts";
 
-/**
- * The inputs of a command's time and random numbers. They are the same on every replica, even after a replay or a
- * restore.
- */
+/** The inputs of a command's time and random numbers. They are the same on every replica, even after a replay or a restore. */
 export type GroupValues = Pick<ApplyContext, "position" | "timeMs" | "groupId">;
 
 /**
@@ -79,10 +76,7 @@ export function outsideCommand(run: () => void): void {
   }
 }
 
-/**
- * Replaces the functions once for all the commands that `run` applies synchronously. Between commands, the functions
- * return the platform's values.
- */
+/** Replaces the functions once for all the commands that `run` applies synchronously. Between commands, the functions return the platform's values. */
 export function whileCommandsRun<T>(run: () => T): T {
   if (now.isHeld || now.isRunning) return run();
   replaceGlobals();

@@ -21,10 +21,7 @@ export interface DecodedCommand {
 export type CommandOutcome =
   | { readonly type: "applied"; readonly result: unknown }
   | { readonly type: "rejected"; readonly rejection: Rejection }
-  /**
-   * The command threw something other than a `Rejection`. If `isUndone`, the state is unchanged. Otherwise it is
-   * damaged and must not be used again.
-   */
+  /** The command threw something other than a `Rejection`. If `isUndone`, the state is unchanged. Otherwise it is damaged and must not be used again. */
   | { readonly type: "failed"; readonly cause: unknown; readonly isUndone: boolean };
 
 /** The state machine of one replica, with its state. */
@@ -55,10 +52,7 @@ export interface MachineInstance {
   query(query: unknown): unknown;
   /** Undefined if the state machine has no snapshots, in which case the log is never compacted. */
   readonly snapshot: ((version: number) => Iterable<unknown>) | undefined;
-  /**
-   * True if `snapshot` writes a format that the given version can restore. Otherwise it writes for its own version and
-   * later ones.
-   */
+  /** True if `snapshot` writes a format that the given version can restore. Otherwise it writes for its own version and later ones. */
   readonly hasVersionedSnapshots: boolean;
   /** See `TriableMachine.downgrade`. */
   readonly downgrade: () => number | undefined;
@@ -69,9 +63,7 @@ export interface MachineInstance {
 
 /** A state machine that can run a command without changing its state. */
 export interface TriableMachine<C> extends StateMachine<C, unknown, unknown, unknown> {
-  /**
-   * Runs a command on proxies. Undefined if this state machine does not support that.
-   */
+  /** Runs a command on proxies. Undefined if this state machine does not support that. */
   readonly try?: ((command: C, context: ApplyContext, options: TrialOptions) => Trial) | undefined;
   /** Runs a command on a copy of the state. Returns undefined if it succeeds there, or if the state cannot be copied. */
   readonly failureOnCopy?:

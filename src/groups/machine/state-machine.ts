@@ -40,10 +40,7 @@ export interface StateMachineOptions<C, Q, R, A> {
    * receives bytes from other nodes, so it should validate them.
    */
   readonly codec?: Codec<C> | undefined;
-  /**
-   * The state machine's version: a positive integer, 1 by default. Increase it when the behavior of `apply` changes,
-   * and branch on `context.version` there.
-   */
+  /** The state machine's version: a positive integer, 1 by default. Increase it when the behavior of `apply` changes, and branch on `context.version` there. */
   readonly version?: number | undefined;
 }
 

@@ -1,9 +1,7 @@
 import type { UniqueId } from "../../identity/index.ts";
 import type { StateMachine, StateMachineDefinition } from "./state-machine.ts";
 
-/**
- * What a command may use besides its state and input. It is the same on all members, whenever they apply the command.
- */
+/** What a command may use besides its state and input. It is the same on all members, whenever they apply the command. */
 export type ApplyContext = Readonly<{
   /** The sequence number of this command, starting at 1. Only a restore or `recover` leaves a gap. */ position: number;
   /** The index of its log entry. The commands of one `executeMany` share it. */ index: number;
@@ -15,10 +13,7 @@ export type ApplyContext = Readonly<{
   random: () => number;
 }>;
 
-/**
- * A result, and its position in the group's history. A query with `{ atLeast: position }` on any node sees this result,
- * or a newer state.
- */
+/** A result, and its position in the group's history. A query with `{ atLeast: position }` on any node sees this result, or a newer state. */
 export type Positioned<Result> = Readonly<{ position: number; result: Result }>;
 
 /** Anything but a promise: replicas apply and answer synchronously. */

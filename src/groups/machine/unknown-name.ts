@@ -6,10 +6,7 @@ const NAMES_TOLD_MAX = 12;
 /** The name of the state machine of a group that was joined without one. */
 export const NO_MACHINE = "mosaik/none";
 
-/**
- * Thrown for a command in the log that this state machine does not define. Leaders reject garbage, so this means that
- * the member needs a different build.
- */
+/** Thrown for a command in the log that this state machine does not define. Leaders reject garbage, so this means that the member needs a different build. */
 export class UnknownCommand extends DecodeError {
   readonly unknownCommand: string;
 

@@ -285,10 +285,7 @@ export class GroupMember implements MemberView {
     });
   }
 
-  /**
-   * Runs a query and returns the result without copying it, so the caller must not modify it. Undefined while this
-   * member has no readable state.
-   */
+  /** Runs a query and returns the result without copying it, so the caller must not modify it. Undefined while this member has no readable state. */
   peek(query: unknown): unknown {
     return this.#raftNode?.isSound === true ? this.#raftNode.replica.query(query) : undefined;
   }

@@ -10,9 +10,7 @@ import type { GroupMember } from "./group-member.ts";
 /** The maximum number of rival incarnations to report. */
 const RIVALS_MAX = 16;
 
-/**
- * `group.watch` skipped commands, because the consumer was slow or the member loaded a snapshot. Query the state again.
- */
+/** `group.watch` skipped commands, because the consumer was slow or the member loaded a snapshot. Query the state again. */
 export type Reset = Readonly<{ type: "reset"; position: number }>;
 
 export type Watch = SubscriptionQueue<AppliedCommand | Reset>;

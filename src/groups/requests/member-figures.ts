@@ -7,10 +7,7 @@ export class MemberFigures {
   readonly calls: Durations;
   /** Event-loop ticks in which the state machine applied commands. */
   readonly turns: Durations;
-  /**
-   * Failed calls by error code. The common codes start at 0, because Prometheus sees no increase in a counter that
-   * starts at 1.
-   */
+  /** Failed calls by error code. The common codes start at 0, because Prometheus sees no increase in a counter that starts at 1. */
   readonly failed = new Map<string, number>([
     ["group-offline", 0],
     ["outcome-unknown", 0],

@@ -16,10 +16,7 @@ export type ResultOf<R> = (batch: AppliedBatch, values: readonly unknown[]) => R
 /** True for an error that the call did not cause, so the application need not handle it. See `mayStayUnhandledIn`. */
 export type MayStayUnhandled = (error: unknown, signal: AbortSignal | undefined) => boolean;
 
-/**
- * A call in flight, which settles the caller's promise once. It allocates only that one promise, because this is on the
- * hot path.
- */
+/** A call in flight, which settles the caller's promise once. It allocates only that one promise, because this is on the hot path. */
 export class PendingCall<R> implements Submission {
   readonly promise: Promise<Positioned<R>>;
   readonly batch: CommandBatch;

@@ -250,10 +250,7 @@ export class Proposer {
     else this.pump();
   }
 
-  /**
-   * Called when the log with this session is gone, or the group has forgotten the session. The outcome of sent commands
-   * can no longer be determined.
-   */
+  /** Called when the log with this session is gone, or the group has forgotten the session. The outcome of sent commands can no longer be determined. */
   onSessionLost(): void {
     for (const operation of [...this.#sent.values()]) {
       this.#giveUp(operation, "group-offline", undefined);

@@ -167,9 +167,9 @@ describe("a plain state in pieces", () => {
     map.set("me", map);
     set.add(set);
     list.push([list]);
-    match(refusal({ map }), /^state\.map\.get\(…\) holds/);
-    match(refusal({ set }), /^state\.set\.values\(\) holds/);
-    match(refusal({ list }), /^state\.list\[0\]\[0\] holds/);
+    match(refusal({ map }), /^state\.map\.get\(…\) is a circular reference/);
+    match(refusal({ set }), /^state\.set\.values\(\) is a circular reference/);
+    match(refusal({ list }), /^state\.list\[0\]\[0\] is a circular reference/);
     const large = Array.from({ length: 400 }, (_, id) => ({ id }));
     equal(refusal({ one: large, two: [large, large] }), "none", "an object may be in several places");
   });

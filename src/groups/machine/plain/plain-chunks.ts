@@ -49,9 +49,7 @@ interface Level {
 /** Path and value of a part of the state. */
 type Named = readonly [name: string, value: unknown];
 
-/**
- * Splits a state into pieces. A value that is not plain data is passed through: the codec rejects it, and `explain` reports its path.
- */
+/** Splits a state into pieces. A value that is not plain data is passed through: the codec rejects it, and `explain` reports its path. */
 export function plainChunks(state: object): PlainPieces {
   return new PlainPieces(state);
 }

@@ -18,9 +18,7 @@ class Copier {
   readonly #sources: object[] = [];
   readonly #copies: object[] = [];
   #places: Map<object, number> | undefined;
-  /**
-   * Copies whose items are still those of the original. Maps and sets are still empty, and come with their original.
-   */
+  /** Copies whose items are still those of the original. Maps and sets are still empty, and come with their original. */
   readonly #records: Record<string, unknown>[] = [];
   readonly #arrays: unknown[][] = [];
   readonly #tables: (readonly [Table, Table])[] = [];
