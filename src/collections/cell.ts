@@ -8,33 +8,33 @@ import { writeMethods } from "./read-only.ts";
 import { KIND } from "./state/index.ts";
 import { Values } from "./values.ts";
 
-/** One value that all members have. */
+/** A single replicated value. */
 export interface Cell<V, In = V> {
   get(): V | undefined;
   entry(): MapEntry<V> | undefined;
-  /** The value, once there is one. */
+  /** Resolves with the value as soon as one is set. */
   value(options?: Wait): Promise<V>;
   set(value: In, options?: WriteOptions & Lifetime): Written;
   delete(options?: WriteOptions): Written;
-  /** As `update` of a map. */
+  /** Atomically updates the value, like a map's `update`. */
   update<R extends In | undefined>(next: (now: V | undefined) => R, options?: WriteOptions & Lifetime): Written<R>;
   /**
-   * The value as it is now, then after each change. `undefined`: there is none. Values can be skipped in the same cases as the changes of a map.
-   * The subscription's `isAfterGap` is true if that happened just before the value that it yielded last.
+   * Yields the current value, then the value after each change (`undefined` if unset). Values can be skipped in the same cases as a map's changes. The
+   * subscription's `isAfterGap` is true if that happened just before the latest value.
    */
   watch(options?: Wait): Subscription<V | undefined> & { readonly isAfterGap: boolean };
 }
 
-/** A value that can be set once. The first one stays. */
+/** A write-once value: the first write wins. */
 export interface Once<V, In = V> {
   get(): V | undefined;
-  /** The value, once there is one. */
+  /** Resolves with the value as soon as one is set. */
   value(options?: Wait): Promise<V>;
-  /** `false`: another value was first. */
+  /** Sets the value. The result is `false` if it was already set. */
   set(value: In, options?: LeaseOptions): Written;
 }
 
-/** Describes a single value, for `collection()` of a group. @throws `bad-option` */
+/** Defines a single replicated value. Open it with `group.collection()`. @throws `bad-option` */
 export function defineCell<V, In = V>(
   name: string,
   options: ValueOptions<V, In> = {},
@@ -49,7 +49,7 @@ export function defineCell<V, In = V>(
   });
 }
 
-/** Describes a value that is set once, for `collection()` of a group. @throws `bad-option` */
+/** Defines a write-once value. Open it with `group.collection()`. @throws `bad-option` */
 export function defineOnce<V, In = V>(
   name: string,
   options: ValueOptions<V, In> = {},

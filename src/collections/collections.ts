@@ -8,14 +8,14 @@ import { CollectionsMember } from "./member/collections-member.ts";
 import { type CollectionsOverview, overviewOf } from "./overview.ts";
 import { type CollectionsMachine, collectionsMachine, isUpkeep, isUrgent, type Write } from "./state/index.ts";
 
-/** The collections of this node. */
+/** The entry point to replicated collections and locks: `network.collections`. */
 export interface Collections {
   /**
-   * Makes this node a member of a group that holds any number of collections, and returns at once. Collections cost
-   * nothing, groups do: take one for all that belongs together, and another for what is large or belongs to others.
+   * Joins a group that holds any number of collections, and returns immediately. Collections are cheap but groups are not, so keep related data in one
+   * group, and use a separate group for data that is large or has a different owner.
    *
    * @throws `bad-option`
-   * @throws `definition-conflict`: the group is open here with a machine, or with another `maxBytes` or `require`
+   * @throws `definition-conflict` if this node already has the group open with a custom state machine, or with a different `maxBytes` or `require`
    */
   join(
     name: string,
@@ -23,8 +23,8 @@ export interface Collections {
       OpenOptions &
       Options<{
         /**
-         * The memory that the collections may take together, in bytes. Every member holds all of them, so the smallest
-         * one of the voters counts. Writes that add to them fail with `group-full` beyond it. Default: 64 MiB.
+         * The memory limit for all of the group's collections, in bytes. Every member holds all of them, so the smallest limit among the voters applies.
+         * Writes that would exceed it fail with `group-full`. Default: 64 MiB.
          */
         maxBytes: number;
       }>,
@@ -34,18 +34,18 @@ export interface Collections {
 const MAX_BYTES = 64 * 1024 * 1024;
 const MAX_BYTES_MIN = 1_024;
 const DEFAULT_TIMEOUT_MS = 10_000;
-/** The members tell each other their bounds again later, if nobody took the command in this time. */
+/** The timeout for reporting this member's memory limit. A failed report is retried later. */
 const BOUND_TIMEOUT_MS = 5_000;
-/** The leader confirms a read for somebody who is no member within this time. An election takes about a second. */
+/** The timeout for a linearizable read by an inspection client. An election takes about a second. */
 const SYNC_MS = 2_000;
 
 interface Shared {
   readonly group: Group<CollectionsMachine>;
   readonly member: CollectionsMember;
   readonly bounds: Bounds;
-  /** The bound that the program gave, or the default. */
+  /** The application's `maxBytes`, or the default. */
   readonly maxBytes: number;
-  /** Open handles of the program. */
+  /** The number of handles that the application has open. */
   handles: number;
   /** Removes its metrics. It may be called more than once. */
   readonly onGone: () => void;
@@ -57,9 +57,9 @@ export interface CollectionsContext {
   readonly groups: GroupRegistry;
   readonly selfId: PeerId;
   readonly problems: Problems;
-  /** Describes a peer for people. */
+  /** Formats a peer for messages. */
   readonly describe: (peer: PeerId) => string;
-  /** Called with each new group. The returned function is called at its end. */
+  /** Called for each new group. The returned function is called when the group closes. */
   readonly onOpened: (
     group: string,
     sizes: Pick<Bounds, "bytes" | "bytesMax">,
@@ -67,11 +67,11 @@ export interface CollectionsContext {
   ) => () => void;
 }
 
-/** Joins the groups of collections of one node. */
+/** Opens and tracks one node's collection groups. */
 export class CollectionsRegistry implements Collections {
   readonly #o: CollectionsContext;
   readonly #shared = new Map<UniqueId, Shared>();
-  /** Members that still give back what they hold. */
+  /** Members that are still releasing their locks and leased keys. */
   readonly #closing = new Set<Shared>();
 
   constructor(context: CollectionsContext) {
@@ -82,7 +82,7 @@ export class CollectionsRegistry implements Collections {
     const { maxBytes: given, ...rest } = options ?? {};
     const maxBytes = given ?? MAX_BYTES;
     if (!Number.isSafeInteger(maxBytes) || maxBytes < MAX_BYTES_MIN) {
-      throw badOption("maxBytes", `must be a number of bytes, at least ${MAX_BYTES_MIN}, and is ${kindOf(maxBytes)}`);
+      throw badOption("maxBytes", `must be a number of bytes, at least ${MAX_BYTES_MIN}, got ${kindOf(maxBytes)}`);
     }
     const machine = collectionsMachine(undefined, { peer: this.#o.selfId, bytesMax: maxBytes });
     const open = (own: typeof rest): Group<CollectionsMachine> =>
@@ -94,10 +94,10 @@ export class CollectionsRegistry implements Collections {
     const known = this.#shared.get(group.id);
     if (known !== undefined && given !== undefined && given !== known.maxBytes) {
       void group.close();
-      const text = `group \`${name}\` is open here with \`maxBytes\` ${known.maxBytes}, and this is ${given}`;
+      const text = `group \`${name}\` is already open on this node with \`maxBytes\` ${known.maxBytes}, got ${given}: pass the same value`;
       throw mosaikError("definition-conflict", text, { details: { name } });
     }
-    // An import makes a new group, and here it is open already.
+    // An import creates a new group, but this one is already open.
     const shared = known ?? this.#share(open({ ...rest, from: undefined }), maxBytes);
     shared.handles++;
     return collectionGroup(group, shared.member, rest.timeoutMs ?? DEFAULT_TIMEOUT_MS, async () => {
@@ -107,7 +107,7 @@ export class CollectionsRegistry implements Collections {
     });
   }
 
-  /** Undefined unless this node has opened the group with `join` of collections, and knows its state. */
+  /** Undefined unless this node has opened the group with `collections.join` and knows its state. */
   overviewOf(group: UniqueId, listedMax: number): CollectionsOverview | undefined {
     const shared = this.#shared.get(group);
     const state = shared?.bounds.state;
@@ -115,7 +115,7 @@ export class CollectionsRegistry implements Collections {
   }
 
   /**
-   * Reads a collection for somebody who is no member. Undefined unless this node has opened the group.
+   * Reads a collection for an inspection client. Undefined unless this node has opened the group.
    *
    * @throws the reason of `signal`; `group-offline` if `isCurrent` and no leader confirms the read in time; `not-ready`; `closed` while this node leaves
    * the group
@@ -123,7 +123,8 @@ export class CollectionsRegistry implements Collections {
   async read(group: UniqueId, request: ContentRequest, signal: AbortSignal): Promise<Content | undefined> {
     const shared = this.#shared.get(group);
     if (shared === undefined) {
-      if ([...this.#closing].some((one) => one.group.id === group)) throw mosaikError("closed", "leaves the group");
+      if ([...this.#closing].some((one) => one.group.id === group))
+        throw mosaikError("closed", "this node is leaving the group");
       return undefined;
     }
     if (request.isCurrent) await shared.group.query("nothing", { consistency: "strong", signal, timeoutMs: SYNC_MS });
@@ -136,7 +137,7 @@ export class CollectionsRegistry implements Collections {
     await Promise.all([...this.#closing].map(({ member }) => member.close()));
   }
 
-  /** @param group - a handle of its own, since those of the program may close before each other */
+  /** @param group - a dedicated handle, because the application's handles may close in any order */
   #share(group: Group<CollectionsMachine>, maxBytes: number): Shared {
     const { env, groups, selfId, problems, describe, onOpened } = this.#o;
     const { member } = groups.members.find(({ id }) => id === group.id) as JoinedMember;

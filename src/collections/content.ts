@@ -3,33 +3,33 @@ import type { Key } from "./keys.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";
 import { type CollectionsState, type ContentItem, KINDS } from "./state/index.ts";
 
-/** What a collection holds, for a reader that does not know its definition. */
+/** A collection's contents, for a reader that does not have its definition, such as the CLI. */
 export interface Content {
   /** `map`, `set` and so on. Undefined: there is no such collection, or it is empty. */
   readonly kind: string | undefined;
-  /** Of one key: where it was last written. Otherwise the position of the last change. 0: there is none. */
+  /** The position of the key's last write, or of the collection's last change. 0 if there is none. */
   readonly position: number;
   /** The incarnation of the group. Positions can be compared only within one. */
   readonly history?: string | undefined;
-  /** The number of all items, also of those that are left out. */
+  /** The total number of items, including omitted ones. */
   readonly size: number;
-  /** They never change. */
+  /** The items are immutable. */
   readonly items: readonly ContentItem[];
 }
 
 export interface ContentRequest {
   readonly collection: string;
-  /** A key as text, which may stand for a number or a bigint, too. Undefined: all items. */
+  /** A key as a string, which may also match a number or a bigint. Undefined selects all items. */
   readonly key: string | undefined;
-  /** The content has all writes that had resolved before. */
+  /** Whether the read must be linearizable. */
   readonly isCurrent: boolean;
-  /** Waits until the content has another position. Undefined: waits for nothing. */
+  /** If set, waits until the content's position differs from this one. */
   readonly known: number | undefined;
 }
 
-/** Further items are left out. Looking at so many takes a fraction of a millisecond. */
+/** Further items are omitted. Reading this many takes a fraction of a millisecond. */
 const ITEMS_MAX = 4_096;
-/** A reader that waits for a change hears after this time that there was none. */
+/** A long poll returns after this time even if nothing changed. */
 const WAIT_MS = 20_000;
 
 /** @throws the reason of `signal`; `not-ready` if the member does not know its state */

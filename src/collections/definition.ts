@@ -6,7 +6,7 @@ import type { Kind } from "./state/index.ts";
 /** What a `define…` function returns: the name of a collection, and how to read and write it. */
 export interface CollectionDefinition<Collection> {
   readonly name: string;
-  /** Carries the type alone. */
+  /** Exists only at the type level. */
   readonly "~type"?: Collection;
 }
 
@@ -15,14 +15,14 @@ interface Parts<Collection> {
   readonly writes: WriteMethods<keyof NoInfer<Collection>>;
   /** Unknown options of the definition. They are logged when it is opened, because only a node has a logger. */
   readonly ignored?: readonly string[];
-  /** Makes a view of the collection in one group, or in a transaction. */
+  /** Creates a view of the collection in one group, or in a transaction. */
   readonly view: (access: Access) => Collection;
 }
 
-// A definition may come from another copy of the package, as a dependency of the user's own.
+// A definition may come from a different copy of the package, loaded by one of the application's dependencies.
 const PARTS = Symbol.for("mosaik.collection/1");
 
-/** @throws `bad-option` for a wrong name */
+/** @throws `bad-option` for an invalid name */
 export function defineCollection<Collection>(name: string, parts: Parts<Collection>): CollectionDefinition<Collection> {
   checkName("name", name);
   const definition: CollectionDefinition<Collection> = { name };
@@ -34,13 +34,13 @@ export function unknownIn(options: object, known: readonly string[]): readonly s
   return Object.keys(options).filter((name) => !known.includes(name) && Reflect.get(options, name) !== undefined);
 }
 
-/** What made a view, so that a transaction can make one of its own. */
+/** The origin of each view, so that a transaction can create a matching view. */
 const ORIGINS = new WeakMap<object, { readonly parts: Pick<Parts<object>, "view">; readonly owner: object }>();
 
 /**
  * Opens a collection.
  *
- * @throws `bad-option` for a value that no `define…` function made; `definition-conflict`: the collection is of another kind
+ * @throws `bad-option` unless the value came from a `define…` function; `definition-conflict` if the collection is of a different kind
  */
 export function openCollection<C>(
   definition: CollectionDefinition<C>,
@@ -53,7 +53,6 @@ export function openCollection<C>(
     throw badOption("definition", 'must come from a `define…` function: write `collection(defineMap("orders"))`');
   }
   if (options !== undefined) checkFields(options, "options", ["readOnly"]);
-  // Finds out whether the collection is of another kind.
   if (access.isReady) access.checkKind(definition.name, parts.kind);
   for (const option of parts.ignored ?? []) access.logIgnored(`define…("${definition.name}")`, option);
   const view = parts.view(access);
@@ -61,7 +60,7 @@ export function openCollection<C>(
   return options?.readOnly === true ? (readsOf(view, parts.writes?.names) as C) : view;
 }
 
-/** The same collection with another access. @throws `bad-option` for a value that is no collection */
+/** Returns a view of the same collection through a different `Access`. @throws `bad-option` if the value is not a collection */
 export function viewOf<C extends object>(collection: C, access: Access): C {
   const origin = ORIGINS.get(collection);
   if (origin === undefined || origin.owner !== access.owner) {

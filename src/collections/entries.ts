@@ -71,7 +71,7 @@ export interface EntriesParts<K, V, In> {
   readonly values: Values<V, In>;
 }
 
-/** Reads and writes entries by their keys: what maps, sets, cells and values that are set once have in common. */
+/** Reads and writes entries by key. Shared by maps, sets, cells and write-once values. */
 export class Entries<K extends Key, V, In> {
   readonly #access: Access;
   readonly #parts: EntriesParts<K, V, In>;
@@ -109,7 +109,7 @@ export class Entries<K extends Key, V, In> {
   /** Writes a key only if it is absent. */
   putOnce(key: K, value: In, options: LeaseOptions & Lifetime): Written {
     return write(this.#access, METHOD.setOnce, { ...options, ifPosition: 0 }, () => {
-      if (ifPositionOf(options ?? {})) throw badOption("ifPosition", "is not supported by a value that is set once");
+      if (ifPositionOf(options ?? {})) throw badOption("ifPosition", "is not supported by a write-once value");
       const operation = this.#put(this.#checked(key), value, lifetimeOf(options ?? {}));
       return { operation, resultOf: asBoolean, otherwise: OR_FALSE, values: [value] };
     });
@@ -138,7 +138,7 @@ export class Entries<K extends Key, V, In> {
     }));
   }
 
-  /** @throws `bad-option` if the program encodes the numbers itself, since the group could not add to them */
+  /** @throws `bad-option` with a custom codec, because the group cannot add to numbers that it cannot decode */
   add(key: K, by: number, options: WriteOptions & Lifetime): Written<number> {
     const build = () => ({
       operation: addToKey(
@@ -242,7 +242,7 @@ export class Entries<K extends Key, V, In> {
     checkOptions(this.#access, METHOD.watch, options);
     const { initial, where, signal } = options;
     const isWanted = where === undefined ? () => true : (key: Key) => where(key as K);
-    // Also finds out whether this member may answer yet.
+    // Also throws if this member cannot serve reads yet.
     const now = this.#access.read(name, kind);
     const changes = new EntryChanges(isWanted, eventOf);
     if (first !== undefined) changes.push(first);
@@ -267,8 +267,11 @@ export class Entries<K extends Key, V, In> {
 
   #addend(by: number): number {
     if (!this.#parts.values.arePlain)
-      throw badOption("codec", "hides the numbers from the group, which has to add to them");
-    if (!Number.isFinite(by)) throw badOption("by", `must be a number, and is ${by}`);
+      throw badOption(
+        "codec",
+        "cannot be combined with `increment`, because the group cannot decode the numbers: use `update`",
+      );
+    if (!Number.isFinite(by)) throw badOption("by", `must be a finite number, got ${by}`);
     return by;
   }
 

@@ -6,7 +6,7 @@ import type { Collection, ItemChange, KeyedCollection, StoredEntry } from "./sta
 /** The approximate memory of a queued change, besides its key and value. */
 const CHANGE_BYTES = 200;
 
-/** One key that was written or deleted. `before` is the deleted entry: undefined for a write, or if it was too much to keep. */
+/** One key that was written or deleted. `before` is the deleted entry: undefined for a write, or if it was dropped to save memory. */
 export interface EntryChange {
   readonly key: Key;
   readonly position: number;
@@ -18,7 +18,7 @@ export interface EntryChange {
 interface QueuedChange extends EntryChange {
   /** The reader knows the key, so it has to learn of its deletion. */
   readonly isKnown: boolean;
-  /** What it counts toward the bound. */
+  /** Its size, as counted toward the memory limit. */
   readonly bytes: number;
   readonly isAfterGap: boolean;
 }
@@ -27,7 +27,7 @@ interface QueuedChange extends EntryChange {
 export type GapMark = { readonly isAfterGap?: true };
 
 /**
- * Leads a reader to the current state of a map, however slowly it reads.
+ * Buffers a map's changes for one watcher, so that it reaches the current state however slowly it reads.
  *
  * The reader gets every change while the queue is within `LIMITS.watchBytesMax`. Beyond that only the last change of each key is kept, until the
  * reader has caught up. Memory is then bounded by the number of keys that the map has or the reader knows, plus that many bytes of deletions.
@@ -40,7 +40,7 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
   #read = 0;
   /** Replaces `#waiting` after an overflow, until the reader has read everything. */
   readonly #last = new Map<Key, QueuedChange>();
-  /** Goes through `#last`, which may change meanwhile. */
+  /** Iterates over `#last`, which may change during the iteration. */
   #rest: Iterator<QueuedChange> | undefined;
   #bytes = 0;
   /** Changes were lost, and no event is marked for it yet. */
@@ -134,7 +134,7 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
     }
     for (const entry of now?.values() ?? []) {
       const known = old?.get(entry.key);
-      // After a lost majority a position may be that of another write.
+      // After a loss of quorum, the same position may belong to a different write.
       const isSame = known?.position === entry.position && known.value === entry.value;
       if (isSame || !this.#where(entry.key)) continue;
       changes.push({ key: entry.key, position: entry.position, before: known, after: entry, isExpired: false });
@@ -172,7 +172,7 @@ export class EntryChanges<T> implements ChangeBuffer<T> {
 
   #takeLast(): QueuedChange | undefined {
     if (this.#last.size === 0) return undefined;
-    // One iterator for all: each new one would first go over all that was deleted.
+    // Reuse one iterator, because a new one would first have to skip all deleted entries.
     this.#rest ??= this.#last.values();
     const { done, value } = this.#rest.next();
     if (done === true) {

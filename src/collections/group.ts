@@ -21,40 +21,34 @@ import type { CollectionsMachine } from "./state/index.ts";
 import { type On, transact } from "./transaction.ts";
 import { DEADLINE, logUnknownOptions } from "./writes.ts";
 
-/**
- * A member's handle of one group of collections. It has all that a group has, but commands of one's own: for these, join
- * a group with a machine.
- */
+/** A handle to a group of collections. It has all features of a `Group` except custom commands, which need a group with a custom state machine. */
 export interface CollectionGroup
   extends Omit<Group, "execute" | "executeMany" | "feed" | "feedMany" | "query" | "watch" | "when"> {
   /**
-   * Gives a view of a collection, at once and as often as you like. There is nothing to close. The first write makes the
-   * collection.
+   * Returns a view of a collection. Views are created synchronously, as often as you like, and need no closing. The first write creates the collection.
    *
-   * @throws `definition-conflict`: the group has a collection of this name that is of another kind
+   * @throws `definition-conflict` if the group has a collection with this name but of a different kind
    */
   collection<C>(definition: CollectionDefinition<C>): C;
-  /** Gives a view without writes. */
+  /** Returns a read-only view. */
   collection<C>(definition: CollectionDefinition<C>, options: { readonly readOnly: true }): ReadsOf<C>;
-  /** After it, reads on this node show every write that had resolved anywhere when it was called. */
+  /** Waits until reads on this node reflect every write that had resolved on any node before this call. */
   sync(options?: Deadline): Promise<void>;
   /**
-   * Writes to several collections at once, or not at all. `on(orders).set(…)` writes, and reads see it from then on, in
-   * `run` alone.
+   * Writes to several collections atomically. Write with `on(orders).set(…)`. Later reads inside `run` see the write, but other code does not until it
+   * commits.
    *
-   * `run` is synchronous. What it reads of this group's collections is noted: absent keys, too, and the whole collection
-   * if it looked at the size or the order. The group compares the notes, also if nothing is written. If anything had
-   * changed, `run` is called again, so it should do nothing else. If it throws, nothing is written, and the call rejects
-   * with that error. A `signal` or `timeoutMs` of one of its writes applies to the whole transaction.
+   * `run` must be synchronous. Its reads of this group's collections are tracked, including absent keys. Reading the size or the order tracks the whole
+   * collection. The group validates the reads even if nothing is written, and `run` is called again if any of them changed, so it should have no side
+   * effects. If it throws, nothing is written and the call rejects with that error. A `signal` or `timeoutMs` on any write applies to the whole transaction.
    *
    * @throws the errors of `Group.execute`
-   * @throws `lease-lost`: the transaction or one of its writes needed a lease that is over
+   * @throws `lease-lost` if the transaction or one of its writes required a lease that is no longer held
    * @throws `condition-failed`: an `ifPosition` did not match, or a `defineOnce` value was already set. Nothing is written
    */
   transaction<R extends NotAsync>(run: (on: On) => R, options?: LeaseOptions): Written<R>;
   /**
-   * `matches` calls `condition` now and after each change, until it returns true. A barrier is
-   * `when.matches(() => arrived.size >= 3)`.
+   * `matches` evaluates `condition` now and after each change, until it returns true. For example, `when.matches(() => arrived.size >= 3)` is a barrier.
    */
   readonly when: GroupWhen & { matches(condition: () => boolean, options?: Wait): Promise<void> };
 }
@@ -69,7 +63,7 @@ export function collectionGroup(
   return new Handle(group, member, timeoutMs, release);
 }
 
-/** Passes what all groups have on to the group's own handle. */
+/** Implements `CollectionGroup`, and delegates the common methods to the underlying `Group`. */
 class Handle implements CollectionGroup {
   readonly #group: Group<CollectionsMachine>;
   readonly #member: CollectionsMember;

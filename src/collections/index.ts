@@ -1,8 +1,8 @@
 /**
- * Collections: maps, sets, lists, rankings and locks that all members of a group have. Reads are local, writes are commands of the group.
+ * Replicated collections: maps, sets, lists, priority queues and locks. Reads are local, and writes are commands in the group's log.
  *
- * `state/` is the replicated part: what the group holds, and its one command. `member/` is this node's member: it sends commands, tells who watches, and
- * collects what a transaction reads. The files here are what a program sees: one for each kind of collection, and the group.
+ * `state/` is the state machine: the group's data and its single command. `member/` is this node's side: it sends commands, notifies watchers and tracks a
+ * transaction's reads. The files in this folder are the public API: one for each kind of collection, and one for the group.
  */
 export * from "./api/index.ts";
 export { CollectionsRegistry } from "./collections.ts";

@@ -1,19 +1,19 @@
 import { badOption, kindOf, LIMITS } from "../env/index.ts";
 import { type ByteReader, type ByteWriter, DecodeError, parseWithSchema, type Schema } from "../wire/index.ts";
 
-/** A key of a collection. Keys are told apart as in a `Map`: `1`, `"1"` and `1n` are three. */
+/** A key of a collection. Keys compare as in a `Map`, so `1`, `"1"` and `1n` are three different keys. */
 export type Key = string | number | bigint;
 
 const TAG = { text: 0, integer: 1, float: 2, bigint: 3 } as const;
 
-/** Returns the key as it is stored. `-0` becomes `0`, as in a `Map`. @throws `bad-option` for what cannot be a key */
+/** Validates a key and returns its stored form. `-0` becomes `0`, as in a `Map`. @throws `bad-option` */
 export function checkKey(key: unknown): Key {
   if (typeof key === "string") return checkText(key);
   if (typeof key === "number") {
     if (!Number.isFinite(key)) throw badOption("key", `must not be ${key}`);
     return key === 0 ? 0 : key;
   }
-  if (typeof key !== "bigint") throw badOption("key", `must be a text, a number or a bigint, and is ${kindOf(key)}`);
+  if (typeof key !== "bigint") throw badOption("key", `must be a string, a number or a bigint, got ${kindOf(key)}`);
   if (`${key}`.length > LIMITS.collectionKeyBytesMax) throw tooLong(`${key}`.length);
   return key;
 }
@@ -26,14 +26,14 @@ export function parseKey<K>(collection: string, schema: Schema<K> | undefined, k
 function checkText(key: string): string {
   const { length } = key;
   const max = LIMITS.collectionKeyBytesMax;
-  // A character has at most three bytes for each of its code units.
+  // UTF-8 needs at most three bytes per UTF-16 code unit.
   if (length * 3 > max && Buffer.byteLength(key) > max) throw tooLong(Buffer.byteLength(key));
-  if (!key.isWellFormed()) throw badOption("key", "holds half of a surrogate pair");
+  if (!key.isWellFormed()) throw badOption("key", "must be well-formed Unicode, got a string with a lone surrogate");
   return key;
 }
 
 function tooLong(bytes: number): Error {
-  return badOption("key", `has ${bytes} bytes, and at most ${LIMITS.collectionKeyBytesMax} are allowed`);
+  return badOption("key", `must be at most ${LIMITS.collectionKeyBytesMax} bytes, got ${bytes}`);
 }
 
 export function writeKey(writer: ByteWriter, key: Key): void {

@@ -4,9 +4,9 @@ import type { Resumable } from "./member/resume.ts";
 import type { ChangeBuffer } from "./member/watches.ts";
 import { type Collection, type ItemChange, KIND, type ListCollection, type ListItem } from "./state/index.ts";
 
-/** Changes that wait for a slow reader. */
+/** The maximum number of changes queued for a slow reader. */
 const CHANGES_MAX = 16_384;
-/** What deleted values may take that wait for a slow reader, in characters. */
+/** The maximum total size of deleted values queued for a slow reader, in characters. */
 const DELETED_MAX = 4 * 1_048_576;
 
 interface ListPlace {
@@ -14,7 +14,7 @@ interface ListPlace {
   readonly index: number;
 }
 
-/** Items that were inserted before the reader came, or that it was too slow for. */
+/** Items that were inserted before the reader subscribed, or that it was too slow to receive. */
 interface Backlog {
   readonly places: Iterator<ListPlace, undefined>;
   next: ListPlace | undefined;
@@ -27,11 +27,10 @@ interface Backlog {
 /**
  * The changes of a list for one reader: first the backlog, then each change.
  *
- * A list is its own history. If too many changes wait, they are dropped, and what is new to the reader comes from the list as it is then. So memory
- * is bounded, and the reader gets each item that is still there. It gets a `reset` if a deletion was dropped, if an item is gone that it did not know,
- * or if items come again.
+ * A list is its own history. If the queue overflows, it is dropped and the reader catches up from the current list. Memory is therefore bounded, and the
+ * reader gets every item that still exists. It gets a `reset` if a deletion was dropped, if an item that it never saw is gone, or if items repeat.
  *
- * The position of an event says from where a reader can go on later. So several items of one command have the position before it, but for the last one.
+ * An event's position is where a reader can resume. So if a command inserts several items, all but the last have the preceding position.
  */
 export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   readonly resumable: Resumable;
@@ -55,7 +54,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
   /** Where a new history started, until the reader has moved to it. 0: the reader's positions mean nothing there. */
   #newStart: number | undefined;
 
-  /** @param since - undefined: begin with the next change */
+  /** @param since - if undefined, starts with the next change */
   constructor(decode: (value: string) => V, list: ListCollection | undefined, since: number | undefined) {
     this.#decode = decode;
     this.#told = since ?? list?.changedAt ?? 0;
@@ -68,7 +67,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     const { before, after, position } = change;
     const isTooMuch = this.#waiting.length - this.#read > CHANGES_MAX || this.#deletedSize > DELETED_MAX;
     // The changes of one command stay together, however many there are.
-    if (isTooMuch && this.#waiting.at(-1)?.position !== position) this.#beginAnew(now, nowAt);
+    if (isTooMuch && this.#waiting.at(-1)?.position !== position) this.#restart(now, nowAt);
     if (position <= this.#backlogTo) {
       if (after === undefined) this.#isReset = true;
       return;
@@ -88,7 +87,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     if (start === 0) {
       this.#told = 0;
       this.#last = undefined;
-      this.#beginAnew(after, position);
+      this.#restart(after, position);
       this.#isReset = true;
       return;
     }
@@ -102,9 +101,9 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     const isLost = deleted === undefined || (start !== undefined && deleted.length > 0);
     // Items that came and went meanwhile are in neither of the two lists.
     if (isLost || !isAppended || (now?.droppedAt ?? 0) > oldAt) {
-      // The group has begun anew from an earlier state, and these items came after it.
+      // The group has restarted from an earlier state, and these items were inserted after it.
       if (!isAppended && now?.isInOrder === true) this.#told = Math.min(this.#told, next.position - 1);
-      this.#beginAnew(now, position);
+      this.#restart(now, position);
       this.#isReset = true;
       return;
     }
@@ -161,7 +160,7 @@ export class ListChanges<V> implements ChangeBuffer<ListChange<V> | Reset> {
     if (isInOrder) this.#told = (sequence.at(0) as ListItem).position - 1;
   }
 
-  #beginAnew(now: Collection | undefined, nowAt: number): void {
+  #restart(now: Collection | undefined, nowAt: number): void {
     const isLossy = this.#isReset || this.#waiting.some(({ after }, at) => at >= this.#read && after === undefined);
     this.clear();
     this.#backlogTo = nowAt;
@@ -264,10 +263,10 @@ function changeOf(
 }
 
 /**
- * Finds out what was deleted between two states of a list.
+ * Determines what was deleted between two states of a list.
  *
  * @returns `deleted`: each item with its index at that moment. Undefined: too many
- * @returns `known`: the later list begins with so many items of the earlier one
+ * @returns `known`: how many items at the start of the later list come from the earlier one
  */
 function compare(
   old: ListCollection | undefined,

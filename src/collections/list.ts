@@ -29,39 +29,32 @@ import {
 } from "./writes.ts";
 
 /**
- * An item that was inserted into a list, or deleted from it. `index` is its place at that moment.
+ * An item that was inserted into a list or deleted from it. `index` is its index at that moment.
  *
- * A reader that stores `position` can go on from there later: `watch({ since: position })`. So of several items that came
- * at once, only the last one has the position of their command, and the others have the one before.
+ * Store `position` to resume later with `watch({ since: position })`. If one command inserts several items, only the last has the command's position and the
+ * others have the preceding one, so resuming never skips an item.
  */
 export type ListChange<V> = Readonly<{ type: "insert" | "delete"; index: number; value: V; position: number }>;
 
-/**
- * A list that all members have. Values that it gives are copies, which belong to the caller. A loop over it sees the list
- * as it was when the loop began.
- */
+/** A list that is replicated to every member. Reads return copies, which you may modify. Iteration sees the list as it was when the loop started. */
 export interface ReplicatedList<V, In = V> extends Iterable<V> {
   readonly length: number;
-  /** Counts from the end if `index` is negative. */
+  /** Returns the value at `index`. A negative index counts from the end. */
   at(index: number): V | undefined;
-  /**
-   * The position of the last change, and 0 for an empty list. Others may have moved what you saw: give this to `splice` as
-   * `ifPosition`.
-   */
+  /** The position of the last change, or 0 for an empty list. Pass it to `splice` as `ifPosition`, because concurrent writes can shift the indexes. */
   readonly changedAt: number;
-  /** Appends a value. Gives the new length. */
+  /** Appends a value. The result is the new length. */
   push(value: In, options?: LeaseOptions): Written<number>;
-  /** Appends many values, or endless ones, in order and in pieces. For all at once, use `splice` or a `transaction`. */
+  /** Appends values in order and in batches, so the source may be endless. Not atomic: for that, use `splice` or a `transaction`. */
   pushMany(values: Iterable<In> | AsyncIterable<In>, options?: LeaseOptions): Written<number>;
-  /** Takes the last value. Nobody else gets it. `undefined`: the list is empty. */
+  /** Removes the last value, which only this caller receives. The result is `undefined` if the list is empty. */
   pop(options?: LeaseOptions): Written<V | undefined>;
-  /** Takes the first value. Nobody else gets it. `undefined`: the list is empty. */
+  /** Removes the first value, which only this caller receives. The result is `undefined` if the list is empty. */
   shift(options?: LeaseOptions): Written<V | undefined>;
   /**
-   * Removes and inserts values, as `splice` of an array. Gives what was removed.
+   * Removes and inserts values, like `Array.prototype.splice`. The result is the removed values.
    *
-   * `ifPosition`: only if the list was last changed there. If a condition does not hold, the result is `false`, and nothing
-   * changes.
+   * With `ifPosition`, it applies only if `changedAt` still has that value. If a condition fails, the result is `false` and nothing changes.
    */
   splice(start: number, deleteCount: number, values?: readonly In[], options?: Deadline): Written<readonly V[]>;
   splice(
@@ -71,21 +64,20 @@ export interface ReplicatedList<V, In = V> extends Iterable<V> {
     options?: WriteOptions,
   ): Written<readonly V[] | false>;
   /**
-   * The changes from now on. `since`: begin with the items that were inserted after that position and are still there, also
-   * before a restart of this process.
+   * Subscribes to changes. With `since`, it first yields the remaining items that were inserted after that position, even across a restart of this process.
+   * If `since` is ahead of this member, the subscription waits.
    *
-   * A `reset` says that something was left out: `maxLength` had pushed out items that this reader did not know, or it was
-   * too slow to get each deletion. After it come the items that were inserted after its position, then further changes.
-   * A `since` from before a restore or a recovery also yields a `reset`, and so does an in-memory group that starts again while you watch.
-   * If `since` is ahead of this member, the reader waits.
+   * A `reset` event means that you missed something: `maxLength` evicted items that you had not seen, or you read too slowly to get every deletion. It is
+   * followed by the items inserted after its position, then by further changes. A `since` from before a restore or a recovery also yields a `reset`, and so
+   * does an in-memory group that restarts while you watch.
    */
   watch(options?: Wait & Options<{ since: number }>): Subscription<ListChange<V> | Reset>;
 }
 
 /**
- * Describes a list, for `collection()` of a group.
+ * Defines a replicated list. Open it with `group.collection()`.
  *
- * `maxLength`: whenever this process adds to a longer list, the oldest values go.
+ * With `maxLength`, each insert by this process evicts the oldest values beyond that length.
  *
  * @throws `bad-option`
  */
@@ -95,7 +87,7 @@ export function defineList<V, In = V>(
 ): CollectionDefinition<ReplicatedList<V, In>> {
   const { maxLength } = options;
   if (maxLength !== undefined && !(Number.isSafeInteger(maxLength) && maxLength >= 1)) {
-    throw badOption("maxLength", `must be a whole number, at least 1, and is ${kindOf(maxLength)}`);
+    throw badOption("maxLength", `must be an integer of at least 1, got ${kindOf(maxLength)}`);
   }
   const values = new Values(name, options.schema, options.codec);
   const parts = { name, values, lengthMax: maxLength ?? 0 };
@@ -216,7 +208,7 @@ class ListView<V, In> implements ReplicatedList<V, In> {
     checkOptions(this.#access, METHOD.watch, options);
     const { since, signal } = options;
     if (since !== undefined && !(Number.isSafeInteger(since) && since >= 0)) {
-      throw badOption("since", `must be the \`position\` of a change, or 0, and is ${kindOf(since)}`);
+      throw badOption("since", `must be the \`position\` of a change, or 0, got ${kindOf(since)}`);
     }
     const changes = new ListChanges((value) => this.#parts.values.decode(value), this.#list, since);
     return this.#access.watch(this.#parts.name, changes, { signal });
@@ -243,10 +235,10 @@ class ListView<V, In> implements ReplicatedList<V, In> {
   }
 }
 
-/** An index as an array takes it: without a fraction, and infinities are as good as very large numbers. @throws `bad-option` */
+/** Normalizes an index as arrays do: drops the fraction and treats infinities as very large numbers. @throws `bad-option` */
 function wholeIndex(option: string, index: number): number {
   if (typeof index !== "number" || Number.isNaN(index)) {
-    throw badOption(option, `must be a number, and is ${kindOf(index)}`);
+    throw badOption(option, `must be a number, got ${kindOf(index)}`);
   }
   return Math.trunc(Math.min(Math.max(index, Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER));
 }

@@ -13,35 +13,35 @@ import { KIND, type LockCollection } from "./state/index.ts";
 import { checkOptions, type Method, ownedBy } from "./writes.ts";
 
 /**
- * A lock for each key. It is made when somebody takes it, and leaves nothing behind.
+ * Distributed locks, one per key. A lock is created when it is acquired, and leaves no state behind after its release.
  *
- * Whoever asks first gets it first. Locks are not reentrant: who waits for a key that it holds waits for itself.
+ * Locks are granted in request order. They are not reentrant: acquiring a lock that you already hold deadlocks.
  */
 export interface Locks<K> {
-  /** Who holds the lock, the first one first. */
+  /** Returns the peers that hold the lock, in the order in which they acquired it. */
   holders(key: K): readonly PeerId[];
   /**
-   * Waits for the lock, also while the group has no leader.
+   * Waits for the lock and returns its lease. Keeps waiting while the group has no leader.
    *
-   * `leaseMs`: how long others wait if this process dies. It is renewed while the process lives, so it says nothing of
-   * how long the work may take. Default: 15,000, at least 5,000.
+   * `leaseMs` is how long other callers have to wait if this process dies. The lease is renewed automatically, so it does not limit how long your work may
+   * take. Default: 15,000. Minimum: 5,000.
    *
-   * @throws the reason of `signal`. The lock is free for others then
+   * @throws the reason of `signal` if it aborts. The request is then withdrawn, so it does not block other callers
    */
   acquire(key: K, options?: Wait & Options<{ leaseMs: number }>): Promise<Lease>;
-  /** Takes the lock if it is free. `undefined`: others hold it, or wait for it. @throws the errors of `Group.execute` */
+  /** Acquires the lock if it is free. Resolves with `undefined` if other callers hold it or are waiting for it. @throws the errors of `Group.execute` */
   tryAcquire(key: K, options?: Deadline & Options<{ leaseMs: number }>): Promise<Lease | undefined>;
   /**
    * Waits for the lock, runs `work`, and releases the lock.
    *
-   * @throws `lease-lost`: the lock was lost before `work` had ended
+   * @throws `lease-lost` if the lock was lost before `work` finished
    */
   run<R>(key: K, work: (lease: Lease) => R | Promise<R>, options?: Wait & Options<{ leaseMs: number }>): Promise<R>;
 }
 
 /**
- * Describes locks, for `collection()` of a group. `permits`: how many may hold one lock at a time. Default: 1. If callers
- * disagree, the smallest `permits` among the holders and the newcomer counts.
+ * Defines a set of distributed locks. Open it with `group.collection()`. `permits` is how many callers may hold one lock concurrently, as in a semaphore.
+ * Default: 1. If callers disagree, the smallest `permits` among the holders and the new caller applies.
  *
  * @throws `bad-option`
  */
@@ -51,7 +51,7 @@ export function defineLocks<K extends Key = string>(
 ): CollectionDefinition<Locks<K>> {
   const { keys, permits = 1 } = options;
   if (!Number.isSafeInteger(permits) || permits < 1 || permits > LIMITS.lockPermitsMax) {
-    throw badOption("permits", `must be a number from 1 to ${LIMITS.lockPermitsMax}, and is ${kindOf(permits)}`);
+    throw badOption("permits", `must be a number from 1 to ${LIMITS.lockPermitsMax}, got ${kindOf(permits)}`);
   }
   return defineCollection(name, {
     kind: KIND.locks,
@@ -114,7 +114,7 @@ class LocksView<K extends Key> implements Locks<K> {
   ): Promise<R> {
     this.#access.assertAlone("run");
     const run = async (): Promise<R> => {
-      if (typeof work !== "function") throw badOption("work", `must be a function, and is ${kindOf(work)}`);
+      if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
       const lease = await this.#access.leases.acquire(this.#request(key, options, METHOD.run), options);
       try {
         return await whileKept(ownedBy(this.#access, lease), work);

@@ -19,26 +19,26 @@ import { Values } from "./values.ts";
 /** An entry of a map or a cell. */
 export type MapEntry<V> = Readonly<{
   value: V;
-  /** Where it was last written, for `ifPosition`. */ position: number;
-  /** What is left of its lifetime, by the group's time, or by the wall clock for `expiresAt`. */ expiresInMs:
+  /** The position of its last write. Pass it as `ifPosition` for a compare-and-set. */ position: number;
+  /** Its remaining lifetime, measured in group time, or by the wall clock for `expiresAt`. */ expiresInMs:
     | number
     | undefined;
 }>;
 
 /**
- * A key that was written or deleted. `value` of a `delete` is what was there. It is undefined if the reader is so far
- * behind that the value is not kept any more. `isAfterGap` marks the first event after changes were merged or dropped.
+ * A key that was written or deleted. For a `delete`, `value` is the previous value, or undefined if the watcher is so far behind that the value was dropped.
+ * `isAfterGap` marks the first event after changes were merged or dropped.
  */
 export type MapChange<K, V> = Readonly<
   { key: K; value: V; position: number; isAfterGap?: true } & ({ type: "set" } | { type: "delete"; isExpired: boolean })
 >;
 
-/** A map that all members have, in order of insertion. Values that it gives are copies, which belong to the caller. */
+/** A map that is replicated to every member and iterates in insertion order. Reads return copies, which you may modify. */
 export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
   entry(key: K): MapEntry<V> | undefined;
-  /** Calls that are not awaited keep their order, unless one of them has to wait for others that write the same key. */
+  /** Sets a key. Calls apply in order even if you do not await them, unless one has to wait for other writers of the same key. */
   set(key: K, value: In, options?: WriteOptions & Lifetime): Written;
-  /** Sends many entries, or endless ones, in order and in pieces. For all at once, use a `transaction`. */
+  /** Writes entries in order and in batches, so the source may be endless. Not atomic: for that, use a `transaction`. */
   setMany(
     entries: Iterable<readonly [K, In]> | AsyncIterable<readonly [K, In]>,
     options?: LeaseOptions & Lifetime,
@@ -46,10 +46,10 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
   delete(key: K, options?: WriteOptions): Written;
   clear(options?: LeaseOptions): Written<void>;
   /**
-   * Reads the value, computes the next one, and writes it if nobody else wrote meanwhile. Otherwise it starts over. Each
-   * caller gets its turn, however many there are. `undefined` deletes. The lifetime stays, unless `options` say otherwise.
+   * Atomically reads the value, computes the next one and writes it. Retries on conflict; callers are queued, so none starves. Return `undefined` to delete
+   * the key. The entry keeps its lifetime unless `options` sets a new one.
    *
-   * @throws `lease-lost`, `condition-failed`: `lease` or `ifPosition` did not hold, and nothing changed
+   * @throws `lease-lost` or `condition-failed` if the `lease` or `ifPosition` condition failed. Nothing is changed
    */
   update<R extends In | undefined>(
     key: K,
@@ -57,29 +57,28 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
     options?: WriteOptions & Lifetime,
   ): Written<R>;
   /**
-   * Adds to a number, without starting over, however many do. Gives the sum. An absent key counts as 0, and a lifetime
-   * counts from when the key came to be. If a condition does not hold, the result is `NaN`.
+   * Atomically adds to a number, with no retries however many callers compete. The result is the sum, or `NaN` if a condition fails. An absent key counts as
+   * 0, and a lifetime applies only when the key is created.
    *
-   * A `schema` validates the sum that this node predicts from its replica, and never transforms it. Concurrent increments can pass a limit together:
+   * A `schema` validates the sum that this node predicts from its replica, and never transforms it. Concurrent increments can exceed a limit together:
    * use `update` for a strict one.
    *
-   * @throws `bad-option`: the value is not a number, or the sum is beyond the safe integers
+   * @throws `bad-option` if the value is not a number, or the sum is outside the safe integer range
    */
   increment(this: ReplicatedMap<K, number>, key: K, by?: number, options?: WriteOptions & Lifetime): Written<number>;
-  /** Changes the lifetime, and nothing else: the position stays, and `watch` tells nothing. `false`: the key is gone. */
+  /** Changes only the lifetime: the position stays the same, and `watch` emits no event. The result is `false` if the key does not exist. */
   touch(key: K, lifetime: WriteOptions & Lifetime): Written;
   /**
-   * The changes from now on. Applying them in order always yields the current state. A reader that is more than 32 MiB
-   * behind, or whose node catches up by a snapshot, may get only the last change of a key, or none for a key that came and went.
-   * The next event then has `isAfterGap`.
+   * Subscribes to changes. Applying them in order always yields the current state. A watcher that is more than 32 MiB behind, or whose node catches up from
+   * a snapshot, may get only a key's last change, or none for a key that was added and deleted again. The next event then has `isAfterGap`.
    */
   watch(options?: WatchOptions<K>): Subscription<MapChange<K, V>>;
 }
 
 /**
- * Describes a map, for `collection()` of a group.
+ * Defines a replicated map. Open it with `group.collection()`.
  *
- * State the types, or let `keys` and `schema` give them.
+ * Pass the key and value types as type arguments, or let TypeScript infer them from `keys` and `schema`.
  *
  * @throws `bad-option`
  */

@@ -4,43 +4,43 @@ import type { Codec, Schema } from "../wire/index.ts";
 import type { Lease } from "./lease.ts";
 import { LIFETIME_MS_MAX, type LifetimeChange } from "./state/index.ts";
 
-/** What a write gives. By default: whether it changed something, or `false` if a condition of `WriteOptions` did not hold. */
+/** The outcome of a write. By default, `result` is whether it changed anything, and `false` if a condition in `WriteOptions` failed. */
 export type Written<R = boolean> = Promise<Positioned<R>>;
 
 /**
- * Conditions of a write. `ifPosition`: only if it was last written there; 0: only if it is absent. `lease`: only while
- * it is held, as the group sees it. If they do not hold, the result is `false`, and nothing changes.
+ * Conditions for a write. `ifPosition` requires that the last write was at that position, or with 0, that the key is absent. `lease` requires that the group
+ * still considers the lease held. If a condition fails, the result is `false` and nothing changes.
  */
 export type WriteOptions = Deadline & Options<{ ifPosition: number; lease: Lease }>;
-/** `lease`: write only while it is held, as the group sees it. Otherwise the call rejects with `lease-lost`, and nothing changes. */
+/** With `lease`, the write applies only if the group still considers the lease held. Otherwise it rejects with `lease-lost` and changes nothing. */
 export type LeaseOptions = Deadline & Options<{ lease: Lease }>;
 /**
- * `ttlMs`: the entry lives for so long, by the group's time. `leaseMs`: it lives as long as this process, and so long
- * after that was last heard. Time in which no leader served does not count. Neither ends early. Without them the entry
- * lives for ever, whatever was said before.
+ * When an entry expires. `ttlMs` is its time to live, in group time. With `leaseMs`, it lives as long as this process, and expires that long after the group
+ * last heard from the process. Neither expires early, and time without a leader does not count. A write with no lifetime makes the entry permanent, even if
+ * it had one before.
  *
- * `expiresAt`: it lives until this time by the wall clock, a `Date` or milliseconds since 1970, so it does not outlive an
- * outage or come back with a backup. A write with it fails with `command-unsupported` until the group has been upgraded
- * to 0.3.0.
+ * `expiresAt` is a wall-clock time, as a `Date` or in milliseconds since 1970, so the entry does not outlive an outage or come back with a backup. Such a
+ * write fails with `command-unsupported` until the group has been upgraded to 0.3.0.
  */
 export type Lifetime = Options<{ ttlMs: number; leaseMs: number; expiresAt: number | Date }>;
-/** `keys` gives the type of the keys, and checks them. */
+/** `keys` is a schema that validates keys and determines their type. */
 export type KeyOptions<K> = Options<{ keys: Schema<K> }>;
-/** `schema` gives the type of the values, and checks what enters. It does not look at what is stored already. */
+/** `schema` determines the type of the values and validates writes. It does not validate values that are already stored. */
 export type ValueOptions<V, In> = Options<{ schema: Schema<V, In>; codec: Codec<V> }>;
-/** `initial`: begin with what is there. `where`: only changes of these keys. */
+/** `initial` yields the existing entries first. `where` filters the changes by key. */
 export type WatchOptions<K> = Wait & Options<{ initial: boolean; where: (key: K) => boolean }>;
 
-/** A shorter silence may be that of a leader. */
+/** A shorter lease could expire during a leader failover. */
 const LEASE_MS_MIN = 5_000;
 
 /** @throws `bad-option` */
 export function lifetimeOf({ ttlMs, leaseMs, expiresAt }: Lifetime): LifetimeChange {
   if (expiresAt !== undefined) {
     if (ttlMs === undefined && leaseMs === undefined) return { expiresAt: deadlineOf(expiresAt) };
-    throw badOption("expiresAt", "excludes `ttlMs` and `leaseMs`: pass only one of them");
+    throw badOption("expiresAt", "cannot be combined with `ttlMs` or `leaseMs`: pass only one of them");
   }
-  if (ttlMs !== undefined && leaseMs !== undefined) throw badOption("ttlMs", "excludes `leaseMs`: give one of them");
+  if (ttlMs !== undefined && leaseMs !== undefined)
+    throw badOption("ttlMs", "cannot be combined with `leaseMs`: pass only one of them");
   if (ttlMs !== undefined) return { ttlMs: wholeMs("ttlMs", ttlMs, 1) };
   return leaseMs === undefined ? undefined : { leaseMs: leaseMsOf(leaseMs) };
 }
@@ -70,5 +70,5 @@ function deadlineOf(expiresAt: number | Date): number {
 
 function wholeMs(option: string, ms: unknown, min: number): number {
   if (typeof ms === "number" && ms >= min && ms < Number.MAX_SAFE_INTEGER) return Math.ceil(ms);
-  throw badOption(option, `must be a number of milliseconds, at least ${min}, and is ${kindOf(ms)}`);
+  throw badOption(option, `must be a number of milliseconds, at least ${min}, got ${kindOf(ms)}`);
 }

@@ -1,18 +1,18 @@
 import type { PeerId } from "../identity/index.ts";
 import { type Collection, type CollectionsState, KINDS, LockCollection, type SeenLock } from "./state/index.ts";
 
-/** The collections of a group in numbers, without keys and values. Plain JSON. */
+/** Statistics about a group's collections, as plain JSON. Contains no keys or values. */
 export interface CollectionsOverview {
-  /** The memory that all collections take, and the memory that they may take. */
+  /** The memory that all collections use, and their limit. */
   readonly bytes: number;
   readonly bytesMax: number;
-  /** The number of all collections. */
+  /** The total number of collections. */
   readonly count: number;
-  /** Those with most entries. */
+  /** The collections with the most entries. */
   readonly listed: readonly CollectionNumbers[];
-  /** The number of all locks that somebody holds. */
+  /** The total number of locks that are held. */
   readonly lockCount: number;
-  /** The locks that most calls wait for, then those that have been held for longest. */
+  /** The locks with the most waiters, then those held the longest. */
   readonly locks: readonly LockNumbers[];
   /** Calls that wait for any lock. */
   readonly waiting: number;
@@ -22,14 +22,14 @@ export interface CollectionNumbers {
   readonly name: string;
   /** The kind of collection, such as `map`, `priority-queue` or `locks`. */
   readonly kind: string;
-  /** Of locks: those that somebody holds. */
+  /** For locks, the number that are held. */
   readonly entries: number;
 }
 
 export interface LockNumbers {
-  /** The name of the locks that it belongs to. Its key is not told. */
+  /** The name of the lock's collection. Its key is not reported. */
   readonly collection: string;
-  /** The peer that holds it. Of several holders, the first one. */
+  /** The peer that holds it, or the first of several holders. */
   readonly holder: PeerId;
   readonly holders: number;
   /** The fencing token of the first holder's lease, and the position at which it was granted. */
@@ -39,7 +39,7 @@ export interface LockNumbers {
   readonly waiting: number;
 }
 
-/** @param listedMax - the collections that are listed, and the locks */
+/** @param listedMax - the maximum number of collections to list, and of locks */
 export function overviewOf(
   state: CollectionsState,
   bytesMax: number,
@@ -66,7 +66,7 @@ export function overviewOf(
   };
 }
 
-/** The most wanted locks of one name. They are ranked as they are, since making the numbers of each one would take far longer. */
+/** The most contended locks of one collection. They are ranked first, because computing statistics for every lock would take far longer. */
 function* numbersOf({ name, all }: LockCollection, max: number, tokenBase: number): Generator<LockNumbers, void, void> {
   const ranking = new Ranking<SeenLock>(max, (a, b) => b.waiters.size - a.waiters.size || a.changedAt - b.changedAt);
   for (const lock of all) ranking.add(lock);
@@ -85,7 +85,7 @@ function* numbersOf({ name, all }: LockCollection, max: number, tokenBase: numbe
   }
 }
 
-/** The first items of any number, in one pass. It keeps twice as many as are wanted, so that it sorts seldom. */
+/** Selects the top items in one pass. It keeps twice as many as needed, so that it rarely sorts. */
 class Ranking<T> {
   readonly #max: number;
   readonly #order: (a: T, b: T) => number;

@@ -21,47 +21,46 @@ import {
 import { Values } from "./values.ts";
 import { asBoolean, asNumber, CONDITIONAL, LEASED, type Method, OR_FALSE, write } from "./writes.ts";
 
-/** A key of a priority queue. */
+/** An item of a priority queue. */
 export type Ranked<K, V> = Readonly<{ key: K; value: V; priority: number }>;
 /** Priorities that are at least `from`, and less than `below`. */
 export type Range = Options<{ from: number; below: number }>;
 
 /**
- * Keys with a priority, such as a table of scores. The lowest comes first, and among equals the one that got its priority
- * first. A loop sees the queue as it was when the loop began.
+ * A replicated set of keys sorted by priority, such as a leaderboard. The lowest priority comes first, and ties go to the key that got its priority first.
+ * Iteration sees the queue as it was when the loop started.
  */
 export interface PriorityQueue<K, V, In = V> extends Iterable<Ranked<K, V>> {
   readonly size: number;
   get(key: K): Ranked<K, V> | undefined;
-  /** The item of the lowest priority. */
+  /** Returns the item with the lowest priority. */
   min(): Ranked<K, V> | undefined;
-  /** The item of the highest priority. */
+  /** Returns the item with the highest priority. */
   max(): Ranked<K, V> | undefined;
-  /** The items of some priorities, the lowest first unless `descending` is set. */
+  /** Returns the items in a range of priorities, lowest first unless `descending` is set. */
   range(range?: Range & Options<{ descending: boolean }>): Iterable<Ranked<K, V>>;
   /**
-   * Adds a key, or replaces what it has. Gives the item that had to go for it at full `capacity`, which may be this one.
-   * `undefined`: none.
+   * Adds or replaces an item. The result is the item that was evicted to stay within `capacity` (possibly this one), or `undefined` if none was.
    *
-   * If a condition does not hold, the result is `false`, and nothing changes.
+   * If a condition fails, the result is `false` and nothing changes.
    */
   set(item: Ranked<K, In>, options?: Deadline): Written<Ranked<K, V> | undefined>;
   set(item: Ranked<K, In>, options?: WriteOptions): Written<Ranked<K, V> | undefined | false>;
-  /** Changes the priority or the value of a key. `false`: it is not there. */
+  /** Changes a key's priority or value. The result is `false` if the key does not exist. */
   update(key: K, change: Options<{ priority: number; value: In }>, options?: WriteOptions): Written;
   delete(key: K, options?: WriteOptions): Written;
-  /** Deletes all items of some priorities. Gives their number. */
+  /** Deletes all items in a range of priorities. The result is how many were deleted. */
   deleteRange(range: Range, options?: LeaseOptions): Written<number>;
-  /** Takes the item of the lowest priority. Nobody else gets it. `undefined`: there is none. */
+  /** Removes the item with the lowest priority, which only this caller receives. The result is `undefined` if the queue is empty. */
   takeMin(options?: LeaseOptions): Written<Ranked<K, V> | undefined>;
-  /** Takes the item of the highest priority. Nobody else gets it. `undefined`: there is none. */
+  /** Removes the item with the highest priority, which only this caller receives. The result is `undefined` if the queue is empty. */
   takeMax(options?: LeaseOptions): Written<Ranked<K, V> | undefined>;
 }
 
 /**
- * Describes a priority queue, for `collection()` of a group.
+ * Defines a replicated priority queue. Open it with `group.collection()`.
  *
- * `capacity`: whenever this process sets a key and there are more, the lowest go. So it holds the highest ones.
+ * With `capacity`, each `set` by this process evicts the lowest items beyond that size, so the queue keeps the highest ones.
  *
  * @throws `bad-option`
  */
@@ -71,7 +70,7 @@ export function definePriorityQueue<K extends Key = string, V = unknown, In = V>
 ): CollectionDefinition<PriorityQueue<K, V, In>> {
   const { capacity, keys } = options;
   if (capacity !== undefined && !(Number.isSafeInteger(capacity) && capacity >= 1)) {
-    throw badOption("capacity", `must be a whole number, at least 1, and is ${kindOf(capacity)}`);
+    throw badOption("capacity", `must be an integer of at least 1, got ${kindOf(capacity)}`);
   }
   const values = new Values(name, options.schema, options.codec);
   const parts = { name, keys, values, sizeMax: capacity ?? 0 };
@@ -137,7 +136,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
 
   range(range: Range & Options<{ descending: boolean }> = {}): Iterable<Ranked<K, V>> {
     const { from, below } = boundsOf(range, ["from", "below", "descending"]);
-    // Also finds out whether this member may answer yet.
+    // Also throws if this member cannot serve reads yet.
     this.#read();
     const isDescending = range.descending === true;
     return { [Symbol.iterator]: () => this.#items(from, below, isDescending) };
@@ -151,7 +150,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
   set(item: Ranked<K, In>, options: WriteOptions = {}): Written<Ranked<K, V> | undefined | false> {
     return write(this.#access, METHOD.set, options, () => {
       if (typeof item !== "object" || item === null) {
-        throw badOption("item", `must have \`key\`, \`priority\` and \`value\`, and is ${kindOf(item)}`);
+        throw badOption("item", `must have \`key\`, \`priority\` and \`value\`, got ${kindOf(item)}`);
       }
       const { name, sizeMax, values } = this.#parts;
       const key = this.#checked(item.key);
@@ -206,7 +205,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
     }));
   }
 
-  /** @param key - the only key that the caller looks at */
+  /** @param key - the only key that the caller reads */
   #read(key?: Key): RankingCollection | undefined {
     return this.#access.read(this.#parts.name, KIND.ranking, key) as RankingCollection | undefined;
   }
@@ -237,16 +236,16 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
 /** `-0` is 0, as among keys. @throws `bad-option` */
 function priorityOf(priority: unknown): number {
   if (Number.isFinite(priority)) return priority === 0 ? 0 : (priority as number);
-  throw badOption("priority", `must be a number, and is ${kindOf(priority)}`);
+  throw badOption("priority", `must be a finite number, got ${kindOf(priority)}`);
 }
 
-/** @param known - the fields that the call reads. A wrong one would stand for no bound @throws `bad-option` */
+/** @param known - the fields that the call reads. A misspelled one would silently mean no bound @throws `bad-option` */
 function boundsOf(range: Range, known: readonly string[]): { readonly from: number; readonly below: number } {
   checkFields(range, "range", known);
   const { from = Number.NEGATIVE_INFINITY, below = Number.POSITIVE_INFINITY } = range;
   for (const [option, bound] of Object.entries({ from, below })) {
     if (typeof bound !== "number" || Number.isNaN(bound)) {
-      throw badOption(option, `must be a number, and is ${kindOf(bound)}`);
+      throw badOption(option, `must be a number, got ${kindOf(bound)}`);
     }
   }
   return { from, below };

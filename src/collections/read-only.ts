@@ -1,14 +1,14 @@
 import { wrongCall } from "../env/index.ts";
 import type { Written } from "./options.ts";
 
-/** The members of a collection that write nothing. Of locks, that is `holders` alone. */
+/** The read-only part of a collection's interface. For locks, that is only `holders`. */
 export type ReadsOf<C> = {
   readonly [M in keyof C as M extends TakesLock ? never : C[M] extends Write ? never : M]: C[M];
 };
 
 // biome-ignore lint/suspicious/noExplicitAny: matches methods of any parameters
 type Write = (...input: any) => Written<any>;
-/** What writes to locks gives no `Written`. */
+/** The lock methods that write, but do not return `Written`. */
 type TakesLock = "acquire" | "tryAcquire" | "run";
 
 /** The names that a read-only view blocks. `Members` ties them to the interface that they were checked against. */

@@ -7,27 +7,27 @@ import { writeMethods } from "./read-only.ts";
 import { KIND } from "./state/index.ts";
 import { Values } from "./values.ts";
 
-/** A key that was added to a set, or that is gone. `isAfterGap` marks the first event after changes were merged or dropped. */
+/** A key that was added to a set or removed from it. `isAfterGap` marks the first event after changes were merged or dropped. */
 export type SetChange<K> = Readonly<
   { key: K; position: number; isAfterGap?: true } & ({ type: "add" } | { type: "delete"; isExpired: boolean })
 >;
 
-/** A set that all members have, in order of insertion. It fits the methods of JavaScript's own sets, such as `isSubsetOf`. */
+/** A set that is replicated to every member and iterates in insertion order. You can pass it to native `Set` methods such as `isSubsetOf`. */
 export interface ReplicatedSet<K> extends Iterable<K> {
   readonly size: number;
   has(key: K): boolean;
   keys(): IterableIterator<K>;
-  /** `false`: the key was there already. Its lifetime is the new one then. */
+  /** Adds a key. If it already exists, the result is `false` and the key gets the new lifetime. */
   add(key: K, options?: WriteOptions & Lifetime): Written;
-  /** Sends many keys, or endless ones, in order and in pieces. For all at once, use a `transaction`. */
+  /** Adds keys in order and in batches, so the source may be endless. Not atomic: for that, use a `transaction`. */
   addMany(keys: Iterable<K> | AsyncIterable<K>, options?: LeaseOptions & Lifetime): Written<void>;
   delete(key: K, options?: WriteOptions): Written;
   clear(options?: LeaseOptions): Written<void>;
-  /** The changes from now on. Applying them in order always yields the current state. A slow reader may get a gap, as with a map. */
+  /** Subscribes to changes. Applying them in order always yields the current state. A slow reader may get a gap, as with a map. */
   watch(options?: WatchOptions<K>): Subscription<SetChange<K>>;
 }
 
-/** Describes a set, for `collection()` of a group. @throws `bad-option` */
+/** Defines a replicated set. Open it with `group.collection()`. @throws `bad-option` */
 export function defineSet<K extends Key = string>(
   name: string,
   options: KeyOptions<K> = {},

@@ -1,4 +1,4 @@
-/** The shortest of many times, of which few differ. */
+/** Tracks the minimum of many durations that have few distinct values. */
 export class ShortestTime {
   readonly #counts = new Map<number, number>();
   readonly #onShorter: () => void;

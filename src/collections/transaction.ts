@@ -16,7 +16,7 @@ import type { LeaseOptions, Written } from "./options.ts";
 import type { Note, Operation } from "./state/index.ts";
 import { computedRequestOf, DEADLINE, encodedBytesMax, failing, LEASED, leaseNotesOf, type Method } from "./writes.ts";
 
-/** The writes of a collection that a transaction may use. They return nothing, since the group has not done them yet. */
+/** The write methods that a transaction may use. They return nothing, because the group has not applied them yet. */
 export type WritesOf<C> = {
   readonly [M in keyof C as M extends "update" | "pop" | "shift" | "takeMin" | "takeMax" | "run" | `${string}Many`
     ? never
@@ -27,10 +27,10 @@ export type WritesOf<C> = {
   C[M] extends (...input: infer I) => Written<any> ? (...input: I) => void : never;
 };
 
-/** Gives the writes of a collection within a transaction. */
+/** Returns a collection's write methods within a transaction. */
 export type On = <C extends object>(collection: C) => WritesOf<C>;
 
-/** Runs a transaction until nothing that it read was changed by others meanwhile. See `CollectionGroup.transaction`. */
+/** Runs a transaction, and retries it while concurrent writes invalidate its reads. See `CollectionGroup.transaction`. */
 export function transact<R extends NotAsync>(
   member: CollectionsMember,
   access: Access,
@@ -117,7 +117,7 @@ function notesWithin(draft: TransactionDraft, others: readonly (Operation | Note
 }
 
 function tooManyWrites(count: number): MosaikError {
-  const text = `a transaction may have ${LIMITS.transactionStepsMax} writes, got ${count}: split it`;
+  const text = `a transaction may have at most ${LIMITS.transactionStepsMax} writes, got ${count}: split it`;
   return mosaikError("too-large", text, {
     outcome: "not-applied",
     details: { bytesMax: LIMITS.commandBytesMax },

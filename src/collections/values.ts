@@ -8,7 +8,7 @@ import {
   type Schema,
 } from "../wire/index.ts";
 
-/** Stored bytes as a text with one character for each. */
+/** Converts bytes to a string with one character per byte. */
 export function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 }
@@ -18,8 +18,7 @@ export function bytesOf(text: string): Uint8Array {
 }
 
 /**
- * Finds the value in a stored text if that is the encoding of a short ASCII text. Such a value is a part of the stored text, so reading it takes a fifth of
- * the time that decoding takes.
+ * Fast path for a stored short ASCII string. The value is a substring of its encoding, so reading it takes a fifth of the time of decoding.
  */
 function plainTextIn(stored: string): string | undefined {
   const tag = stored.charCodeAt(0);
@@ -31,7 +30,7 @@ function plainTextIn(stored: string): string | undefined {
   return /[\x80-\xff]/.test(text) ? undefined : text;
 }
 
-/** Turns the values of one collection into what is stored, and back. */
+/** Validates, encodes and decodes the values of one collection. */
 export class Values<V, In> {
   readonly #name: string;
   readonly #schema: Schema<V, In> | undefined;
@@ -52,16 +51,20 @@ export class Values<V, In> {
     return this.#schema !== undefined;
   }
 
-  /** The default codec writes these values, so the group can add to numbers. */
+  /** True with the default codec, which lets the group increment numbers. */
   get arePlain(): boolean {
     return this.#codec === undefined;
   }
 
-  /** @throws `schema-rejected`, `not-encodable`; `bad-option` for `undefined`, which is no value */
+  /** @throws `schema-rejected`, `not-encodable`; `bad-option` for `undefined` */
   encode(value: In): string {
     const checked =
       this.#schema === undefined ? value : parseWithSchema(this.#schema, value, `a value of \`${this.#name}\``);
-    if (checked === undefined) throw badOption("value", "must not be undefined, since that stands for an absent key");
+    if (checked === undefined)
+      throw badOption(
+        "value",
+        "must not be undefined, because that means an absent key: use `null`, or delete the key",
+      );
     if (this.#codec !== undefined) return textOf(this.#codec.encode(checked as V));
     return encodeMessagePackText(checked, 2, "value");
   }
@@ -89,7 +92,7 @@ export class Values<V, In> {
     }
   }
 
-  /** A copy, which belongs to the caller. */
+  /** Returns a copy that the caller may modify. */
   decode(text: string): V {
     if (this.#codec !== undefined) return this.#codec.decode(bytesOf(text));
     return (plainTextIn(text) ?? decodeMessagePack(bytesOf(text), 2)) as V;

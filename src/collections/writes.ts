@@ -117,7 +117,7 @@ export const asNumber = (answer: unknown): number => answer as number;
 
 const NO_NOTES: readonly Note[] = [];
 
-/** What the group compares for the conditions of a write. @throws `bad-option` */
+/** The conditions that the group checks for a write. @throws `bad-option` */
 function notesOf(access: Access, options: WriteOptions, collection: string, key: Key | undefined): readonly Note[] {
   const position = ifPositionOf(options);
   const leases = leaseNotesOf(access, options);
@@ -131,7 +131,7 @@ function notesOf(access: Access, options: WriteOptions, collection: string, key:
 /** @throws `bad-option` */
 export function ifPositionOf({ ifPosition }: WriteOptions): number | undefined {
   if (ifPosition === undefined || (Number.isSafeInteger(ifPosition) && ifPosition >= 0)) return ifPosition;
-  throw badOption("ifPosition", `must be the \`position\` of an entry, or 0, and is ${kindOf(ifPosition)}`);
+  throw badOption("ifPosition", `must be the \`position\` of an entry, or 0, got ${kindOf(ifPosition)}`);
 }
 
 /** The member that acquired each lease. Claims are numbered per member, so a lease could match an unrelated claim elsewhere. */

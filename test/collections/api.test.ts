@@ -235,7 +235,7 @@ scenario("a transaction refuses what cannot be a part of it", async (nodes) => {
   );
   await rejects(
     group.transaction(() => void group.transaction(() => {})),
-    /cannot be a part/,
+    /cannot be part of a transaction/,
   );
   // To open a collection is not to look at all of it.
   const before = group.transaction((on) => on(group.collection(Users)).set("mine", { nick: "x" }));

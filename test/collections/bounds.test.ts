@@ -136,7 +136,7 @@ scenario(
     ok(MosaikError.is(error, "group-full"));
     match(error.message, /raise it/);
     await rejects(lower.when.online(), { code: "group-full" });
-    await told(nodes, "cyd", "ended", /`maxBytes` of this member is 32768: raise it/);
+    await told(nodes, "cyd", "ended", /this member's `maxBytes` is 32768: raise it/);
     equal((await (groups[1] as CollectionGroup).collection(Texts).delete("a-0")).result, true);
     expectErrors(nodes, "the group's member stopped");
   },

@@ -5,7 +5,7 @@ import type { Collection, Kind, Note, Operation, StoredEntry, WriteAnswer } from
 import type { Leases } from "./leases.ts";
 import type { ChangeBuffer } from "./watches.ts";
 
-/** What a call asks of the group: operations that count only if the notes still hold. */
+/** What a call asks of the group: operations that apply only if the notes still hold. */
 export interface Request<R> {
   readonly operations: readonly Operation[];
   /** Default: none. */
@@ -26,12 +26,12 @@ export interface Request<R> {
   readonly orderedAt?: { readonly collection: string; readonly key: Key };
   /** It removes items that only its answer holds afterwards. */
   readonly isTake?: boolean | undefined;
-  /** The caller's values. An error gives them back if the group refuses them. Default: none. */
+  /** The caller's values, which the error includes if the group rejects them. Default: none. */
   readonly values?: readonly unknown[] | undefined;
 }
 
 /**
- * The collections of one group, as their views read and write them. In a transaction, what is read is noted, and what is written waits for its end.
+ * How views read and write one group's collections. In a transaction, reads are tracked and writes are buffered until it ends.
  */
 export interface Access {
   /** The member that this access belongs to. */
@@ -41,12 +41,12 @@ export interface Access {
   readonly isDraft?: true;
   /** Logs once that a method ignores an option. */
   logIgnored(method: string, option: string): void;
-  /** This member was online, so it may answer. */
+  /** This member has been online, so it can serve reads. */
   readonly isReady: boolean;
   /**
    * The collection as it is now. Undefined: it is empty.
    *
-   * @param key - the only key that the caller looks at. Undefined: it looks at several, at the size or at the order
+   * @param key - the only key that the caller reads. Undefined if it reads several keys, the size or the order
    * @throws `not-ready`; `definition-conflict` if the collection is of another kind
    */
   read(name: string, kind: Kind, key?: Key): Collection | undefined;
@@ -56,11 +56,11 @@ export interface Access {
   isWriting(name: string, key: Key): boolean;
   /** Aborts when the state that reads see now belongs to a history that has ended, and the next one counts positions from 1 again. */
   readonly history: AbortSignal;
-  /** Finds out whether the collection is of another kind. @throws as `read` */
+  /** Checks that the collection is not of a different kind. @throws as `read` */
   checkKind(name: string, kind: Kind): void;
-  /** Refuses a call that takes several commands, if it is made in a transaction. */
+  /** Throws inside a transaction. For calls that send several commands. */
   assertAlone(method: string): void;
-  /** Returns the same outcome, but a program need not await it: an error of a close then does not end its process. */
+  /** Returns the same outcome, but an error caused by a close does not crash the process if the application does not await it. */
   allowUnhandled<T>(call: Promise<T>, wait: Wait): Promise<T>;
   /** What is left of a lifetime, by the clock that ends it. Undefined: it has no end. */
   leftMs(lifetime: StoredEntry["lifetime"]): number | undefined;
@@ -74,6 +74,6 @@ export interface Access {
   readonly leases: Pick<Leases, "acquire" | "tryAcquire">;
   /** Waits until `probe` returns a value. It is called after each change. */
   until<T>(probe: () => T | undefined, wait: Wait): Promise<T>;
-  /** Subscribes to the changes of a collection. The buffer gets them, and makes the reader's events of them. */
+  /** Subscribes to a collection's changes. The buffer receives them and turns them into the reader's events. */
   watch<T>(name: string, buffer: ChangeBuffer<T>, wait: Wait): Subscription<T>;
 }

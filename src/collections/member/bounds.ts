@@ -3,11 +3,11 @@ import { type JoinedMember, peerOf } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { CollectionsState, hasRoom, noRoom, type Operation, type Room, setBound } from "../state/index.ts";
 
-/** A voter may be replaced for a moment, as in a deploy. Its bound counts for so long after it lost its vote. */
+/** A voter may be replaced briefly, as in a deploy, so its limit still applies for this long after it loses its vote. */
 const FORGET_AFTER_MS = 60_000;
 /** A command that failed is tried again after this time. */
 const AGAIN_AFTER_MS = 2_000;
-/** The group counts as nearly full from the first share of its room on, until it takes less than the second. */
+/** The group is nearly full once its usage reaches `from`, and until it drops below `until`. */
 const NEARLY_FULL = { from: 0.9, until: 0.8 } as const;
 
 export interface BoundsOptions {
@@ -18,19 +18,19 @@ export interface BoundsOptions {
   readonly problems: Pick<GroupProblems, "begin" | "end">;
   readonly describe: (peer: PeerId) => string;
   readonly send: (operations: readonly Operation[]) => Promise<unknown>;
-  /** Ends this member, which holds more than it may. */
+  /** Stops this member because it holds more than its limit. */
   readonly end: (cause: MosaikError) => void;
 }
 
 /**
  * Keeps the memory of a group's collections within what its voters allow.
  *
- * Each voter tells the group its `maxBytes`. The smallest one counts, and the group refuses what would exceed it. A member without a vote has no say: it
- * ends if it allows less than the voters and the collections outgrow it.
+ * Each voter reports its `maxBytes`. The smallest applies, and the group rejects writes that would exceed it. A non-voter's limit does not count: that
+ * member stops if its limit is lower than the voters' and the collections outgrow it.
  */
 export class Bounds {
   readonly #o: BoundsOptions;
-  /** Voters that told their bound and have no vote now, with the time since when that is so. */
+  /** Former voters that reported a limit, and when each lost its vote. */
   readonly #formerUs = new Map<PeerId, number>();
   #isSending = false;
   #sendAgainUs = 0;
@@ -43,12 +43,12 @@ export class Bounds {
     this.#stopListening = options.member.conditions.listen(() => this.#look());
   }
 
-  /** The memory that the collections take, as this member has applied them. */
+  /** The memory that the collections use on this replica. */
   get bytes(): number {
     return this.state?.bytes ?? 0;
   }
 
-  /** The memory that they may take. */
+  /** Their memory limit. */
   get bytesMax(): number {
     return Math.min(this.state?.bytesMax ?? Number.POSITIVE_INFINITY, this.#o.room.bytesMax);
   }
@@ -78,7 +78,7 @@ export class Bounds {
   #lookAtOwn({ bytes, bytesMax }: CollectionsState, told: number | undefined): void {
     const { env, room, end } = this.#o;
     const isVoter = this.#voters.includes(room.peer);
-    // A founder may have commands in its new group before its bound.
+    // An initial member may have commands in its new group before it reports its limit.
     const isNew = isVoter && told === undefined;
     if (!isNew && !hasRoom(room, bytesMax, bytes)) {
       this.#isEnding = true;
@@ -107,8 +107,8 @@ export class Bounds {
     this.#isFull = isFull;
     if (!isFull) return problems.end("group-full", "");
     const [peer] = [...bounds].find(([, bound]) => bound === bytesMax) as [PeerId, number];
-    const text = `the collections of group \`${group}\` take nearly all of the ${bytesMax} bytes that ${describe(peer)} allows`;
-    problems.begin("group-full", "", `${text}: delete something, or raise its \`maxBytes\``);
+    const text = `the collections of group \`${group}\` use nearly all of the ${bytesMax} bytes that ${describe(peer)} allows`;
+    problems.begin("group-full", "", `${text}: delete some data, or raise its \`maxBytes\``);
   }
 
   #send(operations: readonly Operation[]): void {

@@ -4,7 +4,7 @@ import type { Key } from "../keys.ts";
 import { type Lease, registerLease } from "../lease.ts";
 import { type Acquire, acquireLock, type LeaseNote, type Release, releaseLock } from "../state/index.ts";
 
-/** Which lock a program wants. */
+/** The lock that the application requests. */
 export interface LockRequest {
   readonly collection: string;
   readonly key: Key;
@@ -12,15 +12,15 @@ export interface LockRequest {
   readonly permits: number;
 }
 
-/** A claim of this process to a lock, from its request to its end. */
+/** This process's claim to a lock, from request to release. */
 export class Claim {
   readonly request: LockRequest;
   /** Names the claim in the group, together with the client. */
   readonly number: number;
   /**
-   * - `wanted`: the program waits for it
-   * - `held`: the program has the lease
-   * - `over`: it was released or lost, or nobody wants it any more
+   * - `wanted`: the application waits for it
+   * - `held`: the application has the lease
+   * - `over`: it was released or lost, or is no longer wanted
    */
   state: "wanted" | "held" | "over" = "wanted";
   /** 0 while the group has not granted it. */
@@ -53,7 +53,7 @@ export class Claim {
     this.#decide();
   }
 
-  /** @param lost - undefined: the program has given it back */
+  /** @param lost - undefined if the application released it */
   end(lost?: MosaikError): void {
     const isLost = this.state === "held" && lost !== undefined;
     this.state = "over";
@@ -66,7 +66,7 @@ export class Claim {
     return acquireLock(this.request, this.number, peer, mayWait);
   }
 
-  /** Makes a command count only while the claim holds the lock. */
+  /** The condition that a command applies only while the claim holds the lock. */
   get note(): LeaseNote {
     const { collection, key } = this.request;
     return { type: "lease", collection, key, position: this.fencingToken, number: this.number };
@@ -77,21 +77,21 @@ export class Claim {
     return releaseLock(collection, key, this.number);
   }
 
-  /** The error of a lease that ended by itself. @param cause - what the program's work threw */
+  /** The error for a lost lease. @param cause - what the application's work threw */
   lossOf(cause?: unknown): MosaikError {
     const { collection, leaseMs } = this.request;
-    const text = `a lease in \`${collection}\` was lost: the group has started again, or may not have heard this process for ${leaseMs} ms`;
+    const text = `a lease in \`${collection}\` was lost: the group has restarted, or may not have heard from this process for ${leaseMs} ms`;
     return mosaikError("lease-lost", text, { details: { token: this.fencingToken }, cause });
   }
 }
 
-/** What a program gets of a claim that was granted. */
+/** The application's view of a granted claim. */
 export class HeldLease implements Lease {
   readonly #claim: Claim;
   readonly #leftMs: () => number;
   readonly #release: () => Promise<void>;
   #released: Promise<void> | undefined;
-  /** It was held when the program gave it back. */
+  /** Whether it was still held when the application released it. */
   #wasHeld: boolean | undefined;
 
   constructor(claim: Claim, leftMs: () => number, release: () => Promise<void>) {
@@ -125,7 +125,7 @@ export class HeldLease implements Lease {
     return this.release();
   }
 
-  /** Throws if the lease ended before the program gave it back. @param cause - what the program's work threw */
+  /** Throws if the lease was lost before the application released it. @param cause - what the application's work threw */
   checkKept(cause?: unknown): void {
     if (this.#wasHeld ?? this.isHeld) return;
     const { aborted, reason } = this.signal;

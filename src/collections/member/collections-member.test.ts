@@ -39,13 +39,13 @@ function memberOf(state: CollectionsState | undefined) {
   return { member, replica };
 }
 
-test("a member shows the state of a snapshot at once, also while nobody leads", () => {
+test("a member shows the state of a snapshot immediately, even without a leader", () => {
   const { member, replica } = memberOf(stateOf(3));
   Object.assign(replica, { state: stateOf(5), isOnline: false });
   equal(member.applied.position, 5);
 });
 
-test("a member that begins anew shows what it had until it has caught up", () => {
+test("a member that restarts from scratch shows what it had until it has caught up", () => {
   const { member, replica } = memberOf(stateOf(3));
   Object.assign(replica, { state: stateOf(5), isOnline: false, incarnation: hash("two") });
   equal(member.applied.position, 3);

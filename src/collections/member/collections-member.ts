@@ -48,7 +48,7 @@ export interface MemberParts {
     "conditions" | "failure" | "incarnation" | "isOnline" | "peek" | "timeMs"
   > &
     Partial<Pick<JoinedMember["member"], "raftNode" | "offline" | "isSuperseded">>;
-  /** A handle of its own, which stays open as long as any handle of the program. */
+  /** A dedicated handle, which stays open as long as any of the application's handles. */
   readonly group: Pick<
     Group<CollectionsMachine>,
     "state" | "isLeader" | "position" | "execute" | "outcomeOf" | "close"
@@ -69,14 +69,13 @@ export interface LockFigures {
   readonly waiting: number | undefined;
 }
 
-/** The leader's own commands are tried again later, if nobody took them in this time. */
+/** The timeout for the leader's housekeeping commands. They are retried later. */
 const DUTY_TIMEOUT_MS = 5_000;
 
 /**
- * This node's member of one group of collections. All handles of the group share it, so a process is one client of the group, whatever it opens.
+ * This node's member of one collection group. All handles share it, so a process is a single client of the group.
  *
- * The state is that of the replica itself, without a copy. So a read costs no more than a look into a map, and sees what this member has applied between
- * two commands.
+ * Reads use the replica's state directly, without a copy. They cost one map lookup, and never see a partly applied command.
  */
 export class CollectionsMember {
   readonly #o: MemberParts;
@@ -86,7 +85,7 @@ export class CollectionsMember {
   #upkeepSender: Sender | undefined;
   readonly #watches = new Watches();
   readonly #logIgnored: Access["logIgnored"];
-  /** One goes by the group's time, and one by the wall clock. */
+  /** One uses group time, the other the wall clock. */
   readonly #expiries: readonly Expiry[];
   readonly leases: Leases;
   /** The state that reads see. Undefined before this member was online for the first time. */
@@ -139,11 +138,11 @@ export class CollectionsMember {
   /** The state as this member has applied it. @throws `not-ready` */
   get applied(): CollectionsState {
     if (this.#isClosed) throw mosaikError("closed", "the group is closed");
-    // A replica of an old build may have stopped at a command that it does not know. Its state is of the past for ever.
+    // An old build's replica may have halted at an unknown command, so its state is permanently stale.
     if (this.#o.member.failure !== undefined) throw this.#o.member.failure;
     if (this.#live !== this.#state) this.#look();
     if (this.#state !== undefined) return this.#state;
-    const text = "this member was never online, so it does not know the collections yet: await `when.online()`";
+    const text = "this member has not been online yet, so it cannot read the collections: await `when.online()` first";
     throw mosaikError("not-ready", text);
   }
 
@@ -203,15 +202,15 @@ export class CollectionsMember {
   /** @param defaultMs - the deadline, if the call has none */
   write<R>(request: () => Request<R>, options: Deadline, defaultMs: number): Promise<Positioned<R>> {
     if (this.#draft !== undefined) {
-      const mend = "write `on(orders).set(…)`, and not `orders.set(…)`";
-      throw wrongCall("transaction", `a transaction writes by its \`on\`: ${mend}`);
+      const fix = "write `on(orders).set(…)` instead of `orders.set(…)`";
+      throw wrongCall("transaction", `writes inside a transaction must go through \`on\`: ${fix}`);
     }
     return this.#gate.write(request, options, defaultMs);
   }
 
   /**
-   * Sends what a voter does for the group itself. Each command of a client renews its leases, and a process that may not write must lose them. So such a
-   * process sends these commands as another client.
+   * Sends a voter's housekeeping commands. Every command renews its client's leases, but a process that may not write must lose them, so it sends these
+   * commands as a different client.
    */
   async sendUpkeep(operations: readonly Operation[], timeoutMs: number): Promise<void> {
     const mayWrite = this.#o.mayWrite?.() ?? true;
@@ -222,10 +221,13 @@ export class CollectionsMember {
 
   assertAlone(method: string): void {
     if (this.#draft === undefined) return;
-    throw wrongCall(method, `\`${method}\` takes commands of its own, so it cannot be a part of a transaction`);
+    throw wrongCall(
+      method,
+      `\`${method}\` sends separate commands, so it cannot be part of a transaction: call it outside`,
+    );
   }
 
-  /** How one handle of the program reads and writes. @param timeoutMs - its deadline of calls that have none */
+  /** The `Access` for one application handle. @param timeoutMs - its default timeout */
   access(timeoutMs: number): Access {
     const member = this;
     return {
@@ -300,7 +302,7 @@ export class CollectionsMember {
     readonly draft: TransactionDraft;
     readonly outcome: { result: R } | { error: unknown };
   } {
-    if (this.#draft !== undefined) throw wrongCall("transaction", "a transaction cannot run another one");
+    if (this.#draft !== undefined) throw wrongCall("transaction", "transactions cannot be nested");
     const draft = new TransactionDraft(this.applied, OPERATION_TYPES, this.#o.member.timeMs);
     this.#draft = draft;
     try {
@@ -312,7 +314,7 @@ export class CollectionsMember {
     }
   }
 
-  /** Gives back what this process holds, then closes. Further calls return the same promise. */
+  /** Releases this process's locks and leased keys, then closes. Later calls return the same promise. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -336,7 +338,7 @@ export class CollectionsMember {
       group,
       state: () => {
         const state = this.applied;
-        if (this.#history.signal.aborted) throw mosaikError("not-ready", "the group has started again");
+        if (this.#history.signal.aborted) throw mosaikError("not-ready", "the group has restarted");
         return state;
       },
       live: () => this.#live,
@@ -373,7 +375,7 @@ export class CollectionsMember {
     return state instanceof CollectionsState ? state : undefined;
   }
 
-  /** Called after each change: tells those who watch, and notices a new state. */
+  /** Called after each change: notifies watchers, and detects a replaced state. */
   #look(): void {
     const { incarnation } = this.#o.member;
     if (incarnation !== this.#followed) {
@@ -398,8 +400,8 @@ export class CollectionsMember {
   }
 
   /**
-   * A member that begins anew has an empty state, until it has caught up with the others. One that took a snapshot shows it at once, also while nobody
-   * leads: its own calls may have resolved by it.
+   * A member that restarts from scratch has an empty state until it catches up. A member that installed a snapshot exposes it immediately, even without a
+   * leader, because the snapshot may have resolved its own calls.
    */
   #mayShow({ position }: CollectionsState): boolean {
     const { member } = this.#o;
@@ -422,7 +424,7 @@ export class CollectionsMember {
     this.#watches.replace(former, state);
   }
 
-  /** Somebody has to learn of each change. */
+  /** Whether any listener needs every change. */
   get #isWatched(): boolean {
     return !this.#watches.isEmpty || this.leases.isWatching;
   }

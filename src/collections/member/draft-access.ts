@@ -5,7 +5,7 @@ import type { Access, Request } from "./access.ts";
 import type { TransactionDraft } from "./draft.ts";
 import { conditionFailed } from "./refusals.ts";
 
-/** The collections of a group as a transaction writes them. A write takes place in the draft, and returns nothing. */
+/** The `Access` of a transaction. Writes go to the draft and return nothing. */
 export class DraftAccess implements Access {
   readonly #access: Access;
   readonly #draft: TransactionDraft;
@@ -62,18 +62,21 @@ export class DraftAccess implements Access {
   }
 
   get leases(): never {
-    throw wrongCall("transaction", "a transaction cannot take locks: take them before it, and write with `{ lease }`");
+    throw wrongCall(
+      "transaction",
+      "a transaction cannot acquire locks: acquire them first, and write with `{ lease }`",
+    );
   }
 
   until(): never {
-    throw wrongCall("transaction", "a transaction cannot wait: wait before it, and read again in it");
+    throw wrongCall("transaction", "a transaction cannot wait: wait first, then read again inside the transaction");
   }
 
   watch<T>(): Subscription<T> {
-    throw wrongCall("transaction", "a transaction cannot watch: subscribe before it");
+    throw wrongCall("transaction", "a transaction cannot watch: subscribe outside the transaction");
   }
 
-  /** A lease is for the group to judge: without it the whole transaction fails. */
+  /** Only the group can validate a lease. If it is lost, the whole transaction fails. */
   #holds(note: Note): boolean {
     if (note.type === "lease") {
       this.#draft.need(note);

@@ -12,14 +12,14 @@ import {
 } from "../state/index.ts";
 import { withRefusalErrors } from "./refusals.ts";
 
-/** Whoever looks at more keys of a collection has looked at the whole of it. */
+/** Reading more keys than this counts as reading the whole collection. */
 const NOTED_KEYS_MAX = 4_096;
 /** How many expired entries one attempt has the group check. */
 const EXPIRED_NOTES_MAX = 64;
 
 /**
- * What a transaction reads and writes, before the group knows of it. It lies on top of the applied state, which does not change meanwhile, since a
- * transaction runs in one turn.
+ * A transaction's reads and writes before they are sent. It is layered over the applied state, which cannot change meanwhile because a transaction runs
+ * synchronously.
  */
 export class TransactionDraft extends LayeredStore {
   readonly operations: Operation[] = [];
@@ -93,7 +93,7 @@ export class TransactionDraft extends LayeredStore {
     return notes;
   }
 
-  /** Does an operation here, and keeps it for the group. @throws `definition-conflict` */
+  /** Applies an operation locally, and records it for the group. @throws `definition-conflict` */
   write(operation: Operation): void {
     assertKind(this.find(operation.collection), operation.kind);
     const { collection } = operation;

@@ -9,15 +9,15 @@ import {
 } from "../state/index.ts";
 import { piecesOf } from "./pieces.ts";
 
-/** What could not be removed, since this member no longer leads for example, is tried again after this time. */
+/** A failed removal, for example after a loss of leadership, is retried after this time. */
 const AGAIN_AFTER_MS = 2_000;
 
 /**
- * After a time without a leader, all leases look due. Processes that live are heard again within this time, so no lease ends before. It is no longer than
+ * After a period without a leader, all leases look expired. Live processes renew within this time, so no lease expires before then. Must not exceed
  * `AGAIN_AFTER_MS`.
  */
 const HEAR_CLIENTS_MS = 2_000;
-/** A timer that comes so late tells that this process stood still, and heard nobody meanwhile. */
+/** A timer this late means that this process was paused, and received no renewals meanwhile. */
 const STOOD_STILL_MS = 1_000;
 
 /** Timers cannot wait for months. */
@@ -33,7 +33,7 @@ export interface ExpiryOptions {
   readonly send: (operations: readonly Operation[]) => Promise<void>;
 }
 
-/** Removes what is due, while this member leads. Members have to agree on what is gone, so it takes a command. */
+/** Removes expired entries while this member leads. That takes a command, because members must agree on what is gone. */
 export class Expiry {
   readonly #o: ExpiryOptions;
   #timer: Timer | undefined;
@@ -41,14 +41,14 @@ export class Expiry {
   /** When the timer should run. */
   #timerMs = 0;
   #isSending = false;
-  /** Since when this member leads and hears the clients, by the schedule's clock. */
+  /** Since when this member has been leading and receiving renewals, by the schedule's clock. */
   #hearsSinceMs: number | undefined;
 
   constructor(options: ExpiryOptions) {
     this.#o = options;
   }
 
-  /** Called after each change of the state, and when this member begins or ends to lead. */
+  /** Called after each change of the state, and when this member gains or loses leadership. */
   look(): void {
     const state = this.#o.led();
     this.#hearsSinceMs = state && (this.#hearsSinceMs ?? this.#o.timeMs());

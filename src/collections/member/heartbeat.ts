@@ -1,7 +1,7 @@
 import type { Env, Timer } from "../../env/index.ts";
 import { ShortestTime } from "../shortest-time.ts";
 
-/** Both clocks of this machine at one moment. While it is suspended, its monotonic clock may stand still. */
+/** A reading of both of this host's clocks. The monotonic clock may stop while the host is suspended. */
 export interface ClockReading {
   readonly us: number;
   readonly wallMs: number;
@@ -11,11 +11,11 @@ export function readClocks({ clock }: Env): ClockReading {
   return { us: clock.monotonicUs(), wallMs: clock.wallMs() };
 }
 
-/** A lease is renewed so often within its time, so that one renewal may fail. */
+/** Renewals per lease period, chosen so that one may fail. */
 const RENEWALS_PER_LEASE = 3;
 /** A renewal that failed is tried again after this time. */
 const AGAIN_AFTER_MS = 1_000;
-/** This process takes a lease for lost after this part of its time, since its clock may be slower than the leader's. */
+/** This process considers a lease lost after this share of its duration, because its clock may be slower than the leader's. */
 const SAFE_PART = 0.9;
 
 export interface HeartbeatOptions {
@@ -27,20 +27,20 @@ export interface HeartbeatOptions {
 }
 
 /**
- * Shows the group that this process lives, however many leases it has: any command of its leases renews them all.
+ * Renews this process's leases. Any of its commands renews all of them.
  *
- * The group counts a lease from when it applied the last command. This process cannot know that time, so it counts from when it sent the command, which is
- * earlier.
+ * The group measures a lease from when it applied the last command. This process cannot know that time, so it measures from when it sent the command, which
+ * is earlier.
  */
 export class Heartbeat {
-  /** Times of the leases that have to be renewed. */
+  /** The durations of the leases that need renewing. */
   readonly renewed = new ShortestTime(() => this.#onRenewed());
-  /** Times of the leases that end if the group hears nothing. */
+  /** The durations of the leases that expire without a renewal. */
   readonly held = new ShortestTime(() => this.#plan());
   readonly #o: HeartbeatOptions;
   /** When the last command was sent that the group has confirmed. */
   #heard: ClockReading = { us: Number.MIN_SAFE_INTEGER, wallMs: Number.MIN_SAFE_INTEGER };
-  /** When the last renewal began. */
+  /** When the last renewal started. */
   #renewedUs = Number.MIN_SAFE_INTEGER;
   /** Renewals in flight. Each times out with the lease, so there are only a few. */
   #renewing = 0;
@@ -53,19 +53,19 @@ export class Heartbeat {
     this.#o = options;
   }
 
-  /** The group may have ended a lease of this time already. */
+  /** Whether the group may already have expired a lease of this duration. */
   isOver(leaseMs: number): boolean {
     return this.leftMs(leaseMs) === 0;
   }
 
-  /** The group keeps a lease of this time for so long at least. */
+  /** The minimum time for which the group keeps a lease of this duration. */
   leftMs(leaseMs: number): number {
     return Math.max(0, leaseMs * SAFE_PART - this.#silentMs);
   }
 
   /** The group has confirmed a command that was sent then. */
   note(sent: ClockReading): void {
-    // What has ended stays so, although the group hears this process again.
+    // A lost lease stays lost, even if a renewal gets through again.
     if (this.isOver(this.held.ms)) this.#o.onSilent();
     if (sent.us > this.#heard.us) this.#heard = sent;
   }
@@ -88,7 +88,7 @@ export class Heartbeat {
   }
 
   #onRenewed(): void {
-    // The command that asks for the first lease is on its way, and is a sign of life itself.
+    // The command that requests the first lease is in flight, and counts as a renewal.
     if (this.#timer === undefined && this.#renewing === 0) this.#renewedUs = this.#o.env.clock.monotonicUs();
     this.#plan();
   }

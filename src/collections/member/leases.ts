@@ -18,7 +18,7 @@ import { piecesOf } from "./pieces.ts";
 
 export interface LeasesOptions {
   readonly env: Env;
-  /** The number by which the group knows this process. */
+  /** This process's client ID in the group. */
   readonly client: number;
   readonly peer: PeerId;
   readonly send: (operations: readonly Operation[], options: Deadline, notes?: readonly Note[]) => Promise<WriteAnswer>;
@@ -36,22 +36,22 @@ export interface LeasesOptions {
   readonly onWatch: () => void;
 }
 
-/** A close waits so long for the group, which may have lost its majority. */
+/** How long a close waits for the group, which may have lost its quorum. */
 const CLOSE_MS = 1_000;
 /** Commands of a close that are in flight together. They fit the reserved part of the window. */
 const CLOSE_COMMANDS_MAX = 12;
 
-/** Locks with a name of their own in metrics. A scraper keeps each name that it ever saw. */
+/** The maximum number of lock names used as metric labels, because a scraper keeps every name that it ever saw. */
 const NAMES_COUNTED_MAX = 100;
 
-/** What this process holds in one group: locks, and keys that live as long as it does. */
+/** Manages this process's locks and leased keys in one group. */
 export class Leases {
   readonly #o: LeasesOptions;
   readonly #heartbeat: Heartbeat;
   #numbers = 0;
-  /** Claims that the program wants or holds, by their numbers. */
+  /** Claims that the application wants or holds, by number. */
   readonly #claims = new Map<number, Claim>();
-  /** Claims that are over here, and that the group may still have. */
+  /** Claims that have ended locally, but that the group may still have. */
   readonly #ending = new Map<number, Claim>();
   /** Those of `#ending` whose release failed. */
   readonly #late = new Set<Claim>();
@@ -79,7 +79,7 @@ export class Leases {
     return this.#claims.size > 0;
   }
 
-  /** Waits for a lock, also while there is no leader. @throws the reason of `signal`; `closed`, `group-full`, `overloaded`, `not-allowed` */
+  /** Waits for a lock, even while there is no leader. @throws the reason of `signal`; `closed`, `group-full`, `overloaded`, `not-allowed` */
   acquire(request: LockRequest, { signal }: Wait): Promise<HeldLease> {
     return withAnySignal([signal, this.#closed.signal], async (either) => {
       for (;;) {
@@ -91,7 +91,7 @@ export class Leases {
           // The signal may have aborted in the step that granted the lock.
           either.throwIfAborted();
           const lease = this.#take(claim);
-          // The group passes over who was silent for long. Then the call takes a new place in the line.
+          // The group skips unresponsive waiters, in which case the call queues again.
           if (lease !== undefined) return lease;
         } finally {
           if (claim.state === "wanted") void this.#release(claim);
@@ -143,7 +143,7 @@ export class Leases {
     }
   }
 
-  /** Learns from a state that replaced another one. @param isSameHistory - false if the group has started again since `former` */
+  /** Learns from a state that replaced another one. @param isSameHistory - false if the group has restarted since `former` */
   replace(former: CollectionsState | undefined, state: CollectionsState, isSameHistory: boolean): void {
     state.ownKeys = OwnKeys.of(state, this.#o.client, former, isSameHistory);
     for (const claim of [...this.#claims.values()]) {
@@ -165,7 +165,7 @@ export class Leases {
   async close(): Promise<void> {
     if (this.#closed.signal.aborted) return;
     this.#heartbeat.stop();
-    const closed = mosaikError("closed", "the group is closed here, so its locks are released");
+    const closed = mosaikError("closed", "the group was closed on this node, which released its locks");
     const claims = [...this.#ending.values(), ...this.#claims.values()];
     this.#claims.clear();
     for (const claim of claims) claim.end(closed);
@@ -207,7 +207,7 @@ export class Leases {
     for (const claim of [...this.#late]) if (claim.isKnown && this.#found(claim) === undefined) this.#onReleased(claim);
   }
 
-  /** Writes keys again that lapsed while this process could not be heard. */
+  /** Restores keys that expired while this process was unreachable. */
   async #putAgain(): Promise<void> {
     if (this.#isPuttingAgain) return;
     this.#isPuttingAgain = true;
@@ -260,7 +260,7 @@ export class Leases {
         if (token === false) throw this.#tooMany(claim);
         claim.isKnown = true;
         if (token !== 0) claim.grant(token as number, this.#o.tokenBase());
-        // The group passes over who was silent for long, perhaps before this node learnt of the answer.
+        // The group skips unresponsive waiters, possibly before this node saw the answer.
         else if (this.#o.live() !== undefined && this.#found(claim) === undefined) void this.#release(claim);
         return;
       } catch (error) {
@@ -276,11 +276,11 @@ export class Leases {
 
   #tooMany(claim: Claim): MosaikError {
     this.#drop(claim);
-    const text = `${LIMITS.lockWaitersMax} calls wait for locks of this group, which is the limit`;
+    const text = `the limit of ${LIMITS.lockWaitersMax} calls waiting for locks in this group has been reached: retry later`;
     return mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: [] } });
   }
 
-  /** Makes the program's lease. Undefined if the group has dropped the claim, or may have. */
+  /** Creates the application's lease. Undefined if the group has dropped the claim, or may have. */
   #take(claim: Claim): HeldLease | undefined {
     const { leaseMs } = claim.request;
     if (claim.state !== "wanted" || claim.token === 0 || this.#heartbeat.isOver(leaseMs)) return undefined;
@@ -345,9 +345,9 @@ export class Leases {
   }
 
   /**
-   * Ends a claim here, then in the group. If that fails, the next commands try again: a holder that nobody knows would keep the others out for ever.
+   * Ends a claim locally, then in the group. If that fails, later commands retry, because an orphaned holder would block the lock forever.
    *
-   * @param lost - why it ended, if the program did not end it
+   * @param lost - why it ended, if the application did not end it
    */
   async #release(claim: Claim, lost?: MosaikError): Promise<void> {
     if (claim.state === "over") return;

@@ -9,7 +9,7 @@ export interface Refused {
 }
 
 /**
- * The error for a request that was refused for good.
+ * Builds the error for a request that the group rejected permanently.
  *
  * @param name - the collection of its first operation
  * @param rejected - the caller's values
@@ -18,11 +18,11 @@ export function refusalError({ reason, data }: Refused, name: string, rejected: 
   const init = { outcome: "not-applied", hidden: { rejected } } as const;
   switch (reason as Refusal) {
     case "full": {
-      const text = `the collections may take ${data} bytes: delete something, or raise \`maxBytes\` on all members`;
+      const text = `the write would exceed the group's memory limit of ${data} bytes: delete some data, or raise \`maxBytes\` on all members`;
       return mosaikError("group-full", text, { ...init, details: { bytesMax: data as number } });
     }
     case "kind": {
-      const text = `a collection that this call writes is ${KINDS[data as Kind]?.text} in this group`;
+      const text = `this call writes to a collection that already exists as ${KINDS[data as Kind]?.text}: use the matching definition or a different name`;
       return mosaikError("definition-conflict", text, { details: { name } });
     }
     case "lease-lost": {
@@ -30,20 +30,20 @@ export function refusalError({ reason, data }: Refused, name: string, rejected: 
       return mosaikError("lease-lost", text, { outcome: "not-applied", details: { token: data as number } });
     }
     case "not-a-number": {
-      const text = `a value of \`${name}\` is no number, so nothing can be added to it`;
+      const text = `cannot increment a value of \`${name}\` that is not a number`;
       return mosaikError("bad-option", text, { details: { option: "key" } });
     }
     case "out-of-range": {
-      const text = `adding to a value of \`${name}\` would give ${data}, which is beyond the safe integers: store a bigint with \`update\``;
+      const text = `incrementing a value of \`${name}\` would result in ${data}, which is outside the range of safe integers: store a bigint with \`update\``;
       return mosaikError("bad-option", text, { outcome: "not-applied", details: { option: "by" } });
     }
     default:
-      return mosaikError("overloaded", "too many calls wait for the same keys", init);
+      return mosaikError("overloaded", "too many calls are waiting for the same keys: retry later", init);
   }
 }
 
 export function conditionFailed(name: string): MosaikError {
-  const text = `a conditional write to \`${name}\` found another position than expected, so nothing was written: read it again`;
+  const text = `a conditional write to \`${name}\` failed because the position did not match, so nothing was written: read it again and retry`;
   return mosaikError("condition-failed", text, { outcome: "not-applied", details: { name } });
 }
 

@@ -20,7 +20,7 @@ export interface ReadReplica {
 
 /**
  * Checks a stored position against the replica. A position ahead of it comes from a faster member or from a history that is gone, and only the leader
- * can tell which, so the reader waits for a strong read.
+ * knows which, so the reader waits for a strong read.
  */
 export async function resume<T>(
   reader: Resumable,

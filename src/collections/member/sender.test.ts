@@ -5,7 +5,7 @@ import { mosaikError, type Receipt, VirtualWorld } from "../../env/index.ts";
 import { CollectionsState, KIND, OPERATION_TYPES, type Write } from "../state/index.ts";
 import { Sender, type SenderOptions } from "./sender.ts";
 
-/** A group that applies all commands, and tells nobody. */
+/** A group that applies all commands without notifying any listener. */
 function lostAnswers(): { readonly sender: Sender; readonly state: CollectionsState } {
   const state = new CollectionsState(OPERATION_TYPES);
   let position = 0;

@@ -30,10 +30,10 @@ import { Turns } from "./turns.ts";
 
 /** How long to wait for a replica to take a snapshot. */
 const RESTORED_MS = 1_000;
-/** An attempt that takes longer is no measure for the next one. The leader may have been lost. */
+/** Longer attempts do not predict the next one, because the leader may have failed. */
 const ATTEMPT_MS_MAX = 1_000;
 
-/** A call keeps its place in the line for this part of its time. A turn that comes later might end without a result, and others would have waited for nothing. */
+/** The share of its timeout that a call spends queued. A later turn might end without a result, after blocking other calls for nothing. */
 const WAIT_PART = 0.7;
 
 export interface SenderOptions {
@@ -60,7 +60,7 @@ interface RepeatedCall<R> {
   readonly signal: AbortSignal | undefined;
 }
 
-/** What one command is made of. `resultOf`: the program may ask for its result later. */
+/** The contents of one command. `resultOf` is kept because the application may ask for the result later. */
 type Attempt = Pick<Request<unknown>, "notes" | "operations"> &
   Partial<Pick<Request<unknown>, "resultOf" | "values" | "failure" | "isTake" | "history">>;
 
@@ -71,9 +71,9 @@ const NO_NOTES: readonly Note[] = [];
 /** Never holds. The command of a call that fails ends with it, so the group confirms the other notes and still records the call as rejected. */
 const NEVER: LeaseNote = { type: "lease", collection: "", key: 0, position: 0, number: 0 };
 
-/** Sends the commands of this process, and tries again where others came first. */
+/** Sends this process's commands, and retries them after conflicts. */
 export class Sender {
-  /** The number by which the group knows this process. */
+  /** This process's client ID in the group. */
   readonly client: number;
   readonly open = new OpenWrites();
   /** By unsettled call, the operations that would delete the leased keys that it writes. */
@@ -99,7 +99,7 @@ export class Sender {
   /**
    * See `Access.write`.
    *
-   * Nearly all calls succeed at once. They cost one promise besides that of the group, since small writes come by the hundred thousand.
+   * Nearly all calls succeed on the first attempt. They allocate only one extra promise, because small writes come by the hundred thousand.
    */
   write<R>(request: () => Request<R>, { signal, timeoutMs }: Deadline, defaultMs: number): Promise<Positioned<R>> {
     const nowUs = this.#nowUs;
@@ -128,7 +128,7 @@ export class Sender {
           },
           (cause: unknown) => {
             this.open.delete(now);
-            // A program may not await the call. Node ends a process for a rejection that nobody handles.
+            // The application may not await the call, and Node exits on an unhandled rejection.
             if (this.#mayStayUnhandled(cause, signal)) outcome.catch(ignore);
             throw cause;
           },
@@ -154,8 +154,8 @@ export class Sender {
   }
 
   /**
-   * As `Group.outcomeOf`, with the result that the call would have had. A command that was refused, since others had come first, counts as not applied:
-   * its call is over, and does not try again.
+   * Like `Group.outcomeOf`, with the result that the call would have had. A command that was rejected for a conflict counts as not applied, because its call
+   * has ended and will not retry.
    */
   async outcomeOf(receipt: Receipt, options: Deadline = {}): Promise<Positioned<unknown> | undefined> {
     const late = this.#late.get(receipt);
@@ -196,7 +196,7 @@ export class Sender {
     const kept = late && ((await this.#keptOutcome(late.call, position, options)) ?? late.outcome);
     if (kept !== undefined && !("isLost" in kept)) return kept;
     if (kept !== undefined || isApplied) {
-      throw mosaikError("result-unavailable", "the command was applied, and its result is not kept", {
+      throw mosaikError("result-unavailable", "the command was applied, but its result is no longer available", {
         details: { position },
       });
     }
@@ -325,7 +325,7 @@ export class Sender {
     try {
       if (history?.aborted === true && error === history.reason)
         return { position: this.#o.group.position, reason: "conflict", data: undefined };
-      // The group hands its command back, and the caller wants its own values.
+      // The group's error contains the command, but the caller needs its own values.
       if (MosaikError.is(error, "not-allowed")) throw writeRefused(values ?? [], error.details.reason);
       return await this.#refusalOrKept(error, call, options);
     } finally {
@@ -357,7 +357,7 @@ export class Sender {
   }
 
   /**
-   * What the state says of a call. A replica that got it as a snapshot did not apply the command itself.
+   * Looks up a call's outcome in the state, for a replica that installed a snapshot instead of applying the command.
    *
    * @param position - the command had been applied there
    */
@@ -391,7 +391,7 @@ function shortWaitOf(waitMs: number): number | undefined {
   return waitMs < SILENT_MS ? Math.max(1, Math.ceil(waitMs)) : undefined;
 }
 
-/** The result of a call that the group rejected for good. @throws its error, if its result cannot express the rejection */
+/** The result of a call that the group rejected permanently. @throws its error, if its result cannot express the rejection */
 function resultOfRefusal<R>({ operations, otherwise, failure, values }: Request<R>, refused: Refused): R {
   const { reason, data } = refused;
   const name = operations[0]?.collection ?? "";

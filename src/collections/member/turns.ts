@@ -75,7 +75,7 @@ export class Turns {
    * Admits a new call, and first sends the held writes that it could overtake. They take their places in the line ahead of it.
    *
    * @returns whether the call has to wait here behind earlier writes
-   * @throws `overloaded` if more writes would wait than can be sent at once
+   * @throws `overloaded` if more writes would wait than can be sent concurrently
    */
   admit(request: Queued, mayWait: boolean): boolean {
     if (this.#size === 0) return false;
@@ -282,11 +282,12 @@ function sendHeld(lane: Lane): void {
 }
 
 function tooManyWaiting({ values = [] }: Queued): Error {
-  const text = `${LIMITS.windowEntriesMax} writes of this process already wait for busy keys, so the call had no effect: await earlier writes first`;
+  const text = `${LIMITS.windowEntriesMax} writes from this process are already waiting for contended keys, so the call had no effect: await earlier writes first`;
   return mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: values } });
 }
 
 function noTimeLeft({ values = [] }: Queued): Error {
-  const text = "others write the same keys, and no time is left for another attempt; the call had no effect";
+  const text =
+    "timed out competing with other writes to the same keys; the call had no effect, so retry it or raise `timeoutMs`";
   return mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: values } });
 }

@@ -2,7 +2,7 @@ import { BufferedSubscription, type EventBuffer, type Wait } from "../../env/ind
 import type { Collection, CollectionsState, ItemChange } from "../state/index.ts";
 import type { Resumable } from "./resume.ts";
 
-/** Gathers the changes of one collection for one reader. */
+/** Buffers one collection's changes for one reader. */
 export interface ChangeBuffer<T> extends EventBuffer<T> {
   /** Set if the reader may continue from a stored position. */
   readonly resumable?: Resumable;
@@ -12,7 +12,7 @@ export interface ChangeBuffer<T> extends EventBuffer<T> {
    */
   add(change: ItemChange, now: Collection | undefined, nowAt: number): void;
   /**
-   * The state was replaced by a later one, as by a snapshot. What is told next has to lead from the old one to the new one.
+   * Called when a later state, such as a snapshot, replaces the current one. The next events must lead from the old state to the new one.
    *
    * @param before - undefined: the collection was empty, as `after`
    */
@@ -21,10 +21,10 @@ export interface ChangeBuffer<T> extends EventBuffer<T> {
   onNewHistory?(start: number): void;
 }
 
-// The buffer fits its subscription, whatever the type of their events.
+// Each buffer matches its subscription's event type.
 type AnyWatches = Map<BufferedSubscription<unknown>, ChangeBuffer<unknown>>;
 
-/** The program's subscriptions to the collections of one group. */
+/** The application's subscriptions to the collections of one group. */
 export class Watches {
   readonly #watches = new Map<string, AnyWatches>();
 
@@ -77,7 +77,7 @@ export class Watches {
   }
 }
 
-/** Functions of the program run in a buffer, such as `where`. What they throw ends the subscription. */
+/** A buffer runs application callbacks such as `where`. If one throws, the subscription ends. */
 function guarded(subscription: BufferedSubscription<unknown>, work: () => void): void {
   try {
     work();

@@ -1,13 +1,13 @@
 import type { WriteAnswer } from "./command.ts";
 
-/** What a call gave: its answer, or why it was refused. `isLost`: the answer was too long to be kept. */
+/** A call's answer, or why it was rejected. `isLost` means that the answer was too large to keep. */
 export type CallOutcome = { readonly position: number } & (
   | { readonly answer: WriteAnswer }
   | { readonly reason: string; readonly data: unknown }
   | { readonly isLost: true }
 );
 
-/** An outcome as it is kept. Nearly all calls answer `true`. Of these it is the position alone. */
+/** A stored outcome. Nearly all calls answer `true`, which is stored as just the position. */
 export type KeptOutcome = number | Exclude<CallOutcome, { readonly answer: true }>;
 
 /** A longer list of values is not kept, so that no client takes much memory, and a snapshot can hold it. */
@@ -42,10 +42,10 @@ function positionOf(outcome: KeptOutcome): number {
 const STALE_MIN = 64;
 
 /**
- * The outcomes of a client's latest calls. A replica that got its state as a snapshot did not apply the commands, so the caller finds the outcome here. The
- * client says with each command up to which call it has them all.
+ * The outcomes of a client's latest calls. A replica that installed a snapshot did not apply the commands, so the caller looks its outcome up here. Each
+ * command reports up to which call the client has all outcomes.
  *
- * Each write comes by here, so the outcomes are in two plain arrays. A map takes twenty times as long.
+ * Every write passes through here, so the outcomes are in two plain arrays. A map is twenty times slower.
  */
 export class Answers {
   /** Calls that the client may still wait for, and outcomes that it may ask for later, in order. */
@@ -81,7 +81,7 @@ export class Answers {
     if (typeof outcome !== "number") this.#grow(bytesOf(outcome));
   }
 
-  /** Drops the outcomes of the calls up to `settled`, but for the doubtful ones. */
+  /** Drops the outcomes of the calls up to `settled`, except for the doubtful ones. */
   settle(settled: number, doubtful: readonly number[]): void {
     if (this.#doubtful.size > 0) this.#settleDoubtful(doubtful);
     const calls = this.#calls;
@@ -108,7 +108,7 @@ export class Answers {
     }
   }
 
-  /** Forgets the values that commands up to `position` gave. What is kept is that they were applied. */
+  /** Drops the values that commands up to `position` returned, and keeps only the fact that they were applied. */
   shed(position: number): void {
     const shorten = (outcome: KeptOutcome): KeptOutcome => {
       const bytes = positionOf(outcome) > position ? 0 : bytesOf(outcome);

@@ -1,11 +1,11 @@
 import { Answers } from "./answers.ts";
 import type { Write } from "./command.ts";
 
-/** A client that holds nothing is forgotten after this time, if nothing was heard of it. All members have to agree, so it never changes. */
+/** An idle client that holds nothing is forgotten after this time. All members must agree on it, so it never changes. */
 const FORGET_AFTER_MS = 600_000;
 /**
- * The memory of the values that are kept for their callers, such as items that were taken. Beyond it the oldest ones are forgotten, down to half of it.
- * Nearly all of these belong to processes that are gone. All members have to agree, so it never changes.
+ * The memory limit for values kept for their callers, such as taken items. Beyond it, the oldest are dropped until half is free. Nearly all of those belong
+ * to processes that are gone. All members must agree on it, so it never changes.
  */
 const KEPT_BYTES_MAX = 16 * 1_048_576;
 
@@ -14,9 +14,9 @@ export interface Client {
   readonly id: number;
   /** The group's time of its last command. */
   heardMs: number;
-  /** The longest lease that it took. The client is remembered for as long at least. */
+  /** Its longest lease. The client is remembered for at least that long. */
   leaseMsMax: number;
-  /** What its last calls gave. */
+  /** The outcomes of its latest calls. */
   readonly answers: Answers;
 }
 
@@ -25,7 +25,7 @@ export function newClient(id: number, heardMs: number, onGrowth: (bytes: number)
   return { id, heardMs, leaseMsMax: 0, answers: new Answers(onGrowth) };
 }
 
-/** The processes that write to the group. Each names itself by a random number. */
+/** The processes that write to the group, each identified by a random number. */
 export class Clients {
   readonly #clients = new Map<number, Client>();
   /** The memory of the values that are kept for all clients. */
@@ -42,7 +42,7 @@ export class Clients {
     return this.#clients.get(id);
   }
 
-  /** Counts a sign of life, and drops the answers that the client has. @returns undefined if the client is not known */
+  /** Records a client's activity, and drops the answers that it has received. @returns undefined for an unknown client */
   hear({ client: id, settled, doubtful }: Write, timeMs: number): Client | undefined {
     const client = this.#clients.get(id);
     if (client === undefined) return undefined;
@@ -70,12 +70,12 @@ export class Clients {
     for (const { answers } of this.#clients.values()) answers.shed(last?.position ?? Number.POSITIVE_INFINITY);
   }
 
-  /** The time of its last command. A client that is not known was last heard long ago. */
+  /** The time of the client's last command, or a time long ago for an unknown client. */
   heardMs(id: number): number {
     return this.#clients.get(id)?.heardMs ?? 0;
   }
 
-  /** When the client is forgotten if it stays silent. Undefined if it is forgotten already. */
+  /** When the client is forgotten if it stays idle. Undefined if it is forgotten already. */
   dueOf(client: object): number | undefined {
     const { id, heardMs, leaseMsMax } = client as Client;
     return this.#clients.get(id) === client ? heardMs + Math.max(leaseMsMax, FORGET_AFTER_MS) : undefined;

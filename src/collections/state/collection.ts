@@ -27,7 +27,7 @@ export interface ContentItem {
 }
 
 /**
- * One collection of a group. Its items never change once they are made: a change replaces them. So a snapshot is a list of the items of one moment.
+ * One collection of a group. Items are immutable and a change replaces them, so a snapshot is just a list of the current items.
  */
 export interface Collection {
   readonly kind: Kind;

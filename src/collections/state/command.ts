@@ -9,10 +9,10 @@ export interface Operation {
   readonly kind: Kind;
 }
 
-/** What a command gives to its caller: plain data. */
+/** A command's result, as plain data. */
 export type WriteAnswer = boolean | number | string | readonly unknown[] | undefined;
 
-/** Something that a caller had read. The command counts only if it is still so. */
+/** A precondition: something that the caller read. The command applies only if it still holds. */
 export type Note =
   /** This key was last written at `position`; 0: it was absent. */
   | { readonly type: "key"; readonly collection: string; readonly key: Key; readonly position: number }
@@ -29,21 +29,21 @@ export type Note =
 
 export type LeaseNote = Extract<Note, { readonly type: "lease" }>;
 
-/** The one command of collections: all its operations take effect, or none. */
+/** The collections' only command. Its operations apply atomically. */
 export interface Write {
-  /** The process that sends it, by a random number. */
+  /** The random ID of the sending process. */
   readonly client: number;
   /** Counts the commands of the client, from 1. */
   readonly call: number;
-  /** The client has the answers of its calls up to this one, but for the doubtful ones. */
+  /** The client has the answers of its calls up to this one, except for the doubtful ones. */
   readonly settled: number;
   /** Calls that ended without an answer. Only 0.2.0 lists any: later versions leave such calls unsettled. */
   readonly doubtful: readonly number[];
-  /** The first call of several that try the same. It names the client's place in the line. See `Line`. */
+  /** The number of the call's first attempt, which identifies its place in the line. See `Line`. */
   readonly first: number;
-  /** The call had a conflict before, so it takes a place after the next one. */
+  /** The call has had a conflict before, so it is queued after the next one. */
   readonly isRepeated: boolean;
-  /** The call waits for its turn for so long. Undefined: as long as it is heard. */
+  /** How long the call waits for its turn. If undefined, as long as it sends keep-alives. */
   readonly waitMs?: number | undefined;
   /** The sender's wall clock, which decides whether the entries at the command's keys have reached their `expiresAt`. Since version 2. */
   readonly wallMs?: number | undefined;

@@ -5,25 +5,25 @@ import type { Operation, Write } from "./command.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
 import { operationType } from "./operation.ts";
 
-// What the members do for the group itself. Such operations wait for nobody.
+// Housekeeping operations that members send for the group itself. They are never queued.
 
 /** Removes what is due at this key. The leader found it in its schedule, and the group's time decides. */
 export interface Expire extends Operation {
   readonly code: 60;
   readonly key: Key;
 }
-/** Forgets a client that was silent for long. */
+/** Forgets a client that has been idle for a long time. */
 export interface ForgetClient extends Operation {
   readonly code: 61;
   readonly id: number;
 }
-/** Says how much memory this voter allows for all collections. Undefined: it is no voter any more. */
+/** Reports a voter's memory limit for all collections. Undefined if it is no longer a voter. */
 export interface SetBound extends Operation {
   readonly code: 62;
   readonly peer: PeerId;
   readonly bytesMax: number | undefined;
 }
-/** Says that a call of this client still waits for its turn, or no longer. See `Line`. */
+/** Reports whether a call of this client is still waiting for its turn. See `Line`. */
 export interface Stay extends Operation {
   readonly code: 63;
   /** The call's first attempt. */
@@ -106,7 +106,7 @@ const stay = operationType<Stay>({
   },
 });
 
-/** True for a command that only keeps the group in order. A voter sends such commands also if it may not write. */
+/** True for a housekeeping command. A voter sends these even if it may not write. */
 export function isUpkeep({ notes, operations }: Write): boolean {
   const codes: readonly number[] = [expireType.code, forget.code, bound.code];
   return notes.length === 0 && operations.length > 0 && operations.every(({ code }) => codes.includes(code));

@@ -1,8 +1,8 @@
 /**
- * The replicated part of collections: what each member of the group holds, and the one command that changes it.
+ * The state machine of collections: the data that each member holds, and the single command that changes it.
  *
- * A command (`Write`) has notes of what its caller had read, and operations. `CollectionsState.apply` removes what is due at the keys in question, sends the
- * caller to the line if another call has the turn (`Line`), compares the notes, checks the room, and then does all operations.
+ * A command (`Write`) has notes, which record what its caller read, and operations. `CollectionsState.apply` removes expired entries at the affected keys,
+ * queues the caller if it is another call's turn (`Line`), validates the notes, checks the memory limit, and then applies all operations.
  *
  * Each kind of collection has a file with its data and one with its operations. `kinds.ts` is the registry of all kinds.
  */

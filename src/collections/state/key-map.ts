@@ -4,12 +4,12 @@ import type { ItemMap } from "./layered-map.ts";
 /**
  * Items by their keys, in order of insertion, as in a `Map`.
  *
- * V8 finds numbers by a hash that anybody can compute. Keys may come from the users of a service, who could choose numbers of one hash and make the map
- * slow. The hash of a text is secret, so numbers are found by texts.
+ * V8 hashes numbers predictably, so a service's users could choose colliding keys and slow the map down. String hashes are seeded, so numbers are looked up
+ * as strings.
  */
 export class KeyMap<V extends { readonly key: Key }> implements ItemMap<Key, V> {
   readonly #items = new Map<string, V>();
-  /** The last key that was looked for, and its item: the steps of a command look for one key again and again. */
+  /** Caches the last lookup, because the steps of a command look up the same key repeatedly. */
   #latestKey: Key | undefined;
   #latest: V | undefined;
 
@@ -46,7 +46,7 @@ export class KeyMap<V extends { readonly key: Key }> implements ItemMap<Key, V> 
   }
 }
 
-/** A text of its own for each key. Nearly all texts stand for themselves. */
+/** Maps each key to a unique string. Nearly all strings map to themselves. */
 export function textOfKey(key: Key): string {
   if (typeof key === "number") return `\0n${key}`;
   if (typeof key === "bigint") return `\0b${key}`;

@@ -10,14 +10,14 @@ import { entryBytes } from "./memory.ts";
 import { operationType } from "./operation.ts";
 import { refuse, type Store } from "./store.ts";
 
-/** Writes a value. Of a set, the answer tells whether the key is new. */
+/** Writes a value. For a set, the answer is whether the key is new. */
 export interface Put extends Operation {
   readonly code: 1;
   readonly key: Key;
   readonly value: string;
   readonly lifetime: LifetimeChange;
 }
-/** Removes a key. The answer tells whether it was there. */
+/** Removes a key. The answer is whether it existed. */
 export interface Delete extends Operation {
   readonly code: 2;
   readonly key: Key;
@@ -33,7 +33,7 @@ export interface Add extends Operation {
   readonly by: number;
   readonly lifetime: LifetimeChange;
 }
-/** Changes the lifetime alone. The answer tells whether the key is there. */
+/** Changes only the lifetime. The answer is whether the key exists. */
 export interface Touch extends Operation {
   readonly code: 5;
   readonly key: Key;
@@ -69,7 +69,7 @@ const put = operationType<Put>({
     writeLifetimeChange(writer, lifetime);
     writer.latin1(value);
   },
-  // Written out, since it is the most frequent operation by far, and copying fields one by one is much faster.
+  // Written out, because it is the most frequent operation by far, and copying fields one by one is much faster.
   read: (reader, { kind, collection }) => ({
     code: 1,
     kind,
@@ -82,7 +82,7 @@ const put = operationType<Put>({
   apply(store, { collection: name, kind, key, value, lifetime }) {
     const collection = store.open(name, kind) as KeyedCollection;
     const before = collection.entries.get(key);
-    // A key that is added to a set again stays as it is, but for its lifetime.
+    // Adding an existing key to a set changes only its lifetime.
     if (kind === KIND.set && before !== undefined) return !changeLifetime(store, collection, before, lifetime);
     const after = {
       key: storedKey(key, before),
@@ -284,7 +284,7 @@ function growth(store: Store, { collection, key }: Put | Add, value: string, cha
   );
 }
 
-/** Undefined if the value is no number, or if the program encodes its values itself. */
+/** Undefined if the value is not a number, or uses a custom codec. */
 function numberIn(value: string): number | undefined {
   try {
     const decoded = decodeMessagePack(bytesOf(value), 2);

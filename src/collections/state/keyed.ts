@@ -9,22 +9,22 @@ import { type ItemMap, LayeredMap } from "./layered-map.ts";
 import { dueMsOf, expiresAtOf, type Lifetime, readLifetime, writeLifetime } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
 
-/** A key with its value. It never changes. */
+/** An immutable entry. */
 export interface StoredEntry {
   readonly key: Key;
-  /** The encoded value, one character for each byte: a text takes less memory than an array of bytes, and much less than the value itself. */
+  /** The encoded value, one character per byte. A string uses less memory than a byte array, and much less than the decoded value. */
   readonly value: string;
   /** The position at which the value was written. */
   readonly position: number;
   readonly lifetime: Lifetime | undefined;
 }
 
-/** Entries by their keys, in order of insertion: a map, a set, a cell, or a value that is set once. */
+/** Entries by their keys, in order of insertion: a map, a set, a cell, or a write-once value. */
 export class KeyedCollection implements Collection {
   readonly kind: Kind;
   readonly name: string;
   changedAt = 0;
-  /** No entry has an earlier `expiresAt`. A hint for the readers of this node, and no part of the state. */
+  /** No entry has an earlier `expiresAt`. A hint for local readers, not part of the replicated state. */
   earliestExpiresAt = Number.POSITIVE_INFINITY;
   readonly entries: ItemMap<Key, StoredEntry>;
 

@@ -1,3 +1,3 @@
-/** What a collection is. The numbers are sent and stored. */
+/** The kinds of collections. These numbers are part of the wire and storage formats. */
 export const KIND = { map: 1, set: 2, cell: 3, once: 4, list: 5, ranking: 6, locks: 7 } as const;
 export type Kind = (typeof KIND)[keyof typeof KIND];

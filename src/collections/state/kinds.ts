@@ -33,7 +33,7 @@ export const KINDS: Readonly<Record<Kind, KindType>> = {
   [KIND.map]: { ...ENTRIES, name: "map", text: "a map" },
   [KIND.set]: { ...ENTRIES, name: "set", text: "a set" },
   [KIND.cell]: { ...ENTRIES, name: "cell", text: "a cell" },
-  [KIND.once]: { ...ENTRIES, name: "once", text: "a value that is set once" },
+  [KIND.once]: { ...ENTRIES, name: "once", text: "a write-once value" },
   [KIND.list]: {
     name: "list",
     text: "a list",
@@ -64,6 +64,6 @@ export const KINDS: Readonly<Record<Kind, KindType>> = {
 export function assertKind(collection: Collection | undefined, kind: Kind): void {
   if (collection === undefined || collection.kind === kind) return;
   const { name } = collection;
-  const text = `\`${name}\` is ${KINDS[collection.kind].text} in this group, and no ${KINDS[kind].text.replace(/^an? /, "")}`;
+  const text = `\`${name}\` is ${KINDS[collection.kind].text} in this group, not ${KINDS[kind].text}: use the matching definition or a different name`;
   throw mosaikError("definition-conflict", text, { details: { name } });
 }

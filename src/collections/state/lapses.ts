@@ -14,7 +14,7 @@ const VALUE_BYTES_MAX = 8 * 1_048_576;
 /** The approximate memory of a lapse, besides its key. */
 const LAPSE_BYTES = 160;
 
-/** A touch changes no value, and finds none after a lapse. */
+/** The code of `touch`, which changes no value and finds none after a lapse. */
 export const TOUCH: Touch["code"] = 5;
 
 /**

@@ -9,8 +9,7 @@ export interface ItemMap<K, V> {
 }
 
 /**
- * Changes on top of another map, which stays as it is. It behaves as a copy of that map would, the order of keys included, and costs only as much as
- * is changed.
+ * A copy-on-write layer over another map. It behaves like a copy, including key order, but costs only as much as its changes.
  */
 export class LayeredMap<K, V> implements ItemMap<K, V> {
   readonly #base: ItemMap<K, V>;

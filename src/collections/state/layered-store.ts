@@ -4,7 +4,7 @@ import type { Collection } from "./collection.ts";
 import type { Lapse } from "./lifetimes.ts";
 import { Store } from "./store.ts";
 
-/** Changes on top of a state, which must stay as it is meanwhile. `bytes` is what they add. Locks cannot be changed here. */
+/** A copy-on-write layer over a state, which must not change meanwhile. `bytes` is what the layer adds. Locks cannot be changed here. */
 export class LayeredStore extends Store {
   readonly clients;
   readonly kinds;

@@ -8,14 +8,14 @@ import { LIFETIME_MS_MAX } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
 import { operationType } from "./operation.ts";
 
-// What a process does for its keys that live as long as it does. The program's own writes are in `keyed-operations.ts`.
+// Operations that a process sends to maintain its leased keys. The application's writes are in `keyed-operations.ts`.
 
-/** Deletes a key, if it still lives as long as the client. */
+/** Deletes a key if this client still leases it. */
 export interface EndKey extends Operation {
   readonly code: 32;
   readonly key: Key;
 }
-/** Writes a key again that has lapsed, unless there is another one. Code 34, since version 2, also requires that the lapse is still on record. */
+/** Restores a lapsed key unless it exists again. Code 34, since version 2, also requires that the lapse is still on record. */
 export interface PutAgain extends Operation {
   readonly code: 33 | 34;
   readonly key: Key;

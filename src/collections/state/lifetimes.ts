@@ -8,10 +8,10 @@ export interface WallDeadline {
   readonly expiresAt: number;
 }
 
-/** How long an entry lives: until `dueMs` by the group's time, until a deadline, or as long as its client is heard. */
+/** How long an entry lives: until `dueMs` by the group's time, until a deadline, or as long as its client renews it. */
 export type Lifetime = { readonly dueMs: number } | WallDeadline | ClientLease;
 
-/** Due once nothing was heard of the client for `leaseMs`. */
+/** Expires once the client has sent nothing for `leaseMs`. */
 export interface ClientLease {
   readonly client: number;
   readonly leaseMs: number;
@@ -33,7 +33,7 @@ export interface Lapse extends LeasedKey {
   readonly position: number;
 }
 
-/** What a write says of the lifetime. Undefined: for ever. `kept`: as before. */
+/** The lifetime that a write requests. Undefined means permanent, and `kept` means unchanged. */
 export type LifetimeChange =
   | undefined
   | "kept"
@@ -41,7 +41,7 @@ export type LifetimeChange =
   | WallDeadline
   | { readonly leaseMs: number };
 
-/** Longer lifetimes are for ever. */
+/** Longer lifetimes are effectively permanent. */
 export const LIFETIME_MS_MAX = 2 ** 43;
 const TAG = { ever: 0, kept: 1, ttl: 2, lease: 3, deadline: 4, fencedLease: 5 } as const;
 

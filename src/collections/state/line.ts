@@ -7,10 +7,10 @@ import type { Store } from "./store.ts";
 /** The keys of one collection that a call needs. `all`: it looked at the size or the order. */
 export type Needs = ReadonlyMap<string, ReadonlySet<Key> | "all">;
 
-// All members have to agree on who has the turn. So these two times never change.
-/** Who has the turn may keep others waiting for so long. */
+// All members must agree on whose turn it is, so these two times never change.
+/** How long the call whose turn it is may block others. */
 const TURN_MS = 1_000;
-/** A process says each second which of its calls wait. If not, it is dead, or nobody hears it. */
+/** Queued calls send a keep-alive once per second. After this long without one, the process is considered dead or unreachable. */
 export const SILENT_MS = 3_000;
 
 /** The place of one call in the line. */
@@ -18,13 +18,13 @@ export interface PlaceInLine {
   readonly client: number;
   /** The number of the call's first attempt. */
   readonly number: number;
-  /** The position at which the call came. */
+  /** The position at which the call arrived. */
   readonly order: number;
   /** What the last attempt needed. */
   needs: Needs;
-  /** The group's time when the call was last heard of. It is earlier if the call waits for less than `SILENT_MS`: so its place ends with its wait. */
+  /** The group time of the call's last keep-alive. Backdated if the call waits for less than `SILENT_MS`, so that its place expires with its wait. */
   heardMs: number;
-  /** When others began to wait for this call, although it waits for nobody. */
+  /** When this call, at the head of the line, started to block others. */
   turnMs: number | undefined;
 }
 
@@ -36,11 +36,11 @@ interface Waiting {
 }
 
 /**
- * Calls that wait for their turn, since others write the same keys.
+ * A fair queue for calls that compete for the same keys.
  *
- * Without a line the leader's own node would always win: the others learn later of each change, so their conditional writes come too late. After its
- * second conflict a call takes a place. Until it is done, or for a second, all other writes to the keys that it needs wait behind it, in the order in
- * which they came. Whoever came first waits for nobody, so somebody always goes on.
+ * Without it the leader's node would always win, because other nodes see each change later and their conditional writes arrive too late. A call takes a
+ * place after its second conflict. Until it finishes, or for one second, all other writes to its keys queue behind it in order of arrival. The first call is
+ * never blocked, so there is always progress.
  */
 export class Line {
   readonly #places = new Map<string, PlaceInLine>();
@@ -90,7 +90,7 @@ export class Line {
     return true;
   }
 
-  /** Notes that the call still waits. Drops places before it that were left, or whose turn has lasted too long. */
+  /** Records that the call is still waiting. Drops places before it that were left, or whose turn has lasted too long. */
   stay(client: number, number: number, waitMs: number, timeMs: number): void {
     const place = this.#places.get(idOf(client, number));
     if (place === undefined) return;
@@ -98,13 +98,13 @@ export class Line {
     this.isBehind(client, number, place.needs, timeMs);
   }
 
-  /** The call waits for nobody. False also if it has no place. */
+  /** Whether no other call blocks this one. False if it has no place. */
   isFirst(client: number, number: number): boolean {
     const place = this.#places.get(idOf(client, number));
     return place !== undefined && this.#before(place.order, place.needs) === undefined;
   }
 
-  /** Drops the oldest places while their processes are silent. Otherwise such a place stays until a write needs its keys. Since version 2. */
+  /** Drops the oldest places while their processes are unresponsive. Otherwise such a place stays until a write needs its keys. Since version 2. */
   dropAbandoned(timeMs: number): void {
     for (const { client, number, heardMs, turnMs } of this.#places.values()) {
       if (timeMs - heardMs < SILENT_MS || (turnMs !== undefined && timeMs - turnMs < TURN_MS)) return;
@@ -200,7 +200,7 @@ function idOf(client: number, number: number): string {
   return `${client}/${number}`;
 }
 
-/** Both need the same single key or collection, as nearly all retries do. Listing a place again takes as long as the line is. */
+/** Whether both need the same single key or collection, as nearly all retries do. Indexing a place again takes time linear in the line's length. */
 function isSameKey(a: Needs, b: Needs): boolean {
   if (a.size !== 1 || b.size !== 1) return false;
   const [[collection, keys]] = [...a] as [[string, ReadonlySet<Key> | "all"]];

@@ -8,8 +8,7 @@ import { operationType } from "./operation.ts";
 import type { Store } from "./store.ts";
 
 /**
- * If the list then has more items than `lengthMax`, the oldest go. 0: no limit. It is part of the command, so that members of different
- * settings agree.
+ * The oldest items beyond `lengthMax` are evicted. 0 means no limit. It is part of the command, so that members with different settings agree.
  */
 interface Bounded {
   readonly lengthMax: number;
@@ -119,7 +118,7 @@ const splice = operationType<Splice>({
 
 export const LIST_OPERATIONS = [push, take, splice];
 
-/** Removes items, and inserts values at their place. All of it is done before the store hears of it, since an empty list would be dropped. */
+/** Removes items and inserts values in their place. The store is notified only afterwards, because it would drop an empty list. */
 function replace(
   store: Store,
   list: ListCollection,
@@ -145,7 +144,7 @@ function dropOldest(store: Store, list: ListCollection, lengthMax: number): void
   }
 }
 
-/** The new values push old ones out, so a full list does not grow. Looks at no more old items than have room in the new ones. */
+/** New values evict old ones, so a full list does not grow. Reads only as many old items as it takes to offset the new ones. */
 function growthOf(store: Store, { collection, lengthMax }: Operation & Bounded, values: readonly string[]): number {
   let growth = 0;
   for (const value of values) growth += itemBytes(value);

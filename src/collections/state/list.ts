@@ -5,7 +5,7 @@ import { KIND } from "./kind-codes.ts";
 import { itemBytes } from "./memory.ts";
 import { Sequence } from "./sequence.ts";
 
-/** An item of a list. It never changes. */
+/** An immutable item of a list. */
 export interface ListItem {
   /** The encoded value, as that of a `StoredEntry`. */
   readonly value: string;
@@ -13,7 +13,7 @@ export interface ListItem {
   readonly position: number;
 }
 
-/** What a list stores beside its items. Written as an item of position 0, which no item has. */
+/** A list's metadata. Encoded as an item with position 0, which no real item has. */
 interface ListFacts {
   readonly droppedAt: number;
 }
@@ -26,8 +26,8 @@ export class ListCollection implements Collection {
   /** The position at which the last item was inserted that `maxLength` has pushed out. Readers from an earlier position missed it. 0: none. */
   droppedAt = 0;
   /**
-   * No item was inserted later than the one behind it, so a reader finds its place by a search. A hint for readers of this node: a list that was
-   * restored from a snapshot may know it better.
+   * True if the items are in order of insertion, so a reader can use binary search. Only a local hint: a list that was restored from a snapshot may have a
+   * more accurate value.
    */
   isInOrder = true;
 

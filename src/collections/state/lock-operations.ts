@@ -9,8 +9,8 @@ import { claimBytes, collectionBytes, lockBytes } from "./memory.ts";
 import { operationType } from "./operation.ts";
 import type { Store } from "./store.ts";
 
-// Locks have lines of their own. So these operations are duties: a transaction that waits for its turn cannot hold them up. Silent holders are left to
-// the leader's `expire`, since looking for them in each command would take as long as the line is.
+// Lock operations. Locks have separate queues, so these operations are duties, which a queued transaction cannot block. Unresponsive holders are left to the
+// leader's `expire`, because searching for them in each command would take time linear in the queue's length.
 
 /** Asks for a lock. The answer is the token, or 0 if the claim waits, or `false` if it may not wait or too many do. */
 export interface Acquire extends Operation {
@@ -23,7 +23,7 @@ export interface Acquire extends Operation {
   readonly permits: number;
   readonly mayWait: boolean;
 }
-/** Ends a claim of the client, whether it holds the lock or waits. The answer tells whether it was there. */
+/** Ends a claim of the client, whether it holds the lock or waits. The answer is whether it existed. */
 export interface Release extends Operation {
   readonly code: 31;
   readonly key: Key;

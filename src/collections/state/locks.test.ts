@@ -69,7 +69,7 @@ test("a request that is repeated counts once", () => {
   equal(replicas.state.lockWaiters, 0);
 });
 
-test("whoever waits and was silent for longer than its lease is passed over", () => {
+test("a waiter that was unresponsive for longer than its lease is skipped", () => {
   const replicas = new LockReplicas();
   replicas.acquire(1);
   replicas.acquire(2);

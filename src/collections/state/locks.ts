@@ -9,15 +9,15 @@ import { KIND } from "./kind-codes.ts";
 import { claimBytes, lockBytes } from "./memory.ts";
 import type { Store } from "./store.ts";
 
-/** A call that holds a lock, or waits for it. It never changes. */
+/** An immutable record of a call that holds a lock or waits for it. */
 export interface LockClaim {
   readonly client: number;
   /** Chosen by the client. It counts the client's claims, so a request that is sent twice counts once. */
   readonly number: number;
   readonly peer: PeerId;
-  /** The claim ends once nothing was heard of the client for so long. */
+  /** The claim expires once the client has sent nothing for this long. */
   readonly leaseMs: number;
-  /** How many may hold the lock at a time, as this client's definition says. */
+  /** How many callers may hold the lock concurrently, according to this client's definition. */
   readonly permits: number;
   /** The position of the command that granted the lock. 0: the claim waits. */
   readonly token: number;
@@ -28,9 +28,9 @@ interface Lock {
   readonly key: Key;
   readonly holders: Map<string, LockClaim>;
   readonly waiters: Map<string, LockClaim>;
-  /** The position at which a holder came or went. */
+  /** The position at which the holders last changed. */
   changedAt: number;
-  /** The position at which silent clients were last looked for. One command may ask for it many times. */
+  /** The position of the last sweep for unresponsive clients. One command may request it many times. */
   sweptAt: number;
 }
 
@@ -46,7 +46,7 @@ interface LockItem extends Pick<Lock, "key" | "changedAt"> {
   readonly waiters: readonly LockClaim[];
 }
 
-/** The locks that somebody holds or waits for. Nobody waits for a lock that is free. */
+/** The locks that are held or requested. A free lock has no waiters. */
 export class LockCollection implements Collection {
   readonly kind = KIND.locks;
   readonly name: string;
@@ -75,7 +75,7 @@ export class LockCollection implements Collection {
     return count;
   }
 
-  /** Those who hold the lock, the first one first. */
+  /** The lock's holders, in order of acquisition. */
   holders(key: Key): Iterable<LockClaim> {
     return this.#locks.get(key)?.holders.values() ?? [];
   }
@@ -86,7 +86,7 @@ export class LockCollection implements Collection {
     return lock?.holders.get(id) ?? lock?.waiters.get(id);
   }
 
-  /** A new claim would get the lock at once. */
+  /** Whether a new claim would get the lock immediately. */
   isFree(store: Store, key: Key, permits: number): boolean {
     const lock = this.#locks.get(key);
     return (
@@ -125,7 +125,7 @@ export class LockCollection implements Collection {
     return true;
   }
 
-  /** Ends the claims of clients that were silent for too long, and grants the lock to the next ones. */
+  /** Ends the claims of clients that were unresponsive for too long, and grants the lock to the next ones. */
   removeSilent(store: Store, key: Key): void {
     const lock = this.#locks.get(key);
     if (lock === undefined || lock.sweptAt === store.position) return;
@@ -190,7 +190,7 @@ export class LockCollection implements Collection {
     return lock && contentOf(lock);
   }
 
-  /** Grants the lock to those who have waited longest. Whoever would be due at once is passed over. */
+  /** Grants the lock to the longest-waiting claims, skipping those that would expire immediately. */
   #grant(store: Store, lock: Lock): void {
     let permits: number | undefined;
     for (const claim of lock.waiters.values()) {

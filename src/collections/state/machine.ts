@@ -26,14 +26,14 @@ export const OPERATION_TYPES = new OperationTypes(OPERATIONS);
 
 export type CollectionsMachine = StateMachineDefinition<Write, StateQuery, WriteAnswer, CollectionsState | undefined>;
 
-/** `state` gives the state itself, which the node reads and never changes. `nothing` is for a strong read, which waits for earlier writes. */
+/** `state` returns the state itself, which the node must not modify. `nothing` is for a strong read, which waits for earlier writes. */
 export type StateQuery = "state" | "nothing";
 
 /**
- * The machine of all groups of collections.
+ * The state machine of every collection group.
  *
- * @param types - what a build knows. Tests of upgrades have builds that know more
- * @param room - a state for which this member has no room is not loaded. Default: any state is
+ * @param types - the operations that this build knows. Upgrade tests simulate builds that know more
+ * @param room - this member's memory limit. A larger state is not loaded. Default: no limit
  */
 export function collectionsMachine(types: OperationTypes = OPERATION_TYPES, room?: Room): CollectionsMachine {
   const create = (): StateMachine<Write, StateQuery, WriteAnswer, CollectionsState | undefined> =>

@@ -4,7 +4,7 @@ import type { Operation, WriteAnswer } from "./command.ts";
 import type { Kind } from "./kind-codes.ts";
 import type { Store } from "./store.ts";
 
-/** What the group knows of one type of operation. */
+/** How to encode, check and apply one type of operation. */
 export interface OperationType<O extends Operation = Operation> {
   readonly code: number;
   /**
@@ -13,9 +13,9 @@ export interface OperationType<O extends Operation = Operation> {
    * operation that is only ever sent after that check may use `write` too.
    */
   readonly command: string;
-  /** The kinds of collections that it fits. */
+  /** The kinds of collections that it applies to. */
   readonly kinds: readonly Kind[];
-  /** Writes the fields of its own. */
+  /** Encodes the fields that are specific to this type. */
   write(writer: ByteWriter, operation: O): void;
   /** @throws DecodeError */
   read(reader: ByteReader, common: Operation): O;
@@ -23,15 +23,15 @@ export interface OperationType<O extends Operation = Operation> {
   keyOf(operation: O): Key | undefined;
   /** Whether the keys that it removes depend on the other keys of the collection. Default: no. */
   dependsOnOrder?(operation: O): boolean;
-  /** It is the group's own housekeeping, which waits for nobody. */
+  /** True for housekeeping, which is never queued. */
   readonly isDuty?: boolean;
-  /** It only ends something of its client. In a collection of another kind there is nothing to end, so it is never refused. */
+  /** It only releases something that its client holds. A collection of a different kind has nothing to release, so it is never rejected. */
   readonly isEnding?: boolean;
   /** The memory that it adds to the present state, at most. Every type that can add any must have it: see `fits`. */
   growthOf?(store: Store, operation: O): number;
   /** Throws a `Rejection` if it cannot be done. Changes nothing. For a command of several operations, `checkSums` takes its place. */
   check?(store: Store, operation: O): void;
-  /** Does it. Must not throw. */
+  /** Applies the operation. Must not throw. */
   apply(store: Store, operation: O): WriteAnswer;
 }
 

@@ -12,7 +12,7 @@ import type { Store } from "./store.ts";
 type OwnedState = Store & { readonly ownKeys: OwnKeys | undefined; readonly lapses: Lapses };
 
 /**
- * The keys that live as long as one client, for the process that is this client. It is an index of the state and no part of it.
+ * Tracks one client's leased keys for the process that is that client. It is a local index, not part of the replicated state.
  *
  * Keys that exist are only counted, because an index of them would take nearly as much memory as their entries. A key that lapsed is kept here, so that
  * the process writes it again. Any other write or delete of the key ends that.
@@ -31,7 +31,7 @@ export class OwnKeys {
   /**
    * Finds the keys in a state that replaced another one, and decides which of the missing ones to write again.
    *
-   * @param isSameHistory - false if the group has started again since `former`
+   * @param isSameHistory - false if the group has restarted since `former`
    */
   static of(state: OwnedState, client: number, former: OwnedState | undefined, isSameHistory: boolean): OwnKeys {
     const found = new OwnKeys(client);
@@ -40,7 +40,7 @@ export class OwnKeys {
     if (isRemembered) found.#search(state);
     for (const lapse of state.lapses.all) if (lapse.lease.client === client) found.#add(lapse);
     if (former?.ownKeys === undefined) return found;
-    // Where the record cannot tell, the former state is all that is known.
+    // Where the record is incomplete, only the previous state is known.
     const areAllLost = !isSameHistory && !isRemembered;
     for (const own of former.ownKeys.#all(former)) {
       const { collection, key } = own;
@@ -106,7 +106,7 @@ export class OwnKeys {
     if (this.#isOwn(lifetime)) this.#add({ collection: name, kind, key, value, lease: lifetime });
   }
 
-  /** Called before an operation of any program takes effect. @param key - undefined: it may change all */
+  /** Called before an operation of any application takes effect. @param key - undefined: it may change all */
   onWrite({ collection, code }: Operation, key: Key | undefined): void {
     if (code === TOUCH) return;
     if (key !== undefined) this.#remove(collection, key);

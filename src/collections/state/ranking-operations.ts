@@ -8,12 +8,12 @@ import { operationType } from "./operation.ts";
 import { type RankedItem, type RankingCollection, readPriority } from "./ranking.ts";
 import type { Store } from "./store.ts";
 
-/** An item as an answer has it. */
+/** An item as it appears in an answer. */
 export type RankedAnswer = readonly [key: Key, value: string, priority: number];
 
 /**
- * Sets a key. If there are then more than `sizeMax`, the lowest go. 0: no limit. It is part of the command, so that members of different settings agree.
- * The answer is the last one that went.
+ * Sets a key, and evicts the lowest items beyond `sizeMax` (0 means no limit). The limit is part of the command, so that members with different settings
+ * agree. The answer is the last evicted item.
  */
 export interface Rank extends Operation {
   readonly code: 20;
@@ -22,14 +22,14 @@ export interface Rank extends Operation {
   readonly priority: number;
   readonly sizeMax: number;
 }
-/** Changes the value, the priority, or both. The answer tells whether the key is there. */
+/** Changes the value, the priority, or both. The answer is whether the key exists. */
 export interface Rerank extends Operation {
   readonly code: 21;
   readonly key: Key;
   readonly value: string | undefined;
   readonly priority: number | undefined;
 }
-/** Removes a key. The answer tells whether it was there. */
+/** Removes a key. The answer is whether it existed. */
 export interface Unrank extends Operation {
   readonly code: 22;
   readonly key: Key;

@@ -8,7 +8,7 @@ import { type ItemMap, LayeredMap } from "./layered-map.ts";
 import { rankedBytes } from "./memory.ts";
 import { Sequence } from "./sequence.ts";
 
-/** A key with its priority. It never changes. */
+/** An immutable item of a priority queue. */
 export interface RankedItem {
   readonly key: Key;
   /** The encoded value, as that of a `StoredEntry`. */
@@ -16,11 +16,11 @@ export interface RankedItem {
   readonly priority: number;
   /** The position at which it was last written. */
   readonly position: number;
-  /** Decides among items of one priority: the lower one came first. Members may have other numbers, in the same order. */
+  /** Breaks ties between equal priorities: lower arrived first. The numbers may differ between members, but their order does not. */
   readonly arrival: number;
 }
 
-/** Keys in the order of their priorities. */
+/** The data of a priority queue: keys sorted by priority. */
 export class RankingCollection implements Collection {
   readonly kind = KIND.ranking;
   readonly name: string;
@@ -72,7 +72,7 @@ export class RankingCollection implements Collection {
     }
   }
 
-  /** Adds an item, or replaces that of its key. Whoever keeps the priority keeps the place. */
+  /** Adds or replaces an item. If its priority is unchanged, it keeps its place. */
   put(item: Omit<RankedItem, "arrival">): RankedItem {
     const former = this.#entries.get(item.key);
     if (former !== undefined) this.remove(former);
@@ -141,7 +141,7 @@ export class RankingCollection implements Collection {
   }
 }
 
-/** @throws DecodeError for what is no priority */
+/** @throws DecodeError for an invalid priority */
 export function readPriority(reader: ByteReader): number {
   const priority = reader.float64();
   if (!Number.isFinite(priority) || Object.is(priority, -0)) throw new DecodeError("a number that is no priority");

@@ -15,9 +15,9 @@ export function hasRoom({ bytesMax }: Room, groupBytesMax: number, bytes: number
   return bytes <= bytesMax || groupBytesMax <= bytesMax;
 }
 
-/** The error that ends a member which cannot hold the collections. */
+/** The error that stops a member whose memory limit is too low for the collections. */
 export function noRoom({ bytesMax }: Room, bytes: number): MosaikError {
-  const text = `the collections take ${bytes} bytes, and \`maxBytes\` of this member is ${bytesMax}: raise it`;
+  const text = `the collections use ${bytes} bytes, but this member's \`maxBytes\` is ${bytesMax}: raise it`;
   return mosaikError("group-full", text, {
     outcome: "not-applied",
     details: { bytesMax },

@@ -4,9 +4,9 @@ import { type Timed, TimedQueue } from "./timed-queue.ts";
 const STALE = { count: 1_024, share: 0.2 } as const;
 
 /**
- * Knows what is due next, so that a leader can remove it. It is an index of the state and no part of it: what it says is checked against the state.
+ * Tracks what expires next, so that the leader can remove it. It is only an index, so its items are checked against the state.
  *
- * An item stays here when its subject is replaced, or when a client is heard again. It is looked at again when its time comes.
+ * An item stays here when its subject is replaced or its client renews, and is checked again when it becomes due.
  */
 export class Schedule {
   readonly #queue = new TimedQueue();
@@ -18,7 +18,7 @@ export class Schedule {
     this.#dueOf = dueOf;
   }
 
-  /** When to look next. Undefined if nothing has an end. */
+  /** The time of the next check. Undefined if nothing expires. */
   get nextMs(): number | undefined {
     return this.#queue.firstMs;
   }
@@ -40,9 +40,9 @@ export class Schedule {
   }
 
   /**
-   * Returns what is due by `nowMs`. It comes again at `againMs`, since its removal may fail.
+   * Returns the items that are due by `nowMs`, and reschedules them for `againMs` because their removal may fail.
    *
-   * @param max - at most so many
+   * @param max - the maximum number of items
    */
   take(nowMs: number, againMs: number, max: number): readonly Timed[] {
     const due: Timed[] = [];

@@ -14,12 +14,11 @@ interface ChunkPlace {
 }
 
 /**
- * Items in an order, which can be read by their index, and found by a search if they are sorted.
+ * An ordered sequence with access by index, and binary search if it is sorted.
  *
- * They lie in chunks, so a change in the middle moves few of them. A copy shares the chunks with the original, so it costs next to nothing. Whoever
- * changes a shared chunk copies it before.
+ * Items are stored in chunks, so a change in the middle moves few of them. Copies are cheap because the chunks are copy-on-write.
  *
- * A search takes a condition that holds for all items up to some place, and for none after it.
+ * A search takes a predicate that is true for a prefix of the items and false for the rest.
  */
 export class Sequence<T> implements Iterable<T> {
   /** No chunk is empty. */
@@ -28,7 +27,7 @@ export class Sequence<T> implements Iterable<T> {
   #isShared = false;
   #owner: object = {};
   #length = 0;
-  /** The index of each chunk's first item. Undefined after a change of the chunks themselves, until somebody needs it. */
+  /** The index of each chunk's first item. Undefined after a change of the chunks themselves, until it is needed. */
   #starts: number[] | undefined;
 
   get length(): number {
@@ -64,12 +63,12 @@ export class Sequence<T> implements Iterable<T> {
     return removed;
   }
 
-  /** Inserts the item behind those for which `isBefore` holds. */
+  /** Inserts the item after those for which `isBefore` holds. */
   insertAfter(isBefore: (item: T) => boolean, item: T): void {
     this.#insert(this.#search(isBefore), [item]);
   }
 
-  /** Removes the item behind those for which `isBefore` holds. */
+  /** Removes the item after those for which `isBefore` holds. */
   removeAfter(isBefore: (item: T) => boolean): void {
     this.#remove(this.#search(isBefore), 1);
   }
@@ -85,7 +84,7 @@ export class Sequence<T> implements Iterable<T> {
     return upwards(this.#share(), this.#placeOf(Math.min(index, this.#length)));
   }
 
-  /** The items behind those for which `isBefore` holds. Later changes do not show. */
+  /** The items after those for which `isBefore` holds. Later changes do not show. */
   after(isBefore: (item: T) => boolean): Iterable<T> {
     return upwards(this.#share(), this.#search(isBefore));
   }
@@ -199,7 +198,7 @@ export class Sequence<T> implements Iterable<T> {
     return { chunk, at: countWhile(this.#chunks[chunk]?.items ?? [], isBefore) };
   }
 
-  /** The chunk has so many more items, so all after it begin later. */
+  /** Shifts the start of all later chunks after this one grew by `distance` items. */
   #moveStarts(chunk: number, distance: number): void {
     const starts = this.#starts;
     if (starts === undefined) return;

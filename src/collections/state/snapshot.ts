@@ -15,13 +15,12 @@ import { hasRoom, noRoom, type Room } from "./room.ts";
 import { CollectionsState } from "./state.ts";
 import type { OperationTypes } from "./write.ts";
 
-// A snapshot is a sequence of parts. Each begins with its type.
+// A snapshot is a sequence of parts. Each starts with its type.
 const PART = { facts: 0, items: 1, client: 2, place: 3, lapses: 4 } as const;
 const PART_BYTES = 64 * 1024;
 
 /**
- * Takes the whole state of this moment, and encodes it later, piece by piece. Commands may be applied meanwhile: items never change, and what does
- * change is copied.
+ * Captures the current state, and encodes it lazily in parts. Commands may be applied meanwhile, because items are immutable and everything else is copied.
  */
 export function captureState(state: CollectionsState): Iterable<Uint8Array> {
   const { timeMs, position, bytes } = state;
@@ -66,7 +65,7 @@ export function dropClaims({ all }: CollectionsState): void {
   }
 }
 
-/** Makes a state of a snapshot. @throws DecodeError */
+/** Restores a state from a snapshot. @throws DecodeError */
 export function restoreState(parts: Iterable<unknown>, types: OperationTypes, room?: Room): CollectionsState {
   if (parts instanceof StateBuilder) return parts.take();
   const builder = new StateBuilder(types, room);
@@ -74,7 +73,7 @@ export function restoreState(parts: Iterable<unknown>, types: OperationTypes, ro
   return builder.take();
 }
 
-/** Makes a state of the parts of a snapshot. It takes them one by one, so that a large state is made in small steps. */
+/** Builds a state from a snapshot, one part at a time, so that a large state is restored in small steps. */
 export class StateBuilder implements ChunkCollector {
   #state: CollectionsState;
   readonly #room: Room | undefined;
@@ -98,7 +97,7 @@ export class StateBuilder implements ChunkCollector {
     }
   }
 
-  /** The state itself, not a copy, so only one machine may take it. @throws DecodeError */
+  /** The state itself, not a copy, so only one state machine may take it. @throws DecodeError */
   take(): CollectionsState {
     if (this.#failure !== undefined) throw this.#failure.cause;
     this.#state.endRestore();
@@ -123,7 +122,7 @@ function readPart(reader: ByteReader, state: CollectionsState, room: Room | unde
   else throw new DecodeError("a part of a snapshot of an unknown type");
 }
 
-/** @throws `group-full` before anything is loaded, if this member has no room for it */
+/** @throws `group-full` before anything is loaded, if this member would exceed its memory limit */
 function readFacts(reader: ByteReader, state: CollectionsState, room: Room | undefined): void {
   state.position = reader.varint();
   state.timeMs = reader.varint();

@@ -44,7 +44,7 @@ test("a command whose notes are no longer true has no effect", () => {
   replicas.check();
 });
 
-test("a conditional write that had to wait and comes too late keeps nobody waiting", () => {
+test("a conditional write that had to wait and comes too late blocks no other call", () => {
   const replicas = new Replicas();
   const put = (value: number, more: Parameters<Replicas["write"]>[1]) =>
     replicas.write([replicas.put("map", "a", value)], more);
@@ -102,7 +102,7 @@ test("after its second conflict a call has the turn, for a second", () => {
   equal(replicas.write([replicas.put("map", "a", 3)]), "refused: in-line");
   equal(replicas.write([replicas.put("map", "other", 3)]), true);
   equal(replicas.write(put, { ...stale, isRepeated: true, notes: [replicas.note("map", "a", 3)] }), true);
-  // Whoever was sent to the line has a place there, and tries again.
+  // A call that was sent to the line has a place there, and tries again.
   equal(replicas.write([replicas.put("map", "a", 4)]), "refused: in-line");
   equal(replicas.write([replicas.put("map", "a", 3)], { first: 3 }), true);
   replicas.check();
@@ -139,7 +139,7 @@ test("a call that says that it waits keeps its place, and one that gives up leav
   replicas.check();
 });
 
-test("places of a dead process hold nobody up for long, wherever they stand", () => {
+test("places of a dead process block no call for long, wherever they are in the line", () => {
   const replicas = new Replicas();
   const notes = (...keys: string[]) => keys.map((key) => replicas.note("map", key, 9_999));
   equal(replicas.write([], { client: 2, isRepeated: true, notes: notes("a") }), "refused: conflict");

@@ -22,9 +22,9 @@ import type { Timed } from "./timed-queue.ts";
 import type { OperationTypes } from "./write.ts";
 
 /**
- * All that a group of collections holds. Each member has a copy, and applies the same commands to it.
+ * The complete state of a collection group. Each member has a copy and applies the same commands to it.
  *
- * A command that cannot be done is refused by a `Rejection`, before any of its operations took effect.
+ * A command that cannot be applied throws a `Rejection` before any of its operations takes effect.
  */
 export class CollectionsState extends Store {
   readonly clients = new Clients();
@@ -36,7 +36,7 @@ export class CollectionsState extends Store {
   readonly deadlines = new Schedule((item) => this.#dueOf(item));
   readonly #bounds = new Map<PeerId, number>();
   #bytesMax = Number.POSITIVE_INFINITY;
-  /** Changes that the node has not read yet. Undefined while nobody watches. */
+  /** Changes that the node has not read yet. Undefined while there are no watchers. */
   changes: ItemChange[] | undefined;
   /** Keys of this node's own process. Undefined until the node asks for them. */
   ownKeys: OwnKeys | undefined;
@@ -47,11 +47,11 @@ export class CollectionsState extends Store {
     this.#types = types;
   }
 
-  /** What each voter allows, in bytes of memory. */
+  /** Each voter's memory limit, in bytes. */
   get bounds(): ReadonlyMap<PeerId, number> {
     return this.#bounds;
   }
-  /** What the collections may take together, in bytes: the smallest bound. */
+  /** The group's memory limit in bytes: the smallest among the voters. */
   get bytesMax(): number {
     return this.#bytesMax;
   }
@@ -78,7 +78,7 @@ export class CollectionsState extends Store {
       if (!(refusal instanceof Rejection)) throw refusal;
       const { reason, data } = refusal;
       answers.add(write.call, { position, reason, data });
-      // Only who was sent to the line tries again for sure. Another call may be over, and would keep all others waiting.
+      // Only a call that was told to queue is certain to retry. Any other may have ended, and would block the rest.
       const isInLine = reason === "in-line" || (reason === "conflict" && write.isRepeated);
       if (!isInLine) this.line.leave(write.client, write.first);
       throw refusal;
@@ -111,8 +111,8 @@ export class CollectionsState extends Store {
   }
 
   /**
-   * Removes an entry whose `ttlMs` or `expiresAt` is over. One with a lease is left to the leader: after an outage it lets all processes be heard first,
-   * so that no lease of a living one ends.
+   * Removes an entry whose `ttlMs` or `expiresAt` has passed. Leased entries are left to the leader, which after an outage first lets all processes renew,
+   * so that no live process loses a lease.
    */
   #removeExpired(name: string, key: Key): void {
     const collection = this.find(name);
@@ -234,14 +234,14 @@ export class CollectionsState extends Store {
     return (collection.find(note.key, this.client.id, note.number)?.token ?? 0) > 0;
   }
 
-  /** Refuses a command whose caller had read something else. */
+  /** Rejects a command whose reads are out of date. */
   #onChanged(write: Write, { type, position }: Note): never {
     if (type === "lease") refuse("lease-lost", position);
     if (write.isRepeated) this.line.join(write, this.#needsOf(write), this);
     refuse("conflict");
   }
 
-  /** Refuses a write to keys for which another call has the turn. */
+  /** Rejects a write to keys for which it is another call's turn. */
   #waitForTurn(write: Write): void {
     if (write.operations.every((operation) => this.#types.of(operation).isDuty === true)) return;
     const needs = this.#needsOf(write);

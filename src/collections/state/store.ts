@@ -7,7 +7,7 @@ import type { Kind } from "./kind-codes.ts";
 import { dueMsOf, expiresAtOf, type Lapse, type Lifetime, type LifetimeChange } from "./lifetimes.ts";
 import { collectionBytes } from "./memory.ts";
 
-/** What happened to an item, for those who watch. */
+/** A change to an item, for watchers. */
 export interface ItemChange {
   readonly collection: string;
   readonly kind: Kind;
@@ -24,13 +24,13 @@ export interface ItemChange {
   readonly index: number;
 }
 
-/** Why the group did not do what a command asked for. It had no effect then. */
+/** Why the group rejected a command. A rejected command has no effect. */
 export type Refusal =
   /** Something that the caller had read has changed. */
   | "conflict"
   /** Another call has the turn for one of its keys. */
   | "in-line"
-  /** The collections have no room for more. */
+  /** The collections have reached their memory limit. */
   | "full"
   /** A collection of this name is of another kind. */
   | "kind"
@@ -87,7 +87,7 @@ export abstract class Store {
     return this.#collections.get(name);
   }
 
-  /** Finds a collection, or makes it. Its kind was checked before. */
+  /** Finds or creates a collection. Its kind has already been checked. */
   open(name: string, kind: Kind): Collection {
     const known = this.find(name);
     if (known !== undefined) return known;
@@ -101,7 +101,7 @@ export abstract class Store {
     this.#collections.set(collection.name, collection);
   }
 
-  /** An empty collection is none, so names that are no longer used leave nothing. */
+  /** Removes an empty collection, so that unused names leave nothing behind. */
   drop(name: string): void {
     const known = this.#collections.get(name);
     if (known === undefined) return;
@@ -130,11 +130,11 @@ export abstract class Store {
   abstract lapseOf(collection: string, key: Key): Lapse | undefined;
   /** Removes what is due at this key. */
   abstract removeDue(collection: string, key: Key): void;
-  /** Forgets a client that was silent for long. */
+  /** Forgets a client that has been idle for a long time. */
   abstract forget(client: number): void;
-  /** Notes how much memory a voter allows. */
+  /** Records a voter's memory limit. */
   abstract bound(peer: PeerId, bytesMax: number | undefined): void;
-  /** Notes that a call of the present client still waits in the line. 0: no longer */
+  /** Records that a call of the current client is still queued, or with 0, that it gave up. */
   abstract stay(number: number, waitMs: number): void;
 
   /** Called when an item was added, replaced or removed. The collection is as after the change. */

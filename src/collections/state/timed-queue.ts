@@ -1,11 +1,11 @@
 import type { Key } from "../keys.ts";
 
-/** Something that ends at some time. */
+/** Something that expires. */
 export interface Timed {
   /** Empty for a client. */
   readonly collection: string;
   readonly key: Key;
-  /** The lifetime of an entry, the holder of a lock, or the client. It must be small, since it may stay here for long. */
+  /** The lifetime of an entry, the holder of a lock, or the client. It must be small, because it may stay here for a long time. */
   readonly subject: object;
 }
 

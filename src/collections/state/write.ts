@@ -39,7 +39,7 @@ export class OperationTypes {
     return this.#types[code] as OperationType;
   }
 
-  /** The name of the command, which tells the members that they need all of its operations. */
+  /** The command's name, which identifies the version that members need for all of its operations. */
   commandOf({ operations }: Write): string {
     let version = 1;
     for (const { code } of operations) version = Math.max(version, this.#versions[code] as number);
@@ -102,7 +102,7 @@ function readWrite(reader: ByteReader, types: OperationTypes): Write {
 
 const NOTHING: readonly never[] = [];
 
-/** Nearly all lists have one item or none. An array that grows from nothing would have 17 places with its first item. */
+/** Nearly all lists have one item or none. An array that grows from nothing would allocate 17 slots for its first item. */
 function readList<T, C>(
   reader: ByteReader,
   max: number,
