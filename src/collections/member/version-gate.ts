@@ -6,7 +6,7 @@ import {
   noLeaderBeforeDeadline,
   type Positioned,
 } from "../../groups/index.ts";
-import { KIND, type Put } from "../state/index.ts";
+import { KEYED_KINDS, KIND, type Put } from "../state/index.ts";
 import { encodedBytesMax } from "../writes.ts";
 import type { Access, Request } from "./access.ts";
 
@@ -135,7 +135,6 @@ export class VersionGate {
 }
 
 const NOT_AGREED: NoLeaderReason = { state: "online", reason: "the group has not agreed on its version yet" };
-const KEYED_KINDS: readonly number[] = [KIND.map, KIND.set, KIND.cell, KIND.once];
 
 /** Whether the effect or the result of a write depends on the entry at its key. That of a plain `set` does not. */
 export function findsEntry({ operations, notes = [] }: Pick<Request<unknown>, "operations" | "notes">): boolean {

@@ -24,7 +24,7 @@ export {
   type Touch,
   touchKey,
 } from "./keyed-operations.ts";
-export { KIND, type Kind } from "./kind-codes.ts";
+export { KEYED_KINDS, KIND, type Kind } from "./kind-codes.ts";
 export { assertKind, KINDS } from "./kinds.ts";
 export { LayeredStore } from "./layered-store.ts";
 export { type EndKey, endKey, givesLease } from "./leased-key-operations.ts";

@@ -4,7 +4,7 @@ import { type Key, readKey, writeKey } from "../keys.ts";
 import { bytesOf } from "../values.ts";
 import type { Operation } from "./command.ts";
 import type { KeyedCollection, StoredEntry } from "./keyed.ts";
-import { KIND, type Kind } from "./kind-codes.ts";
+import { KEYED_KINDS, KIND, type Kind } from "./kind-codes.ts";
 import { type LifetimeChange, readLifetimeChange, writeLifetimeChange } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
 import { operationType } from "./operation.ts";
@@ -57,12 +57,11 @@ export function touchKey(kind: Kind, collection: string, key: Key, lifetime: Lif
 }
 
 const COMMAND = "write";
-const KINDS = [KIND.map, KIND.set, KIND.cell, KIND.once];
 
 const put = operationType<Put>({
   code: 1,
   command: COMMAND,
-  kinds: KINDS,
+  kinds: KEYED_KINDS,
   keyOf: ({ key }) => key,
   write(writer, { key, value, lifetime }) {
     writeKey(writer, key);
@@ -98,7 +97,7 @@ const put = operationType<Put>({
 const remove = operationType<Delete>({
   code: 2,
   command: COMMAND,
-  kinds: KINDS,
+  kinds: KEYED_KINDS,
   keyOf: ({ key }) => key,
   write: (writer, { key }) => writeKey(writer, key),
   read: (reader, common) => ({ ...common, code: 2, key: readKey(reader) }),
@@ -114,7 +113,7 @@ const remove = operationType<Delete>({
 const clear = operationType<Clear>({
   code: 3,
   command: COMMAND,
-  kinds: KINDS,
+  kinds: KEYED_KINDS,
   keyOf: () => undefined,
   write: () => {},
   read: (_reader, common) => ({ ...common, code: 3 }),
@@ -128,7 +127,7 @@ const clear = operationType<Clear>({
 const add = operationType<Add>({
   code: 4,
   command: COMMAND,
-  kinds: KINDS,
+  kinds: KEYED_KINDS,
   keyOf: ({ key }) => key,
   write(writer, { key, by, lifetime }) {
     writeKey(writer, key);
@@ -168,7 +167,7 @@ const add = operationType<Add>({
 const touch = operationType<Touch>({
   code: 5,
   command: COMMAND,
-  kinds: KINDS,
+  kinds: KEYED_KINDS,
   keyOf: ({ key }) => key,
   write(writer, { key, lifetime }) {
     writeKey(writer, key);

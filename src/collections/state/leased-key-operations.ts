@@ -3,7 +3,7 @@ import { type Key, readKey, writeKey } from "../keys.ts";
 import type { Operation } from "./command.ts";
 import { KeyedCollection } from "./keyed.ts";
 import { type Put, putEntry, removeEntry } from "./keyed-operations.ts";
-import { KIND, type Kind } from "./kind-codes.ts";
+import { KEYED_KINDS, KIND, type Kind } from "./kind-codes.ts";
 import { LIFETIME_MS_MAX } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
 import { operationType } from "./operation.ts";
@@ -27,7 +27,8 @@ export function endKey(kind: Kind, collection: string, key: Key): EndKey {
   return { code: 32, kind, collection, key };
 }
 
-const KINDS = [KIND.map, KIND.set, KIND.cell];
+/** A write-once value can be neither deleted nor written again. */
+const KINDS = KEYED_KINDS.filter((kind) => kind !== KIND.once);
 
 /** Whether the operation is a put, an increment or a touch that gives its key a lease. */
 export function givesLease(operation: Operation): operation is Operation & { readonly key: Key } {
