@@ -53,12 +53,12 @@ export function readKey(reader: ByteReader): Key {
   if (tag === TAG.integer) return reader.varint();
   if (tag === TAG.float) {
     const key = reader.float64();
-    if (!Number.isFinite(key) || Object.is(key, -0)) throw new DecodeError("a number that is no key");
+    if (!Number.isFinite(key) || Object.is(key, -0)) throw new DecodeError("a numeric key must be finite and not -0");
     return key;
   }
-  if (tag !== TAG.bigint) throw new DecodeError("a key of an unknown type");
+  if (tag !== TAG.bigint) throw new DecodeError("unknown key type");
   const digits = reader.text(LIMITS.collectionKeyBytesMax);
-  if (!/^-?\d+$/.test(digits)) throw new DecodeError("a bigint with other characters than digits");
+  if (!/^-?\d+$/.test(digits)) throw new DecodeError("a bigint key contains non-digit characters");
   return BigInt(digits);
 }
 

@@ -111,7 +111,7 @@ export function readLapses(reader: ByteReader, lapses: Lapses): void {
   while (reader.remaining > 0) {
     const [collection, kind, key] = [reader.text(LIMITS.nameBytesMax), reader.u8() as Kind, readKey(reader)];
     const lease = readLifetime(reader);
-    if (lease === undefined || !("client" in lease)) throw new DecodeError("a lapsed key without a lease");
+    if (lease === undefined || !("client" in lease)) throw new DecodeError("a lapsed key has no lease");
     lapses.add({
       collection,
       kind,

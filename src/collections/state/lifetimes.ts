@@ -61,7 +61,7 @@ export function readLifetimeChange(reader: ByteReader): LifetimeChange {
   if (tag === TAG.ttl) return { ttlMs: reader.varint(LIFETIME_MS_MAX) };
   if (tag === TAG.lease) return { leaseMs: reader.varint(LIFETIME_MS_MAX) };
   if (tag === TAG.deadline) return { expiresAt: reader.varint(LIFETIME_MS_MAX) };
-  throw new DecodeError("an unknown lifetime");
+  throw new DecodeError("unknown lifetime type");
 }
 
 export function writeLifetime(writer: ByteWriter, lifetime: Lifetime | undefined): void {
@@ -81,7 +81,7 @@ export function readLifetime(reader: ByteReader): Lifetime | undefined {
     return { client: reader.varint(), leaseMs: reader.varint(LIFETIME_MS_MAX), claim: reader.varint() };
   if (tag === TAG.lease) return { client: reader.varint(), leaseMs: reader.varint(LIFETIME_MS_MAX) };
   if (tag === TAG.deadline) return { expiresAt: reader.varint(LIFETIME_MS_MAX) };
-  throw new DecodeError("an unknown lifetime");
+  throw new DecodeError("unknown lifetime type");
 }
 
 /** The wall-clock time at which the lifetime ends. Infinity unless it is a deadline. */

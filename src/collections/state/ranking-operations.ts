@@ -189,7 +189,7 @@ export const RANKING_OPERATIONS = [rank, rerank, unrank, unrankRange, take];
 /** @throws DecodeError */
 function readBound(reader: ByteReader): number {
   const bound = reader.float64();
-  if (Number.isNaN(bound)) throw new DecodeError("a range without a bound");
+  if (Number.isNaN(bound)) throw new DecodeError("a range bound is NaN");
   return bound;
 }
 

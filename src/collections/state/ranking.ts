@@ -120,7 +120,7 @@ export class RankingCollection implements Collection {
     const priority = readPriority(reader);
     const item = { key, value, priority, position: reader.varint(), arrival: this.#arrivals++ };
     if (this.#entries.get(key) !== undefined || priority < (this.max?.priority ?? Number.NEGATIVE_INFINITY)) {
-      throw new DecodeError("a ranking that is not in order");
+      throw new DecodeError("priority queue items are out of order");
     }
     this.#entries.set(key, item);
     this.#sequence.push(item);
@@ -144,7 +144,8 @@ export class RankingCollection implements Collection {
 /** @throws DecodeError for an invalid priority */
 export function readPriority(reader: ByteReader): number {
   const priority = reader.float64();
-  if (!Number.isFinite(priority) || Object.is(priority, -0)) throw new DecodeError("a number that is no priority");
+  if (!Number.isFinite(priority) || Object.is(priority, -0))
+    throw new DecodeError("a priority must be finite and not -0");
   return priority;
 }
 

@@ -88,7 +88,7 @@ export class StateBuilder implements ChunkCollector {
   add(part: unknown): void {
     if (this.#failure !== undefined) return;
     try {
-      if (!(part instanceof Uint8Array)) throw new DecodeError("a part of a snapshot that is no bytes");
+      if (!(part instanceof Uint8Array)) throw new DecodeError("a snapshot part is not a byte array");
       const reader = new ByteReader(part);
       readPart(reader, this.#state, this.#room);
       reader.end();
@@ -119,7 +119,7 @@ function readPart(reader: ByteReader, state: CollectionsState, room: Room | unde
     state.version = 2;
     readLapses(reader, state.lapses);
   } else if (type === PART.items) readItems(reader, state);
-  else throw new DecodeError("a part of a snapshot of an unknown type");
+  else throw new DecodeError("unknown snapshot part type");
 }
 
 /** @throws `group-full` before anything is loaded, if this member would exceed its memory limit */
@@ -152,7 +152,7 @@ function* encodeItems(
 
 function readItems(reader: ByteReader, state: CollectionsState): void {
   const kind = reader.u8() as Kind;
-  if (!(kind in KINDS)) throw new DecodeError("a collection of an unknown kind");
+  if (!(kind in KINDS)) throw new DecodeError("unknown collection kind");
   const name = reader.text(LIMITS.nameBytesMax);
   const collection = state.open(name, kind);
   collection.changedAt = reader.varint();
@@ -198,7 +198,7 @@ function readClient(reader: ByteReader, clients: CollectionsState["clients"]): v
   while (reader.remaining > 0) {
     const answer = decodeMessagePack(reader.bytes(LIMITS.snapshotPartBytesMax), 2);
     const [call, outcome] = Array.isArray(answer) ? answer : [];
-    if (!isCount(call) || !isOutcome(outcome)) throw new DecodeError("an outcome of another form");
+    if (!isCount(call) || !isOutcome(outcome)) throw new DecodeError("malformed call outcome");
     client.answers.add(call, outcome);
   }
 }

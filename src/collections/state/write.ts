@@ -85,12 +85,12 @@ export function writeCodec(types: OperationTypes): InlineCodec<Write> {
 /** @throws DecodeError */
 function readWrite(reader: ByteReader, types: OperationTypes): Write {
   const client = reader.varint();
-  if (client === 0) throw new DecodeError("a command of nobody");
+  if (client === 0) throw new DecodeError("a command has the invalid client ID 0");
   const call = reader.varint();
   const settled = call - reader.varint(call);
   const first = call - reader.varint(call);
   const flags = reader.u8();
-  if (flags > (FLAG.repeated | FLAG.waits | FLAG.clock)) throw new DecodeError("an unknown flag of a command");
+  if (flags > (FLAG.repeated | FLAG.waits | FLAG.clock)) throw new DecodeError("unknown command flag");
   const isRepeated = (flags & FLAG.repeated) !== 0;
   const waitMs = (flags & FLAG.waits) === 0 ? undefined : reader.varint();
   const wallMs = (flags & FLAG.clock) === 0 ? undefined : reader.varint();
@@ -126,7 +126,7 @@ function readOperation(reader: ByteReader, types: OperationTypes): Operation {
   if (!types.has(code)) throw new UnknownCommand(`write (operation ${code})`);
   const type = types.of({ code });
   const kind = reader.u8() as Kind;
-  if (!type.kinds.includes(kind)) throw new DecodeError("an operation of another kind of collection");
+  if (!type.kinds.includes(kind)) throw new DecodeError("the operation does not apply to this kind of collection");
   return type.read(reader, { code, kind, collection: readName(reader) });
 }
 
@@ -153,7 +153,7 @@ function readNote(reader: ByteReader): Note {
   const tag = reader.u8();
   const collection = reader.text(LIMITS.nameBytesMax);
   if (tag === NOTE.whole) return { type: "whole", collection, position: reader.varint() };
-  if (tag !== NOTE.key && tag !== NOTE.lease) throw new DecodeError("an unknown note");
+  if (tag !== NOTE.key && tag !== NOTE.lease) throw new DecodeError("unknown note type");
   const place = { collection, key: readKey(reader), position: reader.varint() };
   return tag === NOTE.key ? { type: "key", ...place } : { type: "lease", ...place, number: reader.varint() };
 }
