@@ -3,11 +3,11 @@ import { combineFailures } from "./dialing.ts";
 import { type Address, DialError } from "./types.ts";
 
 /**
- * The next address is tried beside a silent one after this time (RFC 8305, section 5: the connection attempt delay).
+ * Delay before the next address is tried in parallel with an unresponsive one (RFC 8305, section 5).
  */
 const HEAD_START_MS = 250;
 /**
- * The next address is tried after this time if a peer has accepted the connection. On a busy machine the handshake
+ * The next address is tried after this time if a peer has accepted the connection. On a busy host the handshake
  * takes a while, and a second handshake would slow both down.
  */
 const HANDSHAKE_HEAD_START_MS = 1_500;
@@ -26,15 +26,15 @@ export interface AddressRaceInit<T> {
    * @param onAnswer - must be called when a peer has accepted the connection
    */
   readonly attempt: (address: Address, signal: AbortSignal, onAnswer: () => void) => Promise<T>;
-  /** True for a failure that another address cannot mend. */
+  /** True for a failure that trying another address cannot fix. */
   readonly isFinal: (cause: unknown) => boolean;
-  /** Gets a connection that succeeded after another one had won. */
+  /** Receives a connection that succeeded after another one had won. */
   readonly discard: (late: T) => void;
 }
 
 /**
  * Opens one connection to a peer that has several addresses (RFC 8305). The next address is tried 250 ms after the one
- * before it, or at once when an attempt fails. The first attempt that succeeds wins, and the others are aborted.
+ * before it, or immediately when an attempt fails. The first attempt that succeeds wins, and the others are aborted.
  */
 export function raceAddresses<T>(init: AddressRaceInit<T>): Promise<T> {
   return new Promise((resolve, reject) => {
@@ -128,7 +128,7 @@ class AddressRace<T> {
     const { env } = this.#init;
     this.#timer?.cancel();
     this.#timer = env.after(delayMs, () => {
-      // The second timer fires after pending input was read. On a busy machine the answer may have arrived already.
+      // The second timer fires after pending input was read. On a busy host the answer may have arrived already.
       this.#timer = env.after(0, () => this.#next());
     });
   }
@@ -153,13 +153,13 @@ class AddressRace<T> {
     this.#timer?.cancel();
     this.#endListening();
     for (const controller of this.#running)
-      controller.abort(new DialError("unreachable", "another address was faster"));
+      controller.abort(new DialError("unreachable", "another address connected first"));
     tell();
   }
 }
 
 /**
- * Lets IPv6 and IPv4 addresses alternate, so that a family without a route costs one attempt only (RFC 8305, section
+ * Interleaves IPv6 and IPv4 addresses, so that a family without a route costs one attempt only (RFC 8305, section
  * 4). The order within each family stays.
  */
 function familiesInTurn(addresses: readonly Address[]): readonly Address[] {

@@ -41,7 +41,7 @@ export function serviceNameOf(text: Address): string | undefined {
 }
 
 /**
- * Parses `<peer-id>@host:port`, `host:port` or `srv:name`. Without an id, the handshake tells it. Returns undefined for any other
+ * Parses `<peer-id>@host:port`, `host:port` or `srv:name`. Without an id, the handshake supplies it. Returns undefined for any other
  * text.
  */
 export function parsePeerAddress(text: string): PeerAddress | undefined {

@@ -26,11 +26,11 @@ interface Usage {
   connections: number;
 }
 
-/** The place of one incoming connection within the limits. Both methods are idempotent. */
+/** The slot of one incoming connection within the limits. Both methods are idempotent. */
 export interface Slot {
   /** Called when the peer has proved that it belongs to the network. The connection still counts as a connection. */
   endHandshake(): void;
-  /** Frees the place when the connection closes. */
+  /** Frees the slot when the connection closes. */
   release(): void;
 }
 
@@ -38,8 +38,8 @@ export interface Slot {
  * Enforces the limits of incoming connections, in total and by remote address. Dials are our own choice and are not
  * counted.
  *
- * Handshakes have low limits, since any stranger can begin one. Connections of peers that belong to the network have
- * high limits: one process may have a thousand consumers.
+ * Handshakes have low limits because any unauthenticated peer can start one. Authenticated connections have high
+ * limits because one process may have a thousand consumers.
  */
 export class Admission {
   readonly #limits: TransportLimits;

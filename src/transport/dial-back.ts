@@ -20,10 +20,10 @@ interface DialBackTarget {
 }
 
 /**
- * Tells whether a peer proves its id at an address. The connection ends with the TLS handshake.
+ * Checks whether a peer can prove its id at an address. Closes the connection after the TLS handshake.
  *
- * @returns undefined if somebody accepted the connection and then closed it. A peer that is busy or at a limit does so,
- * and so does another program
+ * @returns undefined if the connection was accepted and then closed, which can mean a busy peer, a peer at its limit,
+ * or a different application
  * @throws the reason of the signal
  */
 export async function provesIdAt(
@@ -35,7 +35,7 @@ export async function provesIdAt(
     isTaken = true;
     onAnswer();
   };
-  const onTimeout = (): DialError => new DialError(isTaken ? "handshake-failed" : "unreachable", "no answer in time");
+  const onTimeout = (): DialError => new DialError(isTaken ? "handshake-failed" : "unreachable", "connection timed out");
   try {
     const connection = await withDeadline<Connection>(
       { env, signal, timeoutMs: TIMEOUT_MS, onTimeout },

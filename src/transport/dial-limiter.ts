@@ -4,7 +4,7 @@ import { DialError, type Protocol } from "./types.ts";
 
 /** A dial that no peer answers frees both its slots after this time, because it costs no CPU while it waits. */
 const SILENT_MS = 250;
-/** An answered dial frees its slot of the node after this time. Such a slow handshake means that one end is busy or frozen. */
+/** An answered dial frees its node-wide slot after this time. A handshake this slow means that one end is busy or frozen. */
 const SLOW_MS = 1_000;
 /** At most one in this many running dials may be a second dial (`DialRequest.isSecond`). */
 const SECOND_SHARE = 4;
@@ -38,7 +38,7 @@ class PeerLimit {
   adapt(answeredUs: number, nowUs: number, hasFailed: boolean): void {
     const tookMs = (nowUs - answeredUs) / 1_000;
     if (hasFailed || tookMs > LATE_MS) {
-      // A handshake that began before the limit was halved must not halve it again.
+      // A handshake that started before the limit was halved must not halve it again.
       if (answeredUs < this.#halvedUs) return;
       this.#limit = Math.max(1, this.#limit / 2);
       this.#halvedUs = nowUs;
@@ -50,16 +50,16 @@ class PeerLimit {
  * Limits how many dials run at the same time. A dial takes a slot of its peer, and then a slot of the node. Both limits
  * grow while handshakes are quick, and shrink while they are slow.
  *
- * A member of a hundred groups needs hundreds of links when it starts, and each handshake costs both ends some
- * milliseconds of processor time. If all handshakes began at once on a machine with a tenth of a processor, all of them
- * would time out and begin again. Dials that the peer makes too get at most a quarter of the places, since most of them
- * are no longer needed when their turn comes.
+ * A member of a hundred groups needs hundreds of links at startup, and each handshake costs both ends a few
+ * milliseconds of CPU. If they all started together on a host with a tenth of a CPU, they would all time out and
+ * retry. Dials that the peer also makes get at most a quarter of the slots, because most are no longer needed by the
+ * time they would run.
  */
 export class DialLimiter {
   readonly #env: Env;
   readonly #peers = new Map<string, PeerLimit>();
   readonly #first = new DialSlots(() => this.#hasRoom);
-  // One second dial may always run. Otherwise a dial that only we can make could starve behind silent peers.
+  // One second dial may always run. Otherwise a dial that only we can make could starve behind unresponsive peers.
   readonly #second = new DialSlots((taken) => taken === 0 || (this.#hasRoom && taken < this.#limit / SECOND_SHARE));
   #limit: number = LIMITS.dialsAtOnceMin;
 
@@ -101,7 +101,7 @@ export class DialLimiter {
     }
   }
 
-  /** Runs a dial that has both slots. Frees them early if it is silent or slow, and adapts the limits to its speed. */
+  /** Runs a dial that has both slots. Frees them early if it is unanswered or slow, and adapts the limits to its speed. */
   async #watch<T>(dial: (onAnswer: () => void) => Promise<T>, turn: Turn): Promise<T> {
     const { signal, peerLimit, freePeer, freeNode } = turn;
     const env = this.#env;
@@ -111,7 +111,7 @@ export class DialLimiter {
     const after = (delayMs: number, callback: () => void): void => {
       timer?.cancel();
       timer = env.after(delayMs, () => {
-        // The second timer fires after pending input was read. On a busy machine the answer may have arrived already.
+        // The second timer fires after pending input was read. On a busy host the answer may have arrived already.
         timer = env.after(0, callback);
       });
     };
@@ -122,10 +122,10 @@ export class DialLimiter {
     try {
       const result = await dial(() => {
         answeredUs ??= env.clock.monotonicUs();
-        // The dial of a shared carrier goes on after this one was aborted.
+        // The dial of a shared carrier continues after this one was aborted.
         if (!isOver) after(SLOW_MS, () => freeNode(-1));
       });
-      // A dial that needed no connection says nothing about the speed of handshakes.
+      // A dial that needed no connection does not measure handshake speed.
       if (answeredUs !== undefined) freeNode(1);
       return result;
     } catch (cause) {

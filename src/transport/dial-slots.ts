@@ -42,7 +42,7 @@ export class DialSlots {
     for (const queue of queues) queue.serve();
   }
 
-  /** Starts as many waiting dials as there is room for. */
+  /** Starts as many waiting dials as there are free slots. */
   serve(): void {
     while (!this.#waiting.isEmpty && this.#hasRoom(this.#taken)) {
       this.#taken++;

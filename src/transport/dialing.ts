@@ -20,7 +20,7 @@ export async function dialInOrder<T>(
   attempt: (address: Address) => Promise<T>,
 ): Promise<T> {
   signal.throwIfAborted();
-  if (peer.id === selfId) throw new DialError("self", "this node dialled itself");
+  if (peer.id === selfId) throw new DialError("self", "this node dialed itself");
   const failures: DialError[] = [];
   for (const address of peer.addresses.slice(0, LIMITS.addressesMax)) {
     try {
@@ -37,7 +37,7 @@ export async function dialInOrder<T>(
 /** @internal */
 export function combineFailures(failures: readonly DialError[]): DialError {
   const [only] = failures;
-  if (only === undefined) return new DialError("unreachable", "the peer has no address");
+  if (only === undefined) return new DialError("unreachable", "the peer has no known address");
   if (failures.length === 1) return only;
   const failure = MOST_TELLING.find((each) => failures.some((error) => error.failure === each)) ?? "unreachable";
   return new DialError(failure, failures.map((error) => error.message).join("; "), new AggregateError(failures));
@@ -51,9 +51,9 @@ interface Attempt {
 }
 
 /**
- * Runs an operation that must end. The promise settles when the operation reports a result, when the time is over, or
- * when the signal aborts. `begin` starts the operation and returns a function that abandons it. That function is called
- * in the last two cases, and later results are ignored.
+ * Runs an operation with a deadline. The promise settles when the operation reports a result, times out or is
+ * aborted. `begin` starts the operation and returns a cancel function, which is called on timeout or abort. Later
+ * results are ignored.
  */
 export function withDeadline<T>(
   { env, signal, timeoutMs, onTimeout }: Attempt,

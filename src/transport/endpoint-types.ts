@@ -11,13 +11,13 @@ export interface ProtocolHandler {
   readonly features: number;
   /**
    * The bit of `features` that allows links of this protocol to share a connection (a carrier). Default: 0, each link
-   * has a connection of its own.
+   * has a dedicated connection.
    */
   readonly carriedFeature?: number;
-  /** True if the protocol takes links of peers that the `Gate` does not admit, and judges them before it tells them anything. */
+  /** True if the protocol accepts links from peers that the `Gate` does not admit, and validates them before sending anything. */
   readonly judgesItself?: boolean;
   /**
-   * Accepts or refuses an incoming link, after network and secret were checked. Returns the payload and sections of our
+   * Accepts or rejects an incoming link, after network and secret were checked. Returns the payload and sections of our
    * own hello, or a refusal. May throw `DecodeError` for a payload that cannot be decoded (`protocolViolation`).
    */
   accept(hello: ReceivedHello, stream: Pick<Link, "remoteId" | "remoteAddress" | "exportKey">): AcceptDecision;
@@ -25,16 +25,16 @@ export interface ProtocolHandler {
   onLink(link: Link): void;
 }
 
-/** Says which peers are in the network. It is asked for each link, whichever side dials, and for all protocols but those that judge by themselves. */
+/** Decides which peers are admitted to the network. Checked for every link in both directions, unless its protocol sets `judgesItself`. */
 export interface Gate {
-  /** False if the secret alone decides. */
+  /** False if only the secret is checked. */
   readonly isRequired: boolean;
   admits(peer: Link["remoteId"]): boolean;
-  /** True if the peer has just said that it does not admit this node. A dial to it then fails as the peer would let it, without a connection. */
+  /** True if the peer recently denied this node admission. A dial to it then fails with the same error, without connecting. */
   isRefusedBy?(peer: Link["remoteId"]): boolean;
 }
 
-/** One of the two peers refused the other during the exchange of hellos. */
+/** One of the two peers rejected the other during the exchange of hellos. */
 export class LinkRefused extends Error {
   override readonly name = "LinkRefused";
   readonly close: LinkClose;
@@ -51,7 +51,7 @@ export class LinkRefused extends Error {
 export interface Endpoint {
   /** Addresses at which peers reach this node: those of `advertise`, or those on which the transport listens. */
   readonly addresses: readonly string[];
-  /** Reads the machine's addresses again. Links through an address that the machine lost break. */
+  /** Rereads the host's addresses. Links that use a removed address break. */
   refreshAddresses(): void;
   /**
    * Returns all addresses behind a `host:port`, in the resolver's order. A numeric address is its own result.
@@ -63,7 +63,7 @@ export interface Endpoint {
   ): Promise<readonly string[]>;
   /** Registers the handler of a protocol. Must be called before `listen`, once for each protocol. */
   handle(protocol: Protocol, handler: ProtocolHandler): void;
-  /** Sets the gate. Must be called before `listen`. Default: the secret alone decides. */
+  /** Sets the gate. Must be called before `listen`. Default: only the secret is checked. */
   guard(gate: Gate): void;
   /** Closes all links with a peer. No frame of them is delivered after this call. @param closeOf - the code and reason for each link */
   cut(peer: Link["remoteId"], closeOf: (link: Link) => Pick<LinkClose, "code" | "reason">): void;
@@ -72,7 +72,7 @@ export interface Endpoint {
   listen(): Promise<void>;
   /**
    * Opens a link to a peer. It resolves when the peer has answered with its hello. The caller must call `link.start` in
-   * the same turn in which it receives the link.
+   * the same event-loop tick in which it receives the link.
    *
    * A limited number of dials run at the same time (`DialLimiter`). Once a dial has its turn, it tries the next address
    * after 250 ms while the first attempt continues. Each address has `LIMITS.handshakeTimeoutMs`.
@@ -91,7 +91,7 @@ export interface Endpoint {
       readonly isSecond?: boolean;
       /**
        * Open the link on a carrier if the peer allows it, so that many links share one connection. Default: the link
-       * has a connection of its own.
+       * has a dedicated connection.
        */
       readonly isCarried?: boolean;
       readonly payload?: (stream: { readonly remoteId: Link["remoteId"]; exportKey: Link["exportKey"] }) => Uint8Array;
@@ -102,11 +102,11 @@ export interface Endpoint {
     },
   ): Promise<Link>;
   /**
-   * Tells whether a peer proves its id at an address. It ends the connection after the TLS handshake and opens no link.
-   * It waits for its turn behind dials that are needed. If we already have a link that was dialled to this address, the
-   * answer is true at once.
+   * Checks whether a peer can prove its id at an address. Closes the connection after the TLS handshake, without
+   * opening a link. Has lower priority than regular dials. Returns true immediately if an open link was dialed to
+   * this address.
    *
-   * @returns undefined if somebody accepted the connection and then closed it, as a busy peer does
+   * @returns undefined if the connection was accepted and then closed, as happens with a busy peer
    * @throws the reason of `signal`; DialError if the endpoint closes
    */
   provesIdAt(

@@ -422,7 +422,7 @@ check("close says goodbye on all links, and ends handshakes", async (bench) => {
   await closing;
   await failed;
   await b.closed(2);
-  const expected = { code: CLOSE.gracefulShutdown, reason: "the node shuts down", by: "peer" };
+  const expected = { code: CLOSE.gracefulShutdown, reason: "the node is shutting down", by: "peer" };
   assert.deepEqual(b.closes, [expected, expected]);
   assert.deepEqual(answers, ["last words"]);
   assert.equal(a.endpoint.links.size, 0);
@@ -463,7 +463,7 @@ check("a node has all the links to another one that its consumers of streams nee
 
 const CARRIED = { handler: { features: 0b10, carriedFeature: 0b10 } };
 
-/** Number of links that have connections of their own. The others use a carrier. */
+/** Number of links that have a dedicated connection. The others use a carrier. */
 const OWN = 2;
 
 /** Opens links and checks that each echoes. The carried ones are dialled at the same time. */
@@ -605,7 +605,7 @@ check("the last words of carried links arrive before their carrier closes", asyn
   for (const { code } of [...a.closes, ...b.closes]) assert.equal(code, CLOSE.gracefulShutdown);
 });
 
-test("over TLS: a peer of the network leaves the place of a stranger to the next one", async () => {
+test("over TLS: an authenticated peer frees its handshake slot for the next one", async () => {
   const env = realEnv();
   const limits = { handshakesPerAddressMax: 1 };
   const makeTransport = (identity: Identity): Transport => tlsTransport({ env, identity, listen: undefined, limits });

@@ -43,12 +43,12 @@ export interface EndpointOptions {
    * If empty, no proof is sent and none is accepted.
    */
   readonly secrets: readonly Secret[];
-  /** Addresses to tell peers, instead of those on which the transport listens. */
+  /** Addresses to advertise to peers instead of the listen addresses. */
   readonly advertise?: readonly Address[];
   readonly logger: Logger;
   /** Receives the problems of this endpoint. Default: problems are only logged. */
   readonly problems?: ProblemReporter;
-  /** Called when a handler threw something else than `DecodeError`. Its link is destroyed already. */
+  /** Called when a handler threw anything other than `DecodeError`. Its link is destroyed already. */
   readonly onBug: (cause: unknown) => void;
 }
 
@@ -59,7 +59,7 @@ type Connect = (options: Parameters<Transport["dial"]>[2]) => Promise<Connection
 
 const NOTHING = new Uint8Array(0);
 const OPEN_GATE: Gate = { isRequired: false, admits: () => true };
-/** A peer that is cut gets this long to read the reason. */
+/** Time that a peer gets to read the close reason when it is disconnected. */
 const CUT_TIMEOUT_MS = 500;
 
 /** Close codes that are counted separately. A peer may send any code, so the number is limited. */
@@ -82,10 +82,10 @@ export interface CountingEndpoint extends Endpoint {
   readonly counters: Readonly<EndpointCounters>;
   /** Bytes of all links, open and closed. */
   readonly traffic: Traffic;
-  /** Notes a sign of life of a peer that others have passed on. Only a living peer is reported as `unreachable`. */
+  /** Records that other nodes have seen the peer alive. Only live peers are reported as `unreachable`. */
   onAlive(id: PeerId): void;
   readonly secrets: readonly Secret[];
-  /** Takes other secrets. Peers that have proved none of them are cut within 30 s. */
+  /** Replaces the secrets. Peers that have proved none of the new ones are disconnected within 30 s. */
   replaceSecrets(secrets: readonly Secret[]): void;
   /** Linked peers that have not proved the first secret. */
   readonly peersWithoutFirstSecret: readonly PeerId[];
@@ -108,12 +108,12 @@ class LinkEndpoint implements CountingEndpoint {
   readonly #handlers = new Map<Protocol, ProtocolHandler>();
   readonly #links = new Set<Link>();
   readonly #linksByPeer = new Map<PeerId, Set<Link>>();
-  /** Links with a connection of their own. The bytes of the others are those of their carriers. */
+  /** Links with a dedicated connection. Traffic of the other links is counted on their carriers. */
   readonly #ownConnections = new Set<Link>();
   #closedTraffic: Traffic = { sentBytes: 0, receivedBytes: 0 };
   /**
    * The address at which each peer answered last, with the oldest first. A dial tries this address first, even if the
-   * peer no longer announces it. A container may announce an address that nobody reaches, while its published port
+   * peer no longer announces it. A container may announce an unreachable address, while its published port
    * works.
    */
   readonly #reached = new Map<PeerId, Address>();
@@ -179,7 +179,7 @@ class LinkEndpoint implements CountingEndpoint {
   }
 
   guard(gate: Gate): void {
-    assert(!this.#isListening, "the gate is set before the endpoint listens");
+    assert(!this.#isListening, "the gate must be set before the endpoint listens");
     this.#gate = gate;
   }
 
@@ -189,7 +189,7 @@ class LinkEndpoint implements CountingEndpoint {
 
   cut(peer: PeerId, closeOf: (link: Link) => Pick<LinkClose, "code" | "reason">): void {
     const isCarrier = ({ protocol }: Link): number => Number(protocol === CARRIER_PROTOCOL);
-    // Carriers close last, since the close frames of the other links travel over them.
+    // Carriers close last, because the close frames of the other links travel over them.
     for (const link of [...(this.#linksByPeer.get(peer) ?? [])].sort((a, b) => isCarrier(a) - isCarrier(b))) {
       const { code, reason } = closeOf(link);
       void link.close(code, reason, CUT_TIMEOUT_MS);
@@ -197,8 +197,8 @@ class LinkEndpoint implements CountingEndpoint {
   }
 
   handle(protocol: Protocol, handler: ProtocolHandler): void {
-    assert(!this.#isListening, "protocols are registered before the endpoint listens");
-    assert(!this.#handlers.has(protocol), "a protocol has one handler");
+    assert(!this.#isListening, "protocols must be registered before the endpoint listens");
+    assert(!this.#handlers.has(protocol), "a protocol must have only one handler");
     this.#handlers.set(protocol, handler);
     if (this.#carriedFeatureOf(protocol) === 0 || this.#handlers.has(CARRIER_PROTOCOL)) return;
     this.#handlers.set(CARRIER_PROTOCOL, {
@@ -210,7 +210,7 @@ class LinkEndpoint implements CountingEndpoint {
       features: 0,
       accept: (_, { remoteId }) =>
         this.#carriers.isCrowded(remoteId)
-          ? { refuse: CLOSE.overloaded, reason: "there are carriers enough" }
+          ? { refuse: CLOSE.overloaded, reason: "too many multiplexed connections" }
           : { payload: NOTHING },
       onLink: (link) => this.#carriers.add(link),
     });
@@ -239,10 +239,10 @@ class LinkEndpoint implements CountingEndpoint {
 
   dial(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
     return this.#handshakes.run(options.signal, async (signal) => {
-      if (peer.id === this.#options.selfId) throw new DialError("self", "this node dialled itself");
+      if (peer.id === this.#options.selfId) throw new DialError("self", "this node dialed itself");
       const isGated = this.#handlers.get(protocol)?.judgesItself !== true;
       if (isGated && peer.id !== undefined && this.#gate.isRefusedBy?.(peer.id) === true)
-        throw new LinkRefused({ code: CLOSE.unknownPeer, reason: "this node is not admitted there", by: "peer" });
+        throw new LinkRefused({ code: CLOSE.unknownPeer, reason: "the peer does not admit this node", by: "peer" });
       return this.#dialInTurn(peer, protocol, { ...options, signal }).catch((cause: unknown) => {
         if (!signal.aborted) this.#unreached.onFailed(peer, cause);
         throw cause;
@@ -257,7 +257,7 @@ class LinkEndpoint implements CountingEndpoint {
     options: { readonly signal: AbortSignal },
   ): Promise<boolean | undefined> {
     const { transport } = this.#options;
-    // Every machine has this loopback address, so it proves nothing about the peer.
+    // Every host has this loopback address, so it proves nothing about the peer.
     if (transport.localAddresses.includes(address)) return Promise.resolve(false);
     for (const link of this.#links) {
       // The peer proved its id when this link was dialled. On a slow, busy line another connection would only fail.
@@ -285,13 +285,13 @@ class LinkEndpoint implements CountingEndpoint {
   async #closeAllOf(peer: PeerId): Promise<void> {
     const { clock } = this.#options.env;
     const deadlineUs = clock.monotonicUs() + LIMITS.closeTimeoutMs * 1000;
-    // Carriers close last, since the close frames of the other links travel over them.
+    // Carriers close last, because the close frames of the other links travel over them.
     for (const areCarriers of [false, true]) {
       const links = [...this.#links].filter(
         ({ remoteId, protocol }) => remoteId === peer && (protocol === CARRIER_PROTOCOL) === areCarriers,
       );
       const leftMs = Math.max(1, (deadlineUs - clock.monotonicUs()) / 1000);
-      await Promise.all(links.map((link) => link.close(CLOSE.gracefulShutdown, "the node shuts down", leftMs)));
+      await Promise.all(links.map((link) => link.close(CLOSE.gracefulShutdown, "the node is shutting down", leftMs)));
     }
   }
 
@@ -299,7 +299,7 @@ class LinkEndpoint implements CountingEndpoint {
 
   #resolve(address: Address, signal: AbortSignal, timeoutMs: number): Promise<readonly Address[]> {
     const { env, transport } = this.#options;
-    const onTimeout = (): DialError => new DialError("unreachable", `${address} was not resolved in time`);
+    const onTimeout = (): DialError => new DialError("unreachable", `DNS lookup of ${address} timed out`);
     return withDeadline({ env, signal, timeoutMs, onTimeout }, (resolve, reject) => {
       const controller = new AbortController();
       transport.resolve(address, controller.signal).then(resolve, reject);
@@ -307,7 +307,7 @@ class LinkEndpoint implements CountingEndpoint {
     });
   }
 
-  /** Opens a link over a connection of its own, or over a carrier. */
+  /** Opens a link over a dedicated connection, or over a carrier. */
   async #dialInTurn(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Link> {
     const { id } = peer;
     if (id === undefined || options.isCarried !== true) return this.#dialOwn(peer, protocol, options);
@@ -352,8 +352,8 @@ class LinkEndpoint implements CountingEndpoint {
   async #dialCarried(peer: PeerAddress, id: PeerId, protocol: Protocol, options: DialOptions): Promise<Link> {
     options.signal.throwIfAborted();
     const carrier = await orAborted(this.#reachCarrier(peer, id, noop), options.signal);
-    // The carrier may have closed or filled up since.
-    if (!carrier.hasRoom) throw new DialError("unreachable", "the carrier takes no more streams");
+    // The carrier may have closed or filled up in the meantime.
+    if (!carrier.hasRoom) throw new DialError("unreachable", "the multiplexed connection accepts no more streams");
     const { receivedBytes } = carrier.link;
     try {
       const connect = async (): Promise<Connection> => carrier.open(protocol);
@@ -378,7 +378,7 @@ class LinkEndpoint implements CountingEndpoint {
         };
         return this.#dialAddress(peer.id, address, protocol, { ...options, signal: either, onAnswer: onAnswers });
       },
-      // A peer that was dialled by id refuses us at every address. Without an id, another peer may answer at the next
+      // A peer that was dialled by id rejects us at every address. Without an id, another peer may answer at the next
       // address.
       isFinal: (cause) => !(cause instanceof DialError) && !(cause instanceof LinkRefused && peer.id === undefined),
       discard: (late) => late.destroy(),
@@ -480,7 +480,7 @@ class LinkEndpoint implements CountingEndpoint {
   }
 
   /**
-   * The error for the caller of a failed dial. A peer that closed the connection or stayed silent has not refused us.
+   * The error for the caller of a failed dial. A peer that closed the connection or did not respond has not rejected us.
    * So that case is a `DialError`, and the next address is tried.
    */
   #refusal(cause: unknown, connection: Connection): unknown {
@@ -488,7 +488,7 @@ class LinkEndpoint implements CountingEndpoint {
       connection.destroy();
       return cause;
     }
-    // The stream is not destroyed. Its close frame may be on its way, and the stream ends by itself.
+    // Do not destroy the stream: its close frame may be in flight, and it closes automatically.
     const { close } = cause;
     this.#onRefused(close, connection);
     const isSilence = close.by === "none" || (close.by === "us" && close.code === CLOSE.handshakeTimeout);
@@ -521,14 +521,14 @@ class LinkEndpoint implements CountingEndpoint {
 
   async #accept(connection: Connection): Promise<void> {
     const handler = this.#handlers.get(connection.protocol);
-    assert(handler !== undefined, "the transport accepts registered protocols only");
+    assert(handler !== undefined, "the transport must accept only registered protocols");
     const link = await this.#handshakes.run(undefined, (signal) =>
       acceptLink(connection, {
         ...this.#linkOptions(connection.protocol, signal),
         accept: (hello) =>
           this.#mayLink(connection)
             ? handler.accept(hello, connection)
-            : { refuse: CLOSE.unknownPeer, reason: "this peer is not known here" },
+            : { refuse: CLOSE.unknownPeer, reason: "this peer is not admitted" },
       }),
     );
     connection.endHandshake();
@@ -545,7 +545,7 @@ class LinkEndpoint implements CountingEndpoint {
   #linkOptions(protocol: Protocol, signal: AbortSignal): LinkOptions {
     const { env, network, onBug } = this.#options;
     const handler = this.#handlers.get(protocol);
-    assert(handler !== undefined, "a protocol has a handler before it is dialled");
+    assert(handler !== undefined, "a protocol must have a handler before it is dialed");
     const { frameBytesMax, highWaterBytes, versionMin, versionMax, features } = handler;
     return {
       env,
@@ -592,7 +592,7 @@ class LinkEndpoint implements CountingEndpoint {
   #onRefused(close: LinkClose, { remoteId, remoteAddress, protocol }: Connection): void {
     countCode(this.counters.refused, close.code);
     const fields = { peer: UniqueId.short(remoteId), address: remoteAddress, protocol, ...close };
-    this.#options.logger.debug(fields, "a link was refused");
+    this.#options.logger.debug(fields, "link rejected");
   }
 }
 

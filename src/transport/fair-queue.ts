@@ -1,6 +1,6 @@
 /**
- * A queue that serves its keys in turn, and the items of each key in order of arrival. A key with many items delays the
- * others by one item at a time.
+ * A queue that serves keys round-robin, and each key's items in arrival order. A key with many items delays the
+ * others by only one item per round.
  */
 export class FairQueue<T> {
   /** Waiting items by key. The first key is served next. */

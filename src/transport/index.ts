@@ -1,13 +1,13 @@
 /**
  * Connections and links between peers.
  *
- * A `Transport` opens connections: ordered bytes both ways between two peers that proved their Ed25519 keys, for one
- * protocol each. `tls/` is the transport of real networks: TLS 1.3 over TCP. The id of a peer is the key of its
- * certificate, and ALPN selects the protocol. `memory/` is the transport of the simulator. It has the same behaviour
- * and the same failures in virtual time, and injects faults on demand. Both pass the same suite, `conformance.ts`.
+ * A `Transport` opens connections: ordered, bidirectional byte streams for one protocol, between two peers
+ * authenticated by their Ed25519 keys. `tls/` is the production transport, TLS 1.3 over TCP: a peer's id is its
+ * certificate's key, and ALPN selects the protocol. `memory/` is the simulator's transport, with the same behavior
+ * and failures on virtual time, plus fault injection. Both pass the same conformance suite.
  *
- * An `Endpoint` makes links of connections. It gives each link to the handler of its protocol, proves the network's
- * secret, and refuses strangers with a close code. A network has one endpoint, and all its links pass through it.
+ * An `Endpoint` turns connections into links. It proves the network's secret, rejects unauthenticated peers with a
+ * close code, and passes each link to its protocol's handler. All links of a network go through its one endpoint.
  */
 export { formatAddress, type HostAndPort, parseAddress, parsePeerAddress } from "./address.ts";
 export type { TransportLimits } from "./admission.ts";

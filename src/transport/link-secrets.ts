@@ -3,9 +3,9 @@ import { HeldProofs, type PeerId, type Secret, SecretProofs } from "../identity/
 import { type ByteStream, CLOSE, type Link, type LinkClose, type LinkProofs } from "../wire/index.ts";
 
 const EXPORT_LABEL = "mosaik network";
-/** Peers that have proved only a forgotten secret are cut one after the other, so that they do not all dial again at once. */
+/** Peers that have proved only a removed secret are disconnected one by one, so that they do not all redial together. */
 const CUTS = { firstMs: 500, everyMs: 100, lastMs: 30_000 };
-/** A peer that has refused all our proofs is not dialled for a while, this long for each proof, however many groups and streams want it. */
+/** Backoff per proof after a peer has rejected all our proofs, however many groups and streams want to dial it. */
 const REST_PER_PROOF_MS = 500;
 
 export interface LinkSecretsInit {
@@ -19,7 +19,7 @@ export interface LinkSecretsInit {
 }
 
 /**
- * The network's secrets on the links of one endpoint.
+ * Proves and verifies the network's secrets on the links of one endpoint.
  *
  * A hello proves one secret. A node with several, or with new ones, proves all of them in a frame on each open link. So
  * no link has to be replaced in a rotation. A peer counts as having a secret if one of its links has proved it: a stream
@@ -31,7 +31,7 @@ export class LinkSecrets {
   readonly #ofStreams = new WeakMap<ByteStream, HeldProofs>();
   readonly #ofLinks = new Map<Link, HeldProofs | undefined>();
   readonly #cuts = new Map<PeerId, Timer>();
-  /** The peers that have refused all our proofs lately. The oldest comes first. */
+  /** Peers that recently rejected all our proofs, oldest first. */
   readonly #refusers = new Map<PeerId, { readonly close: LinkClose; readonly untilUs: number }>();
   #wereReplaced = false;
 
@@ -53,7 +53,7 @@ export class LinkSecrets {
     };
   }
 
-  /** Called when a peer has refused the last proof that this node can show. */
+  /** Called when a peer has rejected this node's last proof. */
   onAllRefused(peer: PeerId, close: LinkClose): void {
     const nowUs = this.#init.env.clock.monotonicUs();
     for (const [id, { untilUs }] of this.#refusers) {
@@ -92,7 +92,7 @@ export class LinkSecrets {
     for (const [at, peer] of left.entries()) this.#cutLater(peer, CUTS.firstMs + Math.floor(at * everyMs));
   }
 
-  /** Linked peers that have not proved the first secret. They would be cut if the other secrets were forgotten now. */
+  /** Linked peers that have not proved the first secret. They would be disconnected if the other secrets were removed now. */
   get peersWithoutFirst(): readonly PeerId[] {
     const [first, ...others] = this.proofs.secrets;
     if (first === undefined || (others.length === 0 && this.#cuts.size === 0)) return [];
@@ -127,7 +127,7 @@ export class LinkSecrets {
     const timer = this.#init.env.after(delayMs, () => {
       this.#cuts.delete(peer);
       if (!this.#hasAny(peer))
-        this.#init.cut(peer, CLOSE.invalidProof, "the secret that was proved is not accepted any more");
+        this.#init.cut(peer, CLOSE.invalidProof, "the secret used for this link is no longer accepted");
     });
     this.#cuts.set(peer, timer);
   }

@@ -2,11 +2,11 @@ import type { Clock, Diagnosis, ProblemReporter } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { CLOSE, type LinkClose, NAME_OR_SECRET } from "../wire/index.ts";
 
-/** A problem ends if it was not reported again for this time. A refused peer that still tries comes back sooner. */
+/** A problem expires unless it is reported again within this time. A rejected peer that keeps trying retries sooner. */
 const LASTS_MS = 90_000;
 /**
- * Strangers could appear with new ids for ever. So one new peer is reported in this time, and `PEERS_MAX` peers are
- * remembered.
+ * Unauthenticated peers can use new ids forever, so only one new peer is reported per interval, and only `PEERS_MAX`
+ * are remembered.
  */
 const NEWCOMER_EVERY_US = 10_000_000;
 const PEERS_MAX = 16;
@@ -17,7 +17,7 @@ interface Ends {
   readonly remoteAddress: string;
 }
 
-/** Reports links that were refused because two nodes are configured differently. An operator has to correct that. */
+/** Reports links that were rejected because two nodes are configured differently, which an operator has to fix. */
 export class RefusedPeers {
   readonly #clock: Clock;
   readonly #problems: ProblemReporter;
@@ -35,12 +35,12 @@ export class RefusedPeers {
   /** Called when a link that we dialled was refused, by either side. */
   onDialled(ends: Ends, close: LinkClose): void {
     const { remoteAddress: address } = ends;
-    const refused = close.by === "us" ? "was refused by us" : "refused us";
+    const refused = close.by === "us" ? "was rejected by this node" : "rejected this node";
     if (close.code === CLOSE.differentNetwork) {
-      const mend = "give both the same name in `Network.create`, or take the address out of `bootstrap`";
-      this.report(ends, close, `the node at ${address} is in another network: ${mend}`);
+      const mend = "use the same network name in `Network.create` on both nodes, or remove the address from `bootstrap`";
+      this.report(ends, close, `the node at ${address} is in a different network: ${mend}`);
     } else if (close.code === CLOSE.invalidProof) {
-      this.report(ends, close, `the node at ${address} ${refused}, because ${differenceOf(close)}`);
+      this.report(ends, close, `the node at ${address} ${refused} because ${differenceOf(close)}`);
     } else this.#onOther(ends, close, refused);
   }
 
@@ -48,9 +48,9 @@ export class RefusedPeers {
   onAccepted(ends: Ends, close: LinkClose): void {
     // The port of an incoming connection is different each time.
     const address = ends.remoteAddress.replace(/:\d+$/, "");
-    const refused = close.by === "us" ? "was refused" : "refused us";
+    const refused = close.by === "us" ? "was rejected" : "rejected this node";
     if (close.code === CLOSE.invalidProof) {
-      this.report(ends, close, `a node from ${address} ${refused}, because ${differenceOf(close)}`);
+      this.report(ends, close, `a node connecting from ${address} ${refused} because ${differenceOf(close)}`);
     } else this.#onOther({ remoteId: ends.remoteId, remoteAddress: address }, close, refused);
   }
 
@@ -60,11 +60,11 @@ export class RefusedPeers {
 
   #onOther(ends: Ends, close: LinkClose, refused: string): void {
     if (close.code !== CLOSE.versionMismatch) return;
-    const reason = `the node at ${ends.remoteAddress} ${refused}, because its version of mosaik cannot talk to ours`;
+    const reason = `the node at ${ends.remoteAddress} ${refused} because the two nodes run incompatible versions of mosaik`;
     this.report(ends, close, `${reason}: upgrade the older one`);
   }
 
-  /** @param message - the sentence of the problem */
+  /** @param message - the problem's text */
   report(ends: Ends, { code, reason, by }: LinkClose, message: string, diagnosis?: Diagnosis): void {
     const { remoteId: peer, remoteAddress: address } = ends;
     const nowUs = this.#clock.monotonicUs();
@@ -80,6 +80,6 @@ export class RefusedPeers {
 }
 
 function differenceOf({ reason }: LinkClose): string {
-  const what = reason === NAME_OR_SECRET ? "its `secret` or its name of the network" : "its `secret`";
-  return `${what} differs: give both nodes the same one`;
+  const what = reason === NAME_OR_SECRET ? "its `secret` or its network name" : "its `secret`";
+  return `${what} differs: use the same value on both nodes`;
 }

@@ -1,14 +1,14 @@
 import type { PeerId } from "../identity/index.ts";
 import type { ByteStream } from "../wire/index.ts";
 
-/** A text `host:port`. An IPv6 address is in brackets. */
+/** An address in the form `host:port`, with an IPv6 host in brackets. */
 export type Address = string;
 /** The name of a TLS application protocol (ALPN), such as `mosaik/discovery/1`. A connection has exactly one. */
 export type Protocol = string;
 
 /** Where a peer can be reached. */
 export interface PeerAddress {
-  /** The id that the peer must prove. If undefined, any peer may answer, and the handshake tells its id. */
+  /** The id that the peer must prove. If undefined, any peer may answer, and the handshake supplies its id. */
   readonly id: PeerId | undefined;
   /** The peer's addresses, in the order in which to try them. */
   readonly addresses: readonly Address[];
@@ -29,8 +29,8 @@ export interface Transport {
   /** Addresses at which peers can reach this node, with the bound port. Empty before `listen`. Updated by `refresh`. */
   readonly localAddresses: readonly Address[];
   /**
-   * Reads the machine's addresses again. Connections from an address that the machine lost are closed with a cause.
-   * Otherwise they would stay open and silent for ever.
+   * Rereads the host's addresses. Connections from a removed address are closed with a cause, because they would
+   * otherwise hang forever.
    */
   refresh(): void;
   /**
@@ -40,16 +40,16 @@ export interface Transport {
    */
   resolve(address: Address, signal: AbortSignal): Promise<readonly Address[]>;
   /**
-   * Begins to accept connections. May be called once. A peer without a protocol of the list, or without an Ed25519
-   * certificate, is refused and never reaches `onConnection`.
+   * Starts accepting connections. May be called once. A peer without a protocol of the list, or without an Ed25519
+   * certificate, is rejected and never reaches `onConnection`.
    * @throws `address-in-use`; `bad-option` if the address of `listen` does not resolve or does not belong to this
-   * machine
+   * host
    */
   listen(protocols: readonly Protocol[], onConnection: (connection: Connection) => void): Promise<void>;
   /**
-   * Tries the addresses in order, and resolves when the peer has proved its id. At that time the peer may still refuse
+   * Tries the addresses in order, and resolves when the peer has proved its id. At that time the peer may still reject
    * us. Only its hello shows that it accepts the connection.
-   * @param options.onAnswer - called when a peer has accepted the TCP connection, and the handshake begins
+   * @param options.onAnswer - called when a peer has accepted the TCP connection, and the handshake starts
    * @throws DialError; the reason of `signal`
    */
   dial(
@@ -69,9 +69,9 @@ export interface TransportCounters {
   accepted: number;
   dialled: number;
   dialsFailed: number;
-  /** Incoming connections that were dropped at once because of a limit. */
+  /** Incoming connections that were dropped immediately because of a limit. */
   overLimit: number;
-  /** Incoming connections that ended or were refused during the handshake, including those that timed out. */
+  /** Incoming connections that ended or were rejected during the handshake, including those that timed out. */
   handshakesFailed: number;
   handshakesTimedOut: number;
 }
@@ -86,7 +86,7 @@ export type DialFailure =
   | "unreachable"
   /** A peer with another id answered. */
   | "wrong-peer"
-  /** The peer does not speak this protocol. */
+  /** The peer does not support this protocol. */
   | "alpn-refused"
   /** The TLS handshake failed for another reason. */
   | "handshake-failed"

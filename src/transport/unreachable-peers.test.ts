@@ -5,7 +5,7 @@ import { hash, type PeerId } from "../identity/index.ts";
 import { DialError } from "./types.ts";
 import { UnreachablePeers } from "./unreachable-peers.ts";
 
-test("a peer that others hear and nobody reaches is told with its address, until there is a link", () => {
+test("a live but unreachable peer is reported with its address, until there is a link", () => {
   let nowMs = 0;
   const clock = { wallMs: () => nowMs, monotonicUs: () => nowMs * 1_000 };
   const problems = new Problems(clock, silentLogger);
@@ -19,7 +19,7 @@ test("a peer that others hear and nobody reaches is told with its address, until
   deepEqual(messages(), [], "it may be dead");
   unreached.onAlive(ada.id);
   fail(1, 0);
-  match(messages().join(), /172\.17\.0\.2:7000; if it runs, set `advertise` there/);
+  match(messages().join(), /172\.17\.0\.2:7000; if it is running, set its `advertise` option/);
   unreached.onLinked(ada.id);
   deepEqual(messages(), []);
   fail(3, 50_000);

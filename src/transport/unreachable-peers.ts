@@ -3,8 +3,8 @@ import { type PeerId, UniqueId } from "../identity/index.ts";
 import { DialError, type DialFailure, type PeerAddress } from "./types.ts";
 
 /**
- * A peer that dials fail to reach for this long is reported, if it has shown a sign of life meanwhile. A dead peer stays
- * in the catalog for minutes at nodes that never had a link with it.
+ * A peer is reported once dials to it have failed for this long, but only if it was seen alive meanwhile, because a
+ * dead peer stays for minutes in the catalog of nodes that never had a link to it.
  */
 const ALIVE_US = 30_000_000;
 /** Failures further apart than this count as separate. A node that needs the peer dials again sooner. */
@@ -17,7 +17,7 @@ const PEERS_MAX = 64;
 const NOT_THERE: readonly DialFailure[] = ["unreachable", "self", "wrong-peer"];
 
 /**
- * Reports peers that other members still hear but this node cannot reach. Most often such a peer announces the address
+ * Reports peers that other members can still reach but this node cannot. Most often such a peer announces the address
  * of a container, or is behind a firewall.
  */
 export class UnreachablePeers {
@@ -40,9 +40,9 @@ export class UnreachablePeers {
     this.#failing.set(id, { sinceUs, lastUs: nowUs, isAlive });
     if (this.#failing.size > PEERS_MAX) this.#failing.delete(this.#failing.keys().next().value as PeerId);
     if (!isAlive || nowUs - sinceUs < ALIVE_US) return;
-    const where = addresses.length === 0 ? "announces no address" : `does not answer at ${addresses.join(" or ")}`;
-    const mend = "if it runs, set `advertise` there to an address that this node reaches, or open the port";
-    const text = `peer ${UniqueId.short(id)} is in the network, and ${where}; ${mend}`;
+    const where = addresses.length === 0 ? "advertises no address" : `does not answer at ${addresses.join(" or ")}`;
+    const mend = "if it is running, set its `advertise` option to an address that this node can reach, or open the port";
+    const text = `peer ${UniqueId.short(id)} is in the network but ${where}; ${mend}`;
     this.#problems.begin("unreachable", id, text, { lastsMs: GAP_US / 1_000 });
   }
 

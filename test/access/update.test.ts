@@ -54,7 +54,7 @@ scenario(
       2_000,
       nodes.until(() => all.every((network) => linksWith(network, old) === 0)),
     );
-    await told(nodes, "old", "refused", /refused us, because its `secret` differs: give both nodes the same one/);
+    await told(nodes, "old", "refused", /rejected this node because its `secret` differs: use the same value on both nodes/);
     await meet(nodes, all, 20_000);
     await old.update({ secret: NEW });
     await meet(nodes, [...all, old], 3_000);

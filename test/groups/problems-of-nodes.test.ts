@@ -19,9 +19,9 @@ scenario(
       nodes,
       "eve",
       "refused",
-      /the node at 10\.0\.0\.1:7000 refused us, because its `secret` differs: give both/,
+      /the node at 10\.0\.0\.1:7000 rejected this node because its `secret` differs: use the same value on both/,
     );
-    await told(nodes, "ada", "refused", /a node from 10\.0\.0\.2 was refused, because its `secret` differs: give both/);
+    await told(nodes, "ada", "refused", /a node connecting from 10\.0\.0\.2 was rejected because its `secret` differs: use the same value on both/);
     await told(
       nodes,
       "ada",
@@ -121,7 +121,7 @@ scenario(
       nodes,
       "bob",
       "unreachable",
-      /^peer .* is in the network, and does not answer at 10\.9\.9\.9:7000; .* set `advertise` there/,
+      /^peer .* is in the network but does not answer at 10\.9\.9\.9:7000; .* set its `advertise` option/,
     );
     await told(
       nodes,

@@ -84,7 +84,7 @@ scenario("a wrong secret and a bootstrap address without a node are told with th
       .status()
       .problems.map(({ message }) => message)
       .join();
-  match(messages(eve), /the node at 10\.0\.0\.1:7000 refused us, because its `secret` differs/);
+  match(messages(eve), /the node at 10\.0\.0\.1:7000 rejected this node because its `secret` differs/);
   match(messages(fay), /^bootstrap address 10\.9\.9\.9:7000 cannot be reached/);
   equal(lines(nodes, "fay", "warn").length, 1);
   ok(!JSON.stringify(nodes.log).includes("eve believes"), "no secret in the log");

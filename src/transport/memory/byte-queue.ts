@@ -20,7 +20,7 @@ export class ByteQueue {
   }
 
   take(length: number): Uint8Array {
-    assert(length <= this.#length, "a queue gives no more bytes than it has");
+    assert(length <= this.#length, "cannot take more bytes than the queue holds");
     const taken = new Uint8Array(length);
     let filled = 0;
     while (filled < length) {

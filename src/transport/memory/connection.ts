@@ -8,7 +8,7 @@ import type { Pipe, PipeSignal, PipeSource, PipeTarget } from "./pipe.ts";
 /** Lent bytes are overwritten with this value when their receiver has returned. */
 const TAKEN_BACK = 0xdb;
 
-/** The owner of one end of a connection: a transport, or the network for an address where nobody listens. */
+/** The owner of one end of a connection: a transport, or the network for an address with no listener. */
 export interface MemoryEndOwner {
   /** The environment of the node that receives arrivals. Undefined: arrivals wait. */
   arrivalEnv(end: MemoryConnection): Env | undefined;
@@ -97,7 +97,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
     return this.#state === "closed" || this.#state === "dead";
   }
 
-  /** @internal Gives this end to a node. */
+  /** @internal Assigns this end to a node. */
   adopt(owner: MemoryEndOwner, env: Env): void {
     this.#owner = owner;
     this.#env = env;
@@ -110,12 +110,12 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
 
   /** @internal The handshake is over. */
   becomeOpen(remoteId: PeerId): void {
-    assert(this.#state === "handshake", "a connection opens once");
+    assert(this.#state === "handshake", "a connection must open only once");
     this.#remoteId = remoteId;
     this.#state = "open";
   }
 
-  /** @internal Breaks the connection for this end only. The other end is not told. */
+  /** @internal Breaks the connection for this end only. The other end is not notified. */
   breakDown(cause: Error): void {
     if (this.#state === "handshake") this.#owner.onHandshake(this, { type: "reset" });
     else if (this.#state === "open") this.#finish(cause);
@@ -137,7 +137,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
   // ── Connection ──
 
   get remoteId(): PeerId {
-    assert(this.#remoteId !== undefined, "the peer's id is known after the handshake");
+    assert(this.#remoteId !== undefined, "the peer's id is unknown until the handshake completes");
     return this.#remoteId;
   }
 
@@ -150,7 +150,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
   }
 
   start(handlers: ByteStreamHandlers): void {
-    assert(this.#handlers === undefined, "a connection starts once");
+    assert(this.#handlers === undefined, "a connection must be started only once");
     this.#handlers = handlers;
     const untold = this.#untold;
     if (untold === undefined) this.#incoming.arm();
@@ -209,7 +209,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
       this.#owner.onHandshake(this, signal);
     } else if (this.#state === "open") {
       if (signal.type === "end") this.#onEnd();
-      else if (signal.type === "reset") this.#finish(new Error("reset by the peer"));
+      else if (signal.type === "reset") this.#finish(new Error("connection reset by peer"));
       else this.#owner.onHandshake(this, signal);
     }
   }

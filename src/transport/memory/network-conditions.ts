@@ -10,10 +10,10 @@ import type { Address, Protocol } from "../types.ts";
 export interface NetworkConditions {
   /** Delay of the next bytes in whole microseconds. They never overtake earlier bytes. */
   delayUs?(from: Address, to: Address): number;
-  /** How many of the arrived bytes the reader gets at once: 1 to `length`. The rest follows in an event of its own. */
+  /** How many of the arrived bytes one read returns: 1 to `length`. The rest follows in a separate event. */
   cutAt?(from: Address, to: Address, length: number): number;
   /**
-   * True while a partition blocks this direction. Bytes on their way arrive after it heals. When an answer changes from
+   * True while a partition blocks this direction. Bytes in flight arrive after it heals. When an answer changes from
    * true to false, call `MemoryNetwork.wake`.
    */
   isBlocked?(from: Address, to: Address): boolean;

@@ -36,9 +36,9 @@ export class MemoryNetwork implements MemoryEndOwner {
   readonly #transports = new Set<MemoryTransport>();
   readonly #listeners = new Map<Address, MemoryTransport>();
   readonly #pairs = new Set<Pair>();
-  /** Addresses that do not answer, since a node crashed there silently or moved away. */
+  /** Addresses that do not answer, because a node crashed there silently or moved away. */
   readonly #silent = new Set<Address>();
-  /** The next address of each machine that moved, by its former address. */
+  /** The new address of each host that moved, keyed by its previous address. */
   readonly #moved = new Map<Address, Address>();
 
   constructor({ conditions = {} }: { readonly conditions?: NetworkConditions } = {}) {
@@ -63,7 +63,7 @@ export class MemoryNetwork implements MemoryEndOwner {
     for (const { pipes } of this.#pairs) for (const pipe of pipes) pipe.wake();
   }
 
-  /** Breaks all connections between two addresses, and tells both ends. @returns the number of connections */
+  /** Breaks all connections between two addresses, and notifies both ends. @returns the number of connections */
   reset(a: Address, b: Address): number {
     const pairs = this.#between(a, b);
     for (const { ends } of pairs) for (const end of ends) end.breakDown(new Error("the connection was reset"));
@@ -88,8 +88,8 @@ export class MemoryNetwork implements MemoryEndOwner {
   }
 
   /**
-   * Gives a machine another address. Its connections carry nothing any more, and neither end is told. Its transport
-   * notices the new address at the next `refresh`.
+   * Changes a host's address. Its connections stop carrying data, and neither end is notified. Its transport detects
+   * the new address at the next `refresh`.
    */
   move(from: Address, to: Address): void {
     for (const { pipes } of this.#pairs) {
@@ -129,7 +129,7 @@ export class MemoryNetwork implements MemoryEndOwner {
   listen(transport: MemoryTransport): void {
     const { address } = transport;
     if (this.#listeners.has(address)) {
-      throw mosaikError("address-in-use", `another transport listens on ${address}`, { details: { address } });
+      throw mosaikError("address-in-use", `another transport is already listening on ${address}`, { details: { address } });
     }
     this.#listeners.set(address, transport);
     this.#moved.delete(address);
@@ -149,7 +149,7 @@ export class MemoryNetwork implements MemoryEndOwner {
   }
 
   /**
-   * @internal Opens a connection and begins its handshake.
+   * @internal Opens a connection and starts its handshake.
    * @returns the dialler's end, which belongs to its transport
    */
   connect(dialler: MemoryTransport, address: Address, protocol: Protocol): MemoryConnection {
@@ -180,7 +180,7 @@ export class MemoryNetwork implements MemoryEndOwner {
     return near;
   }
 
-  // ── Owner of ends at addresses where nobody listens ──
+  // ── Owner of ends at addresses with no listener ──
 
   arrivalEnv(end: MemoryConnection): Env | undefined {
     const listener = this.#listeners.get(end.localAddress);
@@ -192,7 +192,7 @@ export class MemoryNetwork implements MemoryEndOwner {
     if (signal.type !== "hello") return;
     const listener = this.#listeners.get(end.localAddress);
     if (listener === undefined) {
-      const problem = "nobody listens";
+      const problem = "connection refused";
       end.send({ type: "verdict", verdict: { ok: false, failure: "unreachable", problem } });
       return;
     }

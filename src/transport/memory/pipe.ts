@@ -4,9 +4,9 @@ import type { Address, DialFailure } from "../types.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import type { NetworkConditions } from "./network-conditions.ts";
 
-/** Bytes that may be on their way and unread, like a TCP window. More bytes wait at the sender. */
+/** Bytes that may be in flight and unread, like a TCP window. More bytes wait at the sender. */
 const WINDOW_BYTES = 256 * 1024;
-/** Longest run of bytes that leaves at once, or that a reader gets at once. */
+/** Maximum size of a single send or read. */
 const SEGMENT_BYTES = 64 * 1024;
 
 /** Signals that travel through the pipe together with bytes. */
@@ -25,7 +25,7 @@ export type HandshakeVerdict =
 /** The receiving end of a pipe. */
 export interface PipeTarget {
   /**
-   * The environment of the receiving node, whose clock and timers are used. Undefined if nobody is at the address and
+   * The environment of the receiving node, whose clock and timers are used. Undefined if no node is at the address and
    * the sender gets no reset either. Everything then waits for `wake`.
    */
   arrivalEnv(): Env | undefined;
@@ -43,7 +43,7 @@ export interface PipeSource {
   onEndSent(): void;
 }
 
-/** A run of bytes or a signal on its way. */
+/** A run of bytes or a signal in flight. */
 interface Item {
   /** Undefined for a run of bytes. */
   readonly signal: PipeSignal | undefined;
@@ -113,13 +113,13 @@ export class Pipe {
     this.#send();
   }
 
-  /** Sends a signal at once, without waiting for unsent bytes. */
+  /** Sends a signal immediately, without waiting for unsent bytes. */
   signal(signal: PipeSignal): void {
     this.#push({ signal, length: 0, dueUs: 0 });
     this.arm();
   }
 
-  /** Sends a reset. Unsent bytes are lost. Bytes on their way arrive before the reset. */
+  /** Sends a reset. Unsent bytes are lost. Bytes in flight arrive before the reset. */
   reset(): void {
     this.#end = "sent";
     this.#isDrainAwaited = false;
@@ -157,7 +157,7 @@ export class Pipe {
 
   // ── The receiver's side ──
 
-  /** Sets the timer for the next item that the receiver can take. Also called when the receiver begins to read. */
+  /** Sets the timer for the next item that the receiver can take. Also called when the receiver starts reading. */
   arm(): void {
     if (this.#timer !== undefined || this.#isStalled || this.#isBlackHole) return;
     const next = this.#next();
@@ -174,7 +174,7 @@ export class Pipe {
     });
   }
 
-  /** Continues after a partition has healed, or when a transport listens at an address where nobody was. */
+  /** Continues after a partition has healed, or when a transport listens at a previously unused address. */
   wake(): void {
     if (!this.#isStalled) return;
     this.#isStalled = false;
@@ -184,14 +184,14 @@ export class Pipe {
     this.arm();
   }
 
-  /** Sets the timer anew, since the receiver's environment has changed. */
+  /** Resets the timer after the receiver's environment has changed. */
   rearm(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.arm();
   }
 
-  /** Discards everything from now on, without telling anybody. Idempotent. */
+  /** Discards everything from now on, without notifying either end. Idempotent. */
   becomeBlackHole(): void {
     this.#isBlackHole = true;
     this.#timer?.cancel();
@@ -230,7 +230,7 @@ export class Pipe {
     this.#target.onBytes(bytes);
   }
 
-  /** Takes all runs that have arrived as one, and cuts them as `NetworkConditions.cutAt` says. */
+  /** Takes all runs that have arrived as one, and splits them at `NetworkConditions.cutAt`. */
   #takeBytes(nowUs: number): Uint8Array {
     let available = 0;
     for (const { signal, length, dueUs } of this.#items) {
@@ -239,7 +239,7 @@ export class Pipe {
     }
     available = Math.min(available, SEGMENT_BYTES);
     const cut = this.#conditions.cutAt?.(this.from, this.to, available) ?? available;
-    assert(Number.isInteger(cut) && cut >= 1 && cut <= available, "a cut is within the chunk");
+    assert(Number.isInteger(cut) && cut >= 1 && cut <= available, "cutAt must return an offset within the chunk");
     let left = cut;
     while (left > 0) {
       const head = this.#items[0] as Item;

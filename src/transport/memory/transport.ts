@@ -50,7 +50,7 @@ interface Listening {
 export class MemoryTransport implements Transport, MemoryEndOwner {
   readonly counters = newTransportCounters();
   readonly env: Env;
-  /** The present address. `MemoryNetwork.move` changes it. */
+  /** The current address. `MemoryNetwork.move` changes it. */
   address: Address;
   readonly peerId: PeerId;
   readonly #network: MemoryNetwork;
@@ -82,7 +82,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
 
   async listen(protocols: readonly Protocol[], onConnection: (connection: Connection) => void): Promise<void> {
     if (this.#isClosed) throw mosaikError("closed", "the transport is closed");
-    assert(this.#listening === undefined, "a transport listens once");
+    assert(this.#listening === undefined, "listen must be called only once");
     this.#network.listen(this);
     this.#listening = { protocols, onConnection };
   }
@@ -91,7 +91,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     if (this.#knownAddress === this.address) return;
     this.#knownAddress = this.address;
     for (const end of [...this.#ends]) {
-      if (end.localAddress !== this.address) end.breakDown(new Error(`${end.localAddress} is gone`));
+      if (end.localAddress !== this.address) end.breakDown(new Error(`this host no longer has the address ${end.localAddress}`));
     }
   }
 
@@ -167,7 +167,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
   ): Promise<Connection> {
     if (this.#isClosed) return Promise.reject(transportClosed());
     const timeoutMs = this.#limits.handshakeTimeoutMs;
-    const onTimeout = (): DialError => new DialError("unreachable", `${address}: no answer in time`);
+    const onTimeout = (): DialError => new DialError("unreachable", `${address}: connection timed out`);
     return withDeadline<Connection>({ env: this.env, signal, timeoutMs, onTimeout }, (resolve, reject) => {
       const end = this.#network.connect(this, address, protocol);
       this.#ends.add(end);
@@ -223,9 +223,9 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
 
   #judge(end: MemoryConnection, peerId: PeerId): HandshakeVerdict {
     if (!this.#listening?.protocols.includes(end.protocol)) {
-      return { ok: false, failure: "alpn-refused", problem: `does not speak ${end.protocol}` };
+      return { ok: false, failure: "alpn-refused", problem: `does not support ${end.protocol}` };
     }
-    if (peerId === this.peerId) return { ok: false, failure: "self", problem: "this node dialled itself" };
+    if (peerId === this.peerId) return { ok: false, failure: "self", problem: "this node dialed itself" };
     return { ok: true, peerId: this.peerId };
   }
 
@@ -252,7 +252,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
   #problemWith(verdict: HandshakeVerdict, address: Address, expectedId: PeerId | undefined): DialError | undefined {
     if (!verdict.ok) return new DialError(verdict.failure, `${address}: ${verdict.problem}`);
     if (expectedId === undefined || verdict.peerId === expectedId) return undefined;
-    return new DialError("wrong-peer", `${address} is another peer`);
+    return new DialError("wrong-peer", `${address} belongs to a different peer`);
   }
 
   #onOpen(end: MemoryConnection): void {
@@ -269,7 +269,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     this.#dialling.delete(end);
     end.destroy();
     if (dialling === undefined) this.counters.handshakesFailed++;
-    else dialling.reject(new DialError("handshake-failed", `${end.remoteAddress}: closed`));
+    else dialling.reject(new DialError("handshake-failed", `${end.remoteAddress}: connection closed during the handshake`));
   }
 }
 

@@ -20,7 +20,7 @@ export interface CarriedStreamHost {
   /** Derives the secret of a stream. */
   secretOf(id: number): Uint8Array;
   /**
-   * Called when the stream has something to send and room in its window. The carrier calls `sendPiece` when the
+   * Called when the stream has something to send and credit in its window. The carrier calls `sendPiece` when the
    * stream's turn comes.
    */
   onReady(stream: CarriedStream): void;
@@ -39,7 +39,7 @@ interface Leaving {
 }
 
 /**
- * A stream on a carrier. It behaves like a connection of its own.
+ * One multiplexed stream on a carrier. It behaves like a dedicated connection.
  *
  * `#unread` counts bytes that the peer sent and that were not acknowledged: 0 <= `#unread` <= `carriedWindowBytes`. A
  * peer that sends more violates the protocol.
@@ -134,8 +134,7 @@ export class CarriedStream implements Connection {
   }
 
   /**
-   * @internal Gives the carrier one piece when the stream's turn has come. Returns true if the stream has more to send,
-   * and room for it.
+   * @internal Passes one piece to the carrier. Returns true if the stream has more to send and enough credit for it.
    */
   sendPiece(): boolean {
     const [first] = this.#waiting;
@@ -205,10 +204,10 @@ export class CarriedStream implements Connection {
 
   /** @internal @throws DecodeError */
   onBytes(bytes: Uint8Array): void {
-    if (this.#hasPeerEnded) throw new DecodeError("bytes after the end of a carried stream");
+    if (this.#hasPeerEnded) throw new DecodeError("received data after the end of a multiplexed stream");
     this.#unread += bytes.length;
     if (this.#unread > LIMITS.carriedWindowBytes)
-      throw new DecodeError("more bytes than a carried stream has room for");
+      throw new DecodeError("received more data than the multiplexed stream's window allows");
     if (this.#over !== undefined || bytes.length === 0) return;
     this.#kept.push(bytes);
     this.#deliver();
@@ -222,19 +221,19 @@ export class CarriedStream implements Connection {
 
   /** @internal @throws DecodeError */
   onEnd(): void {
-    if (this.#hasPeerEnded) throw new DecodeError("a second end of a carried stream");
+    if (this.#hasPeerEnded) throw new DecodeError("a multiplexed stream was ended twice");
     this.#hasPeerEnded = true;
     this.#deliver();
   }
 
   /** @internal Called when the peer destroyed the stream, or when the carrier broke. */
   breakDown(cause: Error): void {
-    // Both sides have ended in order, and our reader may still read the rest.
+    // Both sides have ended gracefully, and our reader may still read the rest.
     if (this.#isEndSent && this.#hasPeerEnded) return;
     this.#finish(cause);
   }
 
-  /** Gives the reader the received bytes, then the end and the close. Stops while the reader pauses. */
+  /** Delivers the received bytes, then the end and the close. Stops while the reader pauses. */
   #deliver(): void {
     const handlers = this.#handlers;
     if (handlers === undefined || this.#isDelivering) return;

@@ -18,14 +18,14 @@ const SECRET_BYTES = 32;
 
 export interface CarrierOptions {
   readonly env: Env;
-  /** Tells whether the peer may open streams of this protocol. */
+  /** Whether the peer may open streams of this protocol. */
   readonly isCarried: (protocol: Protocol) => boolean;
   /** Called with each stream that the peer opens. */
   readonly onStream: (stream: Connection) => void;
 }
 
 /**
- * A link that carries many streams between two peers, each for a link of its own. Both sides may open streams. The
+ * A multiplexed connection: a link that carries many streams between two peers, one per inner link. Both sides may open streams. The
  * initiator's stream ids are odd, the acceptor's are even, and both count up.
  *
  * Streams take turns, with one piece each, and each has its own window at the receiver. So a stream that sends
@@ -35,7 +35,7 @@ export class Carrier implements CarriedStreamHost {
   readonly link: Link;
   readonly #options: CarrierOptions;
   readonly #streams = new Map<number, CarriedStream>();
-  /** Streams with something to send and room in their window. The first one is next. */
+  /** Streams with something to send and credit in their window. The first one is next. */
   readonly #ready = new Set<CarriedStream>();
   #nextId: number;
   /** Lowest id that the peer's next stream may have. */
@@ -49,7 +49,7 @@ export class Carrier implements CarriedStreamHost {
   #doubtedAtBytes = -1;
   #idle: Timer | undefined;
 
-  /** @param link - received in this turn of the event loop, and not started yet */
+  /** @param link - received in this event-loop tick, and not started yet */
   constructor(link: Link, options: CarrierOptions) {
     this.link = link;
     this.#options = options;
@@ -146,7 +146,7 @@ export class Carrier implements CarriedStreamHost {
     this.#closeWhenIdle();
   }
 
-  // ── Its own ──
+  // ── Internals ──
 
   #takeTurns(): void {
     while (!this.#isFull) {
@@ -164,19 +164,19 @@ export class Carrier implements CarriedStreamHost {
     if (stream === undefined) {
       // This side has closed the stream while the peer was still sending.
       if (frame.id < (this.#isRemote(frame.id) ? this.#remoteIdMin : this.#nextId)) return;
-      throw new DecodeError("a frame of a stream that nobody opened");
+      throw new DecodeError("received a frame for a stream that was never opened");
     }
     if (frame.type === "bytes") stream.onBytes(frame.bytes);
     else if (frame.type === "room") stream.onRoom(frame.bytes);
     else if (frame.type === "end") stream.onEnd();
-    else stream.breakDown(new Error("the peer gave up the stream"));
+    else stream.breakDown(new Error("the peer aborted the stream"));
   }
 
   #onOpen(id: number, protocol: Protocol): void {
-    if (!this.#isRemote(id) || id < this.#remoteIdMin) throw new DecodeError("a stream's id that is not free");
+    if (!this.#isRemote(id) || id < this.#remoteIdMin) throw new DecodeError("the peer opened a stream with an invalid or reused id");
     this.#remoteIdMin = id + 2;
     if (this.#remoteStreams >= LIMITS.carriedStreamsMax) {
-      throw new DecodeError("too many carried streams", { closeCode: CLOSE.overloaded });
+      throw new DecodeError("too many multiplexed streams", { closeCode: CLOSE.overloaded });
     }
     if (!this.#options.isCarried(protocol)) return this.sendDestroyed(id);
     this.#remoteStreams++;
@@ -202,12 +202,12 @@ export class Carrier implements CarriedStreamHost {
     if (this.#streams.size > 0 || !this.link.isInitiator || !this.link.isOpen) return;
     this.#idle?.cancel();
     this.#idle = this.#options.env.after(LIMITS.carrierIdleMs, () => {
-      void this.link.close(CLOSE.success, "no stream is left");
+      void this.link.close(CLOSE.success, "idle: no open streams");
     });
   }
 
   #onClose(reason: string): void {
     this.#idle?.cancel();
-    for (const stream of [...this.#streams.values()]) stream.breakDown(new Error(`the carrier broke: ${reason}`));
+    for (const stream of [...this.#streams.values()]) stream.breakDown(new Error(`the multiplexed connection failed: ${reason}`));
   }
 }

@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";
 import { Carrier, type CarrierOptions } from "./carrier.ts";
 
-/** The carriers of a node, by peer. */
+/** The carriers (multiplexed connections) of a node, by peer. */
 export class Carriers {
   readonly #options: CarrierOptions;
   /** The newest carrier to a peer is last. There are two if both peers dialled at the same time. */
@@ -15,7 +15,7 @@ export class Carriers {
     this.#options = options;
   }
 
-  /** Makes a carrier of a link. Must be called in the turn in which the link was received. */
+  /** Wraps a link in a carrier. Must be called in the event-loop tick in which the link was received. */
   add(link: Link): Carrier {
     const { remoteId } = link;
     const carrier = new Carrier(link, this.#options);
@@ -34,7 +34,7 @@ export class Carriers {
   }
 
   /**
-   * True if this peer may not open another carrier. Two exist if both peers dial at once. Others may be broken without
+   * True if this peer may not open another carrier. Two exist if both peers dial concurrently. Others may be broken without
    * this node knowing it yet.
    */
   isCrowded(peer: PeerId): boolean {

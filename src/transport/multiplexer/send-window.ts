@@ -2,20 +2,20 @@ import { type Clock, LIMITS } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 
 /**
- * The unread bytes of one stream fit the line's capacity for this time. A heartbeat of another stream waits no longer
- * than that.
+ * A stream's unread bytes are limited to what the connection can transfer in this time, which bounds the delay of
+ * another stream's heartbeat.
  */
 const UNDER_WAY_US = 500_000;
 /**
- * Bytes that are acknowledged so soon after the end of a round trip belong to that round trip. They say nothing about
+ * Bytes that are acknowledged so soon after the end of a round trip belong to that round trip. They do not measure
  * the next one.
  */
 const BURST_US = 1_000;
-/** A measured pace is outdated after this time, since the line may have become slow. */
+/** A measured rate expires after this time, because the connection may have slowed down. */
 const PACE_VALID_US = 1_000_000;
 /**
  * The receiver acknowledges read bytes once there are this many. That is rare enough to be cheap. It is also early
- * enough for the sender to go on without a stop, even on a slow line.
+ * enough for the sender to continue without stalling, even on a slow line.
  */
 export const ROOM_BYTES_MIN: number = LIMITS.carriedPieceBytes;
 
@@ -25,15 +25,15 @@ export const ROOM_BYTES_MIN: number = LIMITS.carriedPieceBytes;
  *
  * All streams of a carrier share one line, and sent bytes cannot be overtaken. On a slow line a full window takes
  * seconds, and followers of another group would miss their leader meanwhile. So the width follows the pace at which the
- * receiver reads. The pace is measured over a whole round trip, since acknowledgements may arrive in bursts.
+ * receiver reads. The pace is measured over a whole round trip, because acknowledgements may arrive in bursts.
  */
 export class SendWindow {
   readonly #clock: Clock;
-  /** Bytes that may be on their way. */
+  /** Bytes that may be in flight. */
   #width: number = LIMITS.carriedWindowBytesMin;
-  /** All bytes that were sent since the stream began. */
+  /** All bytes that were sent since the stream opened. */
   #sent = 0;
-  /** All bytes that the receiver has acknowledged since the stream began. */
+  /** All bytes that the receiver has acknowledged since the stream opened. */
   #read = 0;
   /** Time of the last acknowledgement. */
   #toldUs = 0;
@@ -50,7 +50,7 @@ export class SendWindow {
 
   /** Called when there are bytes to send after there were none. */
   begin(): void {
-    // Fewer unread bytes than this may be read already, since the receiver acknowledges them only later.
+    // Fewer unread bytes than this may be read already, because the receiver acknowledges them only later.
     if (this.#sent - this.#read >= ROOM_BYTES_MIN) return;
     if (this.#clock.monotonicUs() - this.#toldUs > PACE_VALID_US) this.#width = LIMITS.carriedWindowBytesMin;
     // Bytes that were sent earlier may be read already, and would make the line look faster than it is.
@@ -65,7 +65,7 @@ export class SendWindow {
   onRead(bytes: number): void {
     this.#read += bytes;
     this.#toldUs = this.#clock.monotonicUs();
-    if (this.#read > this.#sent) throw new DecodeError("more room than a carried stream may have");
+    if (this.#read > this.#sent) throw new DecodeError("the peer acknowledged more bytes than the multiplexed stream sent");
     const { sinceUs, fromRead, untilRead } = this.#round;
     const tookUs = this.#clock.monotonicUs() - sinceUs;
     if (tookUs < BURST_US) this.#round.fromRead = Math.max(fromRead, this.#read);

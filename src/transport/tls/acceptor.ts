@@ -27,8 +27,8 @@ export interface AcceptorOptions {
 /**
  * Accepts TCP connections, enforces the limits, and hands over connections whose peer has proved its id.
  *
- * States of a socket: silent, waiting for its turn, in its TLS handshake, checked, handed over. A socket beyond a limit
- * is reset at once. One deadline covers the first three states. A socket that fails a check is destroyed.
+ * Socket states: idle, queued, in its TLS handshake, checked, handed over. A socket over a limit is reset
+ * immediately. One deadline covers the first three states. A socket that fails a check is destroyed.
  */
 export class Acceptor {
   readonly #options: AcceptorOptions;
@@ -60,7 +60,7 @@ export class Acceptor {
         } else reject(listenError(formatAddress(host, port), cause));
       });
       server.listen({ host, port, exclusive: true }, () => {
-        // If the server was closed while Node resolved the name, Node begins to listen nevertheless.
+        // If the server was closed while Node resolved the name, Node starts listening anyway.
         if (this.#isClosed) server.close();
         const bound = server.address();
         resolve(typeof bound === "object" && bound !== null ? bound.port : port);
@@ -91,7 +91,7 @@ export class Acceptor {
   }
 
   /**
-   * Waits for the client's first bytes, then for its turn. A silent client costs a TCP socket, but no TLS handshake.
+   * Waits for the client's first bytes, then for its turn. An idle client costs a TCP socket, but no TLS handshake.
    */
   #awaitHello(tcp: Socket, host: string, remoteAddress: Address, endHandshake: () => void): void {
     const { env, limits, counters, sockets } = this.#options;
@@ -123,7 +123,7 @@ export class Acceptor {
     });
   }
 
-  /** Begins TLS on the TCP socket, including the bytes that were read from it. */
+  /** Starts TLS on the TCP socket, including the bytes that were read from it. */
   #handshake(tcp: Socket, onEarlyClose: () => void, onSecure: (socket: TLSSocket) => void): TLSSocket {
     const { context, protocols, sockets } = this.#options;
     const socket = new TLSSocket(tcp, {
@@ -163,7 +163,7 @@ export class Acceptor {
 
 function listenError(address: Address, cause: Error & { code?: string | undefined }): MosaikError {
   if (cause.code === "EADDRINUSE") {
-    return mosaikError("address-in-use", `another socket listens on ${address}`, { details: { address }, cause });
+    return mosaikError("address-in-use", `cannot listen on ${address} because it is already in use: stop the process that uses it, or choose a different port in \`listen\``, { details: { address }, cause });
   }
-  return badOption("listen", `cannot be bound: ${address} (${cause.code ?? cause.message})`);
+  return badOption("listen", `must be an address that this host can bind, got ${address} (${cause.code ?? cause.message})`);
 }

@@ -48,8 +48,8 @@ export function makeSecureContext(credentials: TlsCredentials): SecureContext {
 }
 
 /**
- * Makes the certificate of this node. It only transports the public key. Nobody checks its names and dates, so it is
- * the same at each start.
+ * Creates this node's certificate, which only carries the public key. No peer checks its names or dates, so it is
+ * identical on every start.
  */
 export function makeCredentials(identity: Identity): TlsCredentials {
   const pkcs8 = Buffer.concat([PRIVATE_PREFIX, identity.exportSeed()]);

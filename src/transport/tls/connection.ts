@@ -29,7 +29,7 @@ export class TlsConnection implements Connection {
   readonly remoteAddress: Address;
   readonly protocol: Protocol;
   readonly endHandshake: () => void;
-  /** @internal The address of this machine that the connection uses. */
+  /** @internal The local address that the connection uses. */
   readonly localHost: string | undefined;
   readonly #socket: TLSSocket;
   readonly #reads: SocketReader;
@@ -60,7 +60,7 @@ export class TlsConnection implements Connection {
     socket.on("error", (cause: Error) => {
       this.#cause ??= cause;
     });
-    // A flag of our own, since Node's `closed` turns true before the event.
+    // A separate flag, because Node's `closed` turns true before the event.
     socket.once("close", () => {
       this.#isClosed = true;
       this.#tellEnds();
@@ -156,7 +156,7 @@ export class TlsConnection implements Connection {
     }
     if (!this.#isClosed || this.#isCloseTold) return;
     this.#isCloseTold = true;
-    const cause = isOrderly || this.#isOurDoing ? undefined : (this.#cause ?? new Error("the connection broke"));
+    const cause = isOrderly || this.#isOurDoing ? undefined : (this.#cause ?? new Error("the connection was lost"));
     handlers.onClose(cause);
   }
 }

@@ -36,7 +36,7 @@ export interface DialTarget {
 
 /** Hosts behind one name that are tried. They share the time limit. */
 const HOSTS_MAX = 8;
-/** The alert of a peer that does not speak the protocol (RFC 7301, section 3.2). */
+/** The alert of a peer that does not support the protocol (RFC 7301, section 3.2). */
 const NO_ALPN_ALERT = "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
 
 /**
@@ -48,15 +48,15 @@ const NO_ALPN_ALERT = "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
 export async function dialAddress(options: DialerOptions, target: DialTarget): Promise<TlsConnection> {
   const { env, timeoutMs } = options;
   const parsed = parseAddress(target.address);
-  if (parsed === undefined) throw new DialError("unreachable", `${target.address} is not \`host:port\``);
+  if (parsed === undefined) throw new DialError("unreachable", `${target.address} is not a valid \`host:port\` address`);
   const deadlineUs = env.clock.monotonicUs() + timeoutMs * 1000;
-  const onTimeout = (): DialError => new DialError("unreachable", `${parsed.host} was not resolved in time`);
+  const onTimeout = (): DialError => new DialError("unreachable", `DNS lookup of ${parsed.host} timed out`);
   const found = await withDeadline<readonly string[]>(
     { env, signal: target.signal, timeoutMs, onTimeout },
     (resolve, reject) => {
       const controller = new AbortController();
       resolveHost(parsed.host, options.bindHost, controller.signal).then(resolve, reject);
-      return () => controller.abort(new DialError("unreachable", "no longer wanted"));
+      return () => controller.abort(new DialError("unreachable", "the dial was canceled"));
     },
   );
   const hosts = found.slice(0, HOSTS_MAX);
@@ -80,7 +80,7 @@ export async function dialAddress(options: DialerOptions, target: DialTarget): P
 }
 
 /**
- * Resolves a host name. Addresses of the same family as `bindHost` come first, since only those connections can use our
+ * Resolves a host name. Addresses of the same family as `bindHost` come first, because only those connections can use our
  * address.
  *
  * @throws DialError; the reason of the signal
@@ -116,7 +116,7 @@ async function dialHost(
   const problem = !check.ok
     ? new DialError(check.failure, `${remoteAddress}: ${check.problem}`)
     : target.id !== undefined && check.peerId !== target.id
-      ? new DialError("wrong-peer", `${remoteAddress} is peer ${UniqueId.short(check.peerId)}`)
+      ? new DialError("wrong-peer", `${remoteAddress} belongs to a different peer, ${UniqueId.short(check.peerId)}`)
       : undefined;
   if (!check.ok || problem !== undefined) {
     socket.destroy();
@@ -138,10 +138,10 @@ function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp): Promise<
     isConnected
       ? new DialError("handshake-failed", `${target.address}: ${problem}`, cause)
       : new DialError("unreachable", `${formatAddress(tcp.host, tcp.port)}: ${problem}`, cause);
-  const onTimeout = (): DialError => failed(isConnected ? "no handshake in time" : "no answer in time");
+  const onTimeout = (): DialError => failed(isConnected ? "TLS handshake timed out" : "connection timed out");
   let isConnected = false;
   return withDeadline<TLSSocket>({ env, signal: target.signal, timeoutMs, onTimeout }, (resolve, reject) => {
-    // An object of its own, since Node's types lack `onread` and `allowHalfOpen` for a literal in the call.
+    // A separate object, because Node's types lack `onread` and `allowHalfOpen` for a literal in the call.
     const connecting = {
       ...tcp,
       ...bindTo(bindHost, tcp.host),
@@ -162,7 +162,7 @@ function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp): Promise<
       const isAlpn = cause.code === NO_ALPN_ALERT;
       reject(
         isAlpn
-          ? new DialError("alpn-refused", `${target.address} does not speak ${target.protocol}`, cause)
+          ? new DialError("alpn-refused", `${target.address} does not support ${target.protocol}`, cause)
           : failed(cause.code ?? cause.message, cause),
       );
     });
@@ -177,8 +177,8 @@ function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp): Promise<
 }
 
 /**
- * Makes an outgoing connection use the address that we listen on. So a firewall or a test can recognise, and cut, both
- * directions between two nodes by their addresses. A loopback address cannot reach other machines.
+ * Binds an outgoing connection to the listen address, so that a firewall or a test can identify and block both
+ * directions between two nodes by address. A loopback address cannot reach other hosts.
  */
 function bindTo(bindHost: string | undefined, host: string): { readonly localAddress?: string } {
   if (bindHost === undefined || isIP(bindHost) !== isIP(host)) return {};

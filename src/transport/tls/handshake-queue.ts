@@ -3,11 +3,10 @@ import { addressBucket } from "../address.ts";
 import { FairQueue } from "../fair-queue.ts";
 
 /**
- * Begins a few TLS handshakes in each turn of the event loop, and serves client addresses in turn.
+ * Starts a few TLS handshakes per event-loop tick, round-robin by client address.
  *
- * Answering a client's hello takes some milliseconds of key exchange and signature without a break. A thousand clients
- * that say hello together would otherwise stop the process until all are answered. `Admission` limits how many
- * handshakes wait.
+ * Answering a ClientHello blocks for a few milliseconds of key exchange and signing, so a thousand simultaneous
+ * clients would otherwise stall the process. `Admission` limits how many handshakes are queued.
  */
 export class HandshakeQueue {
   readonly #env: Env;
@@ -21,7 +20,7 @@ export class HandshakeQueue {
     this.#perTurnMax = perTurnMax;
   }
 
-  /** @returns a function that removes the handshake. It has no effect after the handshake has begun */
+  /** @returns a function that removes the handshake. It has no effect after the handshake has started */
   add(host: string, begin: () => void): () => void {
     const leave = this.#waiting.add(addressBucket(host), begin);
     this.#turn ??= this.#env.after(0, () => this.#onTurn());

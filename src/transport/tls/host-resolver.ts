@@ -6,7 +6,7 @@ import { type Env, isError, realEnv, type Timer, whenAborted } from "../../env/i
 const ANSWER_MS = 5_000;
 /** After this time without an answer, the name servers are also asked directly, which needs no thread. */
 const PATIENCE_MS = 300;
-/** Limit for remembered answers, and for remembered silent names. */
+/** Maximum number of cached answers, and of remembered names whose lookup timed out. */
 const REMEMBERED_MAX = 1_024;
 
 /**
@@ -37,7 +37,7 @@ interface Question {
  * Resolves host names for the whole process.
  *
  * A lookup blocks one of libuv's four threads until the name server answers or the system gives up, which takes 10 s or
- * more. Node uses two of the threads for lookups, so two silent names would stop all other lookups of the process. So
+ * more. Node uses two of the threads for lookups, so two hanging names would stop all other lookups of the process. So
  * this class runs one lookup at a time, and callers share its result. A name that got no answer before goes behind all
  * others. Meanwhile names with a dot are also resolved by `Resolver`, which needs no thread. Short names need the
  * search list, which only the system's lookup has.
@@ -47,7 +47,7 @@ export class HostResolver {
   readonly #questions: ResolverBackend;
   /** Names that callers wait for, by host. */
   readonly #open = new Map<string, Question>();
-  /** Names whose lookup has not begun, oldest first. */
+  /** Names whose lookup has not started, oldest first. */
   readonly #queue = new Set<Question>();
   readonly #answers = new Map<string, { readonly addresses: readonly string[]; readonly untilUs: number }>();
   /** Names whose last lookup got no answer. */
@@ -129,7 +129,7 @@ export class HostResolver {
       (addresses) => {
         if (addresses.length > 0) this.#answered(question.host, addresses);
       },
-      // Not an error: the system's lookup may still find the name in a file of hosts or through a search list.
+      // Not an error: the system's lookup may still find the name in the hosts file or through a search list.
       () => {},
     );
   }
@@ -181,7 +181,7 @@ const SYSTEM: ResolverBackend = {
 
 let shared: HostResolver | undefined;
 
-/** Returns the resolver of this process. All networks share it, since they share the threads. */
+/** Returns the resolver of this process. All networks share it, because they share the threads. */
 export function systemResolver(): HostResolver {
   shared ??= new HostResolver(realEnv(), SYSTEM);
   return shared;

@@ -192,7 +192,7 @@ test("handshakes in progress are bounded for one address, and in all", async () 
   assert.equal(target.transport.counters.overLimit, 2);
 });
 
-test("whoever gets through TLS and proves nothing more holds the place of a stranger", async () => {
+test("a peer that completes TLS but proves nothing else still occupies a handshake slot", async () => {
   const target = await victim({ handshakesPerAddressMax: 2 });
   const client = tlsTransport({ env, identity: newIdentity(), listen: undefined });
   const dial = (): Promise<Connection> =>

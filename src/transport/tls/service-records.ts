@@ -4,7 +4,7 @@ import { formatAddress, parseAddress } from "../address.ts";
 import { type Address, DialError } from "../types.ts";
 
 /**
- * Returns the addresses behind an SRV record (RFC 2782), the lowest priority first. Weights are ignored, since a node tries all of them.
+ * Returns the addresses behind an SRV record (RFC 2782), the lowest priority first. Weights are ignored, because a node tries all of them.
  *
  * @param resolve - resolves one target, given as `host:port`
  * @throws DialError if no target has an address; the reason of `signal`
@@ -22,7 +22,7 @@ export async function resolveService(
     .catch((cause: unknown) => {
       signal.throwIfAborted();
       // Only the system's lookup has a search list.
-      throw new DialError("unreachable", `${name} has no SRV record; write its full name`, cause);
+      throw new DialError("unreachable", `${name} has no SRV record; use the fully qualified name`, cause);
     })
     .finally(endListening);
   const targets = records

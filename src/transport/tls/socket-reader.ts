@@ -10,7 +10,7 @@ export interface SocketReader {
   /** Sets the listener. Must be called once. Bytes are delivered after `resume`. */
   listen(listener: (bytes: Uint8Array) => void): void;
   pause(): void;
-  /** Begins or continues delivery. The listener is not called within this call. Kept bytes follow in a microtask. */
+  /** Starts or resumes delivery. The listener is not called within this call. Kept bytes follow in a microtask. */
   resume(): void;
 }
 
@@ -40,8 +40,7 @@ export class EventReader implements SocketReader {
 const RECORD_BYTES = 16 * 1024;
 
 /**
- * Buffer for decrypted records. All sockets share it, since Node fills it and calls the listener without a break
- * between.
+ * Buffer for decrypted records. All sockets can share it because Node fills it and calls the listener synchronously.
  */
 const RECORD = Buffer.allocUnsafeSlow(RECORD_BYTES);
 
@@ -49,8 +48,8 @@ const RECORD = Buffer.allocUnsafeSlow(RECORD_BYTES);
  * Reads into one shared buffer and bypasses Node's stream. That leaves no garbage and takes fewer steps for each
  * record. Only sockets that we connect offer it.
  *
- * After a pause Node still delivers records that it has decrypted. They are kept: at most 64 KiB, since Node reads no
- * more at once.
+ * After a pause, Node still delivers the records that it has decrypted. They are buffered, up to the 64 KiB that Node
+ * reads at a time.
  */
 export class SharedBufferReader implements SocketReader {
   readonly areLent = true;

@@ -2,7 +2,7 @@ import type { TLSSocket } from "node:tls";
 
 type Socket = Pick<TLSSocket, "write" | "end" | "writable">;
 
-/** Waiting chunks are joined up to this length, since a write costs more than copying them. */
+/** Waiting chunks are joined up to this length, because a write costs more than copying them. */
 const JOINED_BYTES_MAX = 16 * 1024;
 /**
  * Longer chunks are written in pieces. Node reports only finished writes, so `bytes` would otherwise not show how fast
@@ -69,7 +69,7 @@ export class SocketWriter {
     this.#onWritten();
   }
 
-  /** Discards waiting bytes, since the socket is closed. */
+  /** Discards waiting bytes, because the socket is closed. */
   #drop(): void {
     this.#waiting = [];
     this.#waitingBytes = 0;

@@ -61,9 +61,9 @@ class TlsTransport implements Transport {
   #acceptor: Acceptor | undefined;
   /** The bound port. Undefined while the transport does not listen. */
   #port: number | undefined;
-  /** Addresses of this machine at the last `refresh`. */
+  /** Addresses of this host at the last `refresh`. */
   #hosts: ReadonlySet<string> = new Set();
-  /** Addresses of this machine before the last `refresh`. */
+  /** Addresses of this host before the last `refresh`. */
   #formerHosts: ReadonlySet<string> = new Set();
   #secondLook: Timer | undefined;
   #localAddresses: readonly Address[] = [];
@@ -71,7 +71,7 @@ class TlsTransport implements Transport {
 
   constructor({ env, identity, listen = "127.0.0.1:0", limits }: TlsTransportOptions) {
     const parsed = parseAddress(listen);
-    if (parsed === undefined) throw badOption("listen", `is not \`host:port\`: ${listen}`);
+    if (parsed === undefined) throw badOption("listen", `must be \`host:port\`, got ${listen}`);
     this.#listen = parsed;
     this.#env = env;
     this.#identity = identity;
@@ -84,7 +84,7 @@ class TlsTransport implements Transport {
 
   async listen(protocols: readonly Protocol[], onConnection: (connection: Connection) => void): Promise<void> {
     this.#refuseIfClosed();
-    assert(!this.#isListening, "a transport listens once");
+    assert(!this.#isListening, "listen must be called only once");
     this.#isListening = true;
     const context = this.#secureContext();
     const acceptor = new Acceptor({
@@ -120,7 +120,7 @@ class TlsTransport implements Transport {
       // moment has no address meanwhile, and its connections survive.
       if (last.has(localHost)) this.#lookAgain();
       else if (former.has(localHost))
-        connection.breakDown(new Error(`this machine does not have ${localHost} any more`));
+        connection.breakDown(new Error(`this host no longer has the address ${localHost}`));
     }
   }
 
@@ -132,7 +132,7 @@ class TlsTransport implements Transport {
       );
     }
     const parsed = parseAddress(address);
-    if (parsed === undefined) throw new DialError("unreachable", `${address} is not \`host:port\``);
+    if (parsed === undefined) throw new DialError("unreachable", `${address} is not a valid \`host:port\` address`);
     const hosts = await this.#dials.run(signal, (either) => resolveHost(parsed.host, this.#bindHost(), either));
     return hosts.map((host) => formatAddress(host, parsed.port));
   }
@@ -206,7 +206,7 @@ class TlsTransport implements Transport {
 
   #own(connection: TlsConnection): void {
     this.#connections.add(connection);
-    // A new address of this machine: an interface came up after the last `refresh`. Peers should learn of it soon.
+    // A new address of this host: an interface came up after the last `refresh`. Peers should learn of it soon.
     if (!this.#hosts.has(connection.localHost ?? "") && !connection.localHost?.startsWith("127.")) this.refresh();
     connection.onceClosed(() => this.#connections.delete(connection));
   }
@@ -214,8 +214,8 @@ class TlsTransport implements Transport {
 
 /**
  * Addresses at which peers can reach a listener. A specific address is the only one. For `0.0.0.0` and `::` these are
- * the addresses of this machine, with loopback last. IPv4 comes first, because 0.1.0 peers try addresses one after
- * the other, with 5 s for each. Link-local addresses are left out, since they mean nothing on other machines.
+ * the addresses of this host, with loopback last. IPv4 comes first, because 0.1.0 peers try addresses one after
+ * the other, with 5 s for each. Link-local addresses are left out, because they mean nothing on other hosts.
  */
 function reachableAddresses(
   { host, port }: HostAndPort,
