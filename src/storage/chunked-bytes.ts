@@ -1,8 +1,8 @@
 import type { SnapshotPlace } from "./types.ts";
 
 /**
- * Bytes in chunks that are never joined. Joining those of a large snapshot would block the event loop, and need the
- * memory twice.
+ * A byte sequence stored as separate chunks. Joining the chunks of a large snapshot would block the event loop and
+ * double its memory use.
  */
 export class ChunkedBytes {
   readonly #chunks: Uint8Array[] = [];
@@ -40,7 +40,7 @@ export class ChunkedBytes {
     return copy;
   }
 
-  /** Finds the chunk with this byte by binary search, since a large snapshot has thousands of chunks. */
+  /** Finds the chunk with this byte by binary search, because a large snapshot has thousands of chunks. */
   #chunkAt(offset: number): number {
     let low = 0;
     let high = this.#ends.length;

@@ -28,7 +28,7 @@ async function install(store: Storage): Promise<void> {
 /** Scenarios for a store that replaces another one. */
 export const SUCCESSOR_SCENARIOS: readonly StorageScenario[] = [
   {
-    name: "a free store is bound with the snapshot that it begins with, in one step",
+    name: "installing a snapshot binds an unused store to its incarnation atomically",
     run: async (factory) => {
       const first = await factory.open(GROUP);
       await install(first);
@@ -41,7 +41,7 @@ export const SUCCESSOR_SCENARIOS: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a successor is written while the store is in use, takes its place, and is what the next `open` gives",
+    name: "a successor can be written while the store is in use, and `open` returns it after `replace`",
     run: async (factory) => {
       const { store, successor } = await withSuccessor(factory);
       notEqual(successor.storage.storeId, store.storeId);
@@ -60,7 +60,7 @@ export const SUCCESSOR_SCENARIOS: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a successor that is given up, or not done when the store closes, changes nothing",
+    name: "a successor that is discarded, or unfinished when the store closes, has no effect",
     run: async (factory) => {
       const { store, successor } = await withSuccessor(factory);
       await install(successor.storage);
@@ -75,7 +75,7 @@ export const SUCCESSOR_SCENARIOS: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a store that is set aside takes with it what was to follow it",
+    name: "`setAside` also discards the store's unfinished successor",
     run: async (factory) => {
       const { store, successor } = await withSuccessor(factory);
       await install(successor.storage);

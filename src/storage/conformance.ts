@@ -4,17 +4,17 @@ import type { Entry, MemberId } from "../raft/index.ts";
 import { SUCCESSOR_SCENARIOS } from "./conformance-replacement.ts";
 import type { IncarnationId, Storage, StorageFactory } from "./types.ts";
 
-/** Tests one promise of `Storage`, in any test runner. */
+/** Tests one guarantee of `Storage`. Works with any test runner. */
 export interface StorageScenario {
   readonly name: string;
-  /** Rejects with an assertion error if the store breaks the promise. `factory` must be new for each scenario. */
+  /** Rejects with an assertion error if the store violates the guarantee. `factory` must be new for each scenario. */
   readonly run: (factory: StorageFactory) => Promise<void>;
 }
 
 const GROUP = hash("mosaik/storage-conformance");
 const INCARNATION = hash("incarnation") as IncarnationId;
 
-/** Entries from `from` to `to` with this term. Each has other data. */
+/** Entries from `from` to `to` with this term. Each has different data. */
 function entries(from: number, to: number, term = 1): Entry[] {
   return Array.from({ length: to - from + 1 }, (_, i) => ({
     index: from + i,
@@ -53,7 +53,7 @@ async function saveSnapshot(store: Storage, index: number): Promise<void> {
 
 const LOG: readonly StorageScenario[] = [
   {
-    name: "a new store is empty, free, and knows the place before the log",
+    name: "a new store is empty, has no incarnation, and reports term 0 for index 0",
     run: async (factory) => {
       const store = await factory.open(GROUP);
       deepEqual(store.available, { start: 0, end: 0 });
@@ -68,7 +68,7 @@ const LOG: readonly StorageScenario[] = [
     },
   },
   {
-    name: "pruning 2 of 5 leaves 3 to 5, under their own indexes",
+    name: "pruning 2 of 5 entries keeps entries 3 to 5 at their original indexes",
     run: async (factory) => {
       const store = await withEntries(factory, 5);
       await store.prunePrefix(2);
@@ -80,7 +80,7 @@ const LOG: readonly StorageScenario[] = [
     },
   },
   {
-    name: "pruning leaves the last position as it was",
+    name: "pruning does not change the last position",
     run: async (factory) => {
       const store = await withEntries(factory, 5);
       await store.prunePrefix(3);
@@ -88,7 +88,7 @@ const LOG: readonly StorageScenario[] = [
     },
   },
   {
-    name: "an append after pruning goes on with the next index",
+    name: "an append after pruning continues at the next index",
     run: async (factory) => {
       const store = await withEntries(factory, 3);
       await store.prunePrefix(2);
@@ -97,7 +97,7 @@ const LOG: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a range over a pruned log has what is left; an inverted one has nothing",
+    name: "`getRange` skips pruned entries, and returns nothing for an inverted range",
     run: async (factory) => {
       const store = await withEntries(factory, 6);
       await store.prunePrefix(2);
@@ -109,7 +109,7 @@ const LOG: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a truncation after pruning keeps what lies between",
+    name: "truncating after pruning keeps the entries in between",
     run: async (factory) => {
       const store = await withEntries(factory, 6);
       await store.prunePrefix(2);
@@ -119,7 +119,7 @@ const LOG: readonly StorageScenario[] = [
     },
   },
   {
-    name: "pruning is idempotent and never takes back",
+    name: "pruning is idempotent and never restores entries",
     run: async (factory) => {
       const store = await withEntries(factory, 5);
       for (const upTo of [3, 2, 3]) await store.prunePrefix(upTo);
@@ -127,7 +127,7 @@ const LOG: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a log that is pruned whole remembers its end, and goes on after it",
+    name: "a fully pruned log keeps its last position and continues after it",
     run: async (factory) => {
       const store = await withEntries(factory, 3);
       await store.prunePrefix(9);
@@ -147,7 +147,7 @@ const LOG: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a truncation at or below what is pruned leaves the pruned boundary as the last position",
+    name: "truncating at or below the pruned boundary makes that boundary the last position",
     run: async (factory) => {
       const store = await withEntries(factory, 5);
       await store.prunePrefix(3);
@@ -160,7 +160,7 @@ const LOG: readonly StorageScenario[] = [
 
 const WHOLE: readonly StorageScenario[] = [
   {
-    name: "one write truncates, appends and sets the hard state, in this order",
+    name: "one write truncates, appends and sets the hard state, in that order",
     run: async (factory) => {
       const store = await withEntries(factory, 5);
       const hardState = { term: 2, votedFor: "ada" as MemberId };
@@ -172,7 +172,7 @@ const WHOLE: readonly StorageScenario[] = [
     },
   },
   {
-    name: "what a write says is visible at once, before it is durable",
+    name: "a write is visible immediately, before it is durable",
     run: async (factory) => {
       const store = await factory.open(GROUP);
       const first = store.write({ entries: entries(1, 2), hardState: { term: 1, votedFor: undefined } });
@@ -183,7 +183,7 @@ const WHOLE: readonly StorageScenario[] = [
     },
   },
   {
-    name: "writes are durable in the order of their calls",
+    name: "writes become durable in call order",
     run: async (factory) => {
       const store = await factory.open(GROUP);
       const done: number[] = [];
@@ -192,7 +192,7 @@ const WHOLE: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a gap, and a second incarnation, are refused",
+    name: "a write that leaves a gap or sets a second incarnation is rejected",
     run: async (factory) => {
       const store = await withEntries(factory, 2);
       await rejects(store.append(entries(4, 4)));
@@ -202,7 +202,7 @@ const WHOLE: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a reset replaces everything by the snapshot, and the log goes on after it",
+    name: "`resetTo` replaces the log with the snapshot, and the log continues after it",
     run: async (factory) => {
       const store = await withEntries(factory, 5);
       await store.write({ incarnation: INCARNATION });
@@ -222,7 +222,7 @@ const WHOLE: readonly StorageScenario[] = [
 
 const SNAPSHOTS: readonly StorageScenario[] = [
   {
-    name: "a saved snapshot leaves the log as it is, and comes back in chunks",
+    name: "a saved snapshot leaves the log unchanged and can be read back in chunks",
     run: async (factory) => {
       const store = await withEntries(factory, 5);
       equal(await store.openSnapshot(), undefined);
@@ -235,7 +235,7 @@ const SNAPSHOTS: readonly StorageScenario[] = [
     },
   },
   {
-    name: "the newest snapshot counts, whichever ends last; who reads an older one goes on",
+    name: "the newest snapshot wins regardless of save order, and readers of an older one keep working",
     run: async (factory) => {
       const store = await withEntries(factory, 5);
       await saveSnapshot(store, 2);
@@ -249,7 +249,7 @@ const SNAPSHOTS: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a snapshot that is given up, or not ended, is not there",
+    name: "a discarded or unfinished snapshot is not visible",
     run: async (factory) => {
       const store = await withEntries(factory, 5);
       const writer = await store.createSnapshot({ index: 3, term: 1, configuration: new Uint8Array(0) });
@@ -262,7 +262,7 @@ const SNAPSHOTS: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a snapshot from elsewhere, in chunks, replaces everything when it is installed",
+    name: "installing a snapshot received in chunks replaces the previous snapshot and the log",
     run: async (factory) => {
       const store = await withEntries(factory, 5);
       const writer = await store.createSnapshot({ index: 9, term: 2, configuration: new Uint8Array(0) });
@@ -277,7 +277,7 @@ const SNAPSHOTS: readonly StorageScenario[] = [
 
 const LIVES: readonly StorageScenario[] = [
   {
-    name: "groups have stores of their own",
+    name: "each group has a separate store",
     run: async (factory) => {
       const one = await withEntries(factory, 3);
       const two = await factory.open(hash("another group"));
@@ -286,7 +286,7 @@ const LIVES: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a closed store takes and gives nothing more, and closing it again is well",
+    name: "a closed store rejects reads and writes, and `close` is idempotent",
     run: async (factory) => {
       const store = await withEntries(factory, 1);
       await store.close();
@@ -296,7 +296,7 @@ const LIVES: readonly StorageScenario[] = [
     },
   },
   {
-    name: "closing waits for the writes under way",
+    name: "`close` waits for writes in flight",
     run: async (factory) => {
       const store = await factory.open(GROUP);
       let isDone = false;
@@ -308,7 +308,7 @@ const LIVES: readonly StorageScenario[] = [
     },
   },
   {
-    name: "the next open finds all that was written, if the factory is durable, and else a new store",
+    name: "reopening returns everything written if the factory is durable, and a new store otherwise",
     run: async (factory) => {
       const store = await withEntries(factory, 5);
       const hardState = { term: 4, votedFor: "bob" as MemberId };
@@ -333,7 +333,7 @@ const LIVES: readonly StorageScenario[] = [
     },
   },
   {
-    name: "each opening has an id of its own, and a durable store knows the earlier ones",
+    name: "each `open` gets a unique id, and a durable store keeps the earlier ids",
     run: async (factory) => {
       const seen: string[] = [];
       for (let count = 1; count <= 3; count++) {
@@ -349,7 +349,7 @@ const LIVES: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a truncation is remembered",
+    name: "a truncation survives reopening",
     run: async (factory) => {
       const store = await withEntries(factory, 5);
       await store.write({ truncateFrom: 3, entries: entries(3, 3, 2) });
@@ -363,7 +363,7 @@ const LIVES: readonly StorageScenario[] = [
     },
   },
   {
-    name: "a store that was set aside is never opened again",
+    name: "a store is never opened again after `setAside`",
     run: async (factory) => {
       const store = await withEntries(factory, 5);
       await store.setAside("tried out");
@@ -376,7 +376,7 @@ const LIVES: readonly StorageScenario[] = [
   },
 ];
 
-/** All promises of `StorageFactory` and `Storage`. Give each scenario a factory of its own. */
+/** Scenarios for every guarantee of `StorageFactory` and `Storage`. Pass a new factory to each scenario. */
 export const STORAGE_CONFORMANCE: readonly StorageScenario[] = [
   ...LOG,
   ...WHOLE,

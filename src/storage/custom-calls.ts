@@ -3,9 +3,9 @@ import type { UniqueId } from "../identity/index.ts";
 import { isNoRoom } from "./file/index.ts";
 import type { StorageFactory } from "./types.ts";
 
-/** A member that ends waits no longer for an answer of its store. */
+/** Maximum time that a stopping member waits for its store to respond. */
 const END_WAIT_MS = 5_000;
-/** A call that is unanswered for so long is a problem of which people hear. */
+/** A call that is pending for this long is reported as a problem. */
 const SILENT_MS = 5_000;
 
 interface Call {
@@ -14,23 +14,23 @@ interface Call {
   readonly giveUp: () => void;
 }
 
-/** What one member asks of its custom store. A store that never answers cannot keep the member from its end, and people hear of it. */
+/** Runs one member's calls to its custom store. A store that hangs is reported, and cannot prevent the member from stopping. */
 export class CustomCalls {
   readonly #env: Env;
-  /** Of the group, for messages. */
+  /** The group's name, for messages. */
   readonly #name: string;
   readonly #calls = new Set<Call>();
   #isEnding = false;
-  /** The store did not answer a member that ended: nothing more is expected of it. */
+  /** True if the store did not respond while the member was stopping, so no further call waits for it. */
   #isGivenUp = false;
 
-  /** Ends the calls that were open when the member ended. */
+  /** Rejects the calls that were pending when the member stopped. */
   #lastWait: Timer | undefined;
   readonly #onFailure: (cause: MosaikError) => void;
 
   /**
-   * @param end - aborts when the member ends
-   * @param onFailure - hears of what is wrong with a store that was not called for anything
+   * @param end - aborts when the member stops
+   * @param onFailure - receives store failures that are detected outside a call
    */
   constructor(env: Env, name: string, end: AbortSignal, onFailure: (cause: MosaikError) => void) {
     this.#env = env;
@@ -39,7 +39,7 @@ export class CustomCalls {
     end.addEventListener("abort", () => this.#end(), { once: true });
   }
 
-  /** The method whose answer is awaited for longest, if that is a problem. */
+  /** The method that has been pending longest, if that is long enough to report. */
   get unanswered(): string | undefined {
     const [oldest] = this.#calls;
     if (oldest === undefined) return undefined;
@@ -47,17 +47,17 @@ export class CustomCalls {
   }
 
   /**
-   * Calls the store at once, whatever it does then.
+   * Calls the store synchronously, and handles any outcome.
    *
-   * @param check - what is wrong with the answer, if anything
-   * @throws `storage-full`, `storage-failed`; `closed` the member ended, and there was no answer
+   * @param check - describes what is wrong with the result, if anything
+   * @throws `storage-full`, `storage-failed`; `closed` if the member stopped before the store responded
    */
   run<T>(name: string, work: () => T | Promise<T>, check?: (answer: T) => string | undefined): Promise<T> {
     return new Promise<T>((resolve, reject) => {
       const giveUp = (): void => {
         this.#isGivenUp = true;
         this.#calls.delete(call);
-        reject(mosaikError("closed", `the store of group \`${this.#name}\` did not answer \`${name}\``));
+        reject(mosaikError("closed", `the store of group \`${this.#name}\` did not complete \`${name}\` before the member stopped`));
       };
       const call: Call = { name, sinceUs: this.#env.clock.monotonicUs(), giveUp };
       this.#calls.add(call);
@@ -83,7 +83,7 @@ export class CustomCalls {
     });
   }
 
-  /** Ends the member, since its store does not keep what it has promised. */
+  /** Stops the member because its store violated the `Storage` contract. */
   fail(problem: string, cause?: unknown): void {
     this.#onFailure(this.failure(problem, cause));
   }
@@ -93,14 +93,14 @@ export class CustomCalls {
     return mosaikError("storage-failed", message, { details: { path: this.#name }, cause });
   }
 
-  /** Only what says that nothing of it remains may be tried again. */
+  /** Only an error that guarantees that nothing was written is retryable. */
   #errorOf(name: string, cause: unknown): MosaikError {
     if (MosaikError.is(cause, "storage-full", "storage-failed", "data-dir-locked", "closed")) return cause;
     const message = isError(cause) ? cause.message : String(cause);
     if (codeOf(cause) !== "storage-full" && !isNoRoom(cause))
       return this.failure(`\`${name}\` failed: ${message}`, cause);
     const details = { path: this.#name };
-    const text = `the store of group \`${this.#name}\` has no room: ${message}`;
+    const text = `the store of group \`${this.#name}\` is out of space: ${message}`;
     return mosaikError("storage-full", text, { outcome: "not-applied", details, cause });
   }
 
@@ -114,12 +114,12 @@ export class CustomCalls {
   }
 }
 
-/** What is wrong with an answer, if anything. Its fields may be getters that throw. */
+/** Describes what is wrong with a result, if anything. Its fields may be getters that throw. */
 function wrongWith<T>(answer: T, check: ((answer: T) => string | undefined) | undefined): string | undefined {
   try {
     return check?.(answer);
   } catch (cause) {
-    return `answered something that cannot be read: ${isError(cause) ? cause.message : String(cause)}`;
+    return `returned a value that cannot be read: ${isError(cause) ? cause.message : String(cause)}`;
   }
 }
 
@@ -131,15 +131,15 @@ async function answerOf<T>(work: () => T | Promise<T>): Promise<T> {
   return work();
 }
 
-/** What is open, or about to end, of each factory: a store is not opened a second time before the former user is done with it. */
+/** The open or closing stores of each factory. A store is not reopened until its previous user is done with it. */
 const ends = new WeakMap<StorageFactory, Map<UniqueId, Promise<void>>>();
 
-/** Resolves when nobody has the store of this group open any more. */
+/** Resolves once this group's store is no longer open. */
 export async function untilFree(factory: StorageFactory, group: UniqueId): Promise<void> {
   await ends.get(factory)?.get(group);
 }
 
-/** @param end - resolves when the store is not open any more */
+/** @param end - resolves when the store is no longer open */
 export function noteEnd(factory: StorageFactory, group: UniqueId, end: Promise<unknown>): void {
   const groups = ends.get(factory) ?? new Map<UniqueId, Promise<void>>();
   ends.set(factory, groups);

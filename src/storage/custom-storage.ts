@@ -19,8 +19,8 @@ import type {
 } from "./types.ts";
 
 /**
- * A factory that a program brought, for one member. What its stores answer is checked before it is used: Raft is safe only if nothing that was
- * written is missing, and a store that forgets must end its member instead of voting on.
+ * Wraps an application's storage factory for one member, and validates everything that its stores return. Raft is
+ * safe only if no write is lost, so a store that loses data must stop its member rather than let it keep voting.
  */
 export function customStorageFactory(given: StorageFactory, calls: CustomCalls): StorageFactory {
   return {
@@ -33,7 +33,7 @@ export function customStorageFactory(given: StorageFactory, calls: CustomCalls):
           noteEnd(given, group, end),
         );
       } catch (cause) {
-        // It may answer yet, when nobody wants its store any more.
+        // The factory may still return a store after it is no longer needed.
         noteEnd(
           given,
           group,
@@ -59,10 +59,10 @@ class CustomStorage implements Storage {
   readonly #given: Storage;
   readonly #calls: CustomCalls;
   readonly #onEnd: (end: Promise<unknown>) => void;
-  /** What each field was when it made sense last. */
+  /** The last valid value of each field. */
   readonly #known: { -readonly [Name in keyof Live]: Live[Name] };
 
-  /** @param given - was checked */
+  /** @param given - already validated */
   constructor(given: Storage, calls: CustomCalls, onEnd: (end: Promise<unknown>) => void) {
     this.#given = given;
     this.#calls = calls;
@@ -111,7 +111,7 @@ class CustomStorage implements Storage {
 
   termAt(index: Index): Promise<number | undefined> {
     const wrong = (term: unknown): string | undefined =>
-      term === undefined || isCount(term) ? undefined : `answered ${kindOf(term)} for a term`;
+      term === undefined || isCount(term) ? undefined : `must return a term (a non-negative integer) or undefined, got ${kindOf(term)}`;
     return this.#calls.run("termAt", () => this.#given.termAt(index), wrong);
   }
 
@@ -156,7 +156,7 @@ class CustomStorage implements Storage {
         const wrong = (data: Uint8Array): string | undefined =>
           data instanceof Uint8Array && data.length === bytes
             ? undefined
-            : `did not answer the ${bytes} bytes asked for`;
+            : `did not return the requested ${bytes} bytes`;
         return calls.run("snapshot.read", () => reader.read(from, length), wrong);
       },
       close: () => calls.run("snapshot.close", () => reader.close()),
@@ -187,7 +187,7 @@ class CustomStorage implements Storage {
     });
   }
 
-  /** Read in the middle of other work, which a thrown error would end in places that have nothing to do with it. */
+  /** Never throws, because these fields are read in the middle of unrelated work that an exception would abort. */
   #look<Name extends keyof Live>(name: Name): Live[Name] {
     try {
       const value = this.#given[name];
@@ -201,21 +201,21 @@ class CustomStorage implements Storage {
   }
 }
 
-/** What is wrong with a value, for people. */
+/** Describes what is wrong with a value, for an error message. */
 type Check = (value: unknown) => string | undefined;
 
 const FIELDS: Readonly<Record<keyof Live, Check>> = {
-  incarnation: (value) => (value === undefined || UniqueId.is(value) ? undefined : "is not 64 hex digits"),
+  incarnation: (value) => (value === undefined || UniqueId.is(value) ? undefined : "is not a string of 64 hex digits"),
   hardState: (value) =>
     has(value, "term", isCount) && has(value, "votedFor", (one) => one === undefined || typeof one === "string")
       ? undefined
-      : "has no term and vote",
-  snapshot: (value) => (value === undefined || isHead(value) ? undefined : "is not the head of a snapshot"),
-  last: (value) => (isPosition(value) ? undefined : "has no index and term"),
+      : "lacks a valid `term` or `votedFor`",
+  snapshot: (value) => (value === undefined || isHead(value) ? undefined : "is not a valid `SnapshotHead`"),
+  last: (value) => (isPosition(value) ? undefined : "lacks a valid `index` or `term`"),
   available: (value) =>
     has(value, "start", isCount) && has(value, "end", (end) => isCount(end) && end >= (value as LogPositionRange).start)
       ? undefined
-      : "has no start and end",
+      : "lacks a valid `start` or `end`",
 };
 type LogPositionRange = Storage["available"];
 
@@ -225,35 +225,35 @@ const METHODS =
 function wrongStore(store: Storage): string | undefined {
   const missing = lacks(...METHODS.split(" "))(store);
   if (missing !== undefined) return missing;
-  if (!isRandomText(store.storeId)) return "answered a store whose `storeId` is not 64 random hex digits";
+  if (!isRandomText(store.storeId)) return "returned a store whose `storeId` is not 64 random hex digits";
   const { openingIds, openingCount } = store;
   const areIds = Array.isArray(openingIds) && openingIds.length > 0 && openingIds.every(isRandomText);
   if (!areIds || !isCount(openingCount) || openingCount < openingIds.length)
-    return "answered a store without `openingIds`, 32 random hex digits each, or without their `openingCount`";
+    return "returned a store without valid `openingIds` (32 random hex digits each) or `openingCount`";
   for (const [name, wrong] of Object.entries(FIELDS)) {
     const problem = wrong(store[name as keyof Live]);
-    if (problem !== undefined) return `answered a store whose \`${name}\` ${problem}`;
+    if (problem !== undefined) return `returned a store whose \`${name}\` ${problem}`;
   }
-  if (store.last.index !== store.available.end) return "answered a store that has its `last` entry not `available`";
+  if (store.last.index !== store.available.end) return "returned a store whose `last.index` differs from `available.end`";
   return undefined;
 }
 
 function wrongReader(reader: SnapshotReader | undefined): string | undefined {
   if (reader === undefined) return undefined;
-  return lacks("read", "close")(reader) ?? (isHead(reader.head) ? undefined : "answered a snapshot without a `head`");
+  return lacks("read", "close")(reader) ?? (isHead(reader.head) ? undefined : "returned a snapshot reader without a valid `head`");
 }
 
-/** @param count - how many there must be; undefined: the log changed meanwhile */
+/** @param count - the expected number of entries, or undefined if the log changed meanwhile */
 function wrongEntries(entries: readonly Entry[], from: Index, to: Index, count?: number): string | undefined {
-  if (!Array.isArray(entries)) return `answered ${kindOf(entries)} for entries`;
+  if (!Array.isArray(entries)) return `must return an array of entries, got ${kindOf(entries)}`;
   if (count !== undefined && entries.length !== count)
-    return `answered ${entries.length} entries where the log has ${count}: ${from} to ${to}`;
+    return `returned ${entries.length} entries for indexes ${from} to ${to}, but the log has ${count}`;
   let before: Entry | undefined;
   for (const entry of entries as readonly Entry[]) {
     const isWhole = isPosition(entry) && isCount(entry.kind) && entry.data instanceof Uint8Array;
     const isNext = isWhole && (before === undefined || (entry.index === before.index + 1 && entry.term >= before.term));
     if (!isNext || entry.index < from || entry.index > to)
-      return `answered something else than the entries ${from} to ${to}`;
+      return `returned something other than entries ${from} to ${to}`;
     before = entry;
   }
   return undefined;
@@ -261,9 +261,9 @@ function wrongEntries(entries: readonly Entry[], from: Index, to: Index, count?:
 
 function lacks(...methods: readonly string[]): Check {
   return (value) => {
-    if (typeof value !== "object" || value === null) return `answered ${kindOf(value)}`;
+    if (typeof value !== "object" || value === null) return `must return an object, got ${kindOf(value)}`;
     const missing = methods.filter((name) => typeof Reflect.get(value, name) !== "function");
-    return missing.length === 0 ? undefined : `answered an object without \`${missing.join("`, `")}\``;
+    return missing.length === 0 ? undefined : `returned an object without \`${missing.join("`, `")}\``;
   };
 }
 
@@ -275,12 +275,12 @@ function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
-/** Shorter texts may come twice. */
+/** Shorter ids could collide. */
 function isRandomText(value: unknown): boolean {
   return typeof value === "string" && value.length >= 16;
 }
 
-/** Peers are told 16 bytes. */
+/** Peers receive the id as 16 bytes. */
 function openingIdOf(id: string): string {
   return /^[0-9a-f]{32}$/.test(id) ? id : hash(id).slice(0, 32);
 }

@@ -16,7 +16,7 @@ import type {
 
 /**
  * The base of the stores whose whole content is a `StoreState` in memory. A subclass decides when reads and changes
- * complete: at once in `MemoryStorage`, and after a simulated delay on a `SimDisk`.
+ * complete: immediately in `MemoryStorage`, and after a simulated delay on a `SimDisk`.
  */
 export abstract class HeldStorage implements Storage {
   /** The content that the process sees, including changes that are not durable yet. */
@@ -30,7 +30,7 @@ export abstract class HeldStorage implements Storage {
   /** Throws if the store is closed or has failed. */
   protected abstract check(): void;
   protected abstract read<T>(read: (state: StoreState) => T): Promise<T>;
-  /** Applies a change to `state` at once, and resolves when it is durable. */
+  /** Applies a change to `state` immediately, and resolves when it is durable. */
   protected abstract change(apply: (state: StoreState) => void): Promise<void>;
   abstract append(entries: readonly Entry[]): Promise<Index>;
   abstract setAside(reason: string): Promise<void>;

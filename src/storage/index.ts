@@ -1,12 +1,12 @@
 /**
- * Durable memory of the members: Raft's log, term and vote, and snapshots.
+ * Persistent storage for members: the Raft log, term and vote, and snapshots.
  *
  * A member is a peer together with its store. A peer that lost its disk gets a new store, joins as a new member, and so
  * cannot vote a second time in the same term.
  *
- * `MemoryStorage` lasts as long as its process, the stores of `file/` as long as their disk. In the simulator each node
- * has a `NodeDisk`: `FileDisk` of `test/disks` runs the stores of `file/` on simulated files that lose what was not
- * synced; `SimDisk` is simpler and faster.
+ * `MemoryStorage` lasts as long as its process, and the stores in `file/` as long as their disk. In the simulator,
+ * each node has a `NodeDisk`: `FileDisk` in `test/disks` runs the file stores on simulated files that lose unsynced
+ * data; `SimDisk` is simpler and faster.
  */
 export { CustomCalls } from "./custom-calls.ts";
 export { customStorageFactory } from "./custom-storage.ts";

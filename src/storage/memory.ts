@@ -6,7 +6,7 @@ import { StoreState } from "./store-state.ts";
 import type { StorageFactory, StoreId, Successor } from "./types.ts";
 
 /**
- * A store in memory. Each write counts as durable at once. After a restart the peer has a new store, and joins its
+ * A store in memory. Each write counts as durable immediately. After a restart the peer has a new store, and joins its
  * groups as a new member.
  */
 export class MemoryStorage extends HeldStorage {
@@ -68,7 +68,7 @@ interface MemoryStores {
   readonly successors: Map<UniqueId, StoreState>;
 }
 
-/** Opens memory stores. Each `open` creates a new store, since none may pass for one whose content is lost. */
+/** Opens memory stores. Each `open` creates a new store, because an empty one must not be mistaken for one whose content was lost. */
 export function memoryStorageFactory(env: Env): StorageFactory {
   const stores: MemoryStores = { env, successors: new Map() };
   return {

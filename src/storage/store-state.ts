@@ -8,7 +8,7 @@ const NOWHERE: LogPosition = { index: 0, term: 0 };
 
 /**
  * The content of one store, in memory and without any durability. Each `HeldStorage` has one. Each change
- * is checked, since a gap in the log or a second incarnation is a bug of the caller, and no disk should keep it.
+ * is checked, because a gap in the log or a second incarnation is a bug of the caller, and no disk should keep it.
  */
 export class StoreState {
   readonly storeId: StoreId;
@@ -78,13 +78,13 @@ export class StoreState {
   write(change: StorageWrite): void {
     if (change.incarnation !== undefined) {
       const isNew = this.#incarnation === undefined || this.#incarnation === change.incarnation;
-      assert(isNew, "a store belongs to one incarnation, ever");
+      assert(isNew, "a store cannot be bound to a second incarnation");
       this.#incarnation = change.incarnation;
     }
     if (change.hardState !== undefined) this.#hardState = change.hardState;
     if (change.truncateFrom !== undefined) this.truncate(change.truncateFrom);
     for (const entry of change.entries ?? []) {
-      assert(entry.index === this.last.index + 1, `entry ${entry.index} follows ${this.last.index}`);
+      assert(entry.index === this.last.index + 1, `entries must be consecutive, got index ${entry.index} after ${this.last.index}`);
       this.#entries.push(entry);
     }
   }
@@ -97,7 +97,7 @@ export class StoreState {
     const index = Math.min(upTo, this.last.index);
     if (index <= this.#boundary.index) return;
     const term = this.termAt(index);
-    assert(term !== undefined, "a kept entry has a term");
+    assert(term !== undefined, "a retained entry must have a term");
     this.#entries = this.#entries.slice(index - this.#boundary.index);
     this.#boundary = { index, term };
   }
@@ -109,7 +109,7 @@ export class StoreState {
 
   saveSnapshot(snapshot: HeldSnapshot): void {
     if (snapshot.index <= (this.#snapshot?.index ?? 0)) return;
-    assert(snapshot.index <= this.last.index, "a snapshot is of a state that the log led to");
+    assert(snapshot.index <= this.last.index, "a snapshot must not be ahead of the log");
     this.#snapshot = snapshot;
   }
 

@@ -106,16 +106,16 @@ const FAULTS: readonly Fault[] = [
     make: openWith(() => Promise.reject(new Error("no such table"))),
     problem: /^ended: .*`open` failed: no such table/,
   },
-  { name: "opens nothing", make: openWith(() => undefined), problem: /^ended: .*`open` answered undefined/ },
+  { name: "opens nothing", make: openWith(() => undefined), problem: /^ended: .*`open` must return an object, got undefined/ },
   {
     name: "opens something else",
     make: openWith(async () => ({ get: () => {}, put: () => {} })),
-    problem: /^ended: .*`open` answered an object without `getRange`, `termAt`/,
+    problem: /^ended: .*`open` returned an object without `getRange`, `termAt`/,
   },
   {
     name: "has nonsense for a term",
     make: (inner) => factoryOf(inner, () => ({ hardState: { term: Number.NaN, votedFor: undefined } })),
-    problem: /^ended: .*`hardState` has no term and vote/,
+    problem: /^ended: .*`hardState` lacks a valid `term` or `votedFor`/,
   },
   {
     name: "throws as its last entry is asked for",
@@ -125,7 +125,7 @@ const FAULTS: readonly Fault[] = [
           throw new Error("no row");
         },
       })),
-    problem: /^ended: .*`open` answered something that cannot be read: no row/,
+    problem: /^ended: .*`open` returned a value that cannot be read: no row/,
   },
   { name: "never opens", make: openWith(never), problem: /^waiting: .*is not responding to `open`: check whether/ },
   {
@@ -177,7 +177,7 @@ scenario("a store that has lost entries ends its member, which else would vote w
   const forgetful = await start((storage) => ({
     getRange: async (from, to) => (await storage.getRange(from, to)).slice(0, -1),
   }));
-  match(String(await nodes.within(5_000, forgetful.closed)), /`getRange` answered \d+ entries where the log has \d+/);
+  match(String(await nodes.within(5_000, forgetful.closed)), /`getRange` returned \d+ entries for indexes \d+ to \d+, but the log has \d+/);
   nodes.log.length = 0;
 });
 

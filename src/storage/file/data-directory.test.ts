@@ -74,7 +74,7 @@ async function contentOf(directory: DataDirectory): Promise<unknown> {
   return { storeId: store.storeId, indexes: entries.map(({ index }) => index) };
 }
 
-test("a data directory that was deleted is written anew: the next start finds the peer, its store, and all that was acknowledged", () =>
+test("a data directory that was deleted is restored: the next start finds the peer, its store, and all that was acknowledged", () =>
   withFolder(async (root) => {
     const path = join(root, "service", "data");
     const first = await openDataDirectory(realEnv(), path);
@@ -178,7 +178,7 @@ test("nor is it taken again once that process has ended, until its files are gon
     await first.close();
   }));
 
-test("a directory that was moved away is not begun anew, and goes on once it is back", () =>
+test("a directory that was moved away is not recreated, and works again once it is back", () =>
   withFolder(async (root) => {
     const path = join(root, "data");
     const looks = new Looks();
@@ -190,7 +190,7 @@ test("a directory that was moved away is not begun anew, and goes on once it is 
     // As the folder on which a volume was mounted.
     mkdirSync(path);
     await looks.look();
-    await rejects(store.write({}), { code: "storage-full", message: /not under its path/ });
+    await rejects(store.write({}), { code: "storage-full", message: /no longer at its path/ });
     deepEqual(readdirSync(path), []);
     rmSync(path, { recursive: true });
     renameSync(join(root, "elsewhere"), path);

@@ -12,16 +12,16 @@ import { folderSizes, freeBytes, realFileSystem } from "./real-file-system.ts";
 import { type SegmentSizes, USUAL_SIZES } from "./segment-space.ts";
 import { GROUPS, openStore } from "./store-folder.ts";
 
-/** How often the lock's file and the identity are looked for, and written again if a cleanup deleted them. */
+/** How often the lock file and the identity file are checked, and restored if a cleanup job deleted them. */
 const LOOK_EVERY_MS = 5_000;
 const NOTES_BYTES_MAX = 4 * 1_024 * 1_024;
 
-/** What a node measures on the disk of its data directory. */
+/** Disk metrics of a node's data directory. */
 export interface DiskFigures {
   readonly syncs: Durations;
-  /** Measured every few seconds. Undefined if the system does not say. */
+  /** Measured every few seconds. Undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
-  /** The size of each group's store, measured as often. */
+  /** The size of each group's store, measured at the same interval. */
   readonly groupBytes: ReadonlyMap<string, number>;
 }
 
@@ -30,7 +30,7 @@ export interface DataDirectory {
   readonly path: string;
   readonly storage: StorageFactory;
   readonly disk: DiskFigures;
-  /** False while the disk refuses calls. The file system can be unmounted and repaired then, so nobody may have a file open there. */
+  /** False while the disk rejects calls. No file may be open there then, so that the file system can be unmounted and repaired. */
   readonly isInUse: boolean;
   /**
    * The 32 secret bytes of the node's identity. The directory keeps them, so they are the same after a restart.
@@ -38,7 +38,7 @@ export interface DataDirectory {
    * @throws `storage-failed`, `storage-full`
    */
   loadOrCreateSecret(): Promise<Uint8Array>;
-  /** A small file that the node can do without: it may be missing, and the disk may refuse it. */
+  /** A small, non-essential file: it may be missing, and writing it may fail. */
   notes(name: string): {
     /** Returns undefined if the file is missing or unreadable. */
     read(): Promise<Uint8Array | undefined>;
@@ -49,7 +49,7 @@ export interface DataDirectory {
      */
     write(bytes: Uint8Array): Promise<void>;
   };
-  /** Releases the directory. The stores must be closed before, since another process may open them at once. Idempotent. */
+  /** Releases the directory. Close the stores first, because another process may open them immediately. Idempotent. */
   close(): Promise<void>;
 }
 
@@ -75,8 +75,8 @@ export async function openDataDirectory(env: Env, path: string): Promise<DataDir
 }
 
 /**
- * A data directory that this process has locked. It restores the directory, the lock and the identity if somebody
- * deletes them.
+ * A data directory that this process has locked. It restores the directory, the lock and the identity if they are
+ * deleted.
  */
 class LockedDirectory implements DataDirectory, DirectoryGuard {
   readonly path: string;
@@ -87,7 +87,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
   readonly #files: FileSystem;
   readonly #lock: DirectoryLock;
   #secret: Uint8Array | undefined;
-  /** True if the stores let the directory go, and none has claimed it since the last look. */
+  /** True if the stores released the directory, and none has claimed it since the last check. */
   #isLetGo = false;
   isInUse = true;
   /** Set once another process has taken the directory. This one writes nothing there any more. */
@@ -216,7 +216,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
   #lookLater(): void {
     this.#timer = this.#env.after(LOOK_EVERY_MS, () => {
       this.#measure();
-      // A failure needs no report: the next look tries again, and the stores meet the same failure.
+      // A failure needs no report: the next check retries, and the stores hit the same failure.
       void this.#look()
         .catch(() => undefined)
         .then(() => {
@@ -227,7 +227,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
 
   async #look(): Promise<void> {
     if (this.#isLetGo) {
-      // The stores try again each second. If none is left, the next look claims the directory.
+      // The stores try again each second. If none is left, the next check claims the directory.
       this.#isLetGo = false;
       return;
     }
@@ -242,7 +242,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
 }
 
 function takenBy(path: string, cause?: unknown): Error {
-  const error = new Error(`EBUSY: another process has taken the data directory, '${path}'`, { cause });
+  const error = new Error(`EBUSY: another process has taken over the data directory, '${path}'`, { cause });
   return Object.assign(error, { code: "EBUSY", path });
 }
 
@@ -259,7 +259,7 @@ export function fileStorageFactory(
   { sizes = USUAL_SIZES, hold = unlockedHold(files, directory) }: FileStorageOptions = {},
 ): StorageFactory {
   const open = new Set<UniqueId>();
-  /** Groups whose store has no file open, since its disk refuses calls. */
+  /** Groups whose store has no file open, because the disk rejects calls. */
   const idle = new Set<UniqueId>();
   const holdOf = (group: UniqueId): DirectoryGuard => ({
     checkOwner: () => hold.checkOwner(),
@@ -281,7 +281,7 @@ export function fileStorageFactory(
     isDurable: true,
     open: async (group) => {
       if (open.has(group)) {
-        throw mosaikError("data-dir-locked", "the group's store is open", { details: { path: directory } });
+        throw mosaikError("data-dir-locked", "the group's store is already open", { details: { path: directory } });
       }
       open.add(group);
       try {
@@ -295,7 +295,7 @@ export function fileStorageFactory(
   };
 }
 
-/** The hold on a directory that no other process knows. Its parent exists. */
+/** A guard without a lock, for a directory that no other process knows about. Its parent must exist. */
 function unlockedHold(files: FileSystem, directory: string): DirectoryGuard {
   return {
     checkOwner: () => {},

@@ -1,21 +1,21 @@
 /**
  * Locks a data directory for one process.
  *
- * Node has no `flock`. So each process first listens on a Unix socket of its own in the directory, and then connects to
- * all other sockets there. A process that answers is alive. A socket that refuses belongs to a dead process, and is
- * deleted. If two processes begin at once, the later one to listen always finds the other, so both never hold the
- * directory. At worst both give way and try again.
+ * Node has no `flock`, so each process first listens on a dedicated Unix socket in the directory, and then connects
+ * to all other sockets there. A process that answers is alive. A socket that refuses the connection belongs to a dead
+ * process, and is deleted. If two processes start concurrently, the later one to listen always finds the other, so
+ * they never both hold the directory. At worst, both back off and retry.
  *
  * The kernel closes the socket of a killed process. A stopped process still answers. Containers that share the
- * directory see each other's sockets, since a socket file belongs to the file system and not to a network namespace.
+ * directory see each other's sockets, because a socket file belongs to the file system and not to a network namespace.
  *
- * A full disk may have no room for a socket's file. So a spare file, made while there was room, is deleted in its
- * favour. Without either there is no lock, and the process does not start.
+ * A full disk may have no space for the socket file, so a spare file that was created earlier is deleted to free
+ * some. With neither free space nor a spare file there is no lock, and the process does not start.
  *
- * Somebody may delete a socket's file. On Linux a second socket keeps other processes out until the file is back. It
- * has no file: its name is the directory's device and inode. Such a socket belongs to a network namespace, and
- * containers would not see each other's, so it never suffices alone at a start. On Windows one pipe, named after the
- * directory, is the whole lock.
+ * The socket file may be deleted externally. On Linux, an abstract socket named after the directory's device and
+ * inode keeps other processes out until the file is restored. Abstract sockets belong to a network namespace, so
+ * containers cannot see each other's, and one is never sufficient at startup. On Windows, the whole lock is one pipe
+ * named after the directory.
  */
 import {
   closeSync,
@@ -40,14 +40,14 @@ const SPARE = "spare";
 /** A full XFS creates no name unless it has 400 KiB in reserve, though it uses none of them. */
 const SPARE_BYTES = 1024 * 1024;
 const ZEROS = new Uint8Array(4096);
-/** Attempts to lock. When two processes begin at once, both give way and try again. */
+/** Number of attempts to lock. Two processes that start concurrently both back off and retry. */
 const ATTEMPTS = 4;
 const PAUSE_MS = { from: 20, to: 120 };
 
 export interface DirectoryLock {
   /** The lock's file in the directory. Undefined if it is missing, and always on Windows. */
   readonly fileName: string | undefined;
-  /** Tells whether the locked directory is still under its path. */
+  /** Checks whether the locked directory is still under its path. */
   look(): Whereabouts;
   /**
    * Creates the lock's file again if it is gone. If the path now leads to another directory, locks that one.
@@ -56,8 +56,8 @@ export interface DirectoryLock {
    */
   renew(): Promise<void>;
   /**
-   * Closes the lock's files until `renew`, since a file system that is to be repaired must not be in use. Without
-   * effect where only a file keeps other processes out.
+   * Closes the lock's files until `renew`, because a file system cannot be repaired while it is in use. Has no effect
+   * on systems where only the file keeps other processes out.
    */
   suspend(): Promise<void>;
   release(): Promise<void>;
@@ -71,7 +71,7 @@ export interface DirectoryGuard {
    * @throws if another process has taken the directory
    */
   checkOwner(): void;
-  /** Called before a store is opened. Claims the directory again if it was deleted or let go. */
+  /** Called before a store is opened. Claims the directory again if it was deleted or released. */
   confirm(): Promise<void>;
   /**
    * Locks the directory again, and creates it if it is missing.
@@ -93,7 +93,7 @@ interface HeldSocket {
   release(): Promise<void>;
 }
 
-/** Listens on a socket. A path that begins with a zero byte has no file. */
+/** Listens on a socket. A path that starts with a zero byte has no file. */
 type Listen = (path: string) => Promise<Server>;
 
 /**
@@ -104,7 +104,7 @@ type Listen = (path: string) => Promise<Server>;
  *   directory cannot be locked at all
  */
 export async function lockDirectory(env: Env, directory: string, listen: Listen = listenAt): Promise<DirectoryLock> {
-  const locked = mosaikError("data-dir-locked", "the data directory is in use", { details: { path: directory } });
+  const locked = mosaikError("data-dir-locked", "the data directory is in use by another node: stop that node, or choose a different `dataDir`", { details: { path: directory } });
   const holds = new SocketLock({ env, directory, locked, listen });
   try {
     await holds.renew();
@@ -125,7 +125,7 @@ interface SocketLockOptions {
 
 class SocketLock implements DirectoryLock {
   readonly #o: SocketLockOptions;
-  /** The open directory. While it is open, its inode is not reused, even if somebody deletes the directory. */
+  /** The open directory. While it is open, its inode is not reused, even if the directory is deleted. */
   #descriptor: number | undefined;
   #number = "";
   /** The socket without a file, named after the directory's device and inode. */
@@ -177,7 +177,7 @@ class SocketLock implements DirectoryLock {
     this.#closeDirectory();
     const isOurs = this.#file?.isThere() === true && process.platform !== "win32";
     await this.#dropFile();
-    // The socket's file may have used the last room of the disk.
+    // The socket's file may have used the last free disk space.
     if (isOurs) keepSpare(this.#o.directory);
     const { server } = this.#nameless ?? {};
     this.#nameless = undefined;
@@ -199,7 +199,7 @@ class SocketLock implements DirectoryLock {
   /**
    * Opens the directory and locks its number.
    *
-   * @throws if another process of this machine has locked it
+   * @throws if another process on this host has locked it
    */
   async #holdDirectory(): Promise<void> {
     const descriptor = openSync(this.#o.directory, "r");
@@ -241,7 +241,7 @@ class SocketLock implements DirectoryLock {
     try {
       server = await listen(`${folder.path}/${name}`).catch(async (cause: unknown) => {
         if (!isNoRoom(cause)) throw cause;
-        // Looking for others deletes the sockets of dead processes, which makes room too.
+        // Looking for others deletes the sockets of dead processes, which also frees space.
         if (await isTaken()) return undefined;
         attempt(() => unlinkSync(`${directory}/${SPARE}`));
         return listen(`${folder.path}/${name}`);
@@ -284,7 +284,7 @@ function keepSpare(directory: string): void {
   });
 }
 
-/** Runs a call of the file system, and ignores its refusal. */
+/** Runs a file system call and ignores its failure. */
 function attempt(call: () => void): void {
   try {
     call();

@@ -1,7 +1,7 @@
 import { assert } from "../../env/index.ts";
 import type { Index, Term } from "../../raft/index.ts";
 
-/** The place of an entry in the log's files. `position` is 0 while the entry is not in a file. */
+/** The location of an entry in the log's files. `position` is 0 while the entry is not in a file. */
 export interface EntryPlace {
   readonly segment: number;
   readonly position: number;
@@ -18,8 +18,8 @@ interface Run {
 const CAPACITY_MIN = 64;
 
 /**
- * Finds the place of each kept entry, with eight bytes of memory for each. Terms and segments are stored as runs, since
- * both only grow along a log. Entries are appended first, and placed once their bytes are in a file.
+ * Maps each retained entry to its location, using eight bytes of memory per entry. Terms and segments are run-length encoded
+ * because both only increase along a log. An entry is appended first, and gets its location once it is in a file.
  */
 export class EntryIndex {
   /** The index before the first kept entry. */
@@ -45,7 +45,7 @@ export class EntryIndex {
   }
 
   append(index: Index, term: Term, dataBytes: number): void {
-    assert(index === this.end + 1, "the index has no gap");
+    assert(index === this.end + 1, "entries must be appended without a gap");
     const slot = this.#dead + this.#count;
     if (slot === this.#positions.length) this.#grow();
     const at = this.#dead + this.#count++;
@@ -90,7 +90,7 @@ export class EntryIndex {
 
   prune(upTo: Index): void {
     if (upTo <= this.#base) return;
-    assert(upTo <= this.end, "only what is there is pruned");
+    assert(upTo <= this.end, "cannot prune beyond the last entry");
     this.#dead += upTo - this.#base;
     this.#count -= upTo - this.#base;
     this.#base = upTo;

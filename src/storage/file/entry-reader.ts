@@ -4,7 +4,7 @@ import { ENTRY_HEAD_BYTES, readEntry } from "./records.ts";
 import type { SegmentLog } from "./segment-log.ts";
 import type { StoreView } from "./store-view.ts";
 
-/** Entries that lie next to each other are read together, up to this size. */
+/** Adjacent entries are read together, up to this size. */
 const SPAN_BYTES_MAX = 1024 * 1024;
 
 interface Wanted {
@@ -13,7 +13,7 @@ interface Wanted {
   readonly position: number;
   readonly dataBytes: number;
 }
-/** Adjacent entries of one segment, which are read at once. */
+/** Adjacent entries of one segment, which are read in one call. */
 interface Span {
   readonly segment: number;
   readonly from: number;
@@ -34,8 +34,8 @@ export interface EntryRange {
 }
 
 /**
- * Reads entries, as far as the log has them. Their places are looked up before the first read, so later writes do not
- * mix in. Entries that are pruned meanwhile are left out.
+ * Reads those entries of a range that the log has. Their locations are looked up before the first read, so later
+ * writes do not affect the result. Entries that are pruned meanwhile are omitted.
  *
  * @throws Damage if an entry differs from what was written; errors of `check`
  */
@@ -50,7 +50,7 @@ export async function readEntries(
     const found = view.find(index);
     const term = view.termAt(index);
     if (found === undefined || term === undefined)
-      throw new CorruptionError(`entry ${index} has no place in the log's files`);
+      throw new CorruptionError(`entry ${index} is not in any log file`);
     if ("entry" in found) pieces.push(found.entry);
     else addTo(pieces, found.place.segment, { index, term, ...found.place });
   }
@@ -80,11 +80,11 @@ async function readSpan(log: SegmentLog, view: StoreView, span: Span): Promise<r
   const bytes = Buffer.alloc(span.to - span.from);
   const length = await log.read(span.segment, bytes, span.from);
   if (length === undefined) {
-    // The entries were pruned, or replaced by a snapshot, after their places were looked up.
+    // The entries were pruned, or replaced by a snapshot, after their locations were looked up.
     if (span.wanted.every((wanted) => !isStillAt(view, span.segment, wanted))) return [];
     throw new CorruptionError("a segment is missing");
   }
-  if (length < bytes.length) throw new CorruptionError("a segment is shorter than it was");
+  if (length < bytes.length) throw new CorruptionError("a segment has been truncated");
   return span.wanted.map((wanted) => readEntry(bytes, wanted.position - span.from, wanted));
 }
 

@@ -9,8 +9,8 @@ export function startError(cause: unknown, path: string): MosaikError<"storage-f
 }
 
 /**
- * Translates an error for callers of a store. A refusal of the operating system may be repeated (`storage-full`),
- * damaged or unreadable content may not.
+ * Translates an error for callers of a store. An operating system error is retryable (`storage-full`); corrupt or
+ * unreadable content is not.
  */
 export function storageError(cause: unknown, path: string): MosaikError<"storage-failed" | "storage-full"> {
   if (MosaikError.is(cause, "storage-failed", "storage-full")) return cause;
@@ -18,12 +18,12 @@ export function storageError(cause: unknown, path: string): MosaikError<"storage
 }
 
 /**
- * The operating system refused the write, and nothing of it remains.
+ * The operating system rejected the write, and nothing of it remains.
  *
  * @param cause - the error of the operating system
  */
 export function refusal(cause: unknown, folder: string): MosaikError<"storage-full"> {
-  const what = isNoRoom(cause) ? "the disk has no room" : "the disk cannot be used now";
+  const what = isNoRoom(cause) ? "the disk is full" : "the disk is currently unavailable";
   return mosaikError("storage-full", `${what}: ${messageOf(cause)}`, {
     outcome: "not-applied",
     details: { path: pathOf(cause) ?? folder },
@@ -32,7 +32,7 @@ export function refusal(cause: unknown, folder: string): MosaikError<"storage-fu
 }
 
 function failure(cause: unknown, folder: string): MosaikError<"storage-failed"> {
-  const what = cause instanceof NewerVersion ? "the store was written by newer code" : "the store failed";
+  const what = cause instanceof NewerVersion ? "the store was written by a newer version of mosaik" : "the store failed";
   return mosaikError("storage-failed", `${what}: ${messageOf(cause)}`, {
     details: { path: pathOf(cause) ?? folder },
     cause,

@@ -4,7 +4,7 @@
 export const NEXT_SEGMENT = "next";
 /** Marks a damaged store, with the reason. Written when a read finds damage. */
 export const DAMAGED = "damaged";
-/** Tells people why a store was moved away. */
+/** Explains to an operator why a store was quarantined. */
 export const REASON = "reason";
 
 const SEGMENT = /^log-(\d{12})$/;
@@ -24,7 +24,7 @@ export function snapshotName(id: string, isPart = false): string {
   return `snapshot-${id}${isPart ? ".part" : ""}`;
 }
 
-/** True for a segment or a snapshot, also for an unfinished one. */
+/** True for a segment or a snapshot, even an unfinished one. */
 export function isStoredName(name: string): boolean {
   return STORED.test(name);
 }

@@ -1,8 +1,8 @@
 import { type FileSystem, isNoRoom, isSystemError } from "./file-system.ts";
 
 /**
- * Deletes files that a store no longer needs. On a full btrfs or XFS even a deletion needs room, so a file that cannot
- * be deleted now is tried again later.
+ * Deletes files that a store no longer needs. On a full btrfs or XFS even a deletion needs space, so failed deletions
+ * are retried later.
  */
 export class FileRemover {
   readonly #files: FileSystem;
@@ -21,10 +21,10 @@ export class FileRemover {
   }
 
   /**
-   * Deletes what is left, before a large file is begun. Otherwise each attempt on a full disk would leave one more
-   * file.
+   * Deletes leftover files before a large file is created. Otherwise each attempt on a full disk would leave another
+   * one behind.
    *
-   * @throws `ENOSPC` or `EDQUOT` if the disk has no room even for a deletion
+   * @throws `ENOSPC` or `EDQUOT` if the disk has no space even for a deletion
    */
   async clear(): Promise<void> {
     if (this.#paths.size === 0) return;
@@ -32,7 +32,7 @@ export class FileRemover {
     if (refusal !== undefined) throw refusal;
   }
 
-  /** Stops all deletions before the folder is read again, since the store may turn out to need one of these files. */
+  /** Stops all deletions before the folder is read again, because the store may turn out to need one of these files. */
   async forget(): Promise<void> {
     this.#paths.clear();
     await this.#sweeping;

@@ -31,10 +31,10 @@ export interface OpenedStore {
   readonly parts: StoreParts;
   readonly predecessor: SetAside | undefined;
   /**
-   * Reads the store back after a failure, and closes the former files. The result has all writes that were
+   * Reads the store back after a failure, and closes the previous files. The result has all writes that were
    * acknowledged, and no others.
    *
-   * @param isWanted - tells the files of snapshots that are still being written
+   * @param isWanted - identifies the files of snapshots that are still being written
    * @throws Damage if an acknowledged write is missing
    */
   readonly openAnew: (
@@ -44,11 +44,11 @@ export interface OpenedStore {
   ) => Promise<StoreParts>;
   /** Moves the folder away. No file in it may be open. */
   readonly moveAside: (reason: string) => Promise<void>;
-  /** Creates a store that will replace this one, in a folder of its own. */
+  /** Creates a store that will replace this one, in a separate folder. */
   readonly stage: () => Promise<Storage>;
   /** Deletes that store. No file of it may be open. */
   readonly unstage: () => Promise<void>;
-  /** Moves the folder away, and the new store's folder to its place. */
+  /** Moves the folder away, and moves the new store's folder to its path. */
   readonly succeed: (reason: string) => Promise<void>;
   /** Marks the store as damaged, so that the next `open` moves it away. */
   readonly noteDamage: (reason: string) => Promise<void>;
@@ -57,12 +57,12 @@ export interface OpenedStore {
 }
 
 /**
- * A store on files. See docs/internals/storage.md.
+ * The file-based `Storage`. See docs/internals/storage.md.
  *
- * If the operating system refuses a write, all writes under way fail with `storage-full`. The store then opens itself
- * anew in the background: it reads its files back, compares them with what was acknowledged, and writes the last
- * segment again. So it never trusts a second sync of data whose first sync failed. If that is refused too, the next
- * call fails, and begins it again.
+ * If the operating system rejects a write, all writes in flight fail with `storage-full`. The store then reopens in
+ * the background: it reads its files back, compares them with what was acknowledged, and rewrites the last segment.
+ * It therefore never trusts a second sync of data whose first sync failed. If reopening fails too, the next call
+ * fails and starts another attempt.
  */
 export class FileStorage implements Storage {
   readonly predecessor: SetAside | undefined;
@@ -76,9 +76,9 @@ export class FileStorage implements Storage {
   readonly #incoming = new Set<string>();
   /** The last successor that was requested. */
   #staging: Promise<Storage> | undefined;
-  /** Reads under way. Closing the files waits for them. */
+  /** Reads in flight. Closing the files waits for them. */
   readonly #reads = new Set<Promise<unknown>>();
-  /** Set if the disk had no room to move the store away. The next `setAside` runs it again. */
+  /** Set if the disk had no space to move the store away. The next `setAside` runs it again. */
   #moveAgain: (() => Promise<void>) | undefined;
   #noting: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
@@ -124,7 +124,7 @@ export class FileStorage implements Storage {
 
   async getRange(from: Index, to: Index): Promise<readonly Entry[]> {
     this.#check();
-    // No `await` unless the store is opening anew, so that the read sees writes of the same turn.
+    // No `await` unless the store is reopening, so that the read sees writes from the same tick.
     if (this.#reopening !== undefined) await this.#reopening;
     return this.#read(async () => {
       this.#checkReadable();
@@ -168,7 +168,7 @@ export class FileStorage implements Storage {
   async createSnapshot(place: SnapshotPlace): Promise<SnapshotWriter> {
     this.#check();
     const { index, term, configuration } = place;
-    assert(configuration.length <= LIMITS.snapshotConfigurationBytesMax, "a configuration is small");
+    assert(configuration.length <= LIMITS.snapshotConfigurationBytesMax, "a snapshot's configuration must not exceed the size limit");
     const id = drawOpeningId(this.#o.env);
     this.#incoming.add(id);
     try {
@@ -199,8 +199,8 @@ export class FileStorage implements Storage {
   }
 
   /**
-   * Opens the snapshot's file. A missing file is no damage while the store is in use: somebody deleted or moved it, and
-   * the next write repairs that.
+   * Opens the snapshot's file. While the store is in use, a missing file is not corruption: it was deleted or moved
+   * externally, and the next write repairs that.
    */
   async #snapshotFile({ id }: SnapshotRef): Promise<SharedFile> {
     const { files, folder, kept } = this.#parts;
@@ -214,7 +214,7 @@ export class FileStorage implements Storage {
       this.#moveAgain = undefined;
       return;
     }
-    // The empty write fails if the folder was deleted or moved, since such a folder cannot be moved away.
+    // The empty write fails if the folder was deleted or moved, because such a folder cannot be moved away.
     if (this.#writes.failure?.code !== "storage-failed") await this.write({});
     if (this.#closing !== undefined) throw mosaikError("closed", "the store is closed");
     this.#closing = this.#shutDown(() => this.#o.moveAside(reason));
@@ -294,7 +294,7 @@ export class FileStorage implements Storage {
     }
   }
 
-  /** Called before each read of the log, so that closing the store, or opening it anew, waits for one read at most. */
+  /** Called before each read of the log, so that closing or reopening the store waits for one read at most. */
   #checkReadable(): void {
     this.#check();
     const { failure } = this.#writes;
@@ -303,7 +303,7 @@ export class FileStorage implements Storage {
     throw failure;
   }
 
-  /** Waits for all reads. No read begins while the store closes or opens anew. */
+  /** Waits for all reads. No read starts while the store is closing or reopening. */
   async #readsOver(): Promise<void> {
     await Promise.allSettled(this.#reads);
   }
@@ -311,8 +311,8 @@ export class FileStorage implements Storage {
   // ── After a failure ──
 
   /**
-   * Opens the store anew after a refused write, since its state in memory is ahead of its files. Calls fail meanwhile:
-   * a caller that has not heard of the refusal yet would write on top of lost data.
+   * Reopens the store after a rejected write, because its in-memory state is ahead of its files. Calls fail
+   * meanwhile, because a caller that has not seen the rejection yet would write on top of lost data.
    */
   #openAnewIfBroken(): void {
     if (this.#closing !== undefined || this.#writes.failure?.code !== "storage-full") return;
@@ -329,8 +329,8 @@ export class FileStorage implements Storage {
       this.#parts = await this.#o.openAnew(this.#parts, writes.durable, (name) => this.#isIncoming(name));
       this.#writes = new WriteQueue(this.#parts);
     } catch (cause) {
-      // The mark is written even if the store is closing, since only the mark tells the next `open` that data is
-      // missing.
+      // Write the marker even if the store is closing, because it is the only way for the next `open` to detect the
+      // missing data.
       if (cause instanceof CorruptionError) this.#noteDamage(cause);
       writes.fail(cause);
     }
@@ -345,7 +345,7 @@ export class FileStorage implements Storage {
   #snapshotWriter(file: SnapshotFileWriter): SnapshotWriter {
     let isOver = false;
     let namedBy: WriteQueue | undefined;
-    /** A failed write may have left the snapshot's name in the log. Opening the store anew removes it. */
+    /** A failed write may have left the snapshot's name in the log. Reopening the store removes it. */
     const isNamed = (): boolean => namedBy === this.#writes && namedBy.failure !== undefined;
     const setOver = (value: boolean): void => {
       isOver = value;
@@ -413,7 +413,7 @@ export class FileStorage implements Storage {
     await former?.close();
   }
 
-  /** Translates errors. A refusal of the operating system fails this call only; damage and bugs end the store. */
+  /** Translates errors. An operating system error fails only this call; corruption and bugs fail the store permanently. */
   async #guard<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work();
@@ -425,7 +425,7 @@ export class FileStorage implements Storage {
     }
   }
 
-  // ── The end ──
+  // ── Closing ──
 
   #fail(cause: unknown): MosaikError {
     return this.#writes.fail(cause);

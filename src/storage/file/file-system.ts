@@ -8,7 +8,7 @@ export type OpenMode = "read" | "write" | "create";
  * Where an open file is.
  *
  * `here`: its path leads to it. `deleted`: it has no name, so written data is lost once it is closed. `elsewhere`: it
- * has a name, but its path leads nowhere or to another file, since a folder was renamed or a volume mounted over it.
+ * has a name, but its path leads nowhere or to another file, because a folder was renamed or a volume mounted over it.
  */
 export type Whereabouts = "here" | "deleted" | "elsewhere";
 
@@ -16,7 +16,7 @@ export type Whereabouts = "here" | "deleted" | "elsewhere";
 export interface OpenFile {
   /** For errors and for `look`. Callers that rename the file update it. */
   path: string;
-  /** The present size in bytes. */
+  /** The current size in bytes. */
   size(): Promise<number>;
   /** Fills `into` from `position` on. Returns fewer bytes only at the end of the file. */
   read(into: Uint8Array, position: number): Promise<number>;
@@ -28,7 +28,7 @@ export interface OpenFile {
    */
   syncData(): Promise<void>;
   look(): Promise<Whereabouts>;
-  /** Waits for calls under way. Idempotent. */
+  /** Waits for calls in flight. Idempotent. */
   close(): Promise<void>;
 }
 
@@ -63,8 +63,8 @@ export function isNoRoom(cause: unknown): boolean {
 }
 
 /**
- * True if the operating system refused a call (`EROFS`, `EMFILE`, `EIO`, ...), which may pass. Bugs and damage have no
- * such code.
+ * True if the operating system rejected a call (`EROFS`, `EMFILE`, `EIO`, ...), which may be temporary. Bugs and
+ * corruption have no such code.
  */
 export function isSystemError(cause: unknown): boolean {
   return /^E[A-Z0-9]+$/.test(codeOf(cause) ?? "");
@@ -93,7 +93,7 @@ export async function readWhole(files: FileSystem, path: string, bytesMax: numbe
 /** @throws RangeError if the file has more than `bytesMax` bytes */
 async function readAll(file: OpenFile, bytesMax: number): Promise<Buffer> {
   const size = await file.size();
-  if (size > bytesMax) throw new RangeError(`${file.path} has ${size} bytes, more than ${bytesMax}`);
+  if (size > bytesMax) throw new RangeError(`${file.path} has ${size} bytes, more than the limit of ${bytesMax}`);
   const bytes = Buffer.alloc(size);
   const length = await file.read(bytes, 0);
   return bytes.subarray(0, length);

@@ -1,28 +1,28 @@
 /**
- * The format of a segment: a head, then frames, then zeros. A frame is the data of one sync. After a crash it is whole
- * or does not count.
+ * The segment format: a header, then frames, then zeros. A frame holds the data of one sync. After a crash, it is
+ * either complete or ignored.
  *
- * Only the last frame can be torn, since each frame begins after the sync of the one before. Disks write whole sectors,
- * and a new segment is filled with zeros. So a torn frame has lost sectors, which read as zeros, and only zeros follow
- * it. Anything else is damage. A frame's head counts the sectors that hold zeros by intention, to tell them from lost
- * ones.
+ * Only the last frame can be torn, because each frame is written after the previous one is synced. Disks write whole
+ * sectors, and a new segment is zero-filled, so a torn frame has lost sectors that read as zeros, and only zeros
+ * follow it. Anything else is corruption. A frame's header counts its intentionally zero sectors to distinguish them
+ * from lost ones.
  */
 import { crc32c } from "./crc32c.ts";
 
 export const SEGMENT_HEAD_BYTES = 32;
 export const FRAME_HEAD_BYTES = 16;
-/** Frames begin at multiples of this, so a frame's head lies within one sector. */
+/** Frames start at multiples of this, so a frame's header never spans two sectors. */
 export const FRAME_ALIGN_BYTES = 16;
 export const SECTOR_BYTES = 512;
 /**
- * The versions that this code writes. Segments and frames of a higher version are refused and left in place, since
- * newer code can read them.
+ * The versions that this code writes. Segments and frames of a higher version are rejected but left in place, because
+ * a newer release can read them.
  */
 export const SEGMENT_VERSION = 1;
 export const FRAME_VERSION = 1;
 const MAGIC = Buffer.from("mosaikwl");
 
-/** Newer code wrote the file. */
+/** A newer version of mosaik wrote the file. */
 export class NewerVersion extends Error {
   override readonly name = "NewerVersion";
 }
@@ -31,7 +31,7 @@ export class CorruptionError extends Error {
   override readonly name = "Damage";
 }
 
-/** The head of a segment. Its fields bind each frame to its place. */
+/** The header of a segment. Its fields bind each frame to its location. */
 export interface SegmentHead {
   /** A random number that each frame's checksum covers, so that no data of a caller can pass for a frame. */
   readonly salt: number;
@@ -49,11 +49,11 @@ export function writeSegmentHead(into: Buffer, { salt, sequence }: SegmentHead):
 
 /** @throws Damage, NewerVersion */
 export function readSegmentHead(bytes: Buffer): SegmentHead {
-  if (bytes.length < SEGMENT_HEAD_BYTES) throw new CorruptionError("a segment is shorter than its head");
+  if (bytes.length < SEGMENT_HEAD_BYTES) throw new CorruptionError("a segment is shorter than its header");
   const isWhole = bytes.subarray(0, 8).equals(MAGIC) && bytes.readUInt32LE(24) === crc32c(bytes, 0, 24);
-  if (!isWhole) throw new CorruptionError("a segment's head is corrupt");
+  if (!isWhole) throw new CorruptionError("a segment's header is corrupt");
   const version = bytes.readUInt8(8);
-  if (version > SEGMENT_VERSION) throw new NewerVersion(`a segment has version ${version}`);
+  if (version > SEGMENT_VERSION) throw new NewerVersion(`a segment has unsupported format version ${version}`);
   return { salt: bytes.readUInt32LE(12), sequence: bytes.readDoubleLE(16) };
 }
 
@@ -64,7 +64,7 @@ export function frameBytes(payloadBytes: number): number {
 }
 
 /**
- * Makes a frame around the payload. `buffer` has room for the frame's head before the payload.
+ * Makes a frame around the payload. `buffer` has space for the frame's header before the payload.
  *
  * @param position - the frame's position in the segment
  * @returns the frame's size; `buffer` must have as many bytes
@@ -114,7 +114,7 @@ export interface LogFrame {
   readonly from: number;
   readonly to: number;
 }
-/** The end of a segment's frames. `isTorn`: a frame begins at `end`, and a crash left only a part of it. */
+/** The end of a segment's frames. `isTorn`: a frame starts at `end`, and a crash left only a part of it. */
 export interface SegmentEnd {
   readonly end: number;
   readonly isTorn: boolean;
@@ -131,10 +131,10 @@ export function walkFrames(segment: Buffer, salt: number, visit: (frame: LogFram
   while (position + FRAME_HEAD_BYTES <= segment.length) {
     if (!isHead(segment, position, salt)) return judgeBadHead(segment, position, salt);
     const versionAndCount = segment.readUInt32LE(position + 8);
-    if (versionAndCount >>> 24 > FRAME_VERSION) throw new NewerVersion(`a frame has version ${versionAndCount >>> 24}`);
+    if (versionAndCount >>> 24 > FRAME_VERSION) throw new NewerVersion(`a frame has unsupported format version ${versionAndCount >>> 24}`);
     const payloadBytes = segment.readUInt32LE(position);
     const end = position + frameBytes(payloadBytes);
-    if (end > segment.length) throw new CorruptionError("a frame reaches beyond its segment");
+    if (end > segment.length) throw new CorruptionError("a frame extends past the end of its segment");
     const from = position + FRAME_HEAD_BYTES;
     const to = from + payloadBytes;
     if (segment.readUInt32LE(position + 4) !== crc32c(segment, from, to)) {
@@ -159,12 +159,12 @@ function isHead(segment: Buffer, at: number, salt: number): boolean {
 }
 
 function judgeBadHead(segment: Buffer, position: number, salt: number): SegmentEnd {
-  if (!isZero(segment, position, position + FRAME_HEAD_BYTES)) throw new CorruptionError("a frame's head is corrupt");
+  if (!isZero(segment, position, position + FRAME_HEAD_BYTES)) throw new CorruptionError("a frame's header is corrupt");
   let isClean = true;
   for (let at = position; at + FRAME_HEAD_BYTES <= segment.length; at += FRAME_ALIGN_BYTES) {
     if (isZero(segment, at, at + FRAME_HEAD_BYTES)) continue;
     isClean = false;
-    if (isHead(segment, at, salt)) throw new CorruptionError("a frame is missing, and others follow it");
+    if (isHead(segment, at, salt)) throw new CorruptionError("a frame is missing in the middle of a segment");
   }
   return { end: position, isTorn: !isClean };
 }
@@ -175,8 +175,8 @@ function judgeBadPayload(
 ): SegmentEnd {
   const { position, end, zeroSectors } = frame;
   if (countZeroSectors(segment, position, end, position) <= zeroSectors)
-    throw new CorruptionError("a frame's content is corrupt, and none of its sectors is missing");
+    throw new CorruptionError("a frame is corrupt in a way that a torn write cannot explain");
   if (!isZero(segment, end, segment.length))
-    throw new CorruptionError("a frame's content is corrupt, and others follow it");
+    throw new CorruptionError("a frame is corrupt in the middle of a segment");
   return { end: position, isTorn: true };
 }

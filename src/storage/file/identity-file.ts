@@ -10,11 +10,11 @@ const VERSION = 1;
 const FILE_BYTES = MAGIC.length + 4 + ID_BYTES + 4;
 
 /**
- * Returns the 32 secret bytes of the node's identity. If the directory has none, they are drawn and stored durably, in
+ * Returns the 32 secret bytes of the node's identity. If the directory has none, they are generated and stored durably, in
  * a file that only its owner can read (0600).
  *
- * @throws `storage-failed` if the file is unreadable or damaged, since a new identity would silently make another
- *   peer; `storage-full` if there is no room for a new file
+ * @throws `storage-failed` if the file is unreadable or corrupt, because a new identity would silently turn the node
+ * into a different peer; `storage-full` if there is no space for a new file
  */
 export async function loadOrCreateSecret(files: FileSystem, env: Env, directory: string): Promise<Uint8Array> {
   const path = `${directory}/${IDENTITY}`;
@@ -45,7 +45,7 @@ export async function isOtherIdentity(files: FileSystem, directory: string, secr
   }
 }
 
-/** Writes the file again if somebody deleted it. Otherwise the next start would make another peer. */
+/** Restores the file if it was deleted. Otherwise the node would restart as a different peer. */
 export async function restoreSecret(files: FileSystem, directory: string, secret: Uint8Array): Promise<void> {
   if ((await files.list(directory)).includes(IDENTITY)) return;
   await writeWhole(files, { folder: directory, name: IDENTITY }, encodeSecret(secret));
@@ -68,6 +68,6 @@ export function decodeSecret(bytes: Buffer, path: string): Uint8Array {
     bytes.subarray(0, MAGIC.length).equals(MAGIC) &&
     bytes.readUInt32LE(FILE_BYTES - 4) === crc32c(bytes, 0, FILE_BYTES - 4) &&
     bytes.readUInt8(MAGIC.length) === VERSION;
-  if (!isWhole) throw mosaikError("storage-failed", "the identity's file is damaged", { details: { path } });
+  if (!isWhole) throw mosaikError("storage-failed", "the identity file is corrupt", { details: { path } });
   return new Uint8Array(bytes.subarray(MAGIC.length + 4, MAGIC.length + 4 + ID_BYTES));
 }

@@ -1,12 +1,12 @@
 /**
- * Stores on files.
+ * File-based storage.
  *
- * Each group has a folder with a log in segments, which are filled with zeros in advance, and at most one snapshot.
- * Each change (entries, votes, truncations, prunings) is a record in the log. Changes that gather while the disk is
- * busy share one frame, with one checksum and one sync, so a crash keeps all of them or none. Every write is synced
- * (`fdatasync`); there is no option to skip it.
+ * Each group has a folder with a log, split into segments that are zero-filled in advance, and at most one snapshot.
+ * Each change (entries, votes, truncation, pruning) is a log record. Changes that accumulate while the disk is busy
+ * share one frame, with one checksum and one sync, so a crash keeps all of them or none. Every write is synced
+ * (`fdatasync`); there is no option to skip that.
  *
- * After a crash a torn last frame is cut off. Any other defect is damage: the store is moved away and never used again.
+ * After a crash, a torn last frame is truncated. Any other defect is corruption: the store is quarantined and never used again.
  * See docs/internals/storage.md.
  */
 export { type DataDirectory, type DiskFigures, fileStorageFactory, openDataDirectory } from "./data-directory.ts";

@@ -10,7 +10,7 @@ const COPY_BYTES = 1024 * 1024;
 
 const PROBLEMS: Readonly<Record<Exclude<Whereabouts, "here">, string>> = {
   deleted: "was deleted while it was in use",
-  elsewhere: "is not under its path any more: its folder was moved, or something is mounted over it",
+  elsewhere: "is no longer at its path: its folder was moved, or something was mounted over it",
 };
 
 /** @throws `ENOENT` if the file is not under its path */
@@ -33,7 +33,7 @@ export async function checkNames(files: FileSystem, folder: string, names: reado
 
 /** The error for a folder that has another store, or none. */
 export function missingStore(folder: string): Error {
-  return Object.assign(new Error(`ENOENT: the store's folder is gone, or has another store, '${folder}'`), {
+  return Object.assign(new Error(`ENOENT: the store's folder is missing or contains a different store, '${folder}'`), {
     code: "ENOENT",
     path: folder,
   });
@@ -46,7 +46,7 @@ function misplaced({ path }: Pick<OpenFile, "path">, where: Exclude<Whereabouts,
 /**
  * Returns the files that were deleted. Their content exists only as long as they are open.
  *
- * @throws `ENOENT` if one lies elsewhere: it may come back, so nothing may replace it
+ * @throws `ENOENT` if one was moved: it may come back, so nothing may replace it
  */
 export async function findDeleted(open: readonly OpenFile[]): Promise<readonly OpenFile[]> {
   const deleted: OpenFile[] = [];
@@ -62,7 +62,7 @@ export async function findDeleted(open: readonly OpenFile[]): Promise<readonly O
  * Writes a deleted file again, atomically. Its folder must exist, and the caller must sync it afterwards.
  *
  * @returns the new file, open
- * @throws `ENOENT` if the path leads to a file of somebody else
+ * @throws `ENOENT` if the path leads to a different file
  */
 export async function writeAnew(files: FileSystem, from: OpenFile): Promise<OpenFile> {
   const slash = from.path.lastIndexOf("/");

@@ -25,7 +25,7 @@ export type NodeFiles = Pick<
 
 type Done<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
 
-/** Calls a function of `node:fs`. `node:fs/promises` is avoided, since its file handles cost more and may close late. */
+/** Calls a function of `node:fs`. `node:fs/promises` is avoided, because its file handles cost more and may close late. */
 function call<T>(start: (done: Done<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => {
     start((error, value) => (error === null ? resolve(value) : reject(error)));
@@ -106,7 +106,7 @@ class RealFile implements OpenFile {
     return this.#closing;
   }
 
-  /** Closes the descriptor after all calls that use it, since the system may give its number to another file at once. */
+  /** Closes the descriptor only after all calls that use it, because the system may reuse its number immediately. */
   async #close(): Promise<void> {
     if (this.#callsUnderWay > 0) {
       await new Promise<void>((resolve) => {
@@ -140,7 +140,7 @@ function identityOf({ dev, ino }: nodeFs.Stats): string {
   return `${dev}:${ino}`;
 }
 
-/** Adds the path to an error, since errors of calls on descriptors do not name the file. */
+/** Adds the path to an error, because errors of calls on descriptors do not name the file. */
 function withPath(cause: unknown, path: string): unknown {
   if (!isError(cause) || "path" in cause) return cause;
   cause.message += ` '${path}'`;
@@ -148,9 +148,9 @@ function withPath(cause: unknown, path: string): unknown {
 }
 
 /**
- * The files of this machine, through Node's thread pool.
+ * The host's file system, accessed through Node's thread pool.
  *
- * @param syncs - gets the time of each `syncData`. Default: nobody measures them
+ * @param syncs - records the duration of each `syncData`. Default: not measured
  */
 export function realFileSystem(fs: NodeFiles = nodeFs, syncs?: Durations): FileSystem {
   return {
@@ -175,7 +175,7 @@ export function realFileSystem(fs: NodeFiles = nodeFs, syncs?: Durations): FileS
   };
 }
 
-/** The room on the disk of a folder that this user may write to. Undefined if the system does not say. */
+/** The disk space available to this user in a folder. Undefined if the system does not report it. */
 export async function freeBytes(path: string): Promise<number | undefined> {
   try {
     const { bavail, bsize } = await call<nodeFs.StatsFs>((done) => nodeFs.statfs(path, done));
@@ -185,7 +185,7 @@ export async function freeBytes(path: string): Promise<number | undefined> {
   }
 }
 
-/** The size of each folder in a folder, by its name: that of the files in it. Files that vanish meanwhile do not count. */
+/** The total file size of each subfolder, by name. Files that disappear meanwhile are not counted. */
 export async function folderSizes(path: string): Promise<ReadonlyMap<string, number>> {
   const sizes = new Map<string, number>();
   for (const folder of await namesIn(path)) {
@@ -206,8 +206,8 @@ function namesIn(path: string): Promise<readonly string[]> {
 }
 
 /**
- * Makes the names in a folder durable. Windows does so by itself: it cannot open a folder, or refuses to sync it
- * (`EPERM`). Some network file systems refuse it too (`EINVAL`, `ENOTSUP`).
+ * Makes the names in a folder durable. Windows does so automatically, and fails to open or sync a folder (`EPERM`).
+ * Some network file systems reject the call too (`EINVAL`, `ENOTSUP`).
  */
 async function syncDirectory(fs: NodeFiles, path: string): Promise<void> {
   const descriptor = await call<number>((done) => fs.open(path, "r", done)).catch((cause: unknown) => {

@@ -11,7 +11,7 @@ export class RecordWriter {
   #buffer = Buffer.alloc(CAPACITY_MIN);
   #length = 0;
 
-  /** Begins a new content, with `length` free bytes at its start. Overwrites everything that was returned before. */
+  /** Starts over, reserving the first `length` bytes. Overwrites everything that was returned before. */
   restart(length: number): void {
     if (this.#buffer.length > CAPACITY_KEPT) this.#buffer = Buffer.alloc(CAPACITY_MIN);
     this.#length = 0;
@@ -118,7 +118,7 @@ export class RecordReader {
   }
   integer(): number {
     const value = this.bytes.readDoubleLE(this.skip(8));
-    if (!Number.isSafeInteger(value) || value < 0) throw new CorruptionError("a number is not a log position");
+    if (!Number.isSafeInteger(value) || value < 0) throw new CorruptionError("a record contains an invalid log position");
     return value;
   }
   id(): UniqueId {
@@ -144,7 +144,7 @@ export class RecordReader {
    */
   skip(count: number): number {
     const at = this.#at;
-    if (count > this.#end - at) throw new CorruptionError("a record ends within a field");
+    if (count > this.#end - at) throw new CorruptionError("a record ends in the middle of a field");
     this.#at += count;
     return at;
   }

@@ -134,7 +134,7 @@ export function readRecord(input: RecordReader): ReadRecord {
     case TAGS.opening:
       return { type: "opening", id: readOpeningId(input) };
     default:
-      throw new NewerVersion(`a record has the unknown kind ${tag}`);
+      throw new NewerVersion(`a record has unknown kind ${tag}`);
   }
 }
 
@@ -164,7 +164,7 @@ function readMarks(input: RecordReader): StoreMetadata {
 }
 
 function writeHardState(out: RecordWriter, { term, votedFor }: HardState): void {
-  assert(votedFor === undefined || Buffer.byteLength(votedFor) <= MEMBER_ID_BYTES_MAX, "a member's id is short");
+  assert(votedFor === undefined || Buffer.byteLength(votedFor) <= MEMBER_ID_BYTES_MAX, "a member id must not exceed the size limit");
   out.integer(term);
   out.optional(votedFor, (id) => out.text(id));
 }
@@ -218,7 +218,7 @@ function readEntries(input: RecordReader): readonly EntryHead[] {
   return heads;
 }
 
-/** Each entry has a checksum of its own, so that it can be checked without its whole frame. */
+/** Each entry has a separate checksum, so that it can be verified without reading its whole frame. */
 function entrySum(bytes: Buffer, from: number, to: number, index: Index): number {
   return crc32c(bytes, from + 4, to, index >>> 0);
 }
@@ -230,7 +230,7 @@ function entrySum(bytes: Buffer, from: number, to: number, index: Index): number
  */
 export function readEntry(bytes: Buffer, at: number, wanted: LogPosition & { readonly dataBytes: number }): Entry {
   const end = at + ENTRY_HEAD_BYTES + wanted.dataBytes;
-  if (end > bytes.length) throw new CorruptionError(`entry ${wanted.index} reaches beyond its file`);
+  if (end > bytes.length) throw new CorruptionError(`entry ${wanted.index} extends past the end of its file`);
   const isIt = bytes.readUInt32LE(at + 4) === wanted.dataBytes && bytes.readDoubleLE(at + 9) === wanted.term;
   if (!isIt || bytes.readUInt32LE(at) !== entrySum(bytes, at, end, wanted.index)) {
     throw new CorruptionError(`entry ${wanted.index} is corrupt`);

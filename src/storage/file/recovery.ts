@@ -1,6 +1,6 @@
 /**
- * Reads a store from its folder, and decides whether it is intact or damaged. A torn last write is no damage. Nothing
- * is changed here.
+ * Reads a store from its folder without changing it, and decides whether it is intact or corrupt. A torn last write
+ * is not corruption.
  */
 import { LIMITS } from "../../env/index.ts";
 import type { Index } from "../../raft/index.ts";
@@ -33,7 +33,7 @@ export interface Recovered {
   readonly tail: FoundTail;
   /** The segments that belong to the store. */
   readonly sequences: readonly number[];
-  /** Files in the folder that do not belong to the store, since a crash interrupted their creation or deletion. */
+  /** Files in the folder that do not belong to the store, because a crash interrupted their creation or deletion. */
   readonly strays: readonly string[];
 }
 
@@ -61,7 +61,7 @@ export async function recover(files: FileSystem, folder: string, upTo?: LogEnd):
   try {
     const mark = names.includes(DAMAGED) ? await readWhole(files, `${folder}/${DAMAGED}`, REASON_BYTES_MAX) : undefined;
     if (mark !== undefined)
-      throw new CorruptionError(mark.toString() || "a read found damage while the store was open");
+      throw new CorruptionError(mark.toString() || "a read detected corruption while the store was open");
     const sequences = lastRun(names);
     const last = sequences.at(-1);
     if (last === undefined) {
@@ -73,7 +73,7 @@ export async function recover(files: FileSystem, folder: string, upTo?: LogEnd):
     let tail: FoundTail | undefined;
     for (const sequence of sequences) {
       const { found, end } = await readSegment({ files, folder, upTo }, sequence, replay);
-      if (end.isTorn && sequence !== last) throw new CorruptionError("a segment before the last one is torn");
+      if (end.isTorn && sequence !== last) throw new CorruptionError("a segment other than the last has a torn write");
       if (end.end === 0) throw new CorruptionError("a segment has no record");
       tail = found;
     }
@@ -125,7 +125,7 @@ async function readSegment(
   const bytes = await readWhole(files, `${folder}/${segmentName(sequence)}`, SEGMENT_BYTES_MAX);
   if (bytes === undefined) throw new CorruptionError("a segment is missing");
   const head = readSegmentHead(bytes);
-  if (head.sequence !== sequence) throw new CorruptionError("a segment's name does not match its head");
+  if (head.sequence !== sequence) throw new CorruptionError("a segment's name does not match its header");
   replay.beginSegment(sequence);
   const end = walkFrames(acknowledgedOf(bytes, sequence, upTo), head.salt, (frame) => replay.frame(bytes, frame));
   replay.endSegment();
@@ -135,7 +135,7 @@ async function readSegment(
 function acknowledgedOf(bytes: Buffer, sequence: number, upTo: LogEnd | undefined): Buffer {
   if (upTo === undefined || sequence < upTo.sequence) return bytes;
   if (sequence === upTo.sequence) return bytes.subarray(0, upTo.position);
-  // An attempt to continue began this segment and failed. Only its checkpoint counts, which repeats the acknowledged
+  // An attempt to continue started this segment and failed. Only its checkpoint counts, which repeats the acknowledged
   // state.
   return bytes.subarray(0, firstFrameEnd(bytes));
 }
@@ -185,7 +185,7 @@ export class Replay {
     if (index.base > marks.boundary.index) throw new CorruptionError("segments are missing");
     index.prune(Math.min(marks.boundary.index, index.end));
     if (index.end !== marks.last.index)
-      throw new CorruptionError("the last entry is not the one that the log recorded");
+      throw new CorruptionError("the last entry does not match the log's recorded last position");
     return { marks, index };
   }
 
@@ -193,7 +193,7 @@ export class Replay {
     const isFirst = this.#isFirst;
     this.#isFirst = false;
     if (isFirst !== (record.type === "checkpoint"))
-      throw new CorruptionError("a segment has no checkpoint at its start, or another one later");
+      throw new CorruptionError("a segment does not have exactly one checkpoint, at its start");
     if (record.type === "checkpoint") return this.#checkpoint(record.marks);
     const { marks } = this;
     if (marks === undefined) throw new CorruptionError("a record comes before the first checkpoint");
@@ -222,13 +222,13 @@ export class Replay {
 
   #truncate(marks: StoreMetadata, last: Index): void {
     if (last < marks.boundary.index || last >= marks.last.index)
-      throw new CorruptionError("a truncation lies outside of the log");
+      throw new CorruptionError("a truncate record points outside the log");
     this.#index.truncate(last + 1);
   }
 
   #prune(marks: StoreMetadata, upTo: Index): void {
     if (upTo < marks.boundary.index || upTo > marks.last.index)
-      throw new CorruptionError("a pruning lies outside of the log");
+      throw new CorruptionError("a prune record points outside the log");
     this.#index.prune(Math.min(upTo, this.#index.end));
   }
 
@@ -236,7 +236,7 @@ export class Replay {
     let { last } = marks;
     for (const { index, term, position, dataBytes } of heads) {
       if (index !== last.index + 1 || index !== this.#index.end + 1)
-        throw new CorruptionError("entries do not follow each other");
+        throw new CorruptionError("entries are not consecutive");
       this.#index.append(index, term, dataBytes);
       this.#index.place(index, this.#sequence, position);
       last = { index, term };

@@ -16,9 +16,9 @@ const ZEROS = Buffer.alloc(1024 * 1024);
 const LOOK_EVERY_US = 5_000;
 
 /**
- * The number of newest segments that stay open, a GiB of log. An open segment can be restored if somebody deletes it.
- * Older ones are opened for each read, since descriptors are few and a machine without snapshots never prunes its log.
- * If somebody deletes one of those, it is lost.
+ * The number of newest segments that stay open (1 GiB of log). An open segment can be restored if it is deleted; an
+ * older one is lost. Older segments are opened for each read, because file descriptors are limited and a state
+ * machine without snapshots never prunes its log.
  */
 const OPEN_SEGMENTS_MAX = 64;
 
@@ -124,11 +124,11 @@ export class SegmentLog {
    *
    * @param onEntry - called with each entry, in order, and the position of its head in the segment
    * @returns the bytes written
-   * @throws also if the segment is not under its path any more, since no reader would find the frame
+   * @throws if the segment is no longer at its path, because no reader would find the frame
    */
   async append(records: readonly LogRecord[], onEntry: (entry: Entry, position: number) => void): Promise<number> {
     const tail = this.#tail;
-    assert(tail !== undefined, "a log is written to after it was begun");
+    assert(tail !== undefined, "the log must have a segment before it is written to");
     this.#o.checkOwner();
     const { position } = tail;
     const frame = this.#frame(records, tail.salt, position, 0, onEntry);
@@ -151,7 +151,7 @@ export class SegmentLog {
     const place = checkPath(file).then(() => {
       this.#lookedAtUs = nowUs;
     });
-    // If the write fails first, nobody awaits this promise.
+    // If the write fails first, nothing awaits this promise.
     place.catch(() => undefined);
     return place;
   }
@@ -159,7 +159,7 @@ export class SegmentLog {
   /**
    * Creates the next segment, filled with zeros and synced.
    *
-   * @returns undefined, or the refusal of the operating system; nothing depends on the segment yet, so the caller may
+   * @returns undefined, or the operating system's error; nothing depends on the segment yet, so the caller may
    *   try again
    */
   async prepareNext(bytes: number): Promise<unknown> {
@@ -193,7 +193,7 @@ export class SegmentLog {
    */
   async rotate(marks: StoreMetadata): Promise<void> {
     const file = this.#next;
-    assert(file !== undefined, "the next segment is ready");
+    assert(file !== undefined, "the next segment must be ready before rotating");
     this.#next = undefined;
     const sequence = (this.#segments.at(-1)?.sequence ?? 0) + 1;
     const salt = this.#o.env.random.uint32();
@@ -246,7 +246,7 @@ export class SegmentLog {
   /**
    * Reads from a segment. Undefined if it was deleted.
    *
-   * @throws `closed` if the log is closed, which says nothing about the segment
+   * @throws `closed` if the log is closed, whether or not the segment exists
    */
   async read(sequence: number, into: Uint8Array, position: number): Promise<number | undefined> {
     for (;;) {
@@ -257,7 +257,7 @@ export class SegmentLog {
       try {
         return await (file === undefined ? this.#readClosed(sequence, into, position) : file.read(into, position));
       } catch (cause) {
-        // Ignores the error if the segment was closed or deleted meanwhile, and looks again.
+        // Ignores the error if the segment was closed or deleted meanwhile, and retries.
         if (!this.#isClosed && this.#segments.includes(segment) && segment.file === file) throw cause;
       }
     }

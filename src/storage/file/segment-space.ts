@@ -25,14 +25,14 @@ export const USUAL_SIZES: SegmentSizes = {
 export type WriteDecision = "here" | "next" | "wait" | "refuse";
 
 /**
- * Decides which writes have room, and in which segment. Pure.
+ * Decides which writes fit, and in which segment. Pure.
  *
- * A write is admitted only if blocks that the file system has already allocated hold all its bytes. So an admitted
- * write never fails for lack of room.
+ * A write is admitted only if it fits in blocks that the file system has already allocated, so an admitted write
+ * never runs out of space.
  *
  * The next segment is in one of these states. Absent: writes that need it wait. Ready. In use: writes were admitted to
- * it, and the log moves on to it once all earlier writes are done. Full: the file system had no room for it; writes
- * with entries are refused, and others use the reserve of the present segment.
+ * it, and the log moves on to it once all earlier writes are done. Full: the file system had no space for it; writes
+ * with entries are rejected, and others use the reserve of the current segment.
  */
 export class SegmentSpace {
   readonly #sizes: SegmentSizes;
@@ -47,7 +47,7 @@ export class SegmentSpace {
     this.#tail = { bytes, used: position };
   }
 
-  /** True if the next segment should be created now: there is none, and half of the present one is used. */
+  /** True if the next segment should be created now: there is none, and half of the current one is used. */
   get wantsNext(): boolean {
     return this.#next === undefined && !this.isFull && this.#tail.used * 2 > this.#tail.bytes;
   }

@@ -1,6 +1,6 @@
 /**
- * The file of a snapshot: a head with its position and configuration, then the data in chunks of one size. Each chunk
- * has a checksum, so it can be read and checked alone, and neither writer nor reader holds more than one chunk.
+ * The snapshot file format: a header with the position and configuration, then the data in fixed-size chunks. Each chunk has a
+ * checksum, so it can be read and verified independently, and neither writer nor reader holds more than one chunk.
  */
 import { LIMITS, mosaikError } from "../../env/index.ts";
 import type { SnapshotHead, SnapshotPlace, SnapshotReader } from "../types.ts";
@@ -110,8 +110,8 @@ export class SnapshotFileWriter {
   }
 
   /**
-   * Writes the file again if somebody deleted it. Called before the log names the file, since a named file that is
-   * missing is damage. May be repeated.
+   * Rewrites the file if it was deleted. Called before the log references the file, because a missing referenced file
+   * counts as corruption. Safe to repeat.
    */
   async confirm(): Promise<void> {
     if ((await findDeleted([this.#file])).length === 0) return;
@@ -127,7 +127,7 @@ export class SnapshotFileWriter {
   }
 
   /**
-   * Closes and deletes the file, also after a failure or after `end`.
+   * Closes and deletes the file, even after a failure or after `end`.
    *
    * @param isNamed - true if the log may name the file, which then stays
    */
@@ -166,7 +166,7 @@ export function headSum(bytes: Buffer): number {
   return crc32c(bytes, HEAD_BYTES, bytes.length, crc32c(bytes, 0, 52));
 }
 
-/** Reads the file of a snapshot, and checks each chunk. It works on after the file is deleted. */
+/** Reads the file of a snapshot, and checks each chunk. It keeps working after the file is deleted. */
 export class SnapshotFile implements SnapshotReader {
   readonly head: SnapshotHead;
   readonly #file: SharedFile;
@@ -204,7 +204,7 @@ export class SnapshotFile implements SnapshotReader {
     }
   }
 
-  /** @throws `storage-full` if the disk refuses the read now; the error of `onDamage` */
+  /** @throws `storage-full` if the disk rejects the read; the error of `onDamage` */
   async read(from: number, length: number): Promise<Uint8Array> {
     const end = Math.min(this.head.bytes, from + length);
     if (end <= from) return new Uint8Array(0);
@@ -255,7 +255,7 @@ export async function openSnapshotFile(files: FileSystem, folder: string, { id }
   try {
     return new SharedFile(await files.open(`${folder}/${snapshotName(id)}`, "read"));
   } catch (cause) {
-    if (codeOf(cause) === "ENOENT") throw new CorruptionError("the snapshot's file is missing");
+    if (codeOf(cause) === "ENOENT") throw new CorruptionError("the snapshot file is missing");
     throw cause;
   }
 }
@@ -271,20 +271,20 @@ async function readHead(file: OpenFile, ref: SnapshotRef): Promise<{ head: Snaps
  */
 export function decodeSnapshotHead(file: Buffer, ref: SnapshotRef): { head: SnapshotHead; chunkBytes: number } {
   if (file.length < HEAD_BYTES || !file.subarray(0, 8).equals(MAGIC))
-    throw new CorruptionError("the snapshot's head is corrupt");
+    throw new CorruptionError("the snapshot's header is corrupt");
   const length = file.readUInt32LE(48);
   if (length > LIMITS.snapshotConfigurationBytesMax || HEAD_BYTES + length > file.length) {
-    throw new CorruptionError("the snapshot's head is corrupt");
+    throw new CorruptionError("the snapshot's header is corrupt");
   }
   const bytes = file.subarray(0, HEAD_BYTES + length);
   const chunkBytes = bytes.readUInt32LE(12);
   const isWhole = bytes.readUInt32LE(52) === headSum(bytes) && chunkBytes > 0 && chunkBytes <= 64 * 1024 * 1024;
-  if (!isWhole) throw new CorruptionError("the snapshot's head is corrupt");
-  if (bytes.readUInt8(8) > VERSION) throw new NewerVersion(`a snapshot has version ${bytes.readUInt8(8)}`);
+  if (!isWhole) throw new CorruptionError("the snapshot's header is corrupt");
+  if (bytes.readUInt8(8) > VERSION) throw new NewerVersion(`a snapshot has unsupported format version ${bytes.readUInt8(8)}`);
   const { id, index, term } = ref;
   const isIt =
     bytes.toString("hex", 16, 32) === id && bytes.readDoubleLE(32) === index && bytes.readDoubleLE(40) === term;
-  if (!isIt) throw new CorruptionError("the log names another snapshot than the file has");
+  if (!isIt) throw new CorruptionError("the snapshot file does not match the snapshot that the log references");
   const configuration = new Uint8Array(bytes.subarray(HEAD_BYTES));
   return { head: { index, term, configuration, bytes: ref.bytes }, chunkBytes };
 }

@@ -1,6 +1,6 @@
 import { closeSync, openSync, realpathSync } from "node:fs";
 
-/** The kernel cuts longer paths without an error (at 108 bytes on Linux, 104 elsewhere). */
+/** The kernel silently truncates longer paths (at 108 bytes on Linux, 104 elsewhere). */
 const SOCKET_PATH_BYTES_MAX = 100;
 /** The longest name of a socket, with the slash before it. */
 const NAME_BYTES_MAX = 20;
@@ -16,7 +16,7 @@ export interface SocketFolder {
 export function socketFolder(directory: string): SocketFolder {
   const path = realpathSync(directory);
   if (Buffer.byteLength(path) + NAME_BYTES_MAX <= SOCKET_PATH_BYTES_MAX) return { path, close: () => {} };
-  if (process.platform !== "linux") throw new RangeError(`the path is too long for a socket: ${path}`);
+  if (process.platform !== "linux") throw new RangeError(`the path is too long for a Unix socket: ${path}`);
   const descriptor = openSync(path, "r");
   let isOpen = true;
   return {

@@ -43,7 +43,7 @@ test("a store that newer code wrote is refused as it is: not damaged, not touche
     bytes.writeUInt8(SEGMENT_VERSION + 1, 8);
     bytes.writeUInt32LE(crc32c(bytes, 0, 24), 24);
     writeFileSync(segment, bytes);
-    await rejects(factory.open(GROUP), { code: "storage-failed", message: /written by newer code/ });
+    await rejects(factory.open(GROUP), { code: "storage-failed", message: /written by a newer version of mosaik/ });
     deepEqual(readFileSync(segment), bytes);
     deepEqual(readdirSync(groups), [GROUP]);
   });

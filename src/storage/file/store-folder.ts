@@ -28,7 +28,7 @@ export interface StorePlace {
 }
 
 /**
- * Opens the store of a group. Creates it if there is none. A damaged one is moved away and replaced by a new one.
+ * Opens the store of a group. Creates it if there is none. A damaged one is quarantined and replaced with a new one.
  *
  * @throws `storage-failed`, `storage-full`
  */
@@ -94,7 +94,7 @@ function makeStorage(
       const isWaiting = await isStaged(place, group);
       if (!isWaiting && !isSucceeding) throw missingStore(`${place.directory}/${STAGED}/${group}`);
       isSucceeding = true;
-      // If no successor is waiting, an earlier attempt has already moved it to its place.
+      // If no successor is waiting, an earlier attempt has already moved it into place.
       if (isWaiting) await moveAside(place, group, reason);
       await putInPlace(place, group);
     },
@@ -106,10 +106,10 @@ function makeStorage(
   });
 }
 
-// ── A store that is to take the place of another ──
+// ── Successor stores ──
 
 /**
- * Creates a store that will replace the present one.
+ * Creates a store that will replace the current one.
  *
  * @throws `storage-failed`, `storage-full`
  */
@@ -137,7 +137,7 @@ async function unstage(place: StorePlace, group: UniqueId): Promise<void> {
   await place.files.syncDirectory(folder);
 }
 
-/** Moves the successor to its place, after the former store was durably moved away. May be repeated after a failure. */
+/** Moves the successor into place, after the previous store was durably moved away. May be repeated after a failure. */
 async function putInPlace(place: StorePlace, group: UniqueId): Promise<void> {
   const { files, directory } = place;
   if (await isStaged(place, group)) await files.rename(`${directory}/${STAGED}/${group}`, folderOf(place, group));
@@ -146,8 +146,8 @@ async function putInPlace(place: StorePlace, group: UniqueId): Promise<void> {
 }
 
 /**
- * Finishes or undoes a replacement that a crash interrupted. If the former store is still there, the replacement did
- * not finish, and the successor's files are deleted. Otherwise the successor moves to its place.
+ * Finishes or undoes a replacement that a crash interrupted. If the previous store is still there, the replacement did
+ * not finish, and the successor's files are deleted. Otherwise the successor moves into place.
  */
 async function settle(place: StorePlace, group: UniqueId): Promise<void> {
   if (!(await isStaged(place, group))) return;
@@ -168,10 +168,10 @@ async function makeFolders({ files, directory }: StorePlace, kind: string, group
 }
 
 /**
- * Moves the store's folder away, so that it is never opened again. Its content stays for people to examine. May be
- * repeated after a failure.
+ * Quarantines the store's folder, so that it is never opened again. Its content is kept for inspection. Safe to
+ * repeat after a failure.
  *
- * @returns the folder's new place, if it existed
+ * @returns the folder's new path, if it existed
  */
 async function moveAside(place: StorePlace, group: UniqueId, reason: string): Promise<string> {
   const { files, directory } = place;
@@ -184,9 +184,9 @@ async function moveAside(place: StorePlace, group: UniqueId, reason: string): Pr
   let number = 1;
   while (taken.has(`${group}-${number}`)) number++;
   const path = `${aside}/${group}-${number}`;
-  // An earlier attempt may have renamed the folder, or somebody may have deleted it.
+  // An earlier attempt may have renamed the folder, or it may have been deleted.
   if ((await files.list(`${directory}/${GROUPS}`)).includes(group)) {
-    // The reason is only for people, so the store is moved away even if it cannot be written.
+    // The reason is only informational, so the store is moved away even if it cannot be written.
     await noteReason(files, folder, REASON, reason).catch(() => undefined);
     await files.remove(`${folder}/${NEXT_SEGMENT}`);
     await files.rename(folder, path);

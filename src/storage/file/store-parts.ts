@@ -1,4 +1,4 @@
-/** The open files of a store and their state. A store that is opened anew after a failure replaces all of them at once. */
+/** The open files of a store and their state. Reopening a store after a failure replaces all of them together. */
 import { isDeepStrictEqual } from "node:util";
 import type { Env } from "../../env/index.ts";
 import { drawOpeningId, drawStoreId } from "../memory.ts";
@@ -18,7 +18,7 @@ import { StoreView } from "./store-view.ts";
 import type { DurableState, WriteParts } from "./write-queue.ts";
 
 export interface StoreParts extends WriteParts, SnapshotFolder {
-  /** The open file of the present snapshot. */
+  /** The open file of the current snapshot. */
   readonly kept: { snapshot: SharedFile | undefined };
   /** Deleted files that were written again, under the same path. */
   readonly writtenAnew: Set<OpenFile>;
@@ -66,8 +66,8 @@ export async function createParts(place: StoreFolder): Promise<StoreParts> {
 /**
  * Continues a store that was read.
  *
- * @param options.isWanted - tells files that are not named in the log yet and must stay
- * @param options.remover - the one used before the store was opened anew, since unfinished snapshots still use it
+ * @param options.isWanted - identifies files that are not named in the log yet and must stay
+ * @param options.remover - the one used before the store was reopened, because unfinished snapshots still use it
  */
 export async function resumeParts(
   place: StoreFolder,
@@ -79,7 +79,7 @@ export async function resumeParts(
 ): Promise<StoreParts> {
   const { env, files, folder, sizes } = place;
   const { sequences, tail, index, marks, snapshot } = recovered;
-  // After a crash the names that were found may not be durable yet.
+  // After a crash, the existing file names may not be durable yet.
   await files.syncDirectory(folder);
   const log = new SegmentLog({ ...place, remover, checkOwner: () => place.hold.checkOwner() });
   const view = new StoreView(marks, index, snapshot);
@@ -90,7 +90,7 @@ export async function resumeParts(
     // A failed write may have named these files in the log. They are deleted once the log surely does not name them.
     for (const name of recovered.strays) if (!isWanted(name)) await remover.remove(`${folder}/${name}`);
     if (tail.bytes.length - tail.end < sizes.reserveBytes / 16) {
-      // The segment has hardly room for a vote, so the next one begins now.
+      // The segment barely has space for a vote, so start the next one now.
       bytes = new SegmentSpace(sizes, bytes, tail.end).nextBytes(0);
       await beginSegment(log, marks, bytes);
     }
@@ -108,9 +108,9 @@ export async function resumeParts(
 }
 
 /**
- * Opens a store anew after a failed write. What the system says about the files since then is not trusted: everything
- * is read back and compared with what was acknowledged, writes that were under way are cut off, and the last segment is
- * written again and synced.
+ * Reopens a store after a failed write, without trusting what the system has reported about the files since:
+ * everything is read back and compared with what was acknowledged, writes that were in flight are truncated, and the
+ * last segment is rewritten and synced.
  *
  * Deleted files that are still open here are restored.
  *
@@ -140,11 +140,11 @@ export async function reopenParts(
     await before.remover.forget();
     const recovered = await readBack(place, durable);
     await closeParts(before);
-    // Somebody who moved the folder away and back did not sync its name.
+    // If the folder was moved away and back, its name has not been synced.
     await options.makeFolder();
     return await resumeParts(place, recovered, { isWanted: options.isWanted, remover: before.remover });
   } catch (cause) {
-    // The files stay open, since other code would take the descriptors that we release.
+    // The files stay open, because other code would take the descriptors that we release.
     if (codeOf(cause) === "EMFILE" || codeOf(cause) === "ENFILE") throw cause;
     await closeParts(before);
     await place.hold.letGo();
@@ -153,7 +153,7 @@ export async function reopenParts(
 }
 
 /**
- * Checks that nobody created another store there since ours was deleted.
+ * Checks that no other store was created there after ours was deleted.
  *
  * @throws `ENOENT`
  */
@@ -168,7 +168,7 @@ async function deletedFilesOf(before: StoreParts): Promise<readonly OpenFile[]> 
   try {
     return await findDeleted(openFilesOf(before));
   } catch (cause) {
-    // A file that was moved stays open, since it may be deleted in its new place.
+    // A file that was moved stays open, because it may be deleted at its new path.
     if (codeOf(cause) !== "ENOENT") await closeParts(before);
     throw cause;
   }
@@ -186,7 +186,7 @@ async function readBack({ files, folder }: StoreFolder, { marks, end }: DurableS
   const isOurs = recovered?.marks.openingIds.includes(marks.openingIds.at(-1) ?? "") === true;
   if (recovered === undefined || !isOurs) throw missingStore(folder);
   if (isDeepStrictEqual(recovered.marks, marks)) return recovered;
-  throw new CorruptionError("after a failed write acknowledged data is missing on the disk");
+  throw new CorruptionError("acknowledged data is missing from the disk after a failed write");
 }
 
 function partsOf(

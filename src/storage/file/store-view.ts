@@ -42,7 +42,7 @@ export class StoreView {
     return index === boundary.index ? boundary.term : this.#index.termAt(index);
   }
 
-  /** Returns the entry itself if it is not in a file yet, and its place otherwise. */
+  /** Returns the entry itself if it is not in a file yet, and its location otherwise. */
   find(index: Index): { readonly entry: Entry } | { readonly place: EntryPlace } | undefined {
     const entry = this.#pending.get(index);
     if (entry !== undefined) return { entry };
@@ -54,7 +54,7 @@ export class StoreView {
     const { incarnation, hardState, truncateFrom, entries } = change;
     const records: LogRecord[] = [];
     if (incarnation !== undefined && incarnation !== this.#marks.incarnation) {
-      assert(this.#marks.incarnation === undefined, "a store belongs to one incarnation, ever");
+      assert(this.#marks.incarnation === undefined, "a store cannot be bound to a second incarnation");
       records.push({ type: "incarnation", incarnation });
     }
     if (hardState !== undefined && !isSame(hardState, this.#marks.hardState)) {
@@ -68,7 +68,7 @@ export class StoreView {
     }
     if (entries !== undefined && entries.length > 0) {
       for (const [i, { index }] of entries.entries()) {
-        assert(index === last.index + 1 + i, `entry ${index} follows ${last.index + i}`);
+        assert(index === last.index + 1 + i, `entries must be consecutive, got index ${index} after ${last.index + i}`);
       }
       records.push({ type: "entries", entries });
     }
@@ -84,7 +84,7 @@ export class StoreView {
   planSave(snapshot: SnapshotRef, head: SnapshotHead): PlannedChange {
     const old = this.#marks.snapshot;
     if (snapshot.index <= (old?.index ?? 0)) return { records: [], obsolete: snapshot };
-    assert(snapshot.index <= this.#marks.last.index, "a snapshot is of a state that the log led to");
+    assert(snapshot.index <= this.#marks.last.index, "a snapshot must not be ahead of the log");
     return { records: [{ type: "snapshot", snapshot }], obsolete: old, snapshot: head };
   }
 
@@ -114,7 +114,7 @@ export class StoreView {
     return hasRemoved ? (this.#index.firstSegment ?? tail) : undefined;
   }
 
-  /** Records that the entry is in a file. Without effect if the entry was removed or replaced meanwhile. */
+  /** Records that the entry is in a file. Has no effect if the entry was removed or replaced meanwhile. */
   place(entry: Entry, segment: number, position: number): void {
     if (this.#pending.get(entry.index) !== entry) return;
     this.#pending.delete(entry.index);
@@ -142,7 +142,7 @@ export class StoreView {
 
   #positionOf(index: Index): LogPosition {
     const term = this.termAt(index);
-    assert(term !== undefined, "a kept entry has a term");
+    assert(term !== undefined, "a retained entry must have a term");
     return { index, term };
   }
 }

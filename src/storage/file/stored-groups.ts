@@ -1,4 +1,4 @@
-/** Looks at the stores of a data directory without changing them, also while a node uses it. */
+/** Inspects the stores of a data directory without changing them, even while a node is using it. */
 import type { UniqueId } from "../../identity/index.ts";
 import { codeOf, type FileSystem } from "./file-system.ts";
 import { CorruptStoreError, recover } from "./recovery.ts";
@@ -11,7 +11,7 @@ export async function groupsIn(files: FileSystem, directory: string): Promise<re
   return [...groups] as UniqueId[];
 }
 
-/** True if a group has begun in this directory. A damaged store counts, since it may hold the only copy. @throws errors of the file system */
+/** True if a group has state in this directory. A damaged store counts, because it may hold the only copy. @throws errors of the file system */
 export async function hasBegun(files: FileSystem, directory: string, group: UniqueId): Promise<boolean> {
   for (const kind of [GROUPS, STAGED]) {
     const folder = `${directory}/${kind}/${group}`;

@@ -8,10 +8,10 @@ import type { LogEnd, SegmentLog } from "./segment-log.ts";
 import { FRAME_OVERHEAD_BYTES, type SegmentSpace } from "./segment-space.ts";
 import type { PlannedChange, StoreView } from "./store-view.ts";
 
-/** The pause between attempts to get room on a full disk. */
+/** The pause between attempts to allocate space on a full disk. */
 const ROOM_RETRY_MS = 1_000;
 
-/** A write that waits for room. */
+/** A write that waits for disk space. */
 interface Request {
   readonly plan: () => PlannedChange;
   readonly resolve: () => void;
@@ -48,16 +48,16 @@ export interface WriteParts {
 /**
  * Admits writes, and makes them durable in their order.
  *
- * A write waits until there is room for it. Then it is admitted, which makes it visible, and waits for the disk. One
- * loop writes: it puts all waiting writes into one frame, writes and syncs it, and only then takes those that arrived
- * meanwhile.
+ * A write waits until there is disk space for it. It is then admitted, which makes it visible, and waits for the
+ * disk. A single loop puts all queued writes into one frame, writes and syncs it, and only then takes those that
+ * arrived meanwhile.
  */
 export class WriteQueue {
   readonly #o: WriteParts;
   readonly #log: SegmentLog;
   readonly #segmentSpace: SegmentSpace;
   readonly #view: StoreView;
-  /** Writes that wait for room. */
+  /** Writes that wait for disk space. */
   #waiting: Request[] = [];
   /** Admitted writes that wait for the disk. */
   #queue: Change[] = [];
@@ -66,7 +66,7 @@ export class WriteQueue {
   #isRunning = false;
   #isPreparing = false;
   #fullAtUs = 0;
-  /** The refusal of the last attempt to create a segment. */
+  /** The error from the last attempt to create a segment. */
   #fullCause: unknown;
   #failure: MosaikError<"storage-failed" | "storage-full"> | undefined;
   /** The acknowledged state at the time of the failure. */
@@ -81,8 +81,8 @@ export class WriteQueue {
   }
 
   /**
-   * Set for good after a failed write. `storage-full` means that the operating system refused it, so the store may be
-   * opened anew.
+   * Set permanently after a failed write. `storage-full` means that the operating system rejected it, so the store
+   * may be reopened.
    */
   get failure(): MosaikError<"storage-failed" | "storage-full"> | undefined {
     return this.#failure;
@@ -104,8 +104,8 @@ export class WriteQueue {
   }
 
   /**
-   * Fails all writes under way and all later ones, since a disk that failed once proves nothing. A `storage-failed` is
-   * final; otherwise the latest cause is kept.
+   * Fails all writes in flight and all later ones, because a disk cannot be trusted after a failure. `storage-failed`
+   * is final; otherwise the latest cause is kept.
    */
   fail(cause: unknown): MosaikError<"storage-failed" | "storage-full"> {
     if (this.#failure?.code === "storage-failed") return this.#failure;
@@ -117,14 +117,14 @@ export class WriteQueue {
     return failure;
   }
 
-  /** Resolves when no write is under way. */
+  /** Resolves when no write is in flight. */
   async idle(): Promise<void> {
     if (!this.#isIdle) await new Promise<void>((resolve) => this.#whenIdle.push(resolve));
   }
 
-  // ── Letting in ──
+  // ── Admission ──
 
-  /** Admits writes in their order, as far as there is room. */
+  /** Admits writes in order while there is space. */
   #admit(): void {
     for (;;) {
       const [request] = this.#waiting;
@@ -138,7 +138,7 @@ export class WriteQueue {
         if (!this.#segmentSpace.isNextInUse) this.#prepare(cost);
         break;
       }
-      // There may be room again, so another attempt comes before the refusal.
+      // Space may have been freed, so try again before rejecting the write.
       if (verdict === "refuse" && this.#isRetryDue) {
         this.#prepare(cost);
         break;
@@ -160,7 +160,7 @@ export class WriteQueue {
   #tryPlan(request: Request): PlannedChange | undefined {
     try {
       const planned = request.plan();
-      if (costOf(planned) > LIMITS.storageWriteBytesMax) throw new RangeError("a write is larger than a record may be");
+      if (costOf(planned) > LIMITS.storageWriteBytesMax) throw new RangeError("a write exceeds the maximum record size");
       return planned;
     } catch (cause) {
       this.#waiting.shift();
@@ -198,7 +198,7 @@ export class WriteQueue {
 
   // ── Writing ──
 
-  /** Starts in a microtask, so that writes of one turn share a frame. */
+  /** Starts in a microtask, so that writes from the same tick share a frame. */
   #start(): void {
     if (this.#isRunning || this.#queue.length === 0 || this.#failure !== undefined) return;
     this.#isRunning = true;

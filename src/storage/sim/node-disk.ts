@@ -14,7 +14,7 @@ export const USUAL_READ_DELAY: SyncDelay = { fromUs: 10, toUs: 200 };
 
 /** The losses of simulated crashes. */
 export interface CrashEffect {
-  /** Changes, or parts of them, that were called and are gone. */
+  /** Changes, or parts of them, that were requested but lost. */
   readonly lost: number;
   /** Files that have only a part of one write. */
   readonly torn: number;
@@ -22,7 +22,7 @@ export interface CrashEffect {
 
 /** The disk of one node in the simulator. It survives the node's crashes. Its owner decides which faults it has. */
 export interface NodeDisk {
-  /** The secret of the node's identity. It is stored on the disk, so a node that loses its disk becomes another peer. */
+  /** The secret of the node's identity. It is stored on the disk, so a node that loses its disk becomes a different peer. */
   readonly identitySeed: Uint8Array;
   /** Calls that reached the disk so far. */
   readonly steps: number;
@@ -37,11 +37,11 @@ export interface NodeDisk {
   /** Sets the duration of later syncs. Without an argument it is 0.1 to 3 ms again. */
   setSyncDelay(delay?: SyncDelay): void;
   /**
-   * Lets files grow by at most this many bytes. Without an argument there is room again. Terms and votes have room of
-   * their own.
+   * Limits file growth to this many bytes. Without an argument, removes the limit. Terms and votes have reserved
+   * space.
    */
   setRoom(bytes?: number): void;
-  /** Lets the call after `steps` more successful ones fail with EIO. */
+  /** Makes the call after `steps` more successful ones fail with EIO. */
   failAfter(steps: number): void;
   /** Crashes the node. Changes that are not durable may be lost. */
   crash(): void;

@@ -20,11 +20,11 @@ interface PendingChange {
 
 /**
  * A simulated disk that keeps whole stores instead of files. After a crash all synced changes are there. Of the changes
- * under way a random prefix may be there too, each as a whole.
+ * in flight, a random prefix may be there too, each as a whole.
  */
 export class SimDisk implements NodeDisk {
   readonly name: string;
-  /** The secret of the node's identity. A node that loses its disk becomes another peer. */
+  /** The secret of the node's identity. A node that loses its disk becomes a different peer. */
   readonly identitySeed: Uint8Array;
   readonly decays = 0;
   readonly #random: SeededRandom;
@@ -58,7 +58,7 @@ export class SimDisk implements NodeDisk {
     return sum;
   }
   setSyncDelay(delay: SyncDelay = USUAL_SYNC_DELAY): void {
-    assert(delay.fromUs >= 0 && delay.fromUs <= delay.toUs, "a delay is a range");
+    assert(delay.fromUs >= 0 && delay.fromUs <= delay.toUs, "a sync delay must satisfy 0 <= fromUs <= toUs");
     this.#delay = delay;
   }
 
@@ -115,7 +115,7 @@ export class SimDisk implements NodeDisk {
     this.#roomBytes -= bytes;
   }
   /**
-   * @internal Takes room for a change without entries, from a reserve if the disk is full.
+   * @internal Allocates space for a change without entries, from a reserve if the disk is full.
    * @throws `storage-full`
    */
   takeReserve(): void {
@@ -125,7 +125,7 @@ export class SimDisk implements NodeDisk {
   }
   #full(): Error {
     const details = { path: `sim:${this.name}` };
-    return mosaikError("storage-full", "ENOSPC: the disk has no room", { outcome: "not-applied", details });
+    return mosaikError("storage-full", "ENOSPC: the disk is full", { outcome: "not-applied", details });
   }
   /** @internal */
   image(group: UniqueId): StoreState | undefined {
@@ -254,7 +254,7 @@ class SimStorage extends HeldStorage {
     for (const change of underWay.slice(0, kept)) change.apply(this.#durable);
     this.#syncing = [];
     this.#pending = [];
-    this.#failure ??= mosaikError("closed", "the power was lost");
+    this.#failure ??= mosaikError("closed", "the disk lost power");
     return underWay.length - kept;
   }
 
@@ -276,7 +276,7 @@ class SimStorage extends HeldStorage {
 
   protected async change(apply: (state: StoreState) => void): Promise<void> {
     this.check();
-    assert(!this.#isAside, "a store that was set aside takes no changes");
+    assert(!this.#isAside, "a store cannot be changed after setAside");
     apply(this.state);
     await new Promise<void>((resolve, reject) => {
       this.#pending.push({ apply, resolve, reject });
@@ -305,7 +305,7 @@ class SimStorage extends HeldStorage {
     else this.#onIdle();
   }
 
-  /** Runs in a turn of its own, so that callers that wait for a change hear of it before those that wait for `close`. */
+  /** Runs in a separate tick, so that callers waiting for a change resume before those waiting for `close`. */
   #onIdle(): void {
     for (const resolve of this.#whenIdle.splice(0)) this.#env.after(0, resolve);
   }
