@@ -2,13 +2,13 @@ import { badOption, type Options } from "../env/index.ts";
 import type { SimulatedNode, Simulation } from "./simulation.ts";
 
 /**
- * Faults that come by themselves while a scenario runs. Each crash, pause and disk error hits one node, at a random moment of the first ten virtual
- * seconds.
+ * Faults that are injected automatically while a scenario runs. Each crash, pause and disk error hits one node at a
+ * random moment in the first ten virtual seconds.
  */
 export type Faults = Options<{
-  /** The probability that a packet is lost. Nodes talk over TCP, so its bytes come late. */
+  /** The probability that a packet is lost. Nodes use TCP, so a loss only delays the data. */
   loss: number;
-  /** The probability that a packet is doubled. Over TCP that only changes the pieces in which the bytes arrive. */
+  /** The probability that a packet is duplicated. Over TCP, that only changes how the data is split on arrival. */
   duplication: number;
   /** The shortest and the longest delay of each piece of data. Default 0.1 to 1.5 ms. */
   delayMs: readonly [number, number];
@@ -29,15 +29,17 @@ const everywhere = (): boolean => true;
 export function checkFaults(faults: Faults): void {
   for (const name of ["loss", "duplication"] as const) {
     const share = faults[name] ?? 0;
-    if (!(share >= 0 && share < 1)) throw badOption(`faults.${name}`, "must be at least 0 and below 1");
+    if (!(share >= 0 && share < 1))
+      throw badOption(`faults.${name}`, `must be at least 0 and less than 1, got ${String(share)}`);
   }
   for (const name of ["crashes", "pauses", "diskErrors"] as const) {
     const times = faults[name] ?? 0;
-    if (!Number.isSafeInteger(times) || times < 0) throw badOption(`faults.${name}`, "must be a whole number");
+    if (!Number.isSafeInteger(times) || times < 0)
+      throw badOption(`faults.${name}`, `must be a non-negative integer, got ${String(times)}`);
   }
   const [fromMs, toMs] = faults.delayMs ?? [0, 0];
   if (![fromMs, toMs].every(Number.isSafeInteger) || fromMs < 0 || fromMs > toMs) {
-    throw badOption("faults.delayMs", "must be two whole numbers, the first not above the second");
+    throw badOption("faults.delayMs", "must be [min, max], two non-negative integers with min <= max");
   }
 }
 

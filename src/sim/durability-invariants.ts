@@ -26,10 +26,10 @@ interface StoreFacts {
  * Checks the content of a store each time it opens.
  *
  * - Each write that was reported as durable must be there.
- * - Of the writes under way, the first few may be there, in their order, or none.
+ * Of the writes in flight, any prefix may be there, including none.
  * - A hard state may be there before the entries of its own write and of earlier writes, but never after them.
  *
- * Any other content means that the store forgot a write, or that deleted entries came back. Its member has then promised something different.
+ * Any other content means that the store lost a write or restored deleted entries, which breaks what its member acknowledged.
  */
 export class DurabilityInvariants {
   readonly #lost: Lost;
@@ -51,7 +51,7 @@ export class DurabilityInvariants {
     const known = this.#stores.get(member);
     this.#stores.set(member, { durable: found, hardStates: [], log: [] });
     if (known === undefined || isPossible(found, base.term, known)) return;
-    this.#lost(`${name} has ${describe(found)} after a restart; durable was ${describe(known.durable)}`);
+    this.#lost(`${name} has ${describe(found)} after a restart, but its durable state was ${describe(known.durable)}`);
   }
 
   onWrite(member: MemberId, persist: Persist): void {
@@ -85,7 +85,7 @@ function isPossible(found: RecoveredStore, termAtBase: Term, { durable, hardStat
   let image: LogImage = durable;
   if (isSameLog(found, termAtBase, image) && isAnyOf(found, [durable, ...hardStates])) return true;
   for (const persist of log) {
-    // The term on disk is never earlier than that of the log: the hard states up to this write came to the disk before its entries.
+    // The term on disk is never earlier than that of the log: the hard states up to this write reached the disk before its entries.
     const before = hardStates.filter(({ writeId }) => writeId <= persist.writeId).slice(-1);
     const later = hardStates.filter(({ writeId }) => writeId > persist.writeId);
     const hardStatesThen = [...(before.length > 0 ? before : [durable]), ...later];
@@ -97,7 +97,7 @@ function isPossible(found: RecoveredStore, termAtBase: Term, { durable, hardStat
   return false;
 }
 
-/** The changes that one write makes to the log, in the order in which they may get to the disk. A snapshot is a change of its own. */
+/** The changes that one write makes to the log, in the order in which they may reach the disk. A snapshot is a separate change. */
 function stepsOf({ snapshot, truncateFrom, entries }: Persist): ((image: LogImage) => LogImage)[] {
   return [
     (image) => (snapshot === undefined ? image : { base: snapshot.index, terms: [] }),
@@ -131,5 +131,5 @@ function describe(image: RecoveredStore): string {
   const { term, votedFor } = image.hardState;
   const last = image.terms.at(-1);
   const end = last === undefined ? "" : ` of term ${last}`;
-  return `term ${term}, a vote for ${votedFor ?? "nobody"}, and a log up to ${endOf(image)}${end}`;
+  return `term ${term}, a vote for ${votedFor ?? "no candidate"}, and a log up to ${endOf(image)}${end}`;
 }

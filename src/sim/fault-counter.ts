@@ -1,13 +1,13 @@
 /**
- * Faults of networks, nodes, clocks and disks. A fault counts when it has an effect: a cut counts once data or a dial runs into it.
+ * Network, node, clock and disk faults. A fault is counted when it has an effect, such as a partition that blocks data or a dial.
  *
- * - `delay`, `recut`, `rate-limit`: bytes that came late, in other pieces, or slowly
+ * - `delay`, `recut`, `rate-limit`: bytes that arrived late, split differently, or slowly
  * - `stall`: bytes that were held for a moment, on one link
- * - `cut-one-way`, `cut`: bytes or dials that ran into a cut
+ * - `cut-one-way`, `cut`: bytes or dials that were blocked by a partition
  * - `reset`: connections that broke
- * - `half-open`: connections that carry no more data, while neither end was told
+ * - `half-open`: connections that carry no more data, while neither end was notified
  * - `crash`: processes that were killed
- * - `power-loss`: processes that were killed without a word to their peers
+ * - `power-loss`: processes that were killed without notifying their peers
  * - `restart`: nodes that were online again after a crash or a power loss
  * - `pause`: events that were held back
  * - `clock-jump`: reads of a wall clock that had jumped
@@ -16,8 +16,8 @@
  * - `lost-writes`: changes that were not yet synced when the process died
  * - `torn-write`: writes of which only some sectors were there after a power loss
  * - `io-crash`: nodes that died at a numbered call to their disk
- * - `bit-flip`: stores that were found damaged, and set aside
- * - `disk-error`: disks that failed one call, or refused all calls of a kind for a while
+ * - `bit-flip`: stores that were found damaged, and quarantined
+ * - `disk-error`: disks that failed one call, or rejected all calls of a kind for a while
  */
 export const WORLD_FAULTS = [
   "delay",
@@ -46,12 +46,12 @@ export const WORLD_FAULTS = [
  * Changes of a group's membership.
  *
  * - `late-join`: members that joined later, and came online
- * - `close`: members that closed in order, and came online again
- * - `leave`: members that gave up their place
- * - `lost-disk`: nodes that were online again as another peer
- * - `lost-store`: nodes that were online again as the same peer, with another store
+ * - `close`: members that shut down gracefully, and came online again
+ * - `leave`: members that left the group
+ * - `lost-disk`: nodes that were online again as a different peer
+ * - `lost-store`: nodes that were online again as the same peer, with a new store
  * - `promotion`, `removal`: committed configurations with one voter more or less
- * - `transfer`: leaders that handed over on request
+ * - `transfer`: leaders that transferred leadership on request
  */
 export const MEMBERSHIP_FAULTS = [
   "late-join",
@@ -65,14 +65,14 @@ export const MEMBERSHIP_FAULTS = [
 ] as const;
 
 /**
- * Faults of discovery, and of the addresses of machines.
+ * Faults in discovery and host addresses.
  *
  * - `late-name`: members that were up, but missing behind a DNS name when a node looked it up
  * - `silent-name`: lookups that got no answer
  * - `self-dial`: dials that a load balancer led back to the dialler
  * - `dead-address`: dials to an address that a member announces and that leads nowhere
- * - `move`: machines that got another address while their member ran, and whose new address others learned
- * - `new-address`: machines that had another address after a restart
+ * - `move`: hosts that got a new address while their member ran, and whose new address others learned
+ * - `new-address`: hosts that had a new address after a restart
  */
 const REACH_FAULTS = ["late-name", "silent-name", "self-dial", "dead-address", "move", "new-address"] as const;
 
@@ -80,17 +80,17 @@ const REACH_FAULTS = ["late-name", "silent-name", "self-dial", "dead-address", "
  * Actions of operators and their scripts. An action counts when the group works again.
  *
  * - `replacement`: all members were replaced, one after the other, each with an empty store
- * - `crash-loop`: a member died again and again, soon after its start
- * - `restart-all`: all members were restarted at once
- * - `surge`: a new member came, and an old one gave up its place for it
- * - `write-off`: a member that was down had its vote removed, and came back all the same
+ * - `crash-loop`: a member died repeatedly, soon after its start
+ * - `restart-all`: all members were restarted concurrently
+ * - `surge`: a new member joined, and an old one left in its favor
+ * - `write-off`: a member that was down had its vote removed, and came back anyway
  */
 export const OPERATOR_FAULTS = ["replacement", "crash-loop", "restart-all", "surge", "write-off"] as const;
 
 /**
  * Faults that aim at what applications see.
  *
- * - `majority-restart`: all members but one restarted while that one was cut off, and the group worked again
+ * - `majority-restart`: all members but one restarted while that one was partitioned, and the group worked again
  * - `flapping`: snapshots that were installed while a member's link went up and down
  * - `full-group`: writes that filled the group until it rejected one
  * - `saturation`: writes that a member rejected because it had too many in flight
@@ -111,13 +111,13 @@ const APPLICATION_FAULTS = [
 /**
  * All kinds of faults. These are in none of the lists above:
  *
- * - `rival`: members that reported that their group exists twice
+ * - `rival`: members that reported a split brain
  * - `discard`: members whose stores the operator discarded, so that they started over
- * - `rolled-back`: stores that were replaced with an older copy, and set aside
- * - `full-death`: members that died while a write found no room
+ * - `rolled-back`: stores that were replaced with an older copy, and quarantined
+ * - `full-death`: members that died while a write was blocked by a full disk
  * - `install-death`: members that died while a snapshot replaced their log
- * - `throw`: commands that threw, and whose callers were told
- * - `deploy`: all releases of the machine came to the nodes, one after the other
+ * - `throw`: commands that threw, and whose callers got the error
+ * - `deploy`: all releases of the state machine were rolled out to the nodes, one after the other
  * - `drift`: differences between replicas that were found
  */
 const FAULT_KINDS = [

@@ -49,7 +49,7 @@ export interface GroupInvariantsOptions {
   readonly onApply?: (source: MonitorSource, entry: EntryFact, position: number) => void;
   /** Called when a committed configuration has more or fewer voters than the last one. */
   readonly onChange?: (kind: "promotion" | "removal") => void;
-  /** Returns a member's name for people. */
+  /** Returns a member's display name. */
   readonly nameOf: (source: MonitorSource) => string;
 }
 
@@ -111,7 +111,7 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   /**
-   * Allows two incarnations of one group to take commands from now on. With so many stores, some could found the group out of sight of the others.
+   * Allows two incarnations of one group to accept commands from now on, because there are enough stores for some to form the group in isolation.
    */
   allowRivals(): void {
     this.#areRivalsAllowed = true;
@@ -130,7 +130,7 @@ export class GroupInvariants implements GroupMonitor {
     return this.#present.get(`${peer}/${group}`);
   }
 
-  /** True once the incarnation is open for good. From then on it may take commands. */
+  /** True once the incarnation is open permanently. From then on it may take commands. */
   isEstablished(incarnation: IncarnationId): boolean {
     return this.#stores.isEstablished(incarnation);
   }
@@ -186,7 +186,7 @@ export class GroupInvariants implements GroupMonitor {
     });
   }
 
-  /** An incarnation that begins with a snapshot of entry 1 was made from a backup. Nobody has seen that entry. */
+  /** An incarnation that starts with a snapshot of entry 1 was restored from a backup. No member has seen that entry. */
   #noteImport({ incarnation }: MonitorSource, { snapshot }: LogStart): void {
     if (incarnation === undefined || snapshot.index !== 1 || this.#observers.has(incarnation)) return;
     const { index, term, voters } = snapshot;
@@ -226,7 +226,7 @@ export class GroupInvariants implements GroupMonitor {
       const earlier = this.#votes.get(key) ?? candidate;
       this.#votes.set(key, earlier);
       if (earlier === candidate) return;
-      throw new InvariantViolation("one-vote-per-term", `${this.#name(source)} gave two votes in term ${term}`);
+      throw new InvariantViolation("one-vote-per-term", `${this.#name(source)} voted twice in term ${term}`);
     });
   }
 
@@ -321,7 +321,7 @@ export class GroupInvariants implements GroupMonitor {
   }
 
   /**
-   * A recovery begins the incarnation of `later`. Its log counts as committed there. Entries that only lost members had do not. If those members come
+   * A recovery starts the incarnation of `later`. Its log counts as committed there. Entries that only lost members had do not. If those members come
    * back, both incarnations may take commands.
    */
   onRecover(former: MonitorSource, later: MonitorSource, log: { base: Index; entries: readonly Entry[] }): void {
@@ -368,7 +368,7 @@ export class GroupInvariants implements GroupMonitor {
     return undefined;
   }
 
-  /** Checks that all members have the same position after an entry. A halted machine keeps its position, so only members that moved are compared. */
+  /** Checks that all members have the same position after an entry. A halted state machine keeps its position, so only members that moved are compared. */
   #checkPlace(source: MonitorSource, index: Index, position: number): void {
     const incarnation = source.incarnation as IncarnationId;
     let places = this.#places.get(incarnation);
@@ -376,7 +376,7 @@ export class GroupInvariants implements GroupMonitor {
     const first = places.get(index) ?? position;
     places.set(index, first);
     if (first === position) return;
-    const text = `${this.#name(source)} is at position ${position} after entry ${index}, another was at ${first}`;
+    const text = `${this.#name(source)} is at position ${position} after entry ${index}, but another member was at ${first}`;
     throw new RunViolation("dense-positions", text);
   }
 
@@ -416,15 +416,19 @@ export class GroupInvariants implements GroupMonitor {
     this.#serving.set(source.group, serving);
     if (serving === source.incarnation || this.#areRivalsAllowed) return;
     const [one, two] = [serving, source.incarnation].map((id) => UniqueId.short(id));
-    throw new RunViolation("one-open-incarnation", `incarnations ${one} and ${two} of one group both took commands`);
+    throw new RunViolation(
+      "one-open-incarnation",
+      `incarnations ${one} and ${two} of one group both accepted commands`,
+    );
   }
 
   #observer(source: MonitorSource): RaftInvariants {
     const { member, incarnation } = source;
     if (this.#stale.has(member)) {
-      throw new RunViolation("stale-store", `${this.#name(source)} goes on with a store that was rolled back`);
+      throw new RunViolation("stale-store", `${this.#name(source)} kept running with a store that was rolled back`);
     }
-    if (incarnation === undefined) throw new InvariantViolation("log-matching", "a free store has no log");
+    if (incarnation === undefined)
+      throw new InvariantViolation("log-matching", "a store without an incarnation must not have a log");
     let observer = this.#observers.get(incarnation);
     if (observer === undefined) {
       observer = new RaftInvariants();

@@ -127,7 +127,7 @@ export class HistoryChecker {
     }
   }
 
-  /** A call that began after another one returned must not have an earlier position. No two commands share a position. */
+  /** A call that started after another one returned must not have an earlier position. No two commands share a position. */
   #checkOrder(): void {
     const taken = new Set<number>();
     const byReturn = [...this.#witnessed].sort((a, b) => a.returned - b.returned);
@@ -146,7 +146,7 @@ export class HistoryChecker {
       }
       for (let position = first; isCommand && position <= one.position; position++) {
         if (taken.has(position))
-          throw new RunViolation("linearizability", `two commands both say position ${position}`);
+          throw new RunViolation("linearizability", `two commands both reported position ${position}`);
         taken.add(position);
       }
     }
@@ -196,7 +196,7 @@ export class HistoryChecker {
     answer();
     const [missing] = atPosition.keys();
     if (missing !== undefined)
-      throw new RunViolation("linearizability", `a query says position ${missing}, where no state was`);
+      throw new RunViolation("linearizability", `a query reported position ${missing}, which the state never had`);
     for (const { type, position, results } of this.#witnessed) {
       if (type !== "command") continue;
       results.forEach((result, i) => {
@@ -209,9 +209,9 @@ export class HistoryChecker {
   }
 
   #compare(what: string, result: unknown, expected: unknown): void {
-    // `result` is a clone. In Jest, clones have other prototypes than the objects of a test, so only two clones can be equal.
+    // `result` is a clone. In Jest, clones have different prototypes than the objects of a test, so only two clones can be equal.
     if (isDeepStrictEqual(result, structuredClone(expected))) return;
     const texts = [result, expected].map((value) => JSON.stringify(value));
-    throw new RunViolation("linearizability", `${what} gave ${texts[0]}, and its replay ${texts[1]}`);
+    throw new RunViolation("linearizability", `${what} returned ${texts[0]}, but its replay returned ${texts[1]}`);
   }
 }

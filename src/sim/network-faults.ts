@@ -18,7 +18,7 @@ export interface NetworkFault {
   readonly delay?: DelayRange;
   /** Readers see the bytes in pieces of any size. */
   readonly isCutting?: boolean;
-  /** `delay` and `isCutting` apply in so many of a million cases. Default: all. */
+  /** `delay` and `isCutting` apply in this many cases per million. Default: always. */
   readonly perMillion?: number;
   readonly bytesPerSecond?: number;
 }
@@ -49,7 +49,7 @@ export class NetworkFaults implements NetworkConditions {
     this.#disturbances.add(disturbance);
   }
 
-  /** Ends a fault. Ending it twice does no harm. */
+  /** Ends a fault. Idempotent. */
   end(disturbance: NetworkFault): void {
     if (this.#disturbances.delete(disturbance) && disturbance.isBlocking === true) this.onCleared();
   }
@@ -79,7 +79,7 @@ export class NetworkFaults implements NetworkConditions {
     for (const { kind, isCutting, perMillion } of this.#at(from, to)) {
       if (isCutting !== true || length < 2 || this.#isSpared(perMillion)) continue;
       this.#counter.count(kind);
-      // Half of the pieces are tiny, so that headers and length fields are cut, too.
+      // Half of the pieces are tiny, so that headers and length fields are split, too.
       return this.#random.chance(1, 2)
         ? this.#random.between(1, Math.min(8, length - 1))
         : this.#random.between(1, length - 1);

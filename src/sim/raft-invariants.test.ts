@@ -143,7 +143,7 @@ function startGroup(): RaftInvariants {
   return checker;
 }
 
-test("election-quorum: a leader without the votes of a majority of its own voters", () => {
+test("election-quorum: a leader without the votes of a majority of its voters", () => {
   const checker = startGroup();
   checker.onHardState(ADA, 2, ADA);
   breaks("election-quorum", () => checker.onLeader(ADA, 2));

@@ -35,11 +35,11 @@ export interface EntryFact {
   readonly voters?: readonly MemberId[] | undefined;
 }
 
-/** The position after which a member's log begins, and the snapshot of all before it. */
+/** The position after which a member's log starts, and the snapshot of all before it. */
 export interface CheckedLogStart {
   readonly base: LogPosition;
   readonly snapshot: SnapshotMark;
-  /** The digest of the snapshot's state, as `digestAfter` gives it. Undefined if unknown. */
+  /** The digest of the snapshot's state, as `digestAfter` returns it. Undefined if unknown. */
   readonly state?: string | undefined;
 }
 
@@ -75,7 +75,7 @@ interface NodeFacts {
  *
  * It gets the facts after every step. The first fact that contradicts an earlier one throws `InvariantViolation`. Each fact costs constant time.
  *
- * The invariants have the names of the Raft paper, figure 3, and of Ongaro's thesis, section 4.1. Members go by their ids, as in configurations.
+ * The invariants have the names of the Raft paper, figure 3, and of Ongaro's thesis, section 4.1. Members are identified by their ids, as in configurations.
  */
 export class RaftInvariants {
   readonly #nodes = new Map<string, NodeFacts>();
@@ -89,7 +89,7 @@ export class RaftInvariants {
   readonly #states: string[] = [];
   #committedConfiguration: EntryFact | undefined;
 
-  /** @param history - the log of another incarnation from which this one goes on. It counts as committed */
+  /** @param history - the log of another incarnation from which this one continues. It counts as committed */
   constructor(history: readonly EntryFact[] = []) {
     this.#committed = history.map((fact) => ({ ...fact, knownInTerm: 0 }));
   }
@@ -106,7 +106,7 @@ export class RaftInvariants {
   /**
    * A member starts or restarts with this content of its disk.
    *
-   * @param start - the position after which the log begins, if not at index 1
+   * @param start - the position after which the log starts, if not at index 1
    */
   onStart(node: string, hardState: HardState, log: readonly EntryFact[], start?: CheckedLogStart): void {
     const before = this.#nodes.get(node)?.hardState ?? { term: 0, votedFor: undefined };
@@ -124,7 +124,7 @@ export class RaftInvariants {
   onSnapshot(node: string, snapshot: SnapshotMark, state?: string): void {
     const facts = this.#node(node);
     check(snapshot.index > facts.commit, "committed-prefix-immutable", () => {
-      return `${node} took a snapshot of ${snapshot.index}, though it knew ${facts.commit} to be committed`;
+      return `${node} installed a snapshot at ${snapshot.index}, although its commit index was ${facts.commit}`;
     });
     this.#checkSnapshot(node, snapshot, state);
     facts.base = { index: snapshot.index, term: snapshot.term };
@@ -144,13 +144,13 @@ export class RaftInvariants {
     facts.applied = place.index;
   }
 
-  /** The member's log now begins after `upTo`. @param snapshot - the last index that the member's snapshot covers */
+  /** The member's log now starts after `upTo`. @param snapshot - the last index that the member's snapshot covers */
   onCompact(node: string, upTo: Index, snapshot: Index): void {
     const facts = this.#node(node);
     const { base, log } = facts;
     const last = log[upTo - base.index - 1];
     check(upTo <= snapshot && snapshot <= facts.applied, "snapshot-is-prefix", () => {
-      return `${node} forgot entries up to ${upTo}, with a snapshot of ${snapshot}, and applied those up to ${facts.applied}`;
+      return `${node} compacted its log up to ${upTo}, with a snapshot at ${snapshot} and entries applied up to ${facts.applied}`;
     });
     if (last === undefined) return;
     facts.baseVoters = this.#votersAt(upTo);
@@ -180,7 +180,7 @@ export class RaftInvariants {
     const earlier = this.#votes.get(key);
     // A member that forgets its vote could vote twice in one term.
     check(earlier === undefined || earlier === votedFor, "one-vote-per-term", () => {
-      return `${node} voted for ${earlier} in term ${term}, then for ${votedFor ?? "nobody"}`;
+      return `${node} voted for ${earlier} in term ${term}, then for ${votedFor ?? "no candidate"}`;
     });
     if (votedFor !== undefined) this.#votes.set(key, votedFor);
   }
@@ -203,7 +203,7 @@ export class RaftInvariants {
   onTruncate(node: string, from: Index): void {
     const facts = this.#node(node);
     check(from > facts.commit, "committed-prefix-immutable", () => {
-      return `${node} removed entry ${from}, though it knew ${facts.commit} to be committed`;
+      return `${node} removed entry ${from}, although its commit index was ${facts.commit}`;
     });
     facts.log.length = Math.min(facts.log.length, Math.max(0, from - facts.base.index - 1));
     while ((facts.configurations.at(-1)?.index ?? 0) >= from) facts.configurations.pop();
@@ -221,7 +221,7 @@ export class RaftInvariants {
     const voters = votersInForce(facts);
     const granted = voters?.filter((voter) => this.#votes.get(`${voter}/${term}`) === node);
     check(isMajority(granted, voters), "election-quorum", () => {
-      return `${node} leads term ${term} with the votes of ${granted}, of ${voters}`;
+      return `${node} leads term ${term} with votes from only ${granted} out of ${voters}`;
     });
     let index = this.#committed.length;
     // A leader may win its term late. It need not have entries that were committed in this term or a later one.
@@ -255,7 +255,7 @@ export class RaftInvariants {
     const holders = this.#entries.get(`${index}/${term}`)?.holders;
     const holding = voters?.filter((voter) => holders?.has(voter));
     check(isMajority(holding, voters), "commit-quorum", () => {
-      return `${node} committed entry ${index} of term ${term}, which ${holding} held, of ${voters}`;
+      return `${node} committed entry ${index} of term ${term}, which was held by only ${holding} out of ${voters}`;
     });
   }
 
@@ -267,18 +267,22 @@ export class RaftInvariants {
     });
     facts.applied = entry.index;
     const known = this.#committed[entry.index - 1];
-    check(known !== undefined, "state-machine-safety", () => `${node} applied entry ${entry.index}, not yet committed`);
+    check(
+      known !== undefined,
+      "state-machine-safety",
+      () => `${node} applied entry ${entry.index} before it was committed`,
+    );
     if (known !== undefined) this.#checkSame(node, entry, known, "applied");
   }
 
   /**
    * A linearizable read was confirmed.
    *
-   * @param asked - `committedIndex` when the read began
+   * @param asked - `committedIndex` when the read started
    */
   onRead(node: string, index: Index, asked: Index): void {
     check(index >= asked, "linearizable-read", () => {
-      return `${node} confirmed a read at ${index}, though ${asked} was committed when it was asked`;
+      return `${node} confirmed a read at ${index}, although ${asked} was already committed when the read started`;
     });
   }
 
@@ -290,7 +294,7 @@ export class RaftInvariants {
   /**
    * The configurations that may be in force somewhere: the last committed one, and all later ones in any log.
    *
-   * @param isGone - true for members whose logs nobody will read any more
+   * @param isGone - true for members whose logs will never be read again
    */
   configurations(isGone: (node: string) => boolean = () => false): readonly (readonly MemberId[])[] {
     const committed = this.#committedConfiguration;
@@ -308,15 +312,15 @@ export class RaftInvariants {
   #checkSnapshot(node: string, { index, term, voters }: SnapshotMark, state: string | undefined): void {
     const known = this.#committed[index - 1];
     check(known?.term === term, "snapshot-is-prefix", () => {
-      return `${node} has a snapshot of ${index}/${term}, and what is committed there is of term ${known?.term}`;
+      return `${node} has a snapshot at ${index}/${term}, but the committed entry there has term ${known?.term}`;
     });
     check(state === undefined || state === this.stateAt(index), "snapshot-is-prefix", () => {
-      return `${node} has a snapshot of ${index} with another state than that which the log leads to`;
+      return `${node} has a snapshot at ${index} whose state does not match the log`;
     });
     const inForce = this.#votersAt(index);
     const isEqual = inForce === undefined || [...inForce].sort().join() === [...voters].sort().join();
     check(isEqual, "snapshot-is-prefix", () => {
-      return `${node} has a snapshot of ${index} with voters ${voters}, not ${inForce}`;
+      return `${node} has a snapshot at ${index} with voters ${voters}, not ${inForce}`;
     });
   }
 
@@ -336,7 +340,7 @@ export class RaftInvariants {
     if (known === undefined) this.#entries.set(key, { digest, termBefore, holders: new Set([node]) });
     else known.holders.add(node);
     check(known === undefined || (known.digest === digest && known.termBefore === termBefore), "log-matching", () => {
-      return `${node} has another entry ${key}, or another entry before it, than somebody else`;
+      return `${node} disagrees with another member about entry ${key} or the entry before it`;
     });
     return known === undefined;
   }
@@ -353,7 +357,7 @@ export class RaftInvariants {
   }
 
   /**
-   * A leader may change the voters once the previous change is committed, and an entry of its own term, too. This is the erratum of 2015 to Raft:
+   * A leader may change the voters once the previous change is committed, and an entry of its current term, too. This is the erratum of 2015 to Raft:
    * otherwise two leaders could change one configuration, and each could commit its change without the other's voters.
    */
   #checkChange(node: string, { index, term }: EntryFact, previous: Index): void {
@@ -363,14 +367,14 @@ export class RaftInvariants {
     let at = this.#committed.length;
     while ((this.#committed[at - 1]?.term ?? 0) > term) at--;
     check(this.#committed[at - 1]?.term === term, "change-after-commit", () => {
-      return `${node} changed the voters at ${index} before anything of its term ${term} was committed`;
+      return `${node} changed the voters at ${index} before any entry of its term ${term} was committed`;
     });
   }
 
   #checkSame(node: string, entry: EntryFact, known: EntryFact, what: string): void {
     check(entry.term === known.term && entry.digest === known.digest, "state-machine-safety", () => {
       const { index, term, digest } = entry;
-      return `${node} ${what} entry ${index} of term ${term} (${digest}), others that of term ${known.term} (${known.digest})`;
+      return `${node} ${what} entry ${index} of term ${term} (${digest}), but other members have term ${known.term} (${known.digest})`;
     });
   }
 
@@ -382,7 +386,7 @@ export class RaftInvariants {
 }
 
 /**
- * The digest of a state after one more entry. It stands for the state of the machine in a run. Different states almost always have different digests.
+ * The digest of a state after one more entry. It stands for the state of the state machine in a run. Different states almost always have different digests.
  */
 export function digestAfter(state: string, { index, term, digest }: EntryFact): string {
   let hash = 0x811c9dc5;
@@ -398,11 +402,11 @@ function votersInForce({ configurations, baseVoters }: NodeFacts): readonly Memb
 
 function checkOverlap(node: string, entry: EntryFact, before: readonly MemberId[]): void {
   check(doMajoritiesMeet(before, entry.voters ?? []), "configuration-overlap", () => {
-    return `${node} went from voters ${before} to ${entry.voters}: two majorities need not meet`;
+    return `${node} went from voters ${before} to ${entry.voters}: their majorities may not overlap`;
   });
 }
 
-/** True if the voters are unknown, since there is nothing to compare with. */
+/** True if the voters are unknown, because there is nothing to compare with. */
 function isMajority(some: readonly MemberId[] | undefined, of: readonly MemberId[] | undefined): boolean {
   return some === undefined || of === undefined || some.length * 2 > of.length;
 }

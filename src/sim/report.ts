@@ -9,7 +9,7 @@ export interface RunReport {
   readonly verdict: Verdict;
   /** The invariant that was violated. `no-bug` stands for an unexpected exception. */
   readonly invariant: string | undefined;
-  /** The error and its stack, for people. */
+  /** The error and its stack, for display. */
   readonly reason: string | undefined;
   readonly traceHash: string;
   readonly events: number;
@@ -21,7 +21,7 @@ export interface RunReport {
   readonly trace: readonly string[];
 }
 
-/** Names the way in which a run ended. @param cause - the exception that ended the run, if it failed */
+/** Classifies how a run ended. @param cause - the exception that ended the run, if it failed */
 export function verdictOf(hasFailed: boolean, cause: unknown): Pick<RunReport, "verdict" | "invariant" | "reason"> {
   if (!hasFailed) return { verdict: "ok", invariant: undefined, reason: undefined };
   const reason = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause);

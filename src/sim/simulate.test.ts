@@ -44,7 +44,7 @@ test("MOSAIK_SEED replays one seed alone", async () => {
   deepEqual(drawn, expected);
 });
 
-test("a scenario that waits for ever is stalled; one that looks at the clock is a leak", async () => {
+test("a scenario that waits forever is stalled; one that looks at the clock is a leak", async () => {
   const stalled = await runScenario(() => new Promise(() => {}), 1);
   equal(stalled.report.verdict, "stalled");
   const leak = await runScenario(async (sim) => {
@@ -92,7 +92,7 @@ test("a cut holds what it should, one way or both, until the heal", async () => 
       await ada.group.execute({ add: 1 });
       await rejects(
         sim.until(() => false, { withinMs: 10 }),
-        /did not hold within 10 ms/,
+        /timed out after 10 ms: expected the condition to be true/,
       );
     },
     { seeds: 3 },

@@ -11,37 +11,37 @@ import { type SimulatedNode, Simulation } from "./simulation.ts";
 export interface SimNode {
   readonly name: string;
   readonly network: Network;
-  /** Kills the process. Calls that were under way never end. */
+  /** Kills the process. Calls in flight never settle. */
   crash(): void;
   restart(options?: Options<{ keepDisk: boolean }>): Promise<void>;
   pause(): void;
   resume(): void;
 }
 
-/** A node in a group that `sim.group` made. */
+/** A node in a group that `sim.group` created. */
 export interface SimMember<M extends AnyMachine> extends SimNode {
   /** The member's group. Each restart gives it a new one. */
   readonly group: Group<M>;
 }
 
-/** The world of one run. It starts nodes, and injects faults. */
+/** The simulated environment of one run. Use it to start nodes and inject faults. */
 export interface Sim {
-  /** Starts a node that knows the addresses of all before it. */
+  /** Starts a node that knows the addresses of all nodes started before it. */
   node(name: string, options?: NetworkOptions): Promise<SimNode>;
   /** Starts nodes with these names, in one group. Resolves when all are online. */
   group<M extends AnyMachine, const Name extends string>(
     machine: M,
     names: readonly Name[],
   ): Promise<Record<Name, SimMember<M>>>;
-  /** Makes this member lead, by an election or a leadership transfer. Rejects if it does not within 20 virtual seconds. */
-  // biome-ignore lint/suspicious/noExplicitAny: a member of whatever machine
+  /** Makes this member the leader, by an election or a leadership transfer. Rejects if that takes more than 20 virtual seconds. */
+  // biome-ignore lint/suspicious/noExplicitAny: a member of any state machine
   elect(member: SimMember<any>): Promise<void>;
-  /** Holds all data between two sides until `heal`. With `oneWay`, only data from the first to the second is held. */
+  /** Partitions the network: holds all data between two sides until `heal`. With `oneWay`, only data from the first to the second is held. */
   cut(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options?: Options<{ oneWay: boolean }>): void;
-  /** Ends all cuts. */
+  /** Heals all partitions. */
   heal(): void;
   sleep(ms: number): Promise<void>;
-  /** A random number in [0, 1). Equal seeds give equal numbers. */
+  /** A random number in [0, 1). The same seed produces the same numbers. */
   random(): number;
   /**
    * Waits until the condition is true. A condition that fails with `group-offline` counts as false. Rejects if it is
@@ -53,13 +53,13 @@ export interface Sim {
 /** The part of a test that runs once for each seed. */
 export type Scenario = (sim: Sim) => Promise<void>;
 
-/** The options of `simulate`. `MOSAIK_SEED` in the environment runs one seed alone. */
+/** The options of `simulate`. Set the environment variable `MOSAIK_SEED` to run only that seed. */
 export type SimulateOptions = Options<{
   /** The number of runs. Default 10. */
   seeds: number;
   /** The seed of the first run. Each later run adds one. Default 1. */
   seed: number;
-  /** Faults that come by themselves. */
+  /** Faults to inject automatically. */
   faults: Faults;
 }>;
 
@@ -69,14 +69,15 @@ const ONLINE_MS = 60_000;
 
 /**
  * Runs a scenario once for each seed, on virtual time, in any test runner. Raft's invariants are checked after every event, and linearizability at
- * the end. One seed gives one history.
+ * the end. The same seed always produces the same history.
  *
- * @throws an error that names the seed of the first run that failed. Its `cause` is the error of the scenario, or the broken invariant
+ * @throws an error that names the seed of the first run that failed. Its `cause` is the error of the scenario, or the violated invariant
  */
 export async function simulate(scenario: Scenario, options: SimulateOptions = {}): Promise<void> {
   const { seeds = SEEDS, seed = 1, faults = {} } = options;
-  if (!Number.isSafeInteger(seeds) || seeds < 1) throw badOption("seeds", "must be a whole number above 0");
-  if (!Number.isSafeInteger(seed)) throw badOption("seed", "must be a whole number");
+  if (!Number.isSafeInteger(seeds) || seeds < 1)
+    throw badOption("seeds", `must be a positive integer, got ${String(seeds)}`);
+  if (!Number.isSafeInteger(seed)) throw badOption("seed", `must be an integer, got ${String(seed)}`);
   checkFaults(faults);
   const only = replaySeed();
   const all = only === undefined ? Array.from({ length: seeds }, (_, i) => seed + i) : [only];
@@ -162,11 +163,11 @@ export class Director implements Sim {
       members[name] = member;
     }
     const areOnline = (): boolean => names.every((name) => members[name].group.state === "online");
-    await this.simulation.until(areOnline, ONLINE_MS, `that all of ${names.join(", ")} are online`);
+    await this.simulation.until(areOnline, ONLINE_MS, `${names.join(", ")} to be online`);
     return members;
   }
 
-  // biome-ignore lint/suspicious/noExplicitAny: a member of whatever machine
+  // biome-ignore lint/suspicious/noExplicitAny: a member of any state machine
   async elect(member: SimMember<any>): Promise<void> {
     const { invariants, networkFaults, nodes } = this.simulation;
     const wanted = this.nodeOf(member);
@@ -191,7 +192,7 @@ export class Director implements Sim {
       }
       return false;
     };
-    await this.simulation.until(leads, ELECT_MS, `that ${wanted.name} leads`);
+    await this.simulation.until(leads, ELECT_MS, `${wanted.name} to become the leader`);
   }
 
   cut(from: OneOrMore<SimNode>, to: OneOrMore<SimNode>, options: Options<{ oneWay: boolean }> = {}): void {

@@ -19,7 +19,7 @@ export class SimulatedDns implements Pick<NetworkConditions, "hostsOf" | "leadsT
     this.#balancers.set(address, choose);
   }
 
-  /** Leads connections of this protocol to another program of the same peer, whichever of the peer's addresses is dialled. */
+  /** Routes connections of this protocol to a different process of the same peer, whichever of the peer's addresses is dialed. */
   divert(address: Address, protocol: Protocol, program: Address): void {
     this.#programs.set(`${protocol} ${address}`, program);
   }

@@ -40,9 +40,9 @@ const DAMAGED = "the group's store was damaged";
 const MENDED = "replicas differ, so the minority will copy the majority's state";
 /** A leader's message if a voter got a snapshot instead of the command that differed. */
 const OPEN = "replicas differ, and too few voters have reported";
-/** A leader's message if two voters are left, since the others have closed meanwhile. */
+/** A leader's message if two voters are left, because the others have closed meanwhile. */
 const UNDECIDED = "replicas differ, and no majority agrees";
-/** The end of a member's message that its machine is halted. */
+/** The end of a member's message that its state machine is halted. */
 const HALTED = "This member still stores the log and votes, but cannot serve requests";
 
 /** The invariant that a node breaks when it logs this error. */
@@ -52,8 +52,8 @@ function brokenBy(message: string): RunInvariantName {
 }
 
 /**
- * Whole nodes in one virtual world, with their network, their disks, the invariants and the trace. The caller injects the faults: a story, or a
- * random run.
+ * Runs whole nodes in one virtual world, with their network, disks, invariant checks and trace. The caller, a
+ * scenario or a random run, injects the faults.
  */
 export class Simulation {
   readonly world: VirtualWorld;
@@ -69,7 +69,7 @@ export class Simulation {
   onEvent: () => void = () => {};
   /** The group code of nodes that start from now on. */
   groupCode: GroupCode = THIS_CODE;
-  /** Returns the address of a machine after a restart. Default: the same address. */
+  /** Returns the address of a host after a restart. Default: the same address. */
   addressAfterRestart: (node: SimulatedNode) => Address = ({ address }) => address;
   /** Returns options that may differ at each start of a node, as those of a configuration file do. They override those of `addNode`. */
   optionsAtStart: (node: SimulatedNode) => NetworkOptions = () => ({});
@@ -191,10 +191,14 @@ export class Simulation {
   }
 
   /**
-   * Waits until the condition is true, and checks it every ten milliseconds. A condition that fails with `group-offline` counts as false, since the
+   * Waits until the condition is true, and checks it every ten milliseconds. A condition that fails with `group-offline` counts as false, because the
    * member has no answer yet.
    */
-  async until(condition: () => boolean | Promise<boolean>, withinMs: number, what = "the condition"): Promise<void> {
+  async until(
+    condition: () => boolean | Promise<boolean>,
+    withinMs: number,
+    what = "the condition to be true",
+  ): Promise<void> {
     const untilUs = this.world.nowUs + withinMs * 1000;
     let refusal: unknown;
     const holds = async (): Promise<boolean> => {
@@ -210,7 +214,7 @@ export class Simulation {
     while (!(await holds())) {
       if (this.world.nowUs >= untilUs) {
         throw new Error(
-          `${what} did not hold within ${withinMs} ms`,
+          `timed out after ${withinMs} ms: expected ${what}`,
           refusal === undefined ? undefined : { cause: refusal },
         );
       }
@@ -223,12 +227,12 @@ export interface RestartOptions {
   readonly keepDisk?: boolean | undefined;
   /** Keeps the key even without the disk. The node is then the same peer, and its stores are lost. */
   readonly keepKey?: boolean | undefined;
-  /** By group name, the incarnation whose store the operator gives up. */
+  /** By group name, the incarnation whose store the operator discards. */
   readonly discard?: ReadonlyMap<string, UniqueId> | undefined;
 }
 
 interface JoinedGroup {
-  /** A function makes the machine for each start, since a deploy may have brought another one. */
+  /** A function creates the state machine on each start, because a deploy may have changed it. */
   readonly options: RoleOptions & OpenOptions & { readonly machine: AnyMachine | (() => AnyMachine) };
 }
 
@@ -236,7 +240,7 @@ function machineOf({ machine }: JoinedGroup["options"]): AnyMachine {
   return typeof machine === "function" ? machine() : machine;
 }
 
-/** The backups that an operator has put beside a node's stores. */
+/** The backups that an operator has put next to a node's stores. */
 export interface BackupDisk {
   /** Returns them as one process of the node sees them. */
   backupsOf(env: Env): PendingRestores;
@@ -254,7 +258,7 @@ export class SimulatedNode {
   readonly #groups = new Map<string, Group<AnyMachine>>();
   #disk: NodeDisk;
   #disks = 1;
-  /** The files beside the stores. Undefined while there are none. */
+  /** The files next to the stores. Undefined while there are none. */
   backups: BackupDisk | undefined;
   /** The number of stores on this disk that were found damaged. */
   #damages = 0;
@@ -283,7 +287,7 @@ export class SimulatedNode {
     return this.#address;
   }
 
-  /** Gives the node's machine another address. The process is not told. */
+  /** Changes the address of the node's host, without notifying the process. */
   move(address: string): void {
     this.#note(`moves to ${address}`);
     this.#simulation.wire.move(this.#address, address);
@@ -309,7 +313,7 @@ export class SimulatedNode {
     if (this.#network === undefined) throw new Error(`${this.name} is down`);
     return this.#network;
   }
-  /** The node's machine in the virtual world, with its clocks and pauses. */
+  /** The node's host in the virtual world, with its clocks and pauses. */
   get machine() {
     return this.#simulation.world.node(this.name);
   }
@@ -317,7 +321,7 @@ export class SimulatedNode {
   /** The group since the last start. Each start joins all groups again. */
   group(name: string): Group<AnyMachine> {
     const group = this.#groups.get(name);
-    if (group === undefined) throw new Error(`${this.name} has no group ${name} in its present life`);
+    if (group === undefined) throw new Error(`${this.name} has not joined group ${name} since its last start`);
     return group;
   }
 
@@ -391,7 +395,7 @@ export class SimulatedNode {
     }
   }
 
-  /** Kills the process at once. @param options.silent - the peers are not told, as after a power loss */
+  /** Kills the process immediately. @param options.silent - the peers are not notified, as after a power loss */
   crash({ silent = false }: { readonly silent?: boolean } = {}): void {
     if (this.#network === undefined) return;
     this.#note(silent ? "loses power" : "crashes");
@@ -407,7 +411,7 @@ export class SimulatedNode {
     this.#simulation.faults.count("torn-write", torn);
   }
 
-  /** Closes the network in order. `exit` then ends the process. */
+  /** Closes the network gracefully. `exit` then ends the process. */
   async close(): Promise<void> {
     this.#note("closes");
     await this.network.close();
@@ -423,7 +427,7 @@ export class SimulatedNode {
     this.backups?.crash();
   }
 
-  /** Starts the node again. With another disk it is another peer, unless it has its key from elsewhere (`keepKey`). */
+  /** Starts the node again. With a new disk it is a different peer, unless it has its key from elsewhere (`keepKey`). */
   async restart(options: RestartOptions = {}): Promise<void> {
     const { keepDisk = true, keepKey = keepDisk, discard } = options;
     if (this.#network !== undefined) this.crash();
@@ -439,7 +443,7 @@ export class SimulatedNode {
     await this.start(discard);
   }
 
-  /** The identity that the program gives. Otherwise the one on the disk. */
+  /** The identity that the application supplies, or else the one on the disk. */
   #loadIdentity(): Identity {
     return Identity.fromSeed(this.#options.identity ?? this.#disk.identitySeed);
   }
@@ -466,16 +470,19 @@ export class SimulatedNode {
   }
 
   /**
-   * Only a decayed bit is damage. A member that took the traces of a power loss or of a failed call for damage would lose its vote for nothing, and
-   * all members could do so at once.
+   * Only a flipped bit counts as corruption. A member that mistook the effects of a power loss or a failed call for
+   * corruption would lose its vote needlessly, and all members could do so at the same time.
    */
   #onDamaged(): void {
     if (++this.#damages <= this.#disk.decays) return;
-    const violation = new RunViolation("durability", `${this.name} gave up a store as damaged, and no bit had decayed`);
+    const violation = new RunViolation(
+      "durability",
+      `${this.name} quarantined a store as corrupt, although no bit had flipped`,
+    );
     this.#simulation.world.fail(violation);
   }
 
-  /** Ends the run if a node logs an error. That is a bug, since nodes log expected failures of peers and networks at lower levels. */
+  /** Ends the run if a node logs an error. That is a bug, because nodes log expected failures of peers and networks at lower levels. */
   #logger(): Logger {
     const note = (fields: object, message: string): void => {
       const { reason } = fields as { readonly reason?: unknown };
@@ -494,7 +501,7 @@ export class SimulatedNode {
         if (message === MENDED && this.#simulation.mayDiffer) return this.#simulation.faults.count("drift");
         const isUndecided = message.startsWith(OPEN) || message.startsWith(UNDECIDED);
         if (isUndecided && this.#simulation.mayDiffer) return this.#note(`logs: ${message}`);
-        // A `SimDisk` fails for good, which stops its member. A member with a `FileDisk` goes on.
+        // A `SimDisk` fails permanently, which stops its member. A member with a `FileDisk` continues.
         if (this.#disk instanceof SimDisk && this.#disk.hasFailed && MosaikError.is(cause, "storage-failed")) return;
         const what = cause instanceof Error ? (cause.stack ?? cause.message) : JSON.stringify(fields);
         this.#simulation.world.fail(new RunViolation(brokenBy(message), `${this.name}: ${message}: ${what}`, cause));

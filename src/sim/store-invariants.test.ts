@@ -44,7 +44,7 @@ test("store-bound-once: a store that had another incarnation before", () => {
   breaks("store-bound-once", () => start("ada").onStart("ada", other, []));
 });
 
-test("genesis-before-open: open without a founder that holds the genesis; open again without one that holds the first", () => {
+test("genesis-before-open: open without an initial member that holds the genesis; open again without one that holds the first", () => {
   breaks("genesis-before-open", () => start("ada").onAppend("ada", memberOf("ada"), [entryOf(2, ENTRY_OPEN)]));
   const stores = start("ada", "bob");
   stores.onAppend("ada", memberOf("ada"), [entryOf(2, ENTRY_OPEN)]);

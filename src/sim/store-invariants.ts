@@ -16,7 +16,7 @@ export type StoreInvariantName =
   | "open-before-commands"
   | "open-store-stays";
 
-/** Reports a broken invariant of how groups begin and end, and ends the run. */
+/** Reports a broken invariant of how groups form and end, and ends the run. */
 export type Broken = (invariant: StoreInvariantName, message: string) => never;
 
 /** Facts about the beginning of one incarnation. */
@@ -36,12 +36,12 @@ interface StoreFacts {
 }
 
 /**
- * Checks how incarnations begin and end (`docs/internals/founding.md`):
+ * Checks how incarnations form and end (`docs/internals/founding.md`):
  *
- * - A store belongs to one incarnation for ever.
- * - All founders hold the genesis entry before the first *open* entry is made, and hold that one before the second is made.
+ * - A store belongs to one incarnation forever.
+ * - All initial members hold the genesis entry before the first *open* entry is made, and hold that one before the second is made.
  * - An incarnation takes no commands before its second *open* entry.
- * - A member never gives up a store that holds a command.
+ * - A member never discards a store that holds a command.
  */
 export class StoreInvariants {
   readonly #broken: Broken;
@@ -111,12 +111,12 @@ export class StoreInvariants {
     if (store !== undefined) store.opens = store.opens.filter((index) => index < from);
   }
 
-  /** Checks a store that was given up by the rules of provisional incarnations. A member that leaves the group may do anything with its store. */
+  /** Checks a store that was discarded under the rules of provisional incarnations. A member that leaves the group may do anything with its store. */
   onSetAside(name: string, { member }: MonitorSource): void {
     const store = this.#stores.get(member);
     this.#stores.delete(member);
     if (store === undefined || store.commands === 0 || this.#recovered.has(store.incarnation)) return;
-    this.#broken("open-store-stays", `${name} gave up a store that held commands`);
+    this.#broken("open-store-stays", `${name} discarded a store that held commands`);
   }
 
   #onOpen(name: string, member: MemberId, store: StoreFacts, { index }: Entry): void {
@@ -141,7 +141,7 @@ export class StoreInvariants {
     if (store.opens.length >= 2) return;
     this.#broken(
       "open-before-commands",
-      `${name} has a command at ${index}, in an incarnation that is not open for good`,
+      `${name} has a command at ${index}, in an incarnation that is not permanently open`,
     );
   }
 

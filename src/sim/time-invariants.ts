@@ -55,7 +55,7 @@ export class TimeInvariants {
   readonly #stampings = new Map<string, Stamping>();
   readonly #members = new Map<MemberId, MemberTime>();
 
-  /** @param nowUs - gives real time, which no member can read */
+  /** @param nowUs - returns real time, which no member can read */
   constructor(nowUs: () => number, fail: (message: string) => never) {
     this.#nowUs = nowUs;
     this.#fail = fail;
@@ -110,14 +110,14 @@ export class TimeInvariants {
     const mostMs = (passedMs(from, now) * (MILLION + DRIFT_PPM_MAX)) / MILLION + ROUNDING_MS;
     const gainedMs = now.timeMs - from.timeMs;
     if (gainedMs > mostMs)
-      this.#fail(`${name} took the time ${gainedMs} ms ahead, while ${passedMs(from, now)} ms passed`);
+      this.#fail(`${name} advanced the time by ${gainedMs} ms while ${passedMs(from, now)} ms passed`);
   }
 
   #checkBehind(name: string, from: Sighting, now: Sighting): void {
     const leastMs = (passedMs(from, now) * (MILLION - DRIFT_PPM_MAX)) / MILLION - ROUNDING_MS;
     const gainedMs = now.timeMs - from.timeMs;
     if (gainedMs < leastMs)
-      this.#fail(`${name} took the time ${gainedMs} ms ahead, while ${passedMs(from, now)} ms passed in its life`);
+      this.#fail(`${name} advanced the time by ${gainedMs} ms while ${passedMs(from, now)} ms passed since its start`);
   }
 
   #member(member: MemberId): MemberTime {
