@@ -47,7 +47,7 @@ test("what differs is named, with the command and the place", () => {
   let count = 0;
   const { now } = Date;
   const named =
-    /^machine `shop`, seed 1: command \d+, \{ wrong: \d+ \}, has other effects on two copies: state\.ids\[0\] is /;
+    /^state machine `shop`, seed 1: command \d+, \{ wrong: \d+ \}, had different effects on two replicas: state\.ids\[0\] is /;
   for (const wrong of [
     ({ ids }: Shop) => void ids.push(randomUUID()),
     ({ ids }: Shop) => void ids.push(performance.now()),
@@ -56,7 +56,7 @@ test("what differs is named, with the command and the place", () => {
   ]) {
     throws(() => run(wrong), { message: named });
   }
-  const results = /command \d+, \{ wrong: \d+ \}, has other results on two copies: result is /;
+  const results = /command \d+, \{ wrong: \d+ \}, returned different results on two replicas: result is /;
   throws(() => run(() => randomUUID()), { message: results });
 });
 
@@ -73,7 +73,11 @@ test("a command that uses the host's time zone, locale or clock is found, and th
     () => new Intl.DateTimeFormat("en-US").format(new Date()),
     () => new Intl.DateTimeFormat("en-US", { timeZone: "UTC" }).format(),
   ]) {
-    throws(() => run(({ ids }) => void ids.push(read())), /has other effects on two copies: state\.ids/, `${read}`);
+    throws(
+      () => run(({ ids }) => void ids.push(read())),
+      /had different effects on two replicas: state\.ids/,
+      `${read}`,
+    );
   }
   deepEqual(host(), before);
 });
@@ -103,7 +107,7 @@ test("a state that a snapshot does not give back is found", () => {
     shop.last.total += amount + 1;
   };
   throws(() => run(wrong), {
-    message: /\{ wrong: \d+ \}, has other effects on two copies: state\.orders\.kept\.total is /,
+    message: /\{ wrong: \d+ \}, had different effects on two replicas: state\.orders\.kept\.total is /,
   });
   const Forgetful = defineMachine("forgetful", {
     state: () => ({ sum: 0, times: 0 }),
@@ -113,7 +117,7 @@ test("a state that a snapshot does not give back is found", () => {
   });
   throws(() => checkMachine(Forgetful, { runs: 100, commands: () => ({ add: 1 }) }), {
     message:
-      "machine `forgetful`, seed 1: a snapshot after command 50 does not give back the state that it was taken of: snapshot[1] is 50 and 0",
+      "state machine `forgetful`, seed 1: a snapshot after command 50 does not restore the original state: snapshot[1] is 50 vs. 0",
   });
 });
 
@@ -123,7 +127,8 @@ test("a rejection after a change, and a throw that is none, are found", () => {
     throw new Rejection("late");
   };
   throws(() => run(late), {
-    message: /\{ wrong: \d+ \}, was rejected, and changed the state before it threw: state\.ids\[0\] is in one alone/,
+    message:
+      /\{ wrong: \d+ \}, changed the state before it was rejected: state\.ids\[0\] exists in only one of the two/,
   });
   const cause = new TypeError("a bug");
   throws(
@@ -153,7 +158,7 @@ test("machines without snapshots are compared by their results", () => {
         sumFrom(() => performance.now()),
         { commands: () => 1 },
       ),
-    /command 1, 1, has other results/,
+    /command 1, 1, returned different results/,
   );
 });
 

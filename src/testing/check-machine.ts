@@ -20,15 +20,15 @@ interface Step {
 }
 
 /**
- * Runs random commands on two copies of a machine, and compares results and states after each. Half-way one copy is
- * restored from a snapshot. Both copies get the same commands, group times and `context.random`, but see different
- * clocks, time zones, default locales and random numbers of the platform.
+ * Checks that a state machine is deterministic: runs random commands on two replicas, and compares results and states
+ * after each. Halfway through, one replica is restored from a snapshot. Both get the same commands, group times and
+ * `context.random`, but different system clocks, time zones, default locales and platform random numbers.
  *
- * @param options.commands - makes a command; `random` returns numbers in [0, 1)
+ * @param options.commands - generates a command; `random` returns numbers in [0, 1)
  * @param options.runs - the number of commands. Default: 500
- * @param options.seed - the same seed gives the same commands. Default: 1
- * @throws an error that names the first command with different effects on the copies, or one that threw something
- *   else than a `Rejection`, or one that was rejected after it had changed the state; `bad-option`
+ * @param options.seed - the same seed produces the same commands. Default: 1
+ * @throws an error that names the first command that had different effects on the replicas, threw anything other than
+ * a `Rejection`, or was rejected after changing the state; `bad-option`
  */
 export function checkMachine<M extends AnyMachine>(
   machine: M,
@@ -36,8 +36,9 @@ export function checkMachine<M extends AnyMachine>(
 ): void {
   checkFields(options, "options", ["runs", "seed", "commands"]);
   const { runs = RUNS, commands } = options;
-  if (!Number.isSafeInteger(runs) || runs < 1) throw badOption("runs", "must be a whole number above 0");
-  if (typeof commands !== "function") throw badOption("commands", "must be a function that makes a random command");
+  if (!Number.isSafeInteger(runs) || runs < 1)
+    throw badOption("runs", `must be a positive integer, got ${inspect(runs)}`);
+  if (typeof commands !== "function") throw badOption("commands", "must be a function that returns a random command");
   new MachineCheck(machine, checkSeed(options.seed), (random) => commands(random)).run(runs);
 }
 
@@ -63,7 +64,7 @@ class MachineCheck {
 
   run(runs: number): void {
     this.#state = this.#first.snapshot();
-    this.#compareStates(this.#state, this.#second.snapshot(), "two empty states differ");
+    this.#compareStates(this.#state, this.#second.snapshot(), "the initial state differs between two replicas");
     const half = Math.ceil(runs / 2);
     for (let done = 0; done < runs; ) {
       // Rounds end half-way, where the copy is restored.
@@ -82,7 +83,7 @@ class MachineCheck {
     const draw = (): number => this.#random.uint32() / 2 ** 32;
     this.#log.timeMs += this.#random.below(STEP_MS_MAX);
     const made = this.#make(draw);
-    // The program may change the object later.
+    // The application may change the object later.
     const command = copyOf(made);
     const logged = this.#log.append(made);
     const before = this.#state;
@@ -91,11 +92,7 @@ class MachineCheck {
     const step = { number, command, logged, outcome, state: this.#state };
     if (outcome.type === "failed") throw this.#errorOf(step, `threw ${inspect(outcome.cause)}`, outcome.cause);
     if (outcome.type === "rejected") {
-      this.#compareStates(
-        before,
-        this.#state,
-        `${this.#nameOf(step)} was rejected, and changed the state before it threw`,
-      );
+      this.#compareStates(before, this.#state, `${this.#nameOf(step)} changed the state before it was rejected`);
     }
     return step;
   }
@@ -103,18 +100,25 @@ class MachineCheck {
   #repeat(step: Step): void {
     const outcome = this.#second.apply(step.logged);
     if (outcome.type === "failed")
-      throw this.#errorOf(step, `threw on one copy alone: ${inspect(outcome.cause)}`, outcome.cause);
+      throw this.#errorOf(step, `threw on only one of two replicas: ${inspect(outcome.cause)}`, outcome.cause);
     const results = [resultOf(step.outcome), resultOf(outcome)];
     if (!isDeepStrictEqual(results[0], results[1])) {
-      throw this.#errorOf(step, `has other results on two copies: ${differenceOf("result", results[0], results[1])}`);
+      throw this.#errorOf(
+        step,
+        `returned different results on two replicas: ${differenceOf("result", results[0], results[1])}`,
+      );
     }
-    this.#compareStates(step.state, this.#second.snapshot(), `${this.#nameOf(step)} has other effects on two copies`);
+    this.#compareStates(
+      step.state,
+      this.#second.snapshot(),
+      `${this.#nameOf(step)} had different effects on two replicas`,
+    );
   }
 
   #restart(number: number): void {
     const before = this.#second.snapshot();
     this.#second.restart();
-    const what = `a snapshot after command ${number} does not give back the state that it was taken of`;
+    const what = `a snapshot after command ${number} does not restore the original state`;
     this.#compareStates(before, this.#second.snapshot(), what);
   }
 
@@ -141,7 +145,7 @@ class MachineCheck {
   }
 
   #error(message: string, cause?: unknown): Error {
-    return new Error(`machine \`${this.#name}\`, seed ${this.#seed}: ${message}`, { cause });
+    return new Error(`state machine \`${this.#name}\`, seed ${this.#seed}: ${message}`, { cause });
   }
 }
 
@@ -150,7 +154,7 @@ function resultOf(outcome: CommandOutcome): unknown {
   return outcome.type === "applied" ? outcome.result : undefined;
 }
 
-/** Waits until the clock moves. A machine that reads the platform's clock gets another time on the second copy. */
+/** Waits until the clock advances, so that a state machine that reads the system clock sees a different time on the second copy. */
 function nextMillisecond(): void {
   const { clock } = realEnv();
   const start = clock.wallMs();

@@ -1,12 +1,12 @@
 /**
- * Helpers for tests, in any test runner.
+ * Test helpers that work with any test runner.
  *
- * `localCollections` opens collections without a network, and `localMachine` runs one copy of a state machine. `checkMachine` finds commands that have different
- * effects on the members of a group.
+ * `localCollections` opens collections without a network, and `localMachine` runs one replica of a state machine.
+ * `checkMachine` finds nondeterministic commands, which would have different effects on the members of a group.
  *
- * `STORAGE_CONFORMANCE` has a scenario for each promise of `Storage`. Give each a factory of its own; it rejects with
- * an assertion error that names the broken promise. The scenarios simulate no crashes. What must survive a power loss
- * shows only on a disk that loses unsynced data.
+ * `STORAGE_CONFORMANCE` has a scenario for each guarantee of `Storage`. Pass a new factory to each; a scenario
+ * rejects with an assertion error if its guarantee is violated. The scenarios do not simulate crashes, so testing
+ * durability after a power loss requires a disk that loses unsynced data.
  */
 export type { Entry, HardState, Index, LogPosition, MemberId, Term } from "../raft/index.ts";
 export { STORAGE_CONFORMANCE, type StorageScenario } from "../storage/conformance.ts";

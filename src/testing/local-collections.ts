@@ -22,12 +22,12 @@ import { type PeerId, UniqueId } from "../identity/index.ts";
 import { checkMs, START_MS } from "./local-machine.ts";
 import { LocalLog, MachineCopy } from "./machine-copy.ts";
 
-/** Collections of one process, without a network. They do what those of a group do. */
+/** In-process collections without a network. They behave like those of a group. */
 export interface LocalCollections extends Pick<CollectionGroup, "collection" | "transaction" | "position"> {
   readonly when: Pick<CollectionGroup["when"], "matches">;
-  /** Advances the group's time. Lifetimes end meanwhile, and leases are renewed. */
+  /** Advances the group's time, which expires entries and renews leases. */
   advance(ms: number): Promise<void>;
-  /** Ends all subscriptions and waits. */
+  /** Cancels all subscriptions and pending waits. */
   close(): Promise<void>;
 }
 
@@ -108,7 +108,7 @@ class Local implements LocalCollections {
       const timer = this.#timers.pop() as TimedEvent & { run: () => void };
       this.#log.timeMs = Math.max(this.#log.timeMs, Math.floor(timer.timeUs / 1_000));
       timer.run();
-      // What the timer began has its turn before the next one.
+      // Let the work that this timer started run before the next timer fires.
       await new Promise<void>((done) => realEnv().after(0, done));
     }
     this.#log.timeMs = endMs;

@@ -5,24 +5,24 @@ import { LocalLog, MachineCopy } from "./machine-copy.ts";
 /** 2026-01-01T00:00:00Z. */
 export const START_MS = 1_767_225_600_000;
 
-/** One copy of a machine, without a network. */
+/** One replica of a state machine, without a network. */
 export interface LocalMachine<M extends AnyMachine> {
   /**
    * Runs a command, and returns its result.
    *
-   * @throws the error of the command: a `Rejection`, or anything else, which leaves the state as it was; the error of
+   * @throws the error of the command: a `Rejection`, or anything else, which leaves the state unchanged; the error of
    *   `Group.execute` for an invalid input
    */
   execute<const X extends CommandOf<M>>(command: X): CommandResult<M, X>;
   query<const X extends QueryOf<M>>(query: X): QueryResult<M, X>;
   /** Advances the group's time. */
   advance(ms: number): void;
-  /** Restarts the machine as a member does: from a snapshot if the machine has one, and otherwise from the log. */
+  /** Restarts the state machine as a member does: from a snapshot if it supports them, and otherwise from the log. */
   restart(): void;
 }
 
 /**
- * Runs a machine in a unit test: synchronously, and with the same results in each run.
+ * Runs a state machine in a unit test, synchronously and deterministically.
  *
  * @param options.seed - the seed of `context.random`. Default: 1
  * @param options.startMs - the group's time at the start, in ms since 1970. Default: the start of 2026
@@ -51,12 +51,13 @@ export function localMachine<M extends AnyMachine>(
 }
 
 export function checkSeed(seed: unknown): number {
-  if (seed !== undefined && !Number.isSafeInteger(seed)) throw badOption("seed", "must be a whole number");
+  if (seed !== undefined && !Number.isSafeInteger(seed))
+    throw badOption("seed", `must be an integer, got ${String(seed)}`);
   return (seed ?? 1) as number;
 }
 
 export function checkMs(option: string, ms: number): number {
   if (!Number.isSafeInteger(ms) || ms < 0)
-    throw badOption(option, "must be a whole number of milliseconds, not below 0");
+    throw badOption(option, "must be a non-negative integer number of milliseconds");
   return ms;
 }

@@ -21,7 +21,7 @@ export interface LoggedCommand {
   readonly context: ApplyContext;
 }
 
-/** Encodes commands as a group does, for the copies of one machine. */
+/** Encodes commands as a group does, for the copies of one state machine. */
 export class LocalLog {
   readonly #runtime: MachineRuntime;
   readonly #seed: number;
@@ -34,7 +34,7 @@ export class LocalLog {
     this.timeMs = startMs;
   }
 
-  /** @throws the error that `execute` of a group has for this command */
+  /** @throws the error that `Group.execute` would throw for this command */
   append(command: unknown): LoggedCommand {
     const writer = new ByteWriter();
     writer.valueForm = 2;
@@ -62,7 +62,7 @@ export class LocalLog {
   }
 }
 
-/** One member's copy of a machine. */
+/** One member's copy of a state machine. */
 export class MachineCopy {
   readonly #runtime: MachineRuntime;
   #instance: MachineInstance;
@@ -75,7 +75,7 @@ export class MachineCopy {
     this.#instance = this.#runtime.create();
   }
 
-  /** Runs a command. If it fails, the state stays as it was. */
+  /** Runs a command. If it fails, the state is unchanged. */
   apply(command: LoggedCommand): CommandOutcome {
     const outcome = this.#instance.apply(this.#decode(command), command.context, true);
     if (outcome.type !== "failed") this.#tail.push(command);
@@ -83,7 +83,7 @@ export class MachineCopy {
     return outcome.type === "applied" ? { type: "applied", result: copyOf(outcome.result) } : outcome;
   }
 
-  /** The machine's own answer, which the caller must not change. */
+  /** The state machine's result, not a copy, so the caller must not modify it. */
   peek(query: unknown): unknown {
     return this.#instance.query(query);
   }
@@ -92,7 +92,7 @@ export class MachineCopy {
     return copyOf(this.#instance.query(query));
   }
 
-  /** Returns the state as an encoded snapshot, or undefined if the machine has no `snapshot`. */
+  /** Returns the state as an encoded snapshot, or undefined if the state machine has no `snapshot`. */
   snapshot(): readonly Uint8Array[] | undefined {
     const { snapshot } = this.#instance;
     if (snapshot === undefined) return undefined;
@@ -106,7 +106,7 @@ export class MachineCopy {
     return intake;
   }
 
-  /** Restarts the copy as a member does: from a snapshot if the machine has one, and otherwise from the log. */
+  /** Restarts the copy as a member does: from a snapshot if the state machine supports them, and otherwise from the log. */
   restart(): void {
     const snapshot = this.snapshot();
     if (snapshot !== undefined) {
