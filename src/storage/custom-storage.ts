@@ -111,7 +111,9 @@ class CustomStorage implements Storage {
 
   termAt(index: Index): Promise<number | undefined> {
     const wrong = (term: unknown): string | undefined =>
-      term === undefined || isCount(term) ? undefined : `must return a term (a non-negative integer) or undefined, got ${kindOf(term)}`;
+      term === undefined || isCount(term)
+        ? undefined
+        : `must return a term (a non-negative integer) or undefined, got ${kindOf(term)}`;
     return this.#calls.run("termAt", () => this.#given.termAt(index), wrong);
   }
 
@@ -234,13 +236,17 @@ function wrongStore(store: Storage): string | undefined {
     const problem = wrong(store[name as keyof Live]);
     if (problem !== undefined) return `returned a store whose \`${name}\` ${problem}`;
   }
-  if (store.last.index !== store.available.end) return "returned a store whose `last.index` differs from `available.end`";
+  if (store.last.index !== store.available.end)
+    return "returned a store whose `last.index` differs from `available.end`";
   return undefined;
 }
 
 function wrongReader(reader: SnapshotReader | undefined): string | undefined {
   if (reader === undefined) return undefined;
-  return lacks("read", "close")(reader) ?? (isHead(reader.head) ? undefined : "returned a snapshot reader without a valid `head`");
+  return (
+    lacks("read", "close")(reader) ??
+    (isHead(reader.head) ? undefined : "returned a snapshot reader without a valid `head`")
+  );
 }
 
 /** @param count - the expected number of entries, or undefined if the log changed meanwhile */

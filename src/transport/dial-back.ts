@@ -35,7 +35,8 @@ export async function provesIdAt(
     isTaken = true;
     onAnswer();
   };
-  const onTimeout = (): DialError => new DialError(isTaken ? "handshake-failed" : "unreachable", "connection timed out");
+  const onTimeout = (): DialError =>
+    new DialError(isTaken ? "handshake-failed" : "unreachable", "connection timed out");
   try {
     const connection = await withDeadline<Connection>(
       { env, signal, timeoutMs: TIMEOUT_MS, onTimeout },

@@ -88,7 +88,7 @@ describe("mosaik send", () => {
 describe("a network that cannot be asked", () => {
   const rows: readonly (readonly [what: string, change: object, code: string, said: RegExp])[] = [
     ["another secret", { MOSAIK_SECRET: "another secret of this test" }, "refused", /secret/],
-    ["another name", { MOSAIK_NETWORK: "shap" }, "refused", /another network/],
+    ["another name", { MOSAIK_NETWORK: "shap" }, "refused", /a different network/],
   ];
   for (const [what, change, code, said] of rows) {
     it(`ends with 3 at once: ${what}`, async () => {

@@ -106,7 +106,11 @@ const FAULTS: readonly Fault[] = [
     make: openWith(() => Promise.reject(new Error("no such table"))),
     problem: /^ended: .*`open` failed: no such table/,
   },
-  { name: "opens nothing", make: openWith(() => undefined), problem: /^ended: .*`open` must return an object, got undefined/ },
+  {
+    name: "opens nothing",
+    make: openWith(() => undefined),
+    problem: /^ended: .*`open` must return an object, got undefined/,
+  },
   {
     name: "opens something else",
     make: openWith(async () => ({ get: () => {}, put: () => {} })),
@@ -177,7 +181,10 @@ scenario("a store that has lost entries ends its member, which else would vote w
   const forgetful = await start((storage) => ({
     getRange: async (from, to) => (await storage.getRange(from, to)).slice(0, -1),
   }));
-  match(String(await nodes.within(5_000, forgetful.closed)), /`getRange` returned \d+ entries for indexes \d+ to \d+, but the log has \d+/);
+  match(
+    String(await nodes.within(5_000, forgetful.closed)),
+    /`getRange` returned \d+ entries for indexes \d+ to \d+, but the log has \d+/,
+  );
   nodes.log.length = 0;
 });
 

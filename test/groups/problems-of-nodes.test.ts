@@ -21,7 +21,12 @@ scenario(
       "refused",
       /the node at 10\.0\.0\.1:7000 rejected this node because its `secret` differs: use the same value on both/,
     );
-    await told(nodes, "ada", "refused", /a node connecting from 10\.0\.0\.2 was rejected because its `secret` differs: use the same value on both/);
+    await told(
+      nodes,
+      "ada",
+      "refused",
+      /a node connecting from 10\.0\.0\.2 was rejected because its `secret` differs: use the same value on both/,
+    );
     await told(
       nodes,
       "ada",

@@ -104,7 +104,11 @@ type Listen = (path: string) => Promise<Server>;
  *   directory cannot be locked at all
  */
 export async function lockDirectory(env: Env, directory: string, listen: Listen = listenAt): Promise<DirectoryLock> {
-  const locked = mosaikError("data-dir-locked", "the data directory is in use by another node: stop that node, or choose a different `dataDir`", { details: { path: directory } });
+  const locked = mosaikError(
+    "data-dir-locked",
+    "the data directory is in use by another node: stop that node, or choose a different `dataDir`",
+    { details: { path: directory } },
+  );
   const holds = new SocketLock({ env, directory, locked, listen });
   try {
     await holds.renew();

@@ -49,8 +49,7 @@ export async function readEntries(
   for (let index = Math.max(from, boundary.index + 1); index <= Math.min(to, last.index); index++) {
     const found = view.find(index);
     const term = view.termAt(index);
-    if (found === undefined || term === undefined)
-      throw new CorruptionError(`entry ${index} is not in any log file`);
+    if (found === undefined || term === undefined) throw new CorruptionError(`entry ${index} is not in any log file`);
     if ("entry" in found) pieces.push(found.entry);
     else addTo(pieces, found.place.segment, { index, term, ...found.place });
   }

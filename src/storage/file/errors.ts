@@ -32,7 +32,8 @@ export function refusal(cause: unknown, folder: string): MosaikError<"storage-fu
 }
 
 function failure(cause: unknown, folder: string): MosaikError<"storage-failed"> {
-  const what = cause instanceof NewerVersion ? "the store was written by a newer version of mosaik" : "the store failed";
+  const what =
+    cause instanceof NewerVersion ? "the store was written by a newer version of mosaik" : "the store failed";
   return mosaikError("storage-failed", `${what}: ${messageOf(cause)}`, {
     details: { path: pathOf(cause) ?? folder },
     cause,

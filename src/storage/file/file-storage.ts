@@ -168,7 +168,10 @@ export class FileStorage implements Storage {
   async createSnapshot(place: SnapshotPlace): Promise<SnapshotWriter> {
     this.#check();
     const { index, term, configuration } = place;
-    assert(configuration.length <= LIMITS.snapshotConfigurationBytesMax, "a snapshot's configuration must not exceed the size limit");
+    assert(
+      configuration.length <= LIMITS.snapshotConfigurationBytesMax,
+      "a snapshot's configuration must not exceed the size limit",
+    );
     const id = drawOpeningId(this.#o.env);
     this.#incoming.add(id);
     try {

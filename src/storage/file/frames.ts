@@ -131,7 +131,8 @@ export function walkFrames(segment: Buffer, salt: number, visit: (frame: LogFram
   while (position + FRAME_HEAD_BYTES <= segment.length) {
     if (!isHead(segment, position, salt)) return judgeBadHead(segment, position, salt);
     const versionAndCount = segment.readUInt32LE(position + 8);
-    if (versionAndCount >>> 24 > FRAME_VERSION) throw new NewerVersion(`a frame has unsupported format version ${versionAndCount >>> 24}`);
+    if (versionAndCount >>> 24 > FRAME_VERSION)
+      throw new NewerVersion(`a frame has unsupported format version ${versionAndCount >>> 24}`);
     const payloadBytes = segment.readUInt32LE(position);
     const end = position + frameBytes(payloadBytes);
     if (end > segment.length) throw new CorruptionError("a frame extends past the end of its segment");
@@ -176,7 +177,6 @@ function judgeBadPayload(
   const { position, end, zeroSectors } = frame;
   if (countZeroSectors(segment, position, end, position) <= zeroSectors)
     throw new CorruptionError("a frame is corrupt in a way that a torn write cannot explain");
-  if (!isZero(segment, end, segment.length))
-    throw new CorruptionError("a frame is corrupt in the middle of a segment");
+  if (!isZero(segment, end, segment.length)) throw new CorruptionError("a frame is corrupt in the middle of a segment");
   return { end: position, isTorn: true };
 }

@@ -118,7 +118,8 @@ export class RecordReader {
   }
   integer(): number {
     const value = this.bytes.readDoubleLE(this.skip(8));
-    if (!Number.isSafeInteger(value) || value < 0) throw new CorruptionError("a record contains an invalid log position");
+    if (!Number.isSafeInteger(value) || value < 0)
+      throw new CorruptionError("a record contains an invalid log position");
     return value;
   }
   id(): UniqueId {

@@ -280,7 +280,8 @@ export function decodeSnapshotHead(file: Buffer, ref: SnapshotRef): { head: Snap
   const chunkBytes = bytes.readUInt32LE(12);
   const isWhole = bytes.readUInt32LE(52) === headSum(bytes) && chunkBytes > 0 && chunkBytes <= 64 * 1024 * 1024;
   if (!isWhole) throw new CorruptionError("the snapshot's header is corrupt");
-  if (bytes.readUInt8(8) > VERSION) throw new NewerVersion(`a snapshot has unsupported format version ${bytes.readUInt8(8)}`);
+  if (bytes.readUInt8(8) > VERSION)
+    throw new NewerVersion(`a snapshot has unsupported format version ${bytes.readUInt8(8)}`);
   const { id, index, term } = ref;
   const isIt =
     bytes.toString("hex", 16, 32) === id && bytes.readDoubleLE(32) === index && bytes.readDoubleLE(40) === term;

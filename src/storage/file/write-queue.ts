@@ -160,7 +160,8 @@ export class WriteQueue {
   #tryPlan(request: Request): PlannedChange | undefined {
     try {
       const planned = request.plan();
-      if (costOf(planned) > LIMITS.storageWriteBytesMax) throw new RangeError("a write exceeds the maximum record size");
+      if (costOf(planned) > LIMITS.storageWriteBytesMax)
+        throw new RangeError("a write exceeds the maximum record size");
       return planned;
     } catch (cause) {
       this.#waiting.shift();

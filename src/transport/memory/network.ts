@@ -129,7 +129,9 @@ export class MemoryNetwork implements MemoryEndOwner {
   listen(transport: MemoryTransport): void {
     const { address } = transport;
     if (this.#listeners.has(address)) {
-      throw mosaikError("address-in-use", `another transport is already listening on ${address}`, { details: { address } });
+      throw mosaikError("address-in-use", `another transport is already listening on ${address}`, {
+        details: { address },
+      });
     }
     this.#listeners.set(address, transport);
     this.#moved.delete(address);

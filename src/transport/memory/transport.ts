@@ -91,7 +91,8 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     if (this.#knownAddress === this.address) return;
     this.#knownAddress = this.address;
     for (const end of [...this.#ends]) {
-      if (end.localAddress !== this.address) end.breakDown(new Error(`this host no longer has the address ${end.localAddress}`));
+      if (end.localAddress !== this.address)
+        end.breakDown(new Error(`this host no longer has the address ${end.localAddress}`));
     }
   }
 
@@ -269,7 +270,10 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     this.#dialling.delete(end);
     end.destroy();
     if (dialling === undefined) this.counters.handshakesFailed++;
-    else dialling.reject(new DialError("handshake-failed", `${end.remoteAddress}: connection closed during the handshake`));
+    else
+      dialling.reject(
+        new DialError("handshake-failed", `${end.remoteAddress}: connection closed during the handshake`),
+      );
   }
 }
 

@@ -173,7 +173,8 @@ export class Carrier implements CarriedStreamHost {
   }
 
   #onOpen(id: number, protocol: Protocol): void {
-    if (!this.#isRemote(id) || id < this.#remoteIdMin) throw new DecodeError("the peer opened a stream with an invalid or reused id");
+    if (!this.#isRemote(id) || id < this.#remoteIdMin)
+      throw new DecodeError("the peer opened a stream with an invalid or reused id");
     this.#remoteIdMin = id + 2;
     if (this.#remoteStreams >= LIMITS.carriedStreamsMax) {
       throw new DecodeError("too many multiplexed streams", { closeCode: CLOSE.overloaded });
@@ -208,6 +209,7 @@ export class Carrier implements CarriedStreamHost {
 
   #onClose(reason: string): void {
     this.#idle?.cancel();
-    for (const stream of [...this.#streams.values()]) stream.breakDown(new Error(`the multiplexed connection failed: ${reason}`));
+    for (const stream of [...this.#streams.values()])
+      stream.breakDown(new Error(`the multiplexed connection failed: ${reason}`));
   }
 }

@@ -65,7 +65,8 @@ export class SendWindow {
   onRead(bytes: number): void {
     this.#read += bytes;
     this.#toldUs = this.#clock.monotonicUs();
-    if (this.#read > this.#sent) throw new DecodeError("the peer acknowledged more bytes than the multiplexed stream sent");
+    if (this.#read > this.#sent)
+      throw new DecodeError("the peer acknowledged more bytes than the multiplexed stream sent");
     const { sinceUs, fromRead, untilRead } = this.#round;
     const tookUs = this.#clock.monotonicUs() - sinceUs;
     if (tookUs < BURST_US) this.#round.fromRead = Math.max(fromRead, this.#read);

@@ -163,7 +163,14 @@ export class Acceptor {
 
 function listenError(address: Address, cause: Error & { code?: string | undefined }): MosaikError {
   if (cause.code === "EADDRINUSE") {
-    return mosaikError("address-in-use", `cannot listen on ${address} because it is already in use: stop the process that uses it, or choose a different port in \`listen\``, { details: { address }, cause });
+    return mosaikError(
+      "address-in-use",
+      `cannot listen on ${address} because it is already in use: stop the process that uses it, or choose a different port in \`listen\``,
+      { details: { address }, cause },
+    );
   }
-  return badOption("listen", `must be an address that this host can bind, got ${address} (${cause.code ?? cause.message})`);
+  return badOption(
+    "listen",
+    `must be an address that this host can bind, got ${address} (${cause.code ?? cause.message})`,
+  );
 }

@@ -48,7 +48,8 @@ const NO_ALPN_ALERT = "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
 export async function dialAddress(options: DialerOptions, target: DialTarget): Promise<TlsConnection> {
   const { env, timeoutMs } = options;
   const parsed = parseAddress(target.address);
-  if (parsed === undefined) throw new DialError("unreachable", `${target.address} is not a valid \`host:port\` address`);
+  if (parsed === undefined)
+    throw new DialError("unreachable", `${target.address} is not a valid \`host:port\` address`);
   const deadlineUs = env.clock.monotonicUs() + timeoutMs * 1000;
   const onTimeout = (): DialError => new DialError("unreachable", `DNS lookup of ${parsed.host} timed out`);
   const found = await withDeadline<readonly string[]>(

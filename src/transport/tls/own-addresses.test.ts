@@ -63,7 +63,7 @@ test("an address that is gone for one look breaks no connection", async () => {
     onMachine(() => ({}));
     near.refresh();
     near.refresh();
-    assert.match(String(await closed), /does not have 127\.0\.0\.1 any more/);
+    assert.match(String(await closed), /no longer has the address 127\.0\.0\.1/);
   } finally {
     mock.restoreAll();
     syncBuiltinESMExports();

@@ -14,7 +14,8 @@ export type PeerCheck =
  */
 export function checkPeer(socket: TLSSocket, protocols: readonly Protocol[], selfId: PeerId): PeerCheck {
   if (socket.getProtocol() !== "TLSv1.3") return refuse("handshake-failed", "the peer does not use TLS 1.3");
-  if (socket.isSessionReused()) return refuse("handshake-failed", "the peer resumed a TLS session, which does not prove its key");
+  if (socket.isSessionReused())
+    return refuse("handshake-failed", "the peer resumed a TLS session, which does not prove its key");
   const protocol = socket.alpnProtocol;
   if (typeof protocol !== "string" || !protocols.includes(protocol))
     return refuse("alpn-refused", "no common protocol");

@@ -37,7 +37,7 @@ test("a missing record says what to write, and an abort cancels the query", asyn
   };
   const missing = resolveService(NAME, never(), resolve, silent);
   cancel();
-  await rejects(missing, { failure: "unreachable", message: /write its full name/ });
+  await rejects(missing, { failure: "unreachable", message: /use the fully qualified name/ });
   const controller = new AbortController();
   const aborted = resolveService(NAME, controller.signal, resolve, silent);
   controller.abort(new Error("enough"));
