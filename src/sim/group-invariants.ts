@@ -416,10 +416,7 @@ export class GroupInvariants implements GroupMonitor {
     this.#serving.set(source.group, serving);
     if (serving === source.incarnation || this.#areRivalsAllowed) return;
     const [one, two] = [serving, source.incarnation].map((id) => UniqueId.short(id));
-    throw new RunViolation(
-      "one-open-incarnation",
-      `incarnations ${one} and ${two} of one group both accepted commands`,
-    );
+    throw new RunViolation("one-open-incarnation", `incarnations ${one} and ${two} of a group both accepted writes`);
   }
 
   #observer(source: MonitorSource): RaftInvariants {

@@ -267,11 +267,7 @@ export class RaftInvariants {
     });
     facts.applied = entry.index;
     const known = this.#committed[entry.index - 1];
-    check(
-      known !== undefined,
-      "state-machine-safety",
-      () => `${node} applied entry ${entry.index} before it was committed`,
-    );
+    check(known !== undefined, "state-machine-safety", () => `${node} applied uncommitted entry ${entry.index}`);
     if (known !== undefined) this.#checkSame(node, entry, known, "applied");
   }
 

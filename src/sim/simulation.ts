@@ -475,10 +475,7 @@ export class SimulatedNode {
    */
   #onDamaged(): void {
     if (++this.#damages <= this.#disk.decays) return;
-    const violation = new RunViolation(
-      "durability",
-      `${this.name} quarantined a store as corrupt, although no bit had flipped`,
-    );
+    const violation = new RunViolation("durability", `${this.name} reported corruption, but no bit had flipped`);
     this.#simulation.world.fail(violation);
   }
 

@@ -57,12 +57,7 @@ export class CustomCalls {
       const giveUp = (): void => {
         this.#isGivenUp = true;
         this.#calls.delete(call);
-        reject(
-          mosaikError(
-            "closed",
-            `the store of group \`${this.#name}\` did not complete \`${name}\` before the member stopped`,
-          ),
-        );
+        reject(mosaikError("closed", `the store of group \`${this.#name}\` did not complete \`${name}\``));
       };
       const call: Call = { name, sinceUs: this.#env.clock.monotonicUs(), giveUp };
       this.#calls.add(call);

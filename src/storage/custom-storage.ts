@@ -243,10 +243,7 @@ function wrongStore(store: Storage): string | undefined {
 
 function wrongReader(reader: SnapshotReader | undefined): string | undefined {
   if (reader === undefined) return undefined;
-  return (
-    lacks("read", "close")(reader) ??
-    (isHead(reader.head) ? undefined : "returned a snapshot reader without a valid `head`")
-  );
+  return lacks("read", "close")(reader) ?? (isHead(reader.head) ? undefined : "returned an invalid snapshot `head`");
 }
 
 /** @param count - the expected number of entries, or undefined if the log changed meanwhile */

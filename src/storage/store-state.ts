@@ -84,10 +84,7 @@ export class StoreState {
     if (change.hardState !== undefined) this.#hardState = change.hardState;
     if (change.truncateFrom !== undefined) this.truncate(change.truncateFrom);
     for (const entry of change.entries ?? []) {
-      assert(
-        entry.index === this.last.index + 1,
-        `entries must be consecutive, got index ${entry.index} after ${this.last.index}`,
-      );
+      assert(entry.index === this.last.index + 1, `entry ${entry.index} cannot follow ${this.last.index}`);
       this.#entries.push(entry);
     }
   }

@@ -29,10 +29,7 @@ export interface SnapshotWriter {
    * space than a vote. If even that is unavailable (`storage-full`), the caller may retry them.
    */
   seal(): Promise<void>;
-  /**
-   * Closes the writer and replaces the previous snapshot, leaving the log unchanged. Has no effect if the store has a
-   * newer snapshot.
-   */
+  /** Closes the writer and replaces the previous snapshot, leaving the log unchanged. Has no effect if the store has a newer snapshot. */
   save(): Promise<void>;
   /**
    * Closes the writer and replaces the previous snapshot and the whole log, like `resetTo`. `whose` binds an unused
@@ -122,10 +119,7 @@ export interface Storage {
   readonly predecessor: SetAside | undefined;
   /** The position of the last entry. If the log is empty, that of the last pruned entry or of the snapshot, or 0/0. */
   readonly last: LogPosition;
-  /**
-   * `start` is the last pruned index, or 0; the first readable entry is the one after it. `end` is the index of the
-   * last entry.
-   */
+  /** `start` is the last pruned index, or 0; the first readable entry is the one after it. `end` is the index of the last entry. */
   readonly available: { readonly start: Index; readonly end: Index };
 
   /** Returns the entry, or undefined if the log does not have it. */
@@ -145,19 +139,13 @@ export interface Storage {
   truncate(from: Index): Promise<void>;
   /** Removes all entries up to and including `upTo`, which may be past the end of the log. Idempotent. */
   prunePrefix(upTo: Index): Promise<void>;
-  /**
-   * Replaces the snapshot and the whole log. The log continues after `snapshot.index`. The caller must not write
-   * entries meanwhile.
-   */
+  /** Replaces the snapshot and the whole log. The log continues after `snapshot.index`. The caller must not write entries meanwhile. */
   resetTo(snapshot: Snapshot): Promise<void>;
   /** Starts a snapshot that is written in chunks. */
   createSnapshot(place: SnapshotPlace): Promise<SnapshotWriter>;
   /** Opens the current snapshot, or returns undefined if there is none. It stays readable until its reader is closed. */
   openSnapshot(): Promise<SnapshotReader | undefined>;
-  /**
-   * Quarantines the store, so that the next `open` creates a new one. The caller may retry if the disk was full
-   * (`storage-full`).
-   */
+  /** Quarantines the store, so that the next `open` creates a new one. The caller may retry if the disk was full (`storage-full`). */
   setAside(reason: string): Promise<void>;
   /**
    * Creates a store that will replace this one. Only one can exist at a time, and closing this store deletes it.

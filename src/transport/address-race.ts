@@ -2,9 +2,7 @@ import { type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
 import { combineFailures } from "./dialing.ts";
 import { type Address, DialError } from "./types.ts";
 
-/**
- * Delay before the next address is tried in parallel with an unresponsive one (RFC 8305, section 5).
- */
+/** Delay before the next address is tried in parallel with an unresponsive one (RFC 8305, section 5). */
 const HEAD_START_MS = 250;
 /**
  * The next address is tried after this time if a peer has accepted the connection. On a busy host the handshake

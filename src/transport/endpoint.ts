@@ -498,10 +498,7 @@ class LinkEndpoint implements CountingEndpoint {
 
   // ── In ──
 
-  /**
-   * Accepts a stream of a carrier. The transport counts the whole carrier as one connection, so the streams have their
-   * own limit.
-   */
+  /** Accepts a stream of a carrier. The transport counts the whole carrier as one connection, so the streams have their own limit. */
   #onCarried(stream: Connection): void {
     if (!this.#carriedHandshakes.begin(stream.remoteId)) return stream.destroy();
     void this.#onConnection(stream).finally(() => this.#carriedHandshakes.end(stream.remoteId));

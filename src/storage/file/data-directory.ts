@@ -74,10 +74,7 @@ export async function openDataDirectory(env: Env, path: string): Promise<DataDir
   return new LockedDirectory({ env, files, path: directory, lock, syncs });
 }
 
-/**
- * A data directory that this process has locked. It restores the directory, the lock and the identity if they are
- * deleted.
- */
+/** A data directory that this process has locked. It restores the directory, the lock and the identity if they are deleted. */
 class LockedDirectory implements DataDirectory, DirectoryGuard {
   readonly path: string;
   readonly storage: StorageFactory;

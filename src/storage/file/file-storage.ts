@@ -168,10 +168,7 @@ export class FileStorage implements Storage {
   async createSnapshot(place: SnapshotPlace): Promise<SnapshotWriter> {
     this.#check();
     const { index, term, configuration } = place;
-    assert(
-      configuration.length <= LIMITS.snapshotConfigurationBytesMax,
-      "a snapshot's configuration must not exceed the size limit",
-    );
+    assert(configuration.length <= LIMITS.snapshotConfigurationBytesMax, "the configuration is too large");
     const id = drawOpeningId(this.#o.env);
     this.#incoming.add(id);
     try {

@@ -1,7 +1,4 @@
-/**
- * `read` and `write` open an existing file. `create` opens a file for writing, creates it if it is missing, and does
- * not empty it.
- */
+/** `read` and `write` open an existing file. `create` opens a file for writing, creates it if it is missing, and does not empty it. */
 export type OpenMode = "read" | "write" | "create";
 
 /**
@@ -22,10 +19,7 @@ export interface OpenFile {
   read(into: Uint8Array, position: number): Promise<number>;
   /** Writes all of `bytes`. If it rejects, any part of them may be in the file. `bytes` must not change meanwhile. */
   write(bytes: Uint8Array, position: number): Promise<void>;
-  /**
-   * Makes written data survive a power loss. After a failure the data may be lost, and a second call that succeeds
-   * proves nothing.
-   */
+  /** Makes written data survive a power loss. After a failure the data may be lost, and a second call that succeeds proves nothing. */
   syncData(): Promise<void>;
   look(): Promise<Whereabouts>;
   /** Waits for calls in flight. Idempotent. */

@@ -164,10 +164,7 @@ function readMarks(input: RecordReader): StoreMetadata {
 }
 
 function writeHardState(out: RecordWriter, { term, votedFor }: HardState): void {
-  assert(
-    votedFor === undefined || Buffer.byteLength(votedFor) <= MEMBER_ID_BYTES_MAX,
-    "a member id must not exceed the size limit",
-  );
+  assert(votedFor === undefined || Buffer.byteLength(votedFor) <= MEMBER_ID_BYTES_MAX, "the member id is too long");
   out.integer(term);
   out.optional(votedFor, (id) => out.text(id));
 }

@@ -1,7 +1,4 @@
-/**
- * Reads a store from its folder without changing it, and decides whether it is intact or corrupt. A torn last write
- * is not corruption.
- */
+/** Reads a store from its folder without changing it, and decides whether it is intact or corrupt. A torn last write is not corruption. */
 import { LIMITS } from "../../env/index.ts";
 import type { Index } from "../../raft/index.ts";
 import type { SnapshotHead, StoreId } from "../types.ts";
@@ -207,10 +204,7 @@ export class Replay {
     this.marks = afterRecord(marks, record);
   }
 
-  /**
-   * A checkpoint repeats the state after all earlier segments. The first one is the only source for segments that were
-   * deleted.
-   */
+  /** A checkpoint repeats the state after all earlier segments. The first one is the only source for segments that were deleted. */
   #checkpoint(marks: StoreMetadata): void {
     if (this.marks === undefined) {
       this.marks = marks;

@@ -9,10 +9,7 @@ import { RecordWriter } from "./record-bytes.ts";
 import { type LogRecord, type StoreMetadata, writeRecord } from "./records.ts";
 
 const ZEROS = Buffer.alloc(1024 * 1024);
-/**
- * How long a check that the tail is still under its path stays valid. A check for each frame would cost a twentieth of
- * the throughput.
- */
+/** How long a check that the tail is still under its path stays valid. A check for each frame would cost a twentieth of the throughput. */
 const LOOK_EVERY_US = 5_000;
 
 /**
@@ -61,10 +58,7 @@ export interface SegmentLogOptions {
   readonly checkOwner: () => void;
 }
 
-/**
- * The segment files of one store. It does not interpret the records. Calls must not overlap, except those of
- * `prepareNext` and `read`.
- */
+/** The segment files of one store. It does not interpret the records. Calls must not overlap, except those of `prepareNext` and `read`. */
 export class SegmentLog {
   readonly #o: SegmentLogOptions;
   readonly #writer = new RecordWriter();

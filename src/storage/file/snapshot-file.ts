@@ -15,10 +15,7 @@ import type { SnapshotRef } from "./records.ts";
 
 const MAGIC = Buffer.from("mosaiksn");
 const VERSION = 1;
-/**
- * Magic, version, chunk size, id, index, term, length of the configuration, and a checksum over the head and the
- * configuration.
- */
+/** Magic, version, chunk size, id, index, term, length of the configuration, and a checksum over the head and the configuration. */
 const HEAD_BYTES = 8 + 4 + 4 + 16 + 8 + 8 + 4 + 4;
 const SUM_BYTES = 4;
 

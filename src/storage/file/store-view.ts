@@ -68,7 +68,7 @@ export class StoreView {
     }
     if (entries !== undefined && entries.length > 0) {
       for (const [i, { index }] of entries.entries()) {
-        assert(index === last.index + 1 + i, `entries must be consecutive, got index ${index} after ${last.index + i}`);
+        assert(index === last.index + 1 + i, `entry ${index} cannot follow ${last.index + i}`);
       }
       records.push({ type: "entries", entries });
     }

@@ -80,10 +80,7 @@ export class WriteQueue {
     this.#view = parts.view;
   }
 
-  /**
-   * Set permanently after a failed write. `storage-full` means that the operating system rejected it, so the store
-   * may be reopened.
-   */
+  /** Set permanently after a failed write. `storage-full` means that the operating system rejected it, so the store may be reopened. */
   get failure(): MosaikError<"storage-failed" | "storage-full"> | undefined {
     return this.#failure;
   }

@@ -36,10 +36,7 @@ export interface NodeDisk {
   storage(env: Env): StorageFactory;
   /** Sets the duration of later syncs. Without an argument it is 0.1 to 3 ms again. */
   setSyncDelay(delay?: SyncDelay): void;
-  /**
-   * Limits file growth to this many bytes. Without an argument, removes the limit. Terms and votes have reserved
-   * space.
-   */
+  /** Limits file growth to this many bytes. Without an argument, removes the limit. Terms and votes have reserved space. */
   setRoom(bytes?: number): void;
   /** Makes the call after `steps` more successful ones fail with EIO. */
   failAfter(steps: number): void;

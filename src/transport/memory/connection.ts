@@ -121,10 +121,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
     else if (this.#state === "open") this.#finish(cause);
   }
 
-  /**
-   * @internal Called when the node crashes. If `isSilent`, the peer notices nothing until it sends something and the
-   * host is back.
-   */
+  /** @internal Called when the node crashes. If `isSilent`, the peer notices nothing until it sends something and the host is back. */
   die(heir: MemoryEndOwner, isSilent: boolean): void {
     if (this.isOver) return;
     this.#state = "dead";

@@ -270,10 +270,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     this.#dialling.delete(end);
     end.destroy();
     if (dialling === undefined) this.counters.handshakesFailed++;
-    else
-      dialling.reject(
-        new DialError("handshake-failed", `${end.remoteAddress}: connection closed during the handshake`),
-      );
+    else dialling.reject(new DialError("handshake-failed", `${end.remoteAddress}: connection closed`));
   }
 }
 

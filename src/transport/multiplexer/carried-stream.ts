@@ -19,10 +19,7 @@ export interface CarriedStreamHost {
   readonly leftBytes: number;
   /** Derives the secret of a stream. */
   secretOf(id: number): Uint8Array;
-  /**
-   * Called when the stream has something to send and credit in its window. The carrier calls `sendPiece` when the
-   * stream's turn comes.
-   */
+  /** Called when the stream has something to send and credit in its window. The carrier calls `sendPiece` when the stream's turn comes. */
   onReady(stream: CarriedStream): void;
   sendBytes(id: number, bytes: Uint8Array): void;
   sendRoom(id: number, bytes: number): void;
@@ -133,9 +130,7 @@ export class CarriedStream implements Connection {
     this.#endIfSent();
   }
 
-  /**
-   * @internal Passes one piece to the carrier. Returns true if the stream has more to send and enough credit for it.
-   */
+  /** @internal Passes one piece to the carrier. Returns true if the stream has more to send and enough credit for it. */
   sendPiece(): boolean {
     const [first] = this.#waiting;
     const length = this.#pieceBytes;

@@ -42,10 +42,7 @@ export class Carrier implements CarriedStreamHost {
   #remoteIdMin: number;
   #remoteStreams = 0;
   #isFull = false;
-  /**
-   * The link's `receivedBytes` when a stream last got no answer. While that number stays the same, the peer may be
-   * dead.
-   */
+  /** The link's `receivedBytes` when a stream last got no answer. While that number stays the same, the peer may be dead. */
   #doubtedAtBytes = -1;
   #idle: Timer | undefined;
 
@@ -72,10 +69,7 @@ export class Carrier implements CarriedStreamHost {
     return this.link.isOpen && !isDoubted && this.#streams.size - this.#remoteStreams < LIMITS.carriedStreamsMax;
   }
 
-  /**
-   * Opens a stream without waiting for the peer, so the first bytes travel with the request. Allowed only while
-   * `hasRoom` is true.
-   */
+  /** Opens a stream without waiting for the peer, so the first bytes travel with the request. Allowed only while `hasRoom` is true. */
   open(protocol: Protocol): Connection {
     const id = this.#nextId;
     this.#nextId += 2;

@@ -6,10 +6,7 @@ import { DecodeError } from "../../wire/index.ts";
  * another stream's heartbeat.
  */
 const UNDER_WAY_US = 500_000;
-/**
- * Bytes that are acknowledged so soon after the end of a round trip belong to that round trip. They do not measure
- * the next one.
- */
+/** Bytes that are acknowledged so soon after the end of a round trip belong to that round trip. They do not measure the next one. */
 const BURST_US = 1_000;
 /** A measured rate expires after this time, because the connection may have slowed down. */
 const PACE_VALID_US = 1_000_000;

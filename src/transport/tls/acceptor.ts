@@ -90,9 +90,7 @@ export class Acceptor {
     this.#awaitHello(tcp, host, formatAddress(host, port), slot.endHandshake);
   }
 
-  /**
-   * Waits for the client's first bytes, then for its turn. An idle client costs a TCP socket, but no TLS handshake.
-   */
+  /** Waits for the client's first bytes, then for its turn. An idle client costs a TCP socket, but no TLS handshake. */
   #awaitHello(tcp: Socket, host: string, remoteAddress: Address, endHandshake: () => void): void {
     const { env, limits, counters, sockets } = this.#options;
     sockets.add(tcp);
@@ -169,8 +167,5 @@ function listenError(address: Address, cause: Error & { code?: string | undefine
       { details: { address }, cause },
     );
   }
-  return badOption(
-    "listen",
-    `must be an address that this host can bind, got ${address} (${cause.code ?? cause.message})`,
-  );
+  return badOption("listen", `must be an address this host can bind, got ${address} (${cause.code ?? cause.message})`);
 }

@@ -64,10 +64,7 @@ function pemOf(label: string, der: Buffer): string {
   return [`-----BEGIN ${label}-----`, ...lines, `-----END ${label}-----`, ""].join("\n");
 }
 
-/**
- * Returns the peer id of a certificate, or undefined if its key is not Ed25519. TLS has proved that the peer holds the
- * private key.
- */
+/** Returns the peer id of a certificate, or undefined if its key is not Ed25519. TLS has proved that the peer holds the private key. */
 export function peerIdOf(certificate: X509Certificate): PeerId | undefined {
   const key = publicKeyOf(certificate);
   if (key?.asymmetricKeyType !== "ed25519") return undefined;

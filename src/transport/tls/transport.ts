@@ -25,9 +25,7 @@ import { resolveService } from "./service-records.ts";
 export interface TlsTransportOptions {
   readonly env: Env;
   readonly identity: Identity;
-  /**
-   * The address to listen on, as `host:port`. Port 0 means any free port. Undefined means any free port on loopback.
-   */
+  /** The address to listen on, as `host:port`. Port 0 means any free port. Undefined means any free port on loopback. */
   readonly listen: Address | undefined;
   /** Replaces `LIMITS` in tests. */
   readonly limits?: Partial<TransportLimits>;
