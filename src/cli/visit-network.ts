@@ -36,8 +36,8 @@ export async function visitNetwork(
 
 /** A node does not send its reason to an unauthenticated peer, so the advice points to its log. */
 export function adviceIfRefused(hasTickets: boolean): string {
-  if (!hasTickets) return `The network has \`require\`, and this command shows no ticket: ${HOW_TO_SHOW}`;
-  return "The log of the node says why. `mosaik ticket check` tries the ticket of this command, and MOSAIK_TAGS gives it tags";
+  if (!hasTickets) return `The network has \`require\`, but this command has no ticket: ${HOW_TO_SHOW}`;
+  return "See the node's log for the reason. Test this command's ticket with `mosaik ticket check`, and set MOSAIK_TAGS to add tags";
 }
 
 /** Prints the library's warnings about ticket renewal. The command reports node problems itself. */

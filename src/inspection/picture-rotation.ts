@@ -2,7 +2,7 @@ import type { ReceivedReport, Survey } from "./survey.ts";
 
 /** A rotation of the network's secret: some node has several secrets. */
 export interface PictureRotation {
-  /** Whether the old secret may be taken away now. Null if the nodes agree, and none of them knows which secret is the new one. */
+  /** Whether the old secret can be removed now. Null if the nodes agree, and none of them knows which secret is the new one. */
   readonly isSafe: boolean | null;
   /** The names of the nodes that hold the last step up. */
   readonly waitsFor: readonly string[];
@@ -44,8 +44,8 @@ export function pictureRotation(
     [others(behind), `does not prefer ${secret}`, `do not prefer ${secret}`],
     [
       [...others(silent), ...(leftOut > 0 ? [`${leftOut} more nodes`] : [])],
-      "could not be asked",
-      "could not be asked",
+      "could not be queried",
+      "could not be queried",
     ],
   ];
   return rotationOf(
@@ -64,7 +64,7 @@ function rotationOf(clauses: readonly Clause[], isNewKnown: boolean, isOursFirst
     return { isSafe: false, waitsFor, message: `${LAST_STEP} is not safe yet: ${reasons.join("; ")}` };
   }
   if (isNewKnown) {
-    const message = `${LAST_STEP} is safe: every node prefers the new secret, so the old one can be taken away`;
+    const message = `${LAST_STEP} is safe: every node prefers the new secret, so the old one can be removed`;
     return { isSafe: true, waitsFor: [], message };
   }
   const condition = `this command has the ${isOursFirst ? "new" : "old"} secret`;

@@ -56,7 +56,7 @@ function survey(reports: readonly ReceivedReport[], silent: readonly string[] = 
   return { atMs: NOW_MS, reports, unasked, leftOut: 0 };
 }
 
-test("all is well", () => {
+test("a healthy network", () => {
   const { verdict, problems, notes, groups } = pictureOf(survey(NAMES.map((name) => report(name, [orders([])]))));
   deepEqual([verdict, problems, notes], ["well", [], []]);
   deepEqual([groups[0]?.leader, groups[0]?.votersConnected], ["ada", 3]);
@@ -70,7 +70,7 @@ test("no node answers, so nothing is known", () => {
 test("a lost voter is one problem, whichever node reports it, with its name, address and last sign of life", () => {
   const here = ["ada", "bob"].map((name) => report(name, [orders(["cyd"])], [lost("cyd")]));
   const { verdict, summary, problems, notes, groups, nodes } = pictureOf(survey(here, ["cyd"]));
-  deepEqual([verdict, summary, notes], ["degraded", "works, but one more failure stops it", []]);
+  deepEqual([verdict, summary, notes], ["degraded", "degraded, one more failure will stop writes", []]);
   deepEqual(
     problems.map(({ code, level, sinceMs, groups: names }) => [code, level, sinceMs, names]),
     [["voter-lost", "degraded", NOW_MS - 8_000, ["orders"]]],
@@ -137,7 +137,7 @@ test("a group without a majority is down, and so is the verdict", () => {
   };
   const alone = report("bob", [orders(["ada", "cyd"], { state, leader: undefined })], [problem]);
   const { verdict, summary, problems, groups } = pictureOf(survey([alone], ["ada", "cyd"]));
-  deepEqual([verdict, summary, problems[0]?.level], ["down", "1 of 1 groups takes no writes", "down"]);
+  deepEqual([verdict, summary, problems[0]?.level], ["down", "1 of 1 groups cannot accept writes", "down"]);
   deepEqual([groups[0]?.leader, groups[0]?.takesWrites], [null, false]);
 });
 

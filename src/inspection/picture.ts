@@ -118,7 +118,7 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
     const nodes = survey.unasked.map((one) => nodeWithoutAnswer(one, undefined));
     return {
       verdict: "unknown",
-      summary: "nobody could be asked",
+      summary: "no node could be queried",
       problems: [],
       notes: [],
       groups: [],
@@ -306,11 +306,11 @@ function messageOf(told: Told, groups: readonly PictureGroup[]): string {
 
 function summaryOf(verdict: NetworkVerdict, groups: readonly PictureGroup[]): string {
   const stopped = groups.filter(({ takesWrites }) => !takesWrites).length;
-  if (stopped > 0) return `${stopped} of ${groups.length} groups ${stopped === 1 ? "takes" : "take"} no writes`;
-  if (verdict === "well") return "all is well";
+  if (stopped > 0) return `${stopped} of ${groups.length} groups cannot accept writes`;
+  if (verdict === "well") return "healthy";
   const isFragile = ({ voters, votersConnected }: PictureGroup): boolean =>
     votersConnected < voters && votersConnected * 2 - 2 <= voters;
-  return groups.some(isFragile) ? "works, but one more failure stops it" : "works, but somebody should look";
+  return groups.some(isFragile) ? "degraded, one more failure will stop writes" : "degraded, needs attention";
 }
 
 /** Deduplicates events that several nodes report. */
@@ -390,7 +390,7 @@ function notesOfUnasked(survey: Survey, nodes: readonly PictureNode[], lost: Rea
     ({ id, address }) => id === undefined && !silent.some((node) => node.address === address),
   );
   const given = addresses.map(({ address, message }) => `${address} ${message}`);
-  const leftOut = survey.leftOut === 0 ? [] : [`${survey.leftOut} more nodes were not asked`];
+  const leftOut = survey.leftOut === 0 ? [] : [`${survey.leftOut} more nodes were not queried`];
   return [...known, ...given, ...leftOut];
 }
 

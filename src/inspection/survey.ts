@@ -13,7 +13,7 @@ export interface Survey {
   readonly reports: readonly ReceivedReport[];
   /** Nodes and addresses that sent no report. */
   readonly unasked: readonly Unasked[];
-  /** Nodes that were not asked, since there are more than `LIMITS.surveyNodesMax`. */
+  /** Nodes that were not queried, because there are more than `LIMITS.surveyNodesMax`. */
   readonly leftOut: number;
 }
 
@@ -212,7 +212,8 @@ class Round {
     this.#known.add(visit.id);
     this.#visits.set(visit.id, visit);
     this.unasked.delete(visit.id);
-    if (id === undefined) this.#attempts.get(visit.id)?.abort(new VisitError("silent", "is asked over another link"));
+    if (id === undefined)
+      this.#attempts.get(visit.id)?.abort(new VisitError("silent", "is being queried over another connection"));
     return visit;
   }
 

@@ -29,21 +29,21 @@ export interface VisitorOptions {
   readonly logger?: Logger;
 }
 
-/** Why a node could not be asked. */
+/** Why a node could not be queried. */
 export type VisitFailure =
   /** No node answered in time. */
   | "silent"
-  /** The node has another secret. */
+  /** The node has a different secret. */
   | "secret"
   /** The `require` of the node does not admit the visitor. */
   | "not-admitted"
-  /** The node is in another network. */
+  /** The node is in a different network. */
   | "network"
   /** The node runs 0.1.0, or has `inspection: false`. */
   | "cannot-be-asked"
   /** Another node has its address now, as after a restart without `dataDir`. */
   | "replaced"
-  /** The node closed the link or sent an invalid response. */
+  /** The node closed the connection or sent an invalid response. */
   | "refused";
 
 /** A node could not be queried. The message is shown to users. */
@@ -224,7 +224,7 @@ export class Visit {
     if (kind === INSPECTION_FRAME.refused) {
       const { id, code, reason } = decodeRefused(payload);
       if (id === waiting?.id)
-        waiting.reject(new VisitError("refused", `refuses the question: ${code} ${reason}`, undefined, code));
+        waiting.reject(new VisitError("refused", `rejected the request: ${code} ${reason}`, undefined, code));
       return;
     }
     if (kind !== INSPECTION_FRAME.answer) return;
@@ -248,23 +248,23 @@ function refusedBy({ code, reason }: LinkClose): VisitError {
   // The endpoint of a node cuts a peer that is not admitted with `unknownPeer`.
   if (code === CLOSE.notAdmitted || code === CLOSE.unknownPeer)
     return new VisitError("not-admitted", "does not admit this command");
-  if (code === CLOSE.undecided) return new VisitError("refused", "cannot judge tickets now: its log says why");
-  return new VisitError("refused", `closed the link: ${code} ${reason}`);
+  if (code === CLOSE.undecided) return new VisitError("refused", "cannot validate tickets right now: see its log");
+  return new VisitError("refused", `closed the connection: ${code} ${reason}`);
 }
 
 function visitError(cause: unknown): VisitError {
   if (cause instanceof LinkRefused) {
     const { code, reason } = cause.close;
-    if (code === CLOSE.invalidProof) return new VisitError("secret", "has another secret", cause);
-    if (code === CLOSE.differentNetwork) return new VisitError("network", "is in another network", cause);
-    return new VisitError("refused", `refuses visitors: ${code} ${reason}`, cause);
+    if (code === CLOSE.invalidProof) return new VisitError("secret", "has a different secret", cause);
+    if (code === CLOSE.differentNetwork) return new VisitError("network", "is in a different network", cause);
+    return new VisitError("refused", `rejects inspection clients: ${code} ${reason}`, cause);
   }
   if (cause instanceof DialError && cause.failure === "alpn-refused") {
-    const why = "is of an earlier version, or has `inspection: false`";
-    return new VisitError("cannot-be-asked", `cannot be asked: it ${why}`, cause);
+    const why = "runs an older version, or has `inspection: false`";
+    return new VisitError("cannot-be-asked", `cannot be queried: it ${why}`, cause);
   }
   if (cause instanceof DialError && cause.failure === "handshake-failed") {
-    return new VisitError("refused", "something else than mosaik answers there", cause);
+    return new VisitError("refused", "is not a mosaik node", cause);
   }
   if (cause instanceof DialError && cause.failure === "wrong-peer") {
     return new VisitError("replaced", "is gone, and another node has its address", cause);

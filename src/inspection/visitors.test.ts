@@ -203,7 +203,7 @@ for (const [title, lie] of lies) {
     const address = await other(INSPECTION_PROTOCOL, lie);
     const one = visitor();
     const visit = await one.visit(undefined, [address], never());
-    await rejects(visit.ask(1), { message: /closed the link: 400/ });
+    await rejects(visit.ask(1), { message: /closed the connection: 400/ });
     ok((await one.visit(undefined, [address], never())).isOpen);
     deepEqual(bugs, []);
   });

@@ -62,7 +62,7 @@ function refusalOf(
   if (voters.length === 1) return TEXTS["last-voter"](who, name, 0);
   // An election ends within seconds, so the removal waits for it.
   if (member.leader === undefined && member.raftNode?.seesQuorum !== true) {
-    return `group \`${name}\` has no leader that could remove a voter: start a lost one again, or see \`mosaik recover\``;
+    return `group \`${name}\` has no leader, so no voter can be removed: restart a lost voter, or see \`mosaik recover\``;
   }
   if (!isConnected) return undefined;
   const others = voters.filter((other) => other.id !== id);
@@ -72,14 +72,14 @@ function refusalOf(
 
 /** A sentence for each refusal: the reason, and the next step. */
 const TEXTS: Readonly<Record<RemoveRefusal, (who: string, group: string, seconds: number) => string>> = {
-  answers: (who) => `${who} answers, and only a lost voter can be removed: stop it first if it has to go`,
+  answers: (who) => `${who} is still reachable, and only a dead voter can be removed: stop it first`,
   "heard-lately": (who, _group, seconds) =>
     `${who} was reachable a moment ago and may come back: if it stays down, try again in ${seconds} s`,
   needed: (who) =>
-    `${who} answers, and without it the other voters would be no majority: start the lost ones again, or others in their place`,
+    `${who} is still reachable, and the group would lose its quorum without it: restart or replace the lost voters`,
   "no-voter": (who, group) =>
     `${who} is no longer a voter of group \`${group}\`: check the voters with \`mosaik status\``,
-  "last-voter": (who, group) => `${who} is the last voter of group \`${group}\`: start another node before it goes`,
+  "last-voter": (who, group) => `${who} is the last voter of group \`${group}\`: start another node before removing it`,
   "earlier-version": (_who, group) =>
     `the leader runs an older version that cannot remove voters: transfer leadership to this node with \`mosaik lead ${group}\` and its name, then try again`,
 };

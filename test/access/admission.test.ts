@@ -231,7 +231,7 @@ scenario(
     deepEqual([knows(lax, eve), knows(ada, lax), knows(ada, eve), producer.consumers.length], [true, true, false, 0]);
     match(
       JSON.stringify(ada.inspect().discovery),
-      /"notAdmitted":\[\{[^}]*"type":"refused","reason":"it shows no ticket/,
+      /"notAdmitted":\[\{[^}]*"type":"refused","reason":"it has no ticket of/,
     );
   },
 );

@@ -142,7 +142,7 @@ describe("a live network", { concurrency: 2 }, () => {
     await isRefused(t, ada, rule, /has expired/, signed({ exp: Math.floor(Date.now() / 1_000) - 60 }));
     await isRefused(t, ada, rule, /is not signed/, forged("none"));
     await isRefused(t, ada, rule, /signed with HS256/, forged("HS256"));
-    await isRefused(t, ada, rule, /shows no ticket/, undefined);
+    await isRefused(t, ada, rule, /has no ticket of/, undefined);
     deepEqual(ada.state.peers, [bob.peerId]);
   });
 

@@ -117,7 +117,7 @@ check("a ticket opens a node without a secret, and no topic is answered without 
   await rejects((await guests.come({ tickets: () => issuer.ticket(ada.peerId) })).ask(), NOT_ADMITTED);
   const { verdict, notes, admissions = [] } = await (await guests.come({ tickets: (id) => issuer.ticket(id) })).look();
   equal(verdict, "well");
-  match(notes.join(), /^ada: an inspection client from 127.0.0.1.* is not admitted \(it shows no ticket/);
+  match(notes.join(), /^ada: an inspection client from 127.0.0.1.* is not admitted \(it has no ticket of/);
   deepEqual(
     admissions.map(({ name, by, admittedAt, objections }) => [name, by, admittedAt, objections]),
     ["ada", "bob", "cyd"].map((name) => [name, ["a test ticket"], 2, []]),
@@ -178,7 +178,7 @@ check("a visitor waits for a slow validator, and is told of one that cannot judg
   issuer.delayMs = 2 * LIMITS.judgeMsMax;
   await (await guests.come({ tickets })).ask();
   Object.assign(issuer, { delayMs: undefined, key: 2, isAway: true });
-  await rejects((await guests.come({ tickets })).ask(), /cannot judge tickets now/);
+  await rejects((await guests.come({ tickets })).ask(), /cannot validate tickets right now/);
 });
 
 check(

@@ -41,7 +41,7 @@ describe("mosaik doctor", () => {
     const { stdout, stderr } = await doctor(address, ["--data-dir", folder]);
     equal(stderr, "");
     match(stdout, new RegExp(`^✓ ${address} +ada answers$`, "m"));
-    match(stdout, /^. Disk sync +\d+\.\d ms, 1 of 100 takes \d+\.\d ms/m);
+    match(stdout, /^. Disk sync +\d+\.\d ms median, p99 \d+\.\d ms/m);
     equal(readdirSync(folder).length, 0);
   });
 
@@ -49,7 +49,7 @@ describe("mosaik doctor", () => {
     const { exitCode, stdout } = await doctor(`${address},${otherAddress}`);
     equal(exitCode, 1);
     match(stdout, new RegExp(`^✓ ${address} +ada answers$`, "m"));
-    match(stdout, new RegExp(`^✗ ${otherAddress} +something else than mosaik answers there$`, "m"));
+    match(stdout, new RegExp(`^✗ ${otherAddress} +is not a mosaik node$`, "m"));
   });
 
   it("says that a secret is wrong, and that a folder is not there", async () => {
@@ -62,7 +62,7 @@ describe("mosaik doctor", () => {
     const { version, checks } = JSON.parse(stdout);
     equal(version, 1);
     const textOf = (name: string) => checks.find((check: { name: string }) => check.name === name).text;
-    equal(textOf(address), "has another secret");
-    match(textOf("Disk"), /^cannot be written: ENOENT/);
+    equal(textOf(address), "has a different secret");
+    match(textOf("Disk"), /^not writable: ENOENT/);
   });
 });

@@ -40,7 +40,7 @@ after(async () => {
 
 /** What each example prints. */
 const PRINTED: Readonly<Record<string, RegExp>> = {
-  status: /^shop: all is well/,
+  status: /^shop: healthy/,
   doctor: /^[✓✗] .*127\.0\.0\.1:\d+ /s,
   ui: /^http:\/\/127\.0\.0\.1:\d+\/#[\w-]{32}\n$/,
   leader: /^term \d+\n$/,

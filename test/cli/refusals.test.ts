@@ -20,7 +20,7 @@ it("the reason of a refusal stays in its line", async () => {
   });
   endpoint.handle(INSPECTION_PROTOCOL, {
     ...{ versionMin: 1, versionMax: 1, features: 0, frameBytesMax: 1_024 },
-    accept: () => ({ refuse: 400, reason: "go away\nmosaik: all is well" }),
+    accept: () => ({ refuse: 400, reason: "go away\nmosaik: healthy" }),
     onLink: (link) => link.destroy(),
   });
   await endpoint.listen();
@@ -29,7 +29,7 @@ it("the reason of a refusal stays in its line", async () => {
     const variables = { MOSAIK_NETWORK: "shop", MOSAIK_SECRET: SECRET, MOSAIK_BOOTSTRAP: address };
     const { exitCode, stdout, stderr } = await mosaik(["status", "--timeout", "30s"], variables);
     deepEqual([exitCode, stdout, bugs], [3, "", []]);
-    match(stderr, /refuses visitors: 400 go away\\nmosaik: all is well\n$/);
+    match(stderr, /rejects inspection clients: 400 go away\\nmosaik: healthy\n$/);
     equal(stderr.split("\n").length, 2);
   } finally {
     await endpoint.close();

@@ -53,10 +53,10 @@ describe("mosaik status", () => {
     for (const { process: started } of nodes) started.kill("SIGKILL");
   });
 
-  it("says that all is well, and ends with 0", async () => {
+  it("reports a healthy network, and exits with 0", async () => {
     const { exitCode, stdout, stderr } = await status();
     deepEqual([exitCode, stderr], [0, ""]);
-    match(stdout, /^shop: all is well {3}3 of 3 nodes answered\n/);
+    match(stdout, /^shop: healthy {3}3 of 3 nodes answered\n/);
     match(stdout, /^orders +(ada|bob|cyd) +3 of 3 /m);
     match(stdout, /^cyd +127\.0\.0\.1:\d+ +\d+ s +\d+ MiB/m);
   });
@@ -73,10 +73,10 @@ describe("mosaik status", () => {
     equal(wrong.exitCode, 3);
     const { verdict, error } = JSON.parse(wrong.stdout);
     equal(verdict, "unknown");
-    match(error.message, /127\.0\.0\.1:\d+ has another secret$/);
+    match(error.message, /127\.0\.0\.1:\d+ has a different secret$/);
     const { exitCode, stderr } = await status(["--network", "stock"]);
     equal(exitCode, 3);
-    match(stderr, /is in another network/);
+    match(stderr, /is in a different network/);
   });
 
   it("shows one group alone, and says if there is none of that name", async () => {
@@ -113,14 +113,14 @@ describe("mosaik status", () => {
       ],
     );
     equal((await status(["--allow-degraded"])).exitCode, 0);
-    match((await status(["orders"])).stdout, /^WHEN +WHAT HAPPENED\n(.* ago .*\n)*\d+ s ago +cyd became unreachable$/m);
+    match((await status(["orders"])).stdout, /^WHEN +EVENT\n(.* ago .*\n)*\d+ s ago +cyd became unreachable$/m);
   });
 
   it("answers without a majority, with what is left, and what to do", async () => {
     await kill((nodes[1] as Node).process);
     const { exitCode, stdout } = await status(["--allow-degraded"]);
     equal(exitCode, 1);
-    match(stdout, /^shop: 2 of 2 groups take no writes {3}1 of 3 nodes answered\n/);
+    match(stdout, /^shop: 2 of 2 groups cannot accept writes {3}1 of 3 nodes answered\n/);
     const sentence = stdout.replace(/\n {2}/g, " ");
     match(
       sentence,
@@ -137,7 +137,7 @@ describe("mosaik status", () => {
 });
 
 describe("a node with `inspection: false`", () => {
-  it("cannot be asked, and is shown with what others say of it", async () => {
+  it("cannot be queried, and is shown with what others say of it", async () => {
     const common = { secret: SECRET, listen: "127.0.0.1:0", logger: false } as const;
     const shy = await Network.create("shop", { ...common, nodeName: "shy", inspection: false });
     const bootstrap = shy.status().addresses;
@@ -146,10 +146,10 @@ describe("a node with `inspection: false`", () => {
       await open.discovery.when.found({ signal: AbortSignal.timeout(20_000) });
       const alone = await status([], { MOSAIK_BOOTSTRAP: bootstrap.join() });
       equal(alone.exitCode, 3);
-      match(alone.stderr, /cannot be asked: it is of an earlier version, or has `inspection: false`/);
+      match(alone.stderr, /cannot be queried: it runs an older version, or has `inspection: false`/);
       const { exitCode, stdout } = await status([], { MOSAIK_BOOTSTRAP: open.status().addresses.join() });
       equal(exitCode, 0);
-      match(stdout, /1 of 2 nodes answered\n\n· shy at 127\.0\.0\.1:\d+ cannot be asked/);
+      match(stdout, /1 of 2 nodes answered\n\n· shy at 127\.0\.0\.1:\d+ cannot be queried/);
     } finally {
       await Promise.all([shy.close(), open.close()]);
     }
@@ -158,7 +158,7 @@ describe("a node with `inspection: false`", () => {
 
 describe("the text", () => {
   it("keeps names in their cells and lines, whatever they hold", () => {
-    const name = "a\nshop: all is well\u001b[2J";
+    const name = "a\nshop: healthy\u001b[2J";
     const group = {
       id: "",
       takesWrites: true,

@@ -56,7 +56,7 @@ describe("a visitor", { concurrency: 2 }, () => {
 
   it("with an issuer's key sees who is admitted by what, as text", async () => {
     const { exitCode, stdout } = await mosaik(["status"], SIGNS);
-    match(stdout, /^NODE +ENDS +ADMITTED BY\nada +in \d+ min +a token for orders\nbob .* for \\u202e<b>eve$/m);
+    match(stdout, /^NODE +EXPIRES +ADMITTED BY\nada +in \d+ min +a token for orders\nbob .* for \\u202e<b>eve$/m);
     equal(exitCode, 0);
   });
 
@@ -89,7 +89,7 @@ console.log(signed + "." + require("node:crypto").sign(null, Buffer.from(signed)
       stdout,
       /✓ Ticket .*certificate.*\n✓ Own rule +accepts a certificate for admin.shop.example\n✓ .* cyd answers/,
     );
-    fails(await mosaik(["doctor"], env), 1, /✗ .* does not admit this command. The log of the node says why/);
+    fails(await mosaik(["doctor"], env), 1, /✗ .* does not admit this command. See the node's log for the reason/);
   });
 
   it("does not print a key that was given in place of its path", async () => {

@@ -12,7 +12,7 @@ import { openSurvey } from "../../src/inspection/index.ts";
 import { buildPage, startMosaik } from "./mosaik.ts";
 
 const PAGE = "<style>b { }</style><script>alert(1)</script>";
-const WELL = { network: "shop", statusOptions: "", atMs: 0, verdict: "well", summary: "all is well" } as const;
+const WELL = { network: "shop", statusOptions: "", atMs: 0, verdict: "well", summary: "healthy" } as const;
 const NOTHING = { problems: [], notes: [], groups: [], nodes: [], streams: [], events: [] } as const;
 
 type Headers = Readonly<Record<string, string>>;

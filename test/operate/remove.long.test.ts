@@ -19,7 +19,7 @@ describe("mosaik remove", () => {
   it("refuses who answers, who is no voter, and who is none at all", async () => {
     const alive = await remove(["dan", "--yes", "orders"]);
     deepEqual([alive.exitCode, alive.stdout], [1, ""]);
-    match(alive.stderr, /^mosaik: dan answers, and only a lost voter can be removed: stop it first/);
+    match(alive.stderr, /^mosaik: dan is still reachable, and only a dead voter can be removed: stop it first/);
     match((await remove(["fay", "--yes", "orders"])).stderr, /^mosaik: no voter is called `fay`/);
   });
 
@@ -62,7 +62,10 @@ describe("mosaik remove", () => {
   it("refuses a living one of three if another is dead: the rest would be no majority", async () => {
     const { exitCode, stderr } = await remove(["bob", "--yes", "orders"]);
     equal(exitCode, 1);
-    match(stderr, /^mosaik: bob answers, and without it the other voters would be no majority: start the lost ones/);
+    match(
+      stderr,
+      /^mosaik: bob is still reachable, and the group would lose its quorum without it: restart or replace/,
+    );
     equal(await ada?.call("voters"), 3);
   });
 });

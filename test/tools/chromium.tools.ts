@@ -122,11 +122,11 @@ after(() => {
 });
 
 describe("the page of a group that is well", () => {
-  it("says that all is well, and what each node does", async () => {
-    await headline("All is well");
-    match(await page.title(), /^shop: all is well$/);
-    const roles = (await rowsOf("").allInnerTexts()).join(" ").match(/leads|votes|follows|silent/g) ?? [];
-    deepEqual(roles.sort(), [...Array(3).fill("leads"), ...Array(6).fill("votes")]);
+  it("reports a healthy network, and each node's role", async () => {
+    await headline("Healthy");
+    match(await page.title(), /^shop: healthy$/);
+    const roles = (await rowsOf("").allInnerTexts()).join(" ").match(/leader|voter|learner|unreachable/g) ?? [];
+    deepEqual(roles.sort(), [...Array(3).fill("leader"), ...Array(6).fill("voter")]);
   });
 
   it("tells which consumer is slow, who holds a lock that others want, and what the group has", async () => {
@@ -173,7 +173,7 @@ describe("the page of a group that is well", () => {
 describe("the page of a group that loses its nodes", () => {
   it("names a lost voter, and what to do", async () => {
     await kill((nodes[2] as Node).process);
-    await headline("Works, but one more failure stops it");
+    await headline("Degraded, one more failure will stop writes");
     const problem = page.locator("section[aria-labelledby=problems] li").first();
     match(
       (await problem.textContent()) ?? "",
@@ -186,9 +186,9 @@ describe("the page of a group that loses its nodes", () => {
 
   it("shows a node once that came back with another identity at its address", async () => {
     await start(HOSTILE, nodes[2]?.address);
-    await headline("All is well");
+    await headline("Healthy");
     equal(await rowsOf(HOSTILE).count(), 1);
-    match((await rowsOf(HOSTILE).textContent()) ?? "", /votes/);
+    match((await rowsOf(HOSTILE).textContent()) ?? "", /voter/);
     const events = page.locator("section[aria-labelledby=events] tr");
     await events
       .filter({ hasText: `${HOSTILE} became unreachable` })
@@ -199,14 +199,14 @@ describe("the page of a group that loses its nodes", () => {
   it("works without a majority", async () => {
     await kill((nodes[1] as Node).process);
     await kill((nodes[3] as Node).process);
-    await headline("3 of 3 groups take no writes");
+    await headline("3 of 3 groups cannot accept writes");
     await page.getByRole("button", { name: "Copy mosaik recover orders" }).waitFor();
     await examine(page, "down");
   });
 
   it("reports that no node could be reached", async () => {
     await kill((nodes[0] as Node).process);
-    await headline("Nobody could be asked");
+    await headline("No node could be queried");
     await examine(page, "unknown");
     deepEqual(complaints, []);
   });
@@ -326,7 +326,7 @@ function largePicture(groupCount: number, nameLength: number): PagePicture {
   };
   const verdict = {
     verdict: "well",
-    summary: "all is well",
+    summary: "healthy",
     problems: [],
     notes: [],
     events: [],

@@ -25,7 +25,7 @@ export function machineChecks(): readonly Check[] {
   const files = openFilesMax();
   if (files === undefined) return [];
   const isGood = files >= OPEN_FILES_MIN;
-  const advice = "connections fail with many peers: set `LimitNOFILE=65536` for the service, or `ulimit -n 65536`";
+  const advice = "connections will fail with many peers: set `LimitNOFILE=65536` for the service, or `ulimit -n 65536`";
   return [{ name: "Open files", isGood, text: isGood ? `${files} allowed` : `only ${files} allowed, so ${advice}` }];
 }
 
@@ -47,7 +47,7 @@ export function diskChecks(dataDir: string): readonly Check[] {
       number,
       number,
     ];
-    const figures = `${middle.toFixed(1)} ms, 1 of 100 takes ${slow.toFixed(1)} ms`;
+    const figures = `${middle.toFixed(1)} ms median, p99 ${slow.toFixed(1)} ms`;
     const isFast = slow < SYNC.slowMs;
     const { bavail, bsize } = statfsSync(dataDir);
     const room = bavail * bsize;
@@ -57,12 +57,16 @@ export function diskChecks(dataDir: string): readonly Check[] {
       {
         name: "Disk sync",
         isGood: isFast,
-        text: isFast ? figures : `${figures}. Each write waits for it: use a local SSD`,
+        text: isFast ? figures : `${figures}. Every write waits for a sync: use a local SSD`,
       },
-      { name: "Disk room", isGood: hasRoom, text: hasRoom ? free : `only ${free}. Writes wait while the disk is full` },
+      {
+        name: "Disk space",
+        isGood: hasRoom,
+        text: hasRoom ? free : `only ${free}. Writes block while the disk is full`,
+      },
     ];
   } catch (error) {
-    return [{ name: "Disk", isGood: false, text: `cannot be written: ${(error as Error).message}` }];
+    return [{ name: "Disk", isGood: false, text: `not writable: ${(error as Error).message}` }];
   }
 }
 
@@ -101,7 +105,7 @@ export async function ticketChecks(settings: Settings): Promise<{ checks: readon
     hasTickets = true;
     for (const { kind, endMs } of held.contents) {
       const isGood = endMs === null || endMs > Date.now();
-      checks.push({ name: "Ticket", isGood, text: `a ${kind}, whose ticket ends ${endText(endMs, Date.now())}` });
+      checks.push({ name: "Ticket", isGood, text: `a ${kind}, expiry: ${endText(endMs, Date.now()) || "never"}` });
     }
     if (validators.length > 0) {
       const { by } = await verdictOn(held, validators, settings.timeoutMs);
@@ -118,7 +122,7 @@ export function nodeChecks({ reports, unasked }: Survey, adviceIfRefused: string
   const answered = reports.map(({ name, id, addresses, atMs, receivedMs }): Check => {
     const offMs = Math.abs(receivedMs - atMs);
     const isGood = offMs < CLOCK_MS_MAX;
-    const clock = `its clock differs from ours by ${Math.round(offMs / 1_000)} s. Set both by NTP`;
+    const clock = `its clock differs from ours by ${Math.round(offMs / 1_000)} s. Synchronize both with NTP`;
     return {
       name: addresses[0] ?? id,
       isGood,
@@ -129,7 +133,9 @@ export function nodeChecks({ reports, unasked }: Survey, adviceIfRefused: string
     // A node known to its peers advertised this address itself.
     const isAdvertised = id !== undefined && failure === "silent";
     const who = id === undefined ? "" : `${name || id.slice(0, 8)} `;
-    const advice = isAdvertised ? ". If it runs, others may not reach it either: set its option `advertise`" : "";
+    const advice = isAdvertised
+      ? ". If it is running, other nodes may not be able to reach it either: set its `advertise` option"
+      : "";
     if (failure === "not-admitted")
       return { name: address, isGood: false, text: `${who}${message}. ${adviceIfRefused}` };
     return { name: address, isGood: failure === "cannot-be-asked", text: `${who}${message}${advice}` };

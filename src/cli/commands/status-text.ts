@@ -23,9 +23,9 @@ export function statusText(network: string, picture: Picture, atMs: number): str
     parts.push(table([["NODE", "ADDRESS", "UP", "MEMORY", "DISK FREE"], ...nodes.map((node) => nodeRow(node, atMs))]));
   }
   if (admissions.length > 0)
-    parts.push(table([["NODE", "ENDS", "ADMITTED BY"], ...admissions.flatMap((one) => admissionRows(one, atMs))]));
+    parts.push(table([["NODE", "EXPIRES", "ADMITTED BY"], ...admissions.flatMap((one) => admissionRows(one, atMs))]));
   const past = events.slice(-EVENTS_MAX).map(({ atMs: then, message }) => [`${lengthOf(atMs - then)} ago`, message]);
-  if (past.length > 0) parts.push(table([["WHEN", "WHAT HAPPENED"], ...past]));
+  if (past.length > 0) parts.push(table([["WHEN", "EVENT"], ...past]));
   return parts.join("\n\n");
 }
 

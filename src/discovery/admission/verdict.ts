@@ -177,7 +177,7 @@ function bestOf(answers: readonly Standing[]): Standing {
     longest ??
     answers.find(({ type }) => type === "undecided") ??
     answers[0] ??
-    refused("it shows no ticket of the required kind")
+    refused("it has no ticket of the required kind")
   );
 }
 

@@ -68,7 +68,8 @@ export function reportAdmission(admission: ReportedAdmission): AdmissionReport |
   if (!admission.isRequired) return undefined;
   const notAdmitted = admission.hidden.slice(0, LISTED_MAX).map(({ id, name }) => {
     const standing = admission.standingOf(id);
-    const reason = standing === undefined || standing.type === "admitted" ? "it is not judged yet" : standing.reason;
+    const reason =
+      standing === undefined || standing.type === "admitted" ? "it has not been validated yet" : standing.reason;
     return { id, name, isUndecided: standing?.type !== "refused", reason };
   });
   return { notAdmitted };

@@ -5,7 +5,7 @@ import type { PagePicture } from "../page-picture.ts";
 import { PageServer } from "../page-server.ts";
 import { follow, type PageState } from "./feed.ts";
 
-const WELL = { network: "shop", statusOptions: "", verdict: "well", summary: "all is well" } as const;
+const WELL = { network: "shop", statusOptions: "", verdict: "well", summary: "healthy" } as const;
 const NOTHING = { problems: [], notes: [], groups: [], nodes: [], streams: [], events: [] } as const;
 
 /** What the feed uses of a browser. */
@@ -63,7 +63,7 @@ describe("the pictures of an open page", () => {
       const hidden = next();
       tab.show(false);
       const { picture, problem } = await hidden;
-      deepEqual([picture?.summary, problem], ["all is well", "Updates were paused while this tab was hidden."]);
+      deepEqual([picture?.summary, problem], ["healthy", "Updates were paused while this tab was hidden."]);
       deepEqual(requests.map(isOpen), [false]);
       const shown = next();
       tab.show(true);

@@ -66,10 +66,18 @@ export function Nodes({ nodes, groups, atMs }: PagePicture) {
   );
 }
 
+const ROLE_LABELS: Readonly<Record<PictureRole, string>> = {
+  silent: "unreachable",
+  leads: "leader",
+  votes: "voter",
+  follows: "learner",
+  member: "member",
+};
+
 function Role({ role, count }: { readonly role: PictureRole; readonly count?: number }) {
   return (
     <span class={`role ${role}`}>
-      <i class={role} /> {role}
+      <i class={role} /> {ROLE_LABELS[role]}
       {count !== undefined && ` in ${count}`}
     </span>
   );
