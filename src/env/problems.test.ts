@@ -34,7 +34,7 @@ test("a problem is in the list while it lasts, and in the log once", () => {
     problems.all.map(({ code }) => code),
     ["clock"],
   );
-  deepEqual(lines, ["warn 1 of 3 is here", "warn the clock of ada is off", "info over: 2 of 3 are here"]);
+  deepEqual(lines, ["warn 1 of 3 is here", "warn the clock of ada is off", "info resolved: 2 of 3 are here"]);
 });
 
 test("the log hears nothing of a problem that is over soon", () => {
@@ -60,7 +60,7 @@ test("a problem that is not heard of again ends by itself", () => {
   equal(problems.all.length, 1);
   pass(1);
   deepEqual(problems.all, []);
-  deepEqual(lines, ["warn eve was refused", "info over: eve was refused"]);
+  deepEqual(lines, ["warn eve was refused", "info resolved: eve was refused"]);
 });
 
 test("a problem that comes and goes does not fill the log, and is told in the end if it stays", () => {
@@ -71,7 +71,7 @@ test("a problem that comes and goes does not fill the log, and is told in the en
     problems.end("no-quorum", "");
     pass(500);
   }
-  deepEqual(lines, ["warn no majority", "info over: no majority"]);
+  deepEqual(lines, ["warn no majority", "info resolved: no majority"]);
   problems.begin("no-quorum", "", "no majority");
   pass(10_000);
   problems.sweep();

@@ -216,7 +216,7 @@ export class Problems implements ProblemReporter {
     if (problem === undefined) return;
     this.#open.delete(id);
     this.#remember("over", problem);
-    if (problem.told !== undefined) this.#logger.info(headOf(problem), `over: ${problem.message}`);
+    if (problem.told !== undefined) this.#logger.info(headOf(problem), `resolved: ${problem.message}`);
   }
 }
 

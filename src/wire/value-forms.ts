@@ -42,10 +42,10 @@ export const EXTENSION = {
   date: 1,
   /** Marks an array of alternating keys and values. */
   map: 2,
-  /** Marks bytes that are the UTF-8 of a text with a byte order mark at its start. Form 2 if the text is a key. */
+  /** Marks bytes that are the UTF-8 of a string with a byte order mark at its start. Form 2 if the string is a key. */
   text: 3,
   // The types below are form 2.
-  /** Marks bytes that are the UTF-16 (little-endian) of a text with half a surrogate pair. */
+  /** Marks bytes that are the UTF-16 (little-endian) of a string with half a surrogate pair. */
   text16: 4,
   /** Marks an array of the items of a set. */
   set: 5,
@@ -65,7 +65,7 @@ export const EXTENSION = {
 export const NAN_BITS = 0x7ff8000000000000n;
 
 /**
- * How the length of a text, array, record or byte string is written. Lengths up to `short` are part of the token.
+ * How the length of a string, array, record or byte string is written. Lengths up to `short` are part of the token.
  * Longer ones follow the token `in1`, `in2` or `in4` in one, two or four bytes. 0 means that there is no such token.
  */
 export interface LengthForms {
@@ -77,13 +77,13 @@ export interface LengthForms {
   readonly in4: number;
 }
 
-export const TEXT: LengthForms = { what: "a text", token: 0xa0, short: 0x1f, in1: 0xd9, in2: 0xda, in4: 0xdb };
+export const TEXT: LengthForms = { what: "a string", token: 0xa0, short: 0x1f, in1: 0xd9, in2: 0xda, in4: 0xdb };
 /** The token of a byte string never contains the length. */
 export const BYTES: LengthForms = { what: "bytes", token: 0, short: -1, in1: 0xc4, in2: 0xc5, in4: 0xc6 };
 export const ARRAY: LengthForms = { what: "an array", token: 0x90, short: 0x0f, in1: 0, in2: 0xdc, in4: 0xdd };
 export const RECORD: LengthForms = { what: "an object", token: 0x80, short: 0x0f, in1: 0, in2: 0xde, in4: 0xdf };
 
-/** The byte order mark. Text decoders drop it at the start of a text, so such texts are marked (`EXTENSION.text`). */
+/** The byte order mark. Text decoders drop it at the start of a string, so such strings are marked (`EXTENSION.text`). */
 export const BYTE_ORDER_MARK = 0xfeff;
 /** For texts up to this length a loop over the characters is faster than a call into Node. */
 export const SHORT_TEXT_LENGTH = 64;

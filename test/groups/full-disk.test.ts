@@ -96,7 +96,7 @@ for (const kind of ["files", "simple"] as const) {
         nodes.log.some((line) => line.node === name && line.level === level && line.message === text);
       const problem = "this node has no disk space left for group `counter`: free some space";
       ok(isLogged("warn", problem));
-      await soon(nodes, () => isLogged("info", `over: ${problem}`));
+      await soon(nodes, () => isLogged("info", `resolved: ${problem}`));
       // The member's log is complete, so it can be part of a majority now.
       const others = groups.filter((group) => group !== full);
       nodes.kill(NAMES[groups.indexOf(others[0] as Counters)] as string);
