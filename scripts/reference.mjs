@@ -8,7 +8,7 @@ import ts from "typescript";
 import { ROOT } from "./ensure-dependencies.mjs";
 
 const MARK =
-  "<!-- Made from the comments in src/. To change it, change them, and run: npm test -- --update test/docs/reference.long.test.ts -->";
+  "<!-- Generated from the doc comments in src/. To update, edit them and run: npm test -- --update test/docs/reference.long.test.ts -->";
 const ENTRIES = {
   mosaik: "src/index.ts",
   "mosaik/adapters": "src/adapters/index.ts",
@@ -23,20 +23,20 @@ const WIDTH = 120;
 const OPTIONS = {
   "Network.create": ["NetworkOptions"],
   "network.groups.join": ["RoleOptions", "OpenOptions"],
-  "Tuning of a group": ["GroupTuning"],
-  "Calls of a group": ["Deadline", "Consistency", "RecoverOptions"],
+  "Group tuning": ["GroupTuning"],
+  "Group call options": ["Deadline", "Consistency", "RecoverOptions"],
   defineMachine: ["MachineParts"],
   defineStateMachine: ["StateMachineOptions"],
   "network.streams.produce": ["ProducerOptions"],
   "network.streams.consume": ["ConsumerOptions"],
-  "Rules for peers": ["PeerRule", "PeerCount", "AdmissionRule", "TicketRule"],
+  "Peer rules": ["PeerRule", "PeerCount", "AdmissionRule", "TicketRule"],
   "simulate, from mosaik/sim": ["SimulateOptions", "Faults"],
 };
 
 /** Parameters of a call besides the fields of these types. */
 const NOTES = {
   "network.groups.join":
-    "`machine` is what `defineMachine` or `defineStateMachine` makes. Without it the group only elects a leader.",
+    "`machine` is the result of `defineMachine` or `defineStateMachine`. Without it, the group only elects a leader.",
 };
 
 /** @returns the path of each page in the repository, and its text */
@@ -153,14 +153,14 @@ function metricsOf({ exportsOf }) {
     ({ args: [name, help] }) => `| \`mosaik_${name.text}\` | ${help.text} |`,
   );
   return [
-    ...["## All metrics", "", "| Name | Kind | Labels | What |", "|---|---|---|---|", ...names, ""],
+    ...["## All metrics", "", "| Name | Type | Labels | Description |", "|---|---|---|---|", ...names, ""],
     ...[
       "## Old names",
       "",
-      "Version 0.1.0 had these. They are still exported, and their help text says what to use instead.",
+      "These names date from version 0.1.0. They are still exported, and each one's help text names its replacement.",
       "",
     ],
-    ...["| Name | What |", "|---|---|", ...released],
+    ...["| Name | Description |", "|---|---|", ...released],
   ];
 }
 
@@ -180,7 +180,7 @@ function exportLines(checker, symbol) {
   const fields = members.filter((member) => !isCall(member) && member.name !== undefined);
   return [
     ...text,
-    ...(bases.length > 0 ? [...wrap(`Has all of ${bases.join(" and ")}, too.`, ""), ""] : []),
+    ...(bases.length > 0 ? [...wrap(`Extends ${bases.join(" and ")}.`, ""), ""] : []),
     ...fields.flatMap((member) => fieldLines(member)),
     ...(fields.length > 0 ? [""] : []),
     ...calls.flatMap((member) => [

@@ -152,9 +152,9 @@ it(`${GUIDE}: Kubernetes accounts`, async (t) => {
   await member.discovery.when.found();
 });
 
-it(`${GUIDE}: An issuer of your own`, async () => {
+it(`${GUIDE}: Your own token service`, async () => {
   await using reader = await Reader.open();
-  await reader.follow(stepsOf(GUIDE, "An issuer of your own"));
+  await reader.follow(stepsOf(GUIDE, "Your own token service"));
 });
 
 it("docs/guides/roles.md: writers restock, and a reader gets its value back", async (t) => {

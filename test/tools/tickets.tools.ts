@@ -102,8 +102,8 @@ it("refuses name constraints, also those that the certificate meets", async () =
   );
 });
 
-it("docs/guides/tickets.md: A CA", async () => {
+it("docs/guides/tickets.md: Certificates from a CA", async () => {
   process.env["PATH"] = `${dirname(path)}${delimiter}${process.env["PATH"]}`;
   await using reader = await Reader.open();
-  await reader.follow(stepsOf("docs/guides/tickets.md", "A CA"));
+  await reader.follow(stepsOf("docs/guides/tickets.md", "Certificates from a CA"));
 });
