@@ -27,7 +27,7 @@ interface StoreFacts {
  *
  * - Each write that was reported as durable must be there.
  * Of the writes in flight, any prefix may be there, including none.
- * - A hard state may be there before the entries of its own write and of earlier writes, but never after them.
+ * - A hard state may be there before the entries of the same or an earlier write, but never after them.
  *
  * Any other content means that the store lost a write or restored deleted entries, which breaks what its member acknowledged.
  */
