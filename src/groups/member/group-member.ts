@@ -296,13 +296,13 @@ export class GroupMember implements MemberView {
   }
 
   /**
-   * This member has no leader and cannot expect one, while another incarnation of the group has one. That one does not honor the locks of this one. A member
-   * without a vote may be connected to only a few voters, so one of them is enough for it.
+   * This member has no leader and cannot expect one, while another incarnation of the group has one. That one does not honor the locks of this one.
    */
   get isSuperseded(): boolean {
     const raftNode = this.#raftNode;
     if (raftNode === undefined || raftNode.leader !== undefined || raftNode.seesQuorum) return false;
-    if (raftNode.role === "reader" && raftNode.seesVoter) return false;
+    // An observer may be connected to only one voter, so it cannot tell an election from a lost quorum until enough time has passed.
+    if (this.#o.isObserver && raftNode.seesVoter && !this.founder.isLeaderlessForLong) return false;
     return this.bonds.all.some(
       ({ status }) => status.isOpen && status.leader !== undefined && status.incarnation !== raftNode.incarnation,
     );
