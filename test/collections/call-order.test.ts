@@ -117,3 +117,12 @@ for (const closed of ["group", "network"]) {
     await program.check(groups.find((other) => other !== group));
   });
 }
+
+scenario("an increment that is called right after a join is validated against the current value", async (nodes) => {
+  const [ada] = await three(nodes);
+  await ada.collection(Counts).set("x", 5);
+  for (let count = 0; count < 20; count++) await ada.collection(Counts).set("y", count);
+  const counts = (await join(nodes, "dan")).collection(Counts);
+  const [first, second] = await Promise.all([counts.increment("x", -2), counts.increment("x", 1)]);
+  deepEqual([first.result, second.result], [3, 4]);
+});

@@ -354,7 +354,8 @@ export class CollectionsMember {
   /** Undefined before a new group's first agreement, and while a replica may still be replaying an outdated one. A closed or halted member does not wait. */
   get #knownVersion(): number | undefined {
     const agreed = this.#agreedVersion;
-    if (agreed !== undefined && (agreed >= 2 || this.#state !== undefined)) return agreed;
+    // Held increments are validated against the state when they are released.
+    if (agreed !== undefined && this.#state !== undefined) return agreed;
     return this.#isClosed || this.#o.member.failure !== undefined ? this.version : undefined;
   }
 
