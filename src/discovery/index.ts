@@ -30,7 +30,6 @@ export {
   QUESTION_MS_MAX,
   REFUSED_AGAIN_MS,
   type RuleWatch,
-  type RuleWatchOptions,
   type Standing,
   TicketRenewal,
   UNDECIDED_AGAIN_MS,
@@ -53,10 +52,9 @@ export {
   type Ticket,
 } from "./catalog/index.ts";
 export { createDiscovery, type DiscoveryOptions, type DiscoveryService } from "./create-discovery.ts";
-export type { Advertisement, Discovery, PeerCount, PeerEvent } from "./discovery.ts";
+export type { Discovery, PeerCount, PeerEvent } from "./discovery.ts";
 export {
   DISCOVERY_PROTOCOL,
-  type DiscoveryCounters,
   DuplicateIdentity,
   decodeDigest,
   decodeNews,

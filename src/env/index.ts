@@ -12,7 +12,6 @@ export {
   badOption,
   type ErrorCode,
   type ErrorDetails,
-  type ErrorInit,
   type GroupState,
   isBranded,
   isError,
@@ -26,7 +25,7 @@ export {
   type SnapshotRefusal,
   wrongCall,
 } from "./errors.ts";
-export { EventLog, type LoggedEvent, type NodeEvent } from "./event-log.ts";
+export { EventLog, type LoggedEvent } from "./event-log.ts";
 export { LIMITS } from "./limits.ts";
 export { guardedLogger, type Logger, silentLogger } from "./logging/logger.ts";
 export { stderrLogger } from "./logging/stderr-logger.ts";
@@ -48,7 +47,6 @@ export {
   type KeyedProblem,
   type Problem,
   type ProblemCode,
-  type ProblemOptions,
   type ProblemReporter,
   Problems,
 } from "./problems.ts";
@@ -59,9 +57,8 @@ export { hostName, memoryBytes, realEnv, utcText } from "./real/real-env.ts";
 export { type RunningEnv, runningEnv } from "./real/running-env.ts";
 export { VERSION } from "./version.ts";
 export { EventQueue, type TimedEvent } from "./virtual/event-queue.ts";
-export type { VirtualNode } from "./virtual/node.ts";
 export { replaySeed, SeededRandom } from "./virtual/seeded-random.ts";
-export { SimulationError, VirtualWorld, type VirtualWorldOptions } from "./virtual/world.ts";
+export { SimulationError, VirtualWorld } from "./virtual/world.ts";
 export { orAborted, whenAborted, whenAnyAborted, withAnySignal } from "./waits/abort.ts";
 export { allowUnhandled, isClosedOrAborted } from "./waits/allow-unhandled.ts";
 export { type Backoff, backoffMs, jitterMs } from "./waits/backoff.ts";
@@ -70,12 +67,6 @@ export { explainTimeout } from "./waits/explain-timeout.ts";
 export { OpenWaits } from "./waits/open-waits.ts";
 export { Scope } from "./waits/scope.ts";
 export { SharedTimers } from "./waits/shared-timers.ts";
-export {
-  BufferedSubscription,
-  type EventBuffer,
-  type Subscription,
-  type SubscriptionInit,
-  SubscriptionQueue,
-} from "./waits/subscription.ts";
+export { BufferedSubscription, type EventBuffer, type Subscription, SubscriptionQueue } from "./waits/subscription.ts";
 export { tryWithin, withTimeout } from "./waits/timeout.ts";
 export { atEndOfTurn, queueMicrotask } from "./waits/turn.ts";

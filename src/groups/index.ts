@@ -43,7 +43,6 @@ export {
   checkTimeout,
   type GroupCode,
   GroupRegistry,
-  type GroupsContext,
   groupIdOf,
   type JoinedMember,
   mayStayUnhandledIn,

@@ -6,6 +6,6 @@
  * Each network in a process has a separate registry.
  */
 export { Durations } from "./durations.ts";
-export { METRICS, type NetworkMetric } from "./names.ts";
+export { METRICS } from "./names.ts";
 export { type Labels, type Metric, MetricsRegistry, type Value } from "./registry.ts";
 export { RELEASED_METRICS } from "./released-names.ts";

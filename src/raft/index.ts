@@ -18,7 +18,7 @@
  * `replication.ts` (a leader's followers), `election.ts`, `read-index.ts`, `configuration.ts`, `durability.ts` and
  * `quorum.ts` each implement one part. `docs/internals/raft.md` explains the design.
  */
-export { decodeLeaderNote, type LeaderLease, type LeaderNote, NOOP_LEADER } from "./lease.ts";
+export { decodeLeaderNote } from "./lease.ts";
 export { bytesOf } from "./log.ts";
 export { mergePendingMessages } from "./pending-messages.ts";
 export { Raft } from "./raft.ts";

@@ -22,7 +22,7 @@
 export { defineStream } from "./define.ts";
 export { type LaneProgress, StreamDecoder } from "./delivery/index.ts";
 export { encodeAccept, encodeHelloPayload, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
-export { StreamRegistry, type StreamsOptions } from "./registry.ts";
+export { StreamRegistry } from "./registry.ts";
 export type {
   Channel,
   Consumer,

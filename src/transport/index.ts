@@ -9,15 +9,15 @@
  * An `Endpoint` turns connections into links. It proves the network's secret, rejects unauthenticated peers with a
  * close code, and passes each link to its protocol's handler. All links of a network go through its one endpoint.
  */
-export { formatAddress, type HostAndPort, parseAddress, parsePeerAddress } from "./address.ts";
+export { formatAddress, parseAddress, parsePeerAddress } from "./address.ts";
 export type { TransportLimits } from "./admission.ts";
 export { DialSlots } from "./dial-slots.ts";
-export { type CountingEndpoint, createEndpoint, type EndpointOptions } from "./endpoint.ts";
+export { type CountingEndpoint, createEndpoint } from "./endpoint.ts";
 export { type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
-export { MemoryNetwork, type MemoryTransportOptions } from "./memory/network.ts";
+export { MemoryNetwork } from "./memory/network.ts";
 export type { NetworkConditions } from "./memory/network-conditions.ts";
 export { RefusedPeers } from "./refused-peers.ts";
-export { type TlsTransportOptions, tlsTransport } from "./tls/transport.ts";
+export { tlsTransport } from "./tls/transport.ts";
 export {
   type Address,
   type Connection,
@@ -26,5 +26,4 @@ export {
   type PeerAddress,
   type Protocol,
   type Transport,
-  type TransportCounters,
 } from "./types.ts";

@@ -93,5 +93,5 @@ export {
   type ReceivedHello,
 } from "./types.ts";
 export type { ValueForm } from "./value-forms.ts";
-export { kindOf, type ValueKind } from "./value-kinds.ts";
+export { kindOf } from "./value-kinds.ts";
 export { readNamed } from "./value-reader.ts";

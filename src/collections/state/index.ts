@@ -15,13 +15,11 @@ export { KeyedCollection, type StoredEntry } from "./keyed.ts";
 export {
   type Add,
   addToKey,
-  type Clear,
   clearKeys,
   type Delete,
   deleteKey,
   type Put,
   putKey,
-  type Touch,
   touchKey,
 } from "./keyed-operations.ts";
 export { KEYED_KINDS, KIND, type Kind } from "./kind-codes.ts";

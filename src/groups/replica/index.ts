@@ -5,7 +5,7 @@
 export { Applier } from "./applier.ts";
 export { Chunker } from "./chunker.ts";
 export { digestOf } from "./digest.ts";
-export { FailedCommands, type Thrown } from "./failed-commands.ts";
+export { FailedCommands } from "./failed-commands.ts";
 export {
   type AppliedBatch,
   type AppliedCommand,
@@ -19,7 +19,6 @@ export {
 export { SLICE_US, workSlice } from "./slices.ts";
 export {
   type FormerIncarnation,
-  ORIGINS_MAX,
   type ReplicaState,
   readOrigins,
   SnapshotDecoder,

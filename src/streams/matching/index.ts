@@ -10,7 +10,6 @@
  */
 export { type AdmissionDecision, type AdmissionEffect, type AdmissionOptions, ConsumerAdmission } from "./admission.ts";
 export type { Candidate } from "./candidate.ts";
-export type { ProducerPeerView } from "./producer-peer.ts";
 export {
   ProducerSelection,
   type ProducerSelectionEffect,
