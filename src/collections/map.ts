@@ -60,8 +60,8 @@ export interface ReplicatedMap<K, V, In = V> extends ReadonlyMap<K, V> {
    * Atomically adds to a number, with no retries however many callers compete. The result is the sum, or `NaN` if a condition fails. An absent key counts as
    * 0, and a lifetime applies only when the key is created.
    *
-   * A `schema` validates the sum that this node predicts from its replica, and never transforms it. Concurrent increments can exceed a limit together:
-   * use `update` for a strict one.
+   * A `schema` validates the sum that this node predicts from its replica, and never transforms it. Increments that overlap, even in one
+   * process, can exceed a limit together: use `update` for a strict limit.
    *
    * @throws `bad-option` if the value is not a number, or the sum is outside the safe integer range
    */
