@@ -77,7 +77,7 @@ export class Settings {
     if (path !== undefined) return path;
     const need =
       "no data directory specified: pass `--data-dir DIR`, or set MOSAIK_DATA_DIR to the `dataDir` of the service";
-    throw wrongUsage(`${need}. This command only works on nodes that have one`);
+    throw wrongUsage(`${need}. This command only works on nodes with a data directory`);
   }
 
   /** The network's secret. It is never read from an argument, which other users on the host could see. */

@@ -43,7 +43,7 @@ export const METRICS = {
   peersWithoutFirstSecret: gauge(
     "peers_without_first_secret",
     "",
-    "Connected peers that have not proved this node's first secret. A secret rotation must wait for them.",
+    "Connected peers not yet using this node's first secret. Wait for 0 to finish a rotation.",
   ),
   peersNotAdmitted: gauge("peers_not_admitted", "", "Known nodes that this node's admission rule rejects."),
   ticketEnd: gauge("ticket_end_timestamp_seconds", "", "Earliest expiry of this node's tickets, in Unix time."),

@@ -79,7 +79,7 @@ class ValueReader extends ValueBudget<ByteReader> {
     this.#enter(count, 0, MEMORY.array + count * MEMORY.place);
     // Higher tokens are long texts, marked texts, and values that are not texts.
     const name = this.bytes.peek() <= TEXT.token + TEXT.short ? this.#recentText() : this.item(1);
-    if (typeof name !== "string") throw new DecodeError("a name is not a string");
+    if (typeof name !== "string") throw new DecodeError("the name in [name, input] is not a string");
     return { name, input: count === 2 ? this.item(1) : undefined };
   }
 

@@ -80,7 +80,7 @@ export class Claim {
   /** The error for a lost lease. @param cause - what the application's work threw */
   lossOf(cause?: unknown): MosaikError {
     const { collection, leaseMs } = this.request;
-    const text = `a lease in \`${collection}\` was lost: the group has restarted, or may not have heard from this process for ${leaseMs} ms`;
+    const text = `a lease in \`${collection}\` was lost: the group has restarted, or this process could not confirm a renewal in time (\`leaseMs\` is ${leaseMs})`;
     return mosaikError("lease-lost", text, { details: { token: this.fencingToken }, cause });
   }
 }

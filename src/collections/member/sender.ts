@@ -200,7 +200,7 @@ export class Sender {
         details: { position },
       });
     }
-    const text = "this member no longer knows whether the write was applied or rejected: ask on the node that sent it";
+    const text = "this member no longer knows if the write was applied: call `outcomeOf` on the node that sent it";
     throw mosaikError("outcome-unknown", text, { outcome: "unknown", details: { receipt }, hidden: { rejected: [] } });
   }
 

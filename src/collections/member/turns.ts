@@ -288,6 +288,6 @@ function tooManyWaiting({ values = [] }: Queued): Error {
 
 function noTimeLeft({ values = [] }: Queued): Error {
   const text =
-    "timed out competing with other writes to the same keys; the call had no effect, so retry it or raise `timeoutMs`";
+    "the call timed out because of contention on its keys, and had no effect: retry it, or raise `timeoutMs`";
   return mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: values } });
 }

@@ -87,7 +87,7 @@ export class VersionGate {
   #checked<R>(request: Request<R>): Request<R> {
     if ((this.#o.version() ?? 1) >= 2 || !hasDeadline(request)) return request;
     const text =
-      "`expiresAt` needs version 2 of collections, but this group is at version 1: use `ttlMs` until ten minutes after all its members run mosaik 0.3.0";
+      "`expiresAt` needs version 2 of collections, but this group is at version 1: use `ttlMs` for now, or upgrade all members to mosaik 0.3.0 and wait ten minutes";
     const hidden = { rejected: request.values ?? [] };
     throw mosaikError("command-unsupported", text, { outcome: "not-applied", details: { members: [] }, hidden });
   }

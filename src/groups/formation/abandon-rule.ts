@@ -85,7 +85,7 @@ export class AbandonRule {
     if (this.isExtinct(raftNode))
       return "all of its voters were in-memory and have exited, so the group restarts empty";
     if (this.#isOutlived(raftNode)) return "the voters that this observer followed were in-memory and have exited";
-    if (this.#isEmpty(raftNode)) return "it is empty, and no reachable member has any entries";
+    if (this.#isEmpty(raftNode)) return "its log is empty, and so are the logs of all reachable members of its group";
     if (this.#founderWentTo(raftNode) !== undefined)
       return "the member that formed its group abandoned it while it was still empty";
     if (this.#isGone(raftNode)) return "the incarnation that this observer followed no longer exists";

@@ -302,7 +302,7 @@ export class Founder {
       raftNode.leader !== bond.peer
     )
       return;
-    if (!this.#isBusy) this.#setAside(raftNode, "its leader dissolved the group before it finished forming");
+    if (!this.#isBusy) this.#setAside(raftNode, "the leader abandoned the group before the group had fully formed");
   }
 
   /**

@@ -251,7 +251,7 @@ export class Health {
       const there = bonds.all.find(({ status }) => status.incarnation === theirs);
       const who = there === undefined ? "elsewhere" : `on ${this.#describe(there.peer)}`;
       const both = `group \`${group}\` has a split brain, and both incarnations are serving: ${this.#o.member.raftNode?.incarnation} here, ${theirs} ${who}`;
-      const fix = "choose the one to keep, then have the members of the other `join` again with its ID as `discard`";
+      const fix = "choose which one to drop, then rejoin its members with `discard` set to its ID";
       problems.begin("rival", theirs, `${both}; ${fix}`, { isLogged: true });
     }
   }

@@ -61,9 +61,9 @@ export function whyOffline({ group, expect, voters, members, known, isUnfit }: O
 
 /** Unresponsive voters may only be partitioned away, so only an operator can decide that their group is gone. */
 export function heldByObserver(group: string): OfflineReason {
-  const cause = `no voter of group \`${group}\` is reachable, and its new members do not form a new group while an observer still follows the old one`;
+  const cause = `no voter of group \`${group}\` is reachable, and the new members cannot form it again because an observer still follows the old voters`;
   const fix =
-    "if the old voters kept the group in memory and have exited, stop all observers until the new members are online; otherwise restore the connection to the voters";
+    "restore the connection to those voters. If they were in-memory and have exited, stop all observers until the new members are online";
   return { code: "no-quorum", text: `${cause}: ${fix}` };
 }
 

@@ -82,7 +82,7 @@ export function unsupported(rejected: readonly unknown[], members: readonly Peer
     const message = "the leader cannot decode the command: check that the codec can decode everything that it encodes";
     return mosaikError("not-encodable", message, { outcome: "not-applied", hidden: { rejected } });
   }
-  const text = `this command is missing from the state machine version on ${members.length} of the members: upgrade them first`;
+  const text = `this command is not supported by ${members.length} of the group's members: upgrade their state machine first`;
   return mosaikError("command-unsupported", text, {
     outcome: "not-applied",
     details: { members },
