@@ -147,7 +147,7 @@ export function leaseNotesOf(access: Access, { lease }: Options<{ lease: Lease }
   if (lease === undefined) return NO_NOTES;
   const note = noteOfLease(lease);
   if (OWNERS.get(lease) === access.owner) return [note];
-  if (lease.isHeld) throw badOption("lease", "belongs to another group or node: acquire the lock where you write");
+  if (lease.isHeld) throw badOption("lease", "belongs to another group or node: use a lock of this group and node");
   // It may date from before this node rejoined the group, so it counts as lost. No claim has the number 0.
   return [{ type: "lease", collection: note.collection, key: 0, position: note.position, number: 0 }];
 }

@@ -362,7 +362,7 @@ export class LocalProducer {
     this.#hasWarnedOfForm = true;
     const fields = { stream: this.#o.runtime.name, peer: UniqueId.short(id) };
     const problem = "a consumer's version of mosaik cannot read values such as NaN, -0 or a Set";
-    this.#context.logger.warn(fields, `${problem}, so it does not receive them; upgrade the consumer`);
+    this.#context.logger.warn(fields, `${problem}, so that consumer misses those values; upgrade the consumer`);
   }
 
   #onDrain({ subscriber }: ConsumerLink): void {

@@ -114,7 +114,7 @@ scenario("both sides say that a node is not admitted, until it has a ticket", as
     nodes,
     "eve",
     "refused",
-    /^the node at 10\.0\.0\.1:7000 does not admit this node, which also fails its own `require` \(its ticket is for/,
+    /^the node at 10\.0\.0\.1:7000 does not admit this node, and neither would this node's own `require` \(its ticket is for/,
   );
   await nodes.sleep(60_000);
   equal(eve.status().problems.length, 1);

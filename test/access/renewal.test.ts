@@ -86,7 +86,7 @@ scenario("a ticket that is no function is a problem before it ends, until an upd
     nodes,
     "ada",
     "ticket",
-    /^ticket 1 of this node expires at .*, and cannot be renewed because it is not a function/,
+    /^ticket 1 of this node expires at .*, and cannot be renewed because it was passed as a fixed value/,
   );
   await ada.update({ tickets: issuer.ticket(ada.peerId) });
   deepEqual(ada.status().problems, []);

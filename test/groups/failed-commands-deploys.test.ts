@@ -47,7 +47,7 @@ for (const size of [1, 3]) {
         await stop();
 
         const worse = await deploy(nodes, disks, true);
-        const needed = /this build throws for `add` at position \d, which an earlier build applied successfully/;
+        const needed = /command `add` at position \d succeeded in an earlier build, but throws in this build/;
         await nodes.within(
           60_000,
           nodes.until(() => nodes.log.filter(({ message }) => needed.test(message)).length === size),

@@ -165,7 +165,7 @@ scenario("nodes that come with a rule found no second group beside members that 
   const late = await member(nodes, "late", ALL, { expect: 1 });
   await nodes.sleep(100_000);
   equal(inspected(nodes, "late").incarnation, undefined);
-  await told(nodes, "late", "waiting", /serves group `counter`, but this node's `require` does not admit it/);
+  await told(nodes, "late", "waiting", /serves group `counter`, but does not satisfy this node's `require`/);
   retag(nodes, "ada", ALL);
   await nodes.within(10_000, late.when.online());
   equal(await counted(late, "strong"), 7);
@@ -203,7 +203,7 @@ scenario(
     const late = await member(nodes, "late", ["new"], { expect: 1, require: { tags: "new" } });
     await nodes.sleep(70_000);
     equal(inspected(nodes, "late").incarnation, undefined);
-    await told(nodes, "late", "waiting", /may be serving group `counter`, but this node's `require` does not admit it/);
+    await told(nodes, "late", "waiting", /may be serving group `counter`, but does not satisfy this node's `require`/);
     for (const name of ["ada", "late"]) retag(nodes, name, ["old", "new"]);
     await nodes.within(10_000, late.when.online());
     equal(await counted(late, "strong"), 7);

@@ -57,7 +57,7 @@ scenario("a backup of a restarted survivor has what is known to be committed, an
 
 scenario("backup and recovery fail if this build throws for a command that was applied", async (nodes) => {
   const { group } = await survivor(nodes, "b");
-  const refusal = { code: "machine-failed", message: /this build throws for `add` at position 2/ };
+  const refusal = { code: "machine-failed", message: /`add` at position 2 succeeded in an earlier build, but throws/ };
   await rejects(backUp(group), refusal);
   await rejects(group.recover({ acceptDataLoss: true, force: true }), refusal);
 });

@@ -8,7 +8,7 @@ import { durationMs } from "../settings.ts";
 const IF_POSITION = {
   type: "string",
   value: "N",
-  help: "only if the entry is at position N; 0: if absent",
+  help: "only if the entry is at position N (0: no entry)",
 } as const;
 
 export const set = defineCommand({

@@ -108,7 +108,7 @@ export class Bounds {
     if (!isFull) return problems.end("group-full", "");
     const [peer] = [...bounds].find(([, bound]) => bound === bytesMax) as [PeerId, number];
     const text = `the collections of group \`${group}\` use nearly all of the ${bytesMax} bytes that ${describe(peer)} allows`;
-    problems.begin("group-full", "", `${text}: delete some data, or raise its \`maxBytes\``);
+    problems.begin("group-full", "", `${text}: delete some data, or raise \`maxBytes\` on that node`);
   }
 
   #send(operations: readonly Operation[]): void {

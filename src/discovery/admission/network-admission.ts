@@ -243,7 +243,7 @@ export class NetworkAdmission implements NetworkGate {
     if (close.code !== CLOSE.notAdmitted || close.by !== "peer") return;
     // The peer sends no reason, but its rule is probably the same as ours.
     const own = this.isRequired ? this.#standings.show(this.#init.local.entry) : undefined;
-    const why = own?.type === "refused" ? `, which also fails its own \`require\` (${own.reason})` : "";
+    const why = own?.type === "refused" ? `, and neither would this node's own \`require\` (${own.reason})` : "";
     const mend = "give this node `tickets` that the other node's `require` accepts; see that node's log for details";
     const summary = `the node at ${link.remoteAddress} does not admit this node${why}`;
     this.#refusals.report(link, close, `${summary}: ${mend}`, { code: "not-admitted", summary });

@@ -101,7 +101,7 @@ export class TicketRenewal {
       else
         this.#report(
           holding,
-          "cannot be renewed because it is not a function",
+          "cannot be renewed because it was passed as a fixed value",
           "pass a function in `tickets`, or pass a new ticket to `network.update`",
         );
     }

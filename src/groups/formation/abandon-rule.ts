@@ -81,13 +81,13 @@ export class AbandonRule {
 
   /** The reason to quarantine the store, if any. */
   verdictOn(raftNode: RaftNode): string | undefined {
-    if (this.#hasSuccessor(raftNode)) return "its group was recovered from a log that contains all of its entries";
+    if (this.#hasSuccessor(raftNode)) return "the group was recovered from a log that has all of this store's entries";
     if (this.isExtinct(raftNode))
       return "all of its voters were in-memory and have exited, so the group restarts empty";
     if (this.#isOutlived(raftNode)) return "the voters that this observer followed were in-memory and have exited";
     if (this.#isEmpty(raftNode)) return "its log is empty, and so are the logs of all reachable members of its group";
     if (this.#founderWentTo(raftNode) !== undefined)
-      return "the member that formed its group abandoned it while it was still empty";
+      return "the group was still empty when the member that formed it abandoned it";
     if (this.#isGone(raftNode)) return "the incarnation that this observer followed no longer exists";
     if (this.#isOvertaken(raftNode)) return "its restored state never served, and the group has formed without it";
     if (raftNode.role !== "voter") return undefined;

@@ -341,7 +341,7 @@ export class Founder {
     const commandsInDoubt = inDoubt.read(beginning.inDoubt);
     const { successor, incarnation, origin } = beginning;
     const { diskSpace } = this.#o.context;
-    await diskSpace.until(() => successor.replace(`the group was recovered from it as incarnation ${incarnation}`));
+    await diskSpace.until(() => successor.replace(`this store was recovered as incarnation ${incarnation}`));
     this.#left = [...this.#left, origin.incarnation].slice(-LEFT_MAX);
     const storage = await diskSpace.until(() => this.#o.openStorage());
     const stored = await loadStoreOrClose(storage, this.#o.context);

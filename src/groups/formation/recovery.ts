@@ -162,7 +162,7 @@ export class Recovery {
       const nowUs = context.env.clock.monotonicUs();
       const isJudged = context.roles.standingOf("vote", context.selfId).type !== "undecided";
       if (!isJudged && nowUs >= deadlineUs)
-        throw notAllowed(RECOVER, "`require.vote` did not finish checking it in time");
+        throw notAllowed(RECOVER, "the `require.vote` check did not finish in time");
       if (isLoaded() && isJudged) {
         const raftNode = this.#recoverable(force === "all");
         knownSinceUs = this.#isSurroundingsKnown ? (knownSinceUs ?? nowUs) : undefined;

@@ -90,7 +90,7 @@ export class Health {
   /** The reason why an online member is not ready. */
   get waitingForVote(): string {
     const name = `\`${this.#o.group}\``;
-    return `this member is waiting to be promoted to voter in group ${name}: keep the other members running until it is ready`;
+    return `this member is waiting to be promoted to voter in group ${name}: keep the other members running until this node is ready`;
   }
 
   /**
@@ -251,7 +251,7 @@ export class Health {
       const there = bonds.all.find(({ status }) => status.incarnation === theirs);
       const who = there === undefined ? "elsewhere" : `on ${this.#describe(there.peer)}`;
       const both = `group \`${group}\` has a split brain, and both incarnations are serving: ${this.#o.member.raftNode?.incarnation} here, ${theirs} ${who}`;
-      const fix = "choose which one to drop, then rejoin its members with `discard` set to its ID";
+      const fix = "choose an incarnation to drop, then rejoin its members with `discard` set to that incarnation's ID";
       problems.begin("rival", theirs, `${both}; ${fix}`, { isLogged: true });
     }
   }

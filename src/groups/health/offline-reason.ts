@@ -54,7 +54,7 @@ export function whyOffline({ group, expect, voters, members, known, isUnfit }: O
   if (isUnfit === true)
     return {
       code: "waiting",
-      text: `${waits}; \`require.vote\` has not admitted this node, so start members that it admits`,
+      text: `${waits}; \`require.vote\` has not admitted this node, so start members that are allowed to vote`,
     };
   return { code: "waiting", text: `${waits}; start the others with the same \`bootstrap\` and \`secret\`` };
 }

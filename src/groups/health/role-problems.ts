@@ -110,9 +110,9 @@ function whyApart({ why }: KeptApart, who: string, group: string): string {
     case "refusing":
       return `${who} does not admit this node to group \`${group}\`: check that node's problems to see which ticket or tag this node lacks`;
     case "serving":
-      return `${who} serves group \`${group}\`, but this node's \`require\` does not admit it: give it the missing ticket or tag, or remove the rule until all members have one`;
+      return `${who} serves group \`${group}\`, but does not satisfy this node's \`require\`: give that node the missing ticket or tag, or remove the rule until all members satisfy it`;
     case "unheard":
-      return `${who} may be serving group \`${group}\`, but this node's \`require\` does not admit it: give it the missing ticket or tag, or stop it if it is a stray node`;
+      return `${who} may be serving group \`${group}\`, but does not satisfy this node's \`require\`: give that node the missing ticket or tag, or stop it if it should not be running`;
     case "undecided":
       return `group \`${group}\` is waiting for ${who} and this node to check each other's credentials: if this persists, check the problems on both nodes`;
   }

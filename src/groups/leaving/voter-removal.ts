@@ -127,7 +127,7 @@ function isFinal(answer: Answer | undefined): boolean {
 }
 
 const REASONS: Readonly<Record<RemoveRefusal, string>> = {
-  answers: "the voter is still responding; to remove it, call `leave` on it or stop its node first",
+  answers: "the voter is still responding; call `leave` on that node, or stop the node and try again",
   "heard-lately": "the voter responded recently and may come back",
   needed:
     "the voter is still responding, and the group would lose its quorum without it; replace the lost voters first",

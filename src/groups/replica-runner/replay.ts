@@ -104,7 +104,7 @@ export async function replayStore(
 function assertNoneLost(first: FailedCommand | undefined, { entries }: StoreContent): void {
   if (first === undefined || first.index > appliedIn(entries)) return;
   const { position, command, thrown } = first;
-  const neededBuild = `this build throws for \`${command}\` at position ${position}, which an earlier build applied successfully: start that build and try again`;
+  const neededBuild = `command \`${command}\` at position ${position} succeeded in an earlier build, but throws in this build: roll back to the earlier build and try again`;
   throw machineFailed({ position, command, cause: thrown?.cause, neededBuild }, "not-applied");
 }
 

@@ -361,8 +361,7 @@ export class ReplicaRunner {
     this.#lost ??= failure;
     const isAlone = driver.raft.voters.length === 1 && context.bonds.all.length === 0;
     if (isAlone) this.#haltFor(failure);
-    else
-      this.#onDifference(`this build throws for \`${failure.command}\`, which an earlier build applied successfully`);
+    else this.#onDifference(`\`${failure.command}\` succeeded in an earlier build, but throws in this build`);
   }
 
   #onOverruled(failure: FailedCommand): void {
@@ -373,7 +372,7 @@ export class ReplicaRunner {
 
   /** Halts the replica. Without this command it would lack an effect that callers know of. */
   #haltFor({ command, position, thrown }: FailedCommand): void {
-    const needed = `this build throws for \`${command}\` at position ${position}, which an earlier build applied successfully: start a build that can apply it`;
+    const needed = `command \`${command}\` at position ${position} succeeded in an earlier build, but throws in this build: start a build that can apply it`;
     this.replica.halt(thrown?.cause, command, needed);
   }
 

@@ -136,7 +136,7 @@ export class Restore {
       this.#refuse(
         path,
         reason,
-        "run `mosaik restore` with the correct file, or delete this one to start with an empty group",
+        "run `mosaik restore` with the correct file, or delete this file to start with an empty group",
       );
       // The read may succeed next time.
       const mayPass = MosaikError.is(cause, "snapshot-refused") && cause.details.reason === "source-failed";

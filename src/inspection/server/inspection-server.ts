@@ -62,7 +62,8 @@ export class InspectionServer {
       features: 0,
       judgesItself: true,
       accept: (_hello, { remoteAddress }) => {
-        if (this.#o.scope.isClosed) return { refuse: CLOSE.gracefulShutdown, reason: "this peer leaves the network" };
+        if (this.#o.scope.isClosed)
+          return { refuse: CLOSE.gracefulShutdown, reason: "this peer is leaving the network" };
         if (this.#gate.isOpenTo(remoteAddress)) return { payload: NOTHING };
         return { refuse: NOT_LOCAL.code, reason: NOT_LOCAL.reason };
       },

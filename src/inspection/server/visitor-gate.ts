@@ -31,7 +31,7 @@ export const NOT_LOCAL = {
 } as const;
 /** These reasons reveal nothing about the rule to an unauthenticated peer. */
 const REFUSED = { code: CLOSE.notAdmitted, reason: "this peer is not admitted" } as const;
-const NOT_YET = { code: CLOSE.undecided, reason: "this peer is not admitted yet: come again" } as const;
+const NOT_YET = { code: CLOSE.undecided, reason: "this peer is not admitted yet; try again later" } as const;
 
 /** Applies the network's `require` to visitors. The endpoint cuts the links of a visitor whose admission ends. */
 export class VisitorGate {

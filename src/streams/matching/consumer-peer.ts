@@ -62,7 +62,7 @@ export class ConsumerPeer<Key> {
     if (this.#unmeasuredSinceMs !== undefined && nowMs >= this.#unmeasuredSinceMs + MEASURE_MS_MAX) {
       return "the round trip could not be measured";
     }
-    return this.review?.standing === "refused" ? "the producer does not accept the tickets" : undefined;
+    return this.review?.standing === "refused" ? "the producer rejected this consumer's tickets" : undefined;
   }
 
   /** Whether its consumers can be admitted now. */
