@@ -110,7 +110,7 @@ export const METRICS = {
   lockWaiters: gauge(
     "lock_waiters",
     "group, locks",
-    "Calls on all nodes that are waiting for one of these locks. Reported by nodes that have used the locks.",
+    "Calls waiting for these locks on all nodes. Reported by nodes that have used the locks.",
   ),
 
   streamConsumers: gauge("stream_consumers", "stream", "Consumers that this node's producer serves."),

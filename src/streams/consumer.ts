@@ -275,7 +275,7 @@ export class LocalConsumer {
     void link.close(close.code, close.reason);
     const fields = { stream: this.#o.runtime.name, peer: UniqueId.short(link.remoteId) };
     const problem = "a producer's version of mosaik cannot read criteria with values such as NaN, -0 or a Set";
-    this.#context.logger.warn(fields, `${problem}, so a consumer receives nothing from it; upgrade the producer`);
+    this.#context.logger.warn(fields, `${problem}, so this consumer gets no values: upgrade the producer`);
     throw new LinkRefused({ ...close, by: "us" });
   }
 

@@ -97,7 +97,7 @@ class Client {
 
   #note(cause: unknown): void {
     // This write builds on one that was refused before the client heard of it.
-    if (this.#hasNews && /entry \d+ follows/.test(String(cause))) return;
+    if (this.#hasNews && /entry \d+ cannot follow/.test(String(cause))) return;
     if (!MosaikError.is(cause, "storage-full")) throw cause;
     equal(cause.outcome, "not-applied");
     this.refusals.push(cause);
