@@ -51,7 +51,7 @@ export function defineLocks<K extends Key = string>(
 ): CollectionDefinition<Locks<K>> {
   const { keys, permits = 1 } = options;
   if (!Number.isSafeInteger(permits) || permits < 1 || permits > LIMITS.lockPermitsMax) {
-    throw badOption("permits", `must be a number from 1 to ${LIMITS.lockPermitsMax}, got ${kindOf(permits)}`);
+    throw badOption("permits", `must be a whole number from 1 to ${LIMITS.lockPermitsMax}, got ${kindOf(permits)}`);
   }
   return defineCollection(name, {
     kind: KIND.locks,

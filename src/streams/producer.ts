@@ -283,7 +283,7 @@ export class LocalProducer {
     if (this.#end !== undefined) return this.#refused(CLOSE.gracefulShutdown, "the producer is closed");
     if (opening.codec !== name) return this.#refused(CLOSE.streamMismatch, `the producer uses codec ${name}`);
     if (candidateOf(this.#context.directory, from) === undefined)
-      return this.#refused(CLOSE.unknownPeer, "this peer's catalog entry has not arrived yet");
+      return this.#refused(CLOSE.unknownPeer, "the producer has not discovered this peer yet");
     return { payload: NOTHING, sections: OUR_SECTIONS };
   }
 

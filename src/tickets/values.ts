@@ -67,5 +67,8 @@ export function checkOptionalTexts(option: string, value: unknown): readonly str
 /** @throws `bad-option` */
 export function checkDuration(option: string, value: unknown, minMs: number): number {
   if (typeof value === "number" && value >= minMs && value <= DURATION_MS_MAX) return value;
-  throw badOption(option, `must be a number of milliseconds from ${minMs} to a hundred years, got ${kindOf(value)}`);
+  throw badOption(
+    option,
+    `must be a number of milliseconds from ${minMs} to ${DURATION_MS_MAX} (100 years), got ${kindOf(value)}`,
+  );
 }

@@ -43,7 +43,7 @@ export interface RuleWatchesInit {
   readonly isLinked: (id: PeerId) => boolean;
 }
 
-const UNKNOWN: Standing = { type: "undecided", reason: "its catalog entry has not arrived yet" };
+const UNKNOWN: Standing = { type: "undecided", reason: "it has not been discovered yet" };
 
 /** Holds the rules of the layers above, and notifies them of new entries, elapsed time and `network.update`. */
 export class RuleWatches {

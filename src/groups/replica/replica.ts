@@ -448,7 +448,7 @@ export class Replica {
     this.#agreed = agreed;
     const since = `${when} ${utcText(this.#timeMs)}`;
     if (agreed.format > this.#format)
-      this.#outdate(`agreed ${since} on log format ${agreed.format}, ${UNKNOWN_TO_MOSAIK}`);
+      this.#outdate(`agreed on log format ${agreed.format} (${since}), ${UNKNOWN_TO_MOSAIK}`);
     if (agreed.version > this.#runtime.version)
       this.#outdate(`agreed ${since} on ${this.#versionText(agreed.version)}`);
     this.#events.onAgreed?.(agreed);

@@ -79,7 +79,7 @@ export class ConsumerAdmission<Key> {
   enter(key: Key, candidate: Candidate | undefined, nowMs: number): AdmissionDecision {
     assert(!this.#owners.has(key), "a consumer can only take one slot");
     this.#at(nowMs);
-    if (candidate === undefined) return refusal(CLOSE.unknownPeer, "this peer's catalog entry has not arrived yet");
+    if (candidate === undefined) return refusal(CLOSE.unknownPeer, "the producer has not discovered this peer yet");
     if (this.#owners.size >= this.#max) return refusal(CLOSE.streamNoCapacity, "the producer has no free slot");
     const client = this.#clientOf(candidate);
     const objection = client.objection(this.#nowMs);
