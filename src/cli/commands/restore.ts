@@ -14,8 +14,8 @@ export const restore = defineCommand({
   summary: "restores a lost group from a backup when the service next starts",
   details: `
 Run it on one node's host, as the service's user. It verifies FILE and copies it
-into the data directory. Then start \`expect\` nodes, including this
-one. The group becomes available once they all have the state.
+into the data directory. Then start exactly as many nodes as \`expect\` specifies,
+including this one. The group becomes available once they all have the state.
 It changes nothing if the group exists there, or if FILE is a backup of a group
 with a different name.
 
