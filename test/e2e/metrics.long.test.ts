@@ -95,7 +95,8 @@ describe("the metrics of a live node", () => {
     );
     equal(typesIn(text).length, RELEASED.length + Object.keys(METRICS).length);
     ok(text.includes('\nmosaik_groups_position{group="f98340e772",network="842add7b70"} 1\n'));
-    for (const type of RELEASED) ok(text.includes(`# HELP ${type.split(" ")[0]} Deprecated`), `${type} is not marked as deprecated`);
+    for (const type of RELEASED)
+      ok(text.includes(`# HELP ${type.split(" ")[0]} Deprecated`), `${type} is not marked as deprecated`);
   });
 
   it("have names of groups, and count what happened", () => {
