@@ -102,8 +102,8 @@ export async function ticketValidators(
 export function refuseWholeIssuer(settings: Settings, prefix: "MOSAIK_REQUIRE" | "MOSAIK_GROUP_REQUIRE"): void {
   const has = (name: string): boolean => settings.given(`${prefix}_${name}`) !== undefined;
   if (!has("ISSUER") || ["KEYS_FILE", "SUBJECT", "CLAIMS"].some(has)) return;
-  const mend = `set ${prefix}_SUBJECT or ${prefix}_CLAIMS. If that is intended, set ${prefix}_CLAIMS='{}'`;
-  throw wrongUsage(`this command would admit any peer with a token from ${prefix}_ISSUER: ${mend}`);
+  const fix = `set ${prefix}_SUBJECT or ${prefix}_CLAIMS. If that is intended, set ${prefix}_CLAIMS='{}'`;
+  throw wrongUsage(`this command would admit any peer with a token from ${prefix}_ISSUER: ${fix}`);
 }
 
 /** The tags that this command presents. A rule may require them in addition to a ticket. */

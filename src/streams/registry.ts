@@ -319,10 +319,10 @@ function differing(one: object, two: object): string {
 }
 
 function conflict(name: string, open: string): MosaikError {
-  const mend = "use the same definition and options for both, close the open producer first, or rename this stream";
+  const fix = "use the same definition and options for both, close the open producer first, or rename this stream";
   return mosaikError(
     "definition-conflict",
-    `a producer of \`${name}\` is already open on this node with ${open}; ${mend}`,
+    `a producer of \`${name}\` is already open on this node with ${open}; ${fix}`,
     {
       details: { name },
     },

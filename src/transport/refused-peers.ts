@@ -34,9 +34,8 @@ export class RefusedPeers {
     const { remoteAddress: address } = ends;
     const refused = close.by === "us" ? "was rejected by this node" : "rejected this node";
     if (close.code === CLOSE.differentNetwork) {
-      const mend =
-        "use the same network name in `Network.create` on both nodes, or remove the address from `bootstrap`";
-      this.report(ends, close, `the node at ${address} is in a different network: ${mend}`);
+      const fix = "use the same network name in `Network.create` on both nodes, or remove the address from `bootstrap`";
+      this.report(ends, close, `the node at ${address} is in a different network: ${fix}`);
     } else if (close.code === CLOSE.invalidProof) {
       this.report(ends, close, `the node at ${address} ${refused} because ${differenceOf(close)}`);
     } else this.#onOther(ends, close, refused);

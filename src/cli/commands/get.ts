@@ -208,25 +208,25 @@ function failureOf(error: unknown, name: string, isWeak: boolean, adviceIfRefuse
         `group \`${group}\` runs a custom state machine, so it has no collections`,
       );
     case "secret": {
-      const mend = "set MOSAIK_GROUP_SECRET_FILE, or MOSAIK_GROUP_SECRET";
+      const fix = "set MOSAIK_GROUP_SECRET_FILE, or MOSAIK_GROUP_SECRET";
       return new CliFailure(
         EXIT.unreachable,
         failure,
-        `group \`${group}\` requires a group secret, which is missing or wrong: ${mend}`,
+        `group \`${group}\` requires a group secret, which is missing or wrong: ${fix}`,
       );
     }
     case "not-admitted":
       return new CliFailure(EXIT.unreachable, failure, `${message}. ${adviceIfRefused}`);
     case "group-not-admitted": {
-      const mend = `present a ticket that the group accepts: ${HOW_TO_SHOW}. Set MOSAIK_TAGS to add tags`;
+      const fix = `present a ticket that the group accepts: ${HOW_TO_SHOW}. Set MOSAIK_TAGS to add tags`;
       const reason = `the \`require\` of group \`${group}\` does not admit this command`;
-      return new CliFailure(EXIT.unreachable, "not-admitted", `${reason}; ${mend}`);
+      return new CliFailure(EXIT.unreachable, "not-admitted", `${reason}; ${fix}`);
     }
     case "unreachable":
       return new CliFailure(EXIT.unreachable, failure, message);
     case "not-read": {
-      const mend = isWeak ? "" : ". Use `--weak` if a possibly stale value is acceptable";
-      return new CliFailure(EXIT.unreachable, failure, `no member could serve the read: ${message}${mend}`);
+      const fix = isWeak ? "" : ". Use `--weak` if a possibly stale value is acceptable";
+      return new CliFailure(EXIT.unreachable, failure, `no member could serve the read: ${message}${fix}`);
     }
     default:
       return error;

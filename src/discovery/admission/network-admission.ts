@@ -244,9 +244,9 @@ export class NetworkAdmission implements NetworkGate {
     // The peer sends no reason, but its rule is probably the same as ours.
     const own = this.isRequired ? this.#standings.show(this.#init.local.entry) : undefined;
     const why = own?.type === "refused" ? `, and neither would this node's own \`require\` (${own.reason})` : "";
-    const mend = "give this node `tickets` that the other node's `require` accepts; see that node's log for details";
+    const fix = "give this node `tickets` that the other node's `require` accepts; see that node's log for details";
     const summary = `the node at ${link.remoteAddress} does not admit this node${why}`;
-    this.#refusals.report(link, close, `${summary}: ${mend}`, { code: "not-admitted", summary });
+    this.#refusals.report(link, close, `${summary}: ${fix}`, { code: "not-admitted", summary });
   }
 
   /** Without a secret any process may answer at an address, so the acceptor gets our tickets first, and our entry once it has presented valid ones. */

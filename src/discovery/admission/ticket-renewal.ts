@@ -139,11 +139,11 @@ export class TicketRenewal {
     return Math.min(backoffMs(failures, RETRY_MS), Math.max(RETRY_MS.endedMaxMs, Math.floor(leftMs / 2)));
   }
 
-  #report({ ticket, place }: Holding, what: string, mend: string): void {
+  #report({ ticket, place }: Holding, what: string, fix: string): void {
     const { env, problems } = this.#init;
     const endMs = endMsOf(ticket);
     const end = `${endMs <= env.clock.wallMs() ? "expired" : "expires"} at ${utcText(endMs)}`;
-    problems.begin("ticket", `own/${place}`, `ticket ${place} of this node ${end}, and ${what}: ${mend}`);
+    problems.begin("ticket", `own/${place}`, `ticket ${place} of this node ${end}, and ${what}: ${fix}`);
   }
 
   /** @throws `bad-option`; `closed` */

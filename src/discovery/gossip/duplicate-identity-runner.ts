@@ -56,7 +56,7 @@ export class DuplicateIdentityRunner {
     const { logger, selfId, ownAddresses, problems, expireAfterMs } = this.#init;
     const fields = { peer: selfId, theirs: this.conflict?.addresses ?? [], ours: ownAddresses() };
     logger.warn(fields, text);
-    const mend = "give each node a separate `identity` or `dataDir`, and never copy one that is in use";
-    problems.begin("duplicate-identity", "", `${text}; ${mend}`, { isLogged: true, lastsMs: expireAfterMs });
+    const fix = "give each node a separate `identity` or `dataDir`, and never copy one that is in use";
+    problems.begin("duplicate-identity", "", `${text}; ${fix}`, { isLogged: true, lastsMs: expireAfterMs });
   }
 }

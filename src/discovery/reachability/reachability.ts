@@ -193,9 +193,9 @@ export class Reachability {
     }
     const named = all.slice(0, NAMED_MAX).map(([address]) => address);
     const more = all.length > NAMED_MAX ? `, or at ${all.length - NAMED_MAX} more` : "";
-    const mend = "set `advertise` on this node to an address that its peers can reach, or open the port";
+    const fix = "set `advertise` on this node to an address that its peers can reach, or open the port";
     const who = answers.flat().some((failures) => failures <= 0) ? "almost no neighbour" : "no neighbour";
-    const text = `${who} can reach this node at ${named.sort().join(" or ")}${more}; ${mend}`;
+    const text = `${who} can reach this node at ${named.sort().join(" or ")}${more}; ${fix}`;
     problems.begin("unreachable", "", text, { lastsMs: LASTS_MS });
   }
 }

@@ -73,8 +73,8 @@ export function checkSynchronous(option: string, value: unknown): void {
   if (typeof value !== "function") throw badOption(option, `must be a function, got ${kindOf(value)}`);
   const kind = Object.prototype.toString.call(value);
   if (kind !== "[object Function]") {
-    const mend = kind === "[object AsyncFunction]" ? ": remove `async`, and do asynchronous work before the call" : "";
-    throw badOption(option, `must be synchronous, got ${kind.slice(8, -1)}${mend}`);
+    const fix = kind === "[object AsyncFunction]" ? ": remove `async`, and do asynchronous work before the call" : "";
+    throw badOption(option, `must be synchronous, got ${kind.slice(8, -1)}${fix}`);
   }
   // The source of a method named `class` also starts with `class`.
   if (/^class\b(?!\s*\()/.test(Function.prototype.toString.call(value))) {
