@@ -1,3 +1,4 @@
+import { isWrongSetting } from "../settings/index.ts";
 import { EXIT } from "./cli-command.ts";
 
 /** An error that ends a command with an exit code and a message. `code` appears in `--json` output. */
@@ -21,6 +22,7 @@ export function wrongUsage(message: string): CliFailure {
 /** Converts any error to a failure. Library errors are recognized by their fields, because this file does not load the library. */
 export function failureOf(error: unknown): CliFailure {
   if (error instanceof CliFailure) return error;
+  if (isWrongSetting(error)) return wrongUsage(error.message);
   const { cause } = (error ?? {}) as Partial<Error>;
   // A source of tickets has failed, and its message names the variable.
   if (cause instanceof Error && cause.name === "TicketObjection")

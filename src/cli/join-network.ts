@@ -1,9 +1,9 @@
 import { diagnosisOf, realEnv, tryWithin } from "../env/index.ts";
 import type { Network, NetworkOptions } from "../index.ts";
+import { HOW_TO_REQUIRE, refuseWholeIssuer, tagsOf, ticketSources, ticketValidators } from "../settings/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure, wrongUsage } from "./failure.ts";
 import type { Settings } from "./settings.ts";
-import { HOW_TO_REQUIRE, refuseWholeIssuer, tagsOf, ticketSources, ticketValidators } from "./ticket-settings.ts";
 import { adviceIfRefused } from "./visit-network.ts";
 
 interface JoinOptions {

@@ -1,11 +1,12 @@
 import { nearestName, VERSION } from "../env/index.ts";
+import type { Variables } from "../settings/index.ts";
 import { type CliCommand, EXIT } from "./cli-command.ts";
 import { COMMANDS } from "./commands/index.ts";
 import { type CliFailure, failureOf, wrongUsage } from "./failure.ts";
 import { helpText, overviewText } from "./help.ts";
 import { Output, type TextWriter } from "./output.ts";
 import { ownArguments, parseCall, refuseSecrets } from "./parse.ts";
-import { Settings, type Variables } from "./settings.ts";
+import { Settings } from "./settings.ts";
 import type { EndSignals } from "./signals.ts";
 
 /** The environment variables, output and signals of the process that runs a command. */
@@ -50,7 +51,14 @@ async function run(
     output.print({ help: helpText(command) }, helpText(command));
     return EXIT.done;
   }
-  return command.run({ ...call, settings: new Settings(call.values, variables), output, signals });
+  const settings = new Settings(call.values, variables);
+  let exitCode: number | undefined;
+  try {
+    exitCode = await command.run({ ...call, settings, output, signals });
+    return exitCode;
+  } finally {
+    if (exitCode !== EXIT.done) for (const warning of settings.warnings) output.note(`mosaik: ${warning}`);
+  }
 }
 
 /** @throws `CliFailure` */

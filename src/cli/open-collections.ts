@@ -1,8 +1,8 @@
 import { realEnv, tryWithin } from "../env/index.ts";
 import type { CollectionGroup, Network } from "../index.ts";
+import { refuseWholeIssuer, ticketValidators } from "../settings/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure } from "./failure.ts";
-import { refuseWholeIssuer, ticketValidators } from "./ticket-settings.ts";
 
 /**
  * Joins a service's group of collections as an observer, which gets a copy of the whole group. The first argument names

@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { NodeSettings, type Variables } from "../settings/index.ts";
 import type { CliOptions } from "./cli-command.ts";
 import { wrongUsage } from "./failure.ts";
 import { shellOptions } from "./shell-word.ts";
@@ -17,19 +17,17 @@ export const DATA_DIR_OPTION = {
 
 export const JSON_OPTION = { type: "boolean", help: "print JSON, including for errors" } as const;
 
-/** Variables of the environment, by name. */
-export type Variables = Readonly<Record<string, string | undefined>>;
-
 const TIMEOUT_MS = 5_000;
 
 /** A command's settings, read lazily from its options and from the same environment variables that the service uses. */
-export class Settings {
+export class Settings extends NodeSettings {
   readonly timeoutMs: number;
   readonly #given: Readonly<Record<string, unknown>>;
   readonly #variables: Variables;
 
   /** @throws `CliFailure` for a wrong `--timeout` */
   constructor(given: Readonly<Record<string, unknown>>, variables: Variables) {
+    super(variables, given);
     this.#given = given;
     this.#variables = variables;
     this.timeoutMs = durationMs("timeout", given["timeout"]) ?? TIMEOUT_MS;
@@ -37,7 +35,7 @@ export class Settings {
 
   /** @throws `CliFailure` if no network is named */
   get network(): string {
-    const name = this.#read("network", "MOSAIK_NETWORK");
+    const name = this.given("MOSAIK_NETWORK", "network")?.text;
     if (name === undefined) throw wrongUsage("no network specified: pass `--network NAME`, or set MOSAIK_NETWORK");
     return name;
   }
@@ -53,16 +51,6 @@ export class Settings {
     return Boolean(this.#variables["MOSAIK_LOG"]);
   }
 
-  /** Addresses of nodes, as `Network.create` takes them. */
-  get bootstrap(): string | undefined {
-    return this.#read("at", "MOSAIK_BOOTSTRAP");
-  }
-
-  /** Where this process listens, for commands that others start from. */
-  get listen(): string | undefined {
-    return this.#read("listen", "MOSAIK_LISTEN");
-  }
-
   /** @throws `CliFailure` if no node is named */
   get knownBootstrap(): string {
     const { bootstrap } = this;
@@ -73,44 +61,11 @@ export class Settings {
 
   /** The data directory of the node to operate. @throws `CliFailure` if none is named */
   get dataDir(): string {
-    const path = this.#read("data-dir", "MOSAIK_DATA_DIR");
+    const path = this.optionalDataDir;
     if (path !== undefined) return path;
     const need =
       "no data directory specified: pass `--data-dir DIR`, or set MOSAIK_DATA_DIR to the `dataDir` of the service";
     throw wrongUsage(`${need}. This command only works on nodes with a data directory`);
-  }
-
-  /** The network's secret. It is never read from an argument, which other users on the host could see. */
-  get secret(): string | undefined {
-    return this.#readSecret("MOSAIK_SECRET");
-  }
-
-  /** The group secret, if any. */
-  get groupSecret(): string | undefined {
-    return this.#readSecret("MOSAIK_GROUP_SECRET");
-  }
-
-  /** An option of this command, or else a variable, with the name under which it was given. Undefined if both are empty. */
-  given(variable: string, option = ""): { readonly name: string; readonly text: string } | undefined {
-    const text = this.#read(option, variable);
-    return text === undefined
-      ? undefined
-      : { name: this.#given[option] === undefined ? variable : `\`--${option}\``, text };
-  }
-
-  #readSecret(variable: string): string | undefined {
-    const path = this.#variables[`${variable}_FILE`];
-    if (path === undefined || path === "") return this.#variables[variable] || undefined;
-    try {
-      return readFileSync(path, "utf8");
-    } catch (error) {
-      throw wrongUsage(`cannot read ${variable}_FILE: ${(error as Error).message}`);
-    }
-  }
-
-  #read(option: string, variable: string): string | undefined {
-    const value = this.#given[option] ?? this.#variables[variable];
-    return typeof value === "string" && value.trim() !== "" ? value.trim() : undefined;
   }
 }
 

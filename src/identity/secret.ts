@@ -14,13 +14,16 @@ export const PROOF_BYTES = 32;
  * A secret read from a file ends in a newline, but the same secret from an environment variable does not. A secret
  * therefore has several forms: the text as typed, then the text with each other line ending. Each form has a different
  * proof. 0.1.0 peers know only the form that was typed on their side.
+ *
+ * Editors and shells also add a byte order mark, white space or quotes. The text without them gives further forms, so such a secret matches
+ * both the plain one and, on 0.2.0 peers, the same odd text.
  */
 export class Secret {
   readonly #keys: readonly Uint8Array[];
 
   constructor(text: string) {
-    const line = text.replace(/\r?\n$/, "");
-    this.#keys = [...new Set([text, line, `${line}\n`, `${line}\r\n`])].map((form) =>
+    const lines = [text.replace(/\r?\n$/, ""), ...plainText(text)];
+    this.#keys = [...new Set([text, ...lines.flatMap((line) => [line, `${line}\n`, `${line}\r\n`])])].map((form) =>
       blake3(utf8ToBytes(form), { context: utf8ToBytes("mosaik 2026 shared secret") }),
     );
   }
@@ -65,6 +68,19 @@ export class Secret {
   [inspect.custom](): string {
     return this.toString();
   }
+}
+
+/** The secret without what saving it may have added. Empty if the rest is too short to be a secret. */
+function plainText(text: string): readonly string[] {
+  // Windows PowerShell writes UTF-16. Read as UTF-8, it starts with two invalid bytes, and has a null byte next to each ASCII character.
+  const decoded = /^\ufffd{2}[^\ufffd]*$/.test(text) ? text.slice(2).replaceAll("\0", "") : text;
+  // `trim` also removes a byte order mark.
+  const plain = decoded
+    .trim()
+    .replace(/^(["'])(.*)\1$/s, "$2")
+    .trim()
+    .replaceAll("\r\n", "\n");
+  return [...plain].length >= LIMITS.secretCharactersMin ? [plain] : [];
 }
 
 /** Validates the `secret` option. @throws `bad-option` */

@@ -13,7 +13,13 @@ import type { GroupStatus, Groups } from "../groups/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import type { Streams } from "../streams/index.ts";
 import type { Node } from "./node.ts";
-import { checkNetworkOptions, type NetworkOptions, type NetworkUpdate, warnOfOptions } from "./options.ts";
+import {
+  checkArguments,
+  checkNetworkOptions,
+  type NetworkOptions,
+  type NetworkUpdate,
+  warnOfOptions,
+} from "./options.ts";
 
 /** A node: this process as a peer in a network. `close` transfers leadership, notifies the other nodes, and finishes within 10 seconds. */
 export interface Network extends Handle {
@@ -90,6 +96,14 @@ export const Network: {
    * @throws `storage-failed`: the directory cannot be used, or the identity in it is corrupt
    */
   readonly create: (name: string, options?: NetworkOptions) => Promise<Network>;
+  /**
+   * Like `create`, with options from the environment variables that the CLI reads: `MOSAIK_SECRET_FILE` or `MOSAIK_SECRET`, `MOSAIK_LISTEN`,
+   * `MOSAIK_BOOTSTRAP`, `MOSAIK_DATA_DIR`, `MOSAIK_TAGS`, and those for tickets and `MOSAIK_REQUIRE_*`. An empty variable counts as missing.
+   *
+   * @param overrides - options that take precedence over the variables, unless they are `undefined`
+   * @throws the errors of `create`
+   */
+  readonly fromEnv: (name: string, overrides?: NetworkOptions) => Promise<Network>;
 } = class {
   constructor() {
     throw wrongCall("Network", 'a network cannot be created with `new`: write `await Network.create("shop", options)`');
@@ -99,13 +113,25 @@ export const Network: {
     return tellingOfAwait(create(name, options));
   }
 
+  static fromEnv(this: void, name: string, overrides: NetworkOptions = {}): Promise<Network> {
+    return tellingOfAwait(fromEnv(name, overrides));
+  }
+
   static [Symbol.hasInstance](value: unknown): boolean {
     return typeof value === "object" && value !== null && networks.has(value);
   }
 };
 
-async function create(name: string, options: NetworkOptions): Promise<Network> {
+async function fromEnv(name: string, overrides: NetworkOptions): Promise<Network> {
+  checkArguments(name, overrides);
+  const { optionsFromEnv } = await import("./from-env.ts");
+  const { options, warnings } = await optionsFromEnv(overrides);
+  return create(name, options, warnings);
+}
+
+async function create(name: string, options: NetworkOptions, warnings: readonly string[] = []): Promise<Network> {
   const checked = checkNetworkOptions(name, options, stderrLogger());
+  for (const warning of warnings) checked.logger.warn({}, warning);
   warnOfOptions(options, checked);
   // Nearly all of the library is behind this import, so an application that creates no network starts faster. The
   // environment is imported above: it keeps Node's timers, which a test suite may have mocked since.

@@ -148,12 +148,8 @@ const KNOWN = [
   "inspection",
 ];
 
-/**
- * Checks the options before the node uses any resource.
- *
- * @throws `bad-option` with the option's name, `insecure-listen`
- */
-export function checkNetworkOptions(name: string, options: NetworkOptions, defaultLogger: Logger): CheckedOptions {
+/** Checks the name of the network, and the names of the options. @throws `bad-option` */
+export function checkArguments(name: string, options: NetworkOptions): void {
   if (typeof name !== "string") {
     throw badOption("name", `must be a string, got ${kindOf(name)}: write \`Network.create("shop", options)\``);
   }
@@ -162,6 +158,15 @@ export function checkNetworkOptions(name: string, options: NetworkOptions, defau
   }
   // Unknown options are rejected, because an ignored typo would show up only in production.
   checkFields(options, "options", KNOWN, ELSEWHERE);
+}
+
+/**
+ * Checks the options before the node uses any resource.
+ *
+ * @throws `bad-option` with the option's name, `insecure-listen`
+ */
+export function checkNetworkOptions(name: string, options: NetworkOptions, defaultLogger: Logger): CheckedOptions {
+  checkArguments(name, options);
   const secrets = secretsOf(options.secret);
   const require = checkAdmissionRule("require", options.require);
   const listen = asTyped(options.listen) ?? (keepsStrangersOut({ secrets, require }) ? "[::]:0" : "127.0.0.1:0");

@@ -90,6 +90,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/tickets\/host\/https\.ts$/, names: names("node:http node:https") },
   { path: /^src\/tickets\/host\/files\.ts$/, names: names("node:fs") },
   { path: /^src\/tickets\/host\/pod\.ts$/, names: names("process") },
+  // The `MOSAIK_*` variables, the files that they name, and the program that prints a ticket.
+  { path: /^src\/settings\//, names: names("process node:fs node:child_process") },
   // A command line is not part of the library that it runs.
   {
     path: /^(src\/cli\/.*|test\/random\/(main|processes))\.ts$/,

@@ -1,8 +1,8 @@
 import { closeSync, fdatasyncSync, mkdtempSync, openSync, readFileSync, rmSync, statfsSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { Survey } from "../../inspection/index.ts";
+import { ticketSources, ticketValidators } from "../../settings/index.ts";
 import type { Settings } from "../settings.ts";
-import { ticketSources, ticketValidators } from "../ticket-settings.ts";
 import { endText } from "./status-text.ts";
 import { ownTickets, verdictOn } from "./ticket-checks.ts";
 

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { CollectionReader, ReadCollection, ReadError, ReadItem, storedValue } from "../../inspection/index.ts";
+import { HOW_TO_SHOW } from "../../settings/index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
 import { jsonText, oneLine } from "../output.ts";
-import { HOW_TO_SHOW } from "../ticket-settings.ts";
 import { visitNetwork } from "../visit-network.ts";
 
 /** The timeout for the remaining nodes once one has answered. */

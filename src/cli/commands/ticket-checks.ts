@@ -3,10 +3,10 @@
 import { randomBytes } from "node:crypto";
 import { orAborted, realEnv, silentLogger, withTimeout } from "../../env/index.ts";
 import type { PeerId, Ticket, TicketValidator } from "../../index.ts";
+import { HOW_TO_SHOW, readGiven, ticketSources } from "../../settings/index.ts";
 import { EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
 import type { Settings } from "../settings.ts";
-import { HOW_TO_SHOW, readGiven, ticketSources } from "../ticket-settings.ts";
 
 const PEER_ID = /^[0-9a-f]{64}$/;
 const TOKEN_BYTES_MAX = 64 * 1_024;

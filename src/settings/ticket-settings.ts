@@ -1,9 +1,9 @@
-// Configures the tickets that a command presents and requires. `mosaik/tickets` is loaded only if a variable needs it.
+// Configures the tickets that a node or a command presents and requires. `mosaik/tickets` is loaded only if a variable needs it.
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
-import type { PeerId, Ticket, TicketValidator } from "../index.ts";
-import { wrongUsage } from "./failure.ts";
-import type { Settings } from "./settings.ts";
+import type { Ticket, TicketValidator } from "../discovery/index.ts";
+import type { PeerId } from "../identity/index.ts";
+import { isWrongSetting, type NodeSettings, wrongSetting } from "./variables.ts";
 
 export type TicketFunction = (self: PeerId) => Promise<Ticket>;
 
@@ -22,8 +22,8 @@ export interface Given {
   readonly text: string;
 }
 
-/** The sources of this command's tickets. @throws `CliFailure` */
-export async function ticketSources(settings: Settings): Promise<readonly TicketFunction[]> {
+/** The sources of this process's tickets. @throws `bad-option` */
+export async function ticketSources(settings: NodeSettings): Promise<readonly TicketFunction[]> {
   const [certificate, key, kubernetes, issuerKey, program] = [
     "MOSAIK_CERTIFICATE_FILE",
     "MOSAIK_CERTIFICATE_KEY_FILE",
@@ -33,9 +33,11 @@ export async function ticketSources(settings: Settings): Promise<readonly Ticket
   ].map((variable) => settings.given(variable));
   const isPod = isOn(kubernetes);
   if ((certificate === undefined) !== (key === undefined))
-    throw wrongUsage("a certificate needs both MOSAIK_CERTIFICATE_FILE and MOSAIK_CERTIFICATE_KEY_FILE");
+    throw wrongSetting("a certificate needs both MOSAIK_CERTIFICATE_FILE and MOSAIK_CERTIFICATE_KEY_FILE");
   if (!isPod && (certificate ?? issuerKey ?? program) === undefined) return [];
-  const { certificateTicket, issueJwt, jwtTicket, kubernetesTicket } = await import("../tickets/index.ts");
+  const { certificateTicket, issueJwt, jwtTicket, kubernetesTicket, TicketObjection } = await import(
+    "../tickets/index.ts"
+  );
   const sources: (readonly [Given, (self: PeerId) => Ticket | Promise<Ticket>])[] = [];
   if (certificate !== undefined && key !== undefined) {
     const files = { certificate: certificate.text, key: key.text };
@@ -55,7 +57,6 @@ export async function ticketSources(settings: Settings): Promise<readonly Ticket
     const words = wordsOf(program);
     sources.push([program, async (self) => jwtTicket(await printedBy(words, self))]);
   }
-  const { TicketObjection } = await import("./ticket-engine.ts");
   // The library quotes no error of a function but this one. None of these messages has a key.
   return sources.map(([{ name }, source]) => async (self) => {
     try {
@@ -71,10 +72,10 @@ export async function ticketSources(settings: Settings): Promise<readonly Ticket
  * The validators for the tickets of others. Each one must accept.
  *
  * @param prefix - of the variables: those for the network, or those for a group that the command joins
- * @throws `CliFailure`
+ * @throws `bad-option`
  */
 export async function ticketValidators(
-  settings: Settings,
+  settings: NodeSettings,
   prefix: "MOSAIK_REQUIRE" | "MOSAIK_GROUP_REQUIRE" = "MOSAIK_REQUIRE",
 ): Promise<readonly TicketValidator[]> {
   const roots = settings.given(`${prefix}_ROOTS_FILE`, "roots");
@@ -83,9 +84,9 @@ export async function ticketValidators(
   const { issuer, ...wanted } = claimsOf(settings, prefix, true);
   const isNarrowed = Object.values(wanted).some((value) => value !== undefined);
   const hasTokens = keys !== undefined || issuer !== undefined;
-  if (names !== undefined && roots === undefined) throw wrongUsage(`${names.name} needs ${prefix}_ROOTS_FILE`);
+  if (names !== undefined && roots === undefined) throw wrongSetting(`${names.name} needs ${prefix}_ROOTS_FILE`);
   if (isNarrowed && !hasTokens)
-    throw wrongUsage(`a required subject, audience or claim needs ${prefix}_KEYS_FILE or ${prefix}_ISSUER`);
+    throw wrongSetting(`a required subject, audience or claim needs ${prefix}_KEYS_FILE or ${prefix}_ISSUER`);
   if (roots === undefined && !hasTokens) return [];
   const { certificateValidator, jwtValidator } = await import("../tickets/index.ts");
   const validators: TicketValidator[] = [];
@@ -98,16 +99,16 @@ export async function ticketValidators(
   return validators;
 }
 
-/** Rejects a rule that accepts every token of an issuer, which may serve a whole cluster or the public. @throws `CliFailure` */
-export function refuseWholeIssuer(settings: Settings, prefix: "MOSAIK_REQUIRE" | "MOSAIK_GROUP_REQUIRE"): void {
+/** Rejects a rule that accepts every token of an issuer, which may serve a whole cluster or the public. @throws `bad-option` */
+export function refuseWholeIssuer(settings: NodeSettings, prefix: "MOSAIK_REQUIRE" | "MOSAIK_GROUP_REQUIRE"): void {
   const has = (name: string): boolean => settings.given(`${prefix}_${name}`) !== undefined;
   if (!has("ISSUER") || ["KEYS_FILE", "SUBJECT", "CLAIMS"].some(has)) return;
   const fix = `set ${prefix}_SUBJECT or ${prefix}_CLAIMS. If that is intended, set ${prefix}_CLAIMS='{}'`;
-  throw wrongUsage(`this command would admit any peer with a token from ${prefix}_ISSUER: ${fix}`);
+  throw wrongSetting(`this process would admit any peer with a token from ${prefix}_ISSUER: ${fix}`);
 }
 
-/** The tags that this command presents. A rule may require them in addition to a ticket. */
-export function tagsOf(settings: Settings): readonly string[] {
+/** The tags that this process presents. A rule may require them in addition to a ticket. */
+export function tagsOf(settings: NodeSettings): readonly string[] {
   return listOf(settings.given("MOSAIK_TAGS")) ?? [];
 }
 
@@ -118,8 +119,8 @@ interface Claims {
   readonly claims: Readonly<Record<string, unknown>> | undefined;
 }
 
-/** Reads the claims that a token has or needs. @param hasOptions - `--issuer` and its siblings come before the variables. @throws `CliFailure` */
-export function claimsOf(settings: Settings, prefix: string, hasOptions = false): Claims {
+/** Reads the claims that a token has or needs. @param hasOptions - `--issuer` and its siblings come before the variables. @throws `bad-option` */
+export function claimsOf(settings: NodeSettings, prefix: string, hasOptions = false): Claims {
   const [issuer, subject, audience, claims] = ["issuer", "subject", "audience", "claims"].map((name) =>
     settings.given(`${prefix}_${name.toUpperCase()}`, hasOptions ? name : undefined),
   );
@@ -135,7 +136,7 @@ export function claimsOf(settings: Settings, prefix: string, hasOptions = false)
  * Reads a PEM or JSON key. Only an `oct` JWK is a shared secret. A public key in an unknown format must not be treated as one, because
  * anyone could sign with it.
  *
- * @throws `CliFailure`
+ * @throws `bad-option`
  */
 export function readKey(file: Given): string | Uint8Array {
   const text = readGiven(file).toString();
@@ -144,36 +145,37 @@ export function readKey(file: Given): string | Uint8Array {
   try {
     key = JSON.parse(text);
   } catch {
-    throw wrongUsage(
+    throw wrongSetting(
       `${file.name} must contain a PEM or JWK key; a shared secret is \`{"kty":"oct","k":"<base64url>"}\``,
     );
   }
   return key?.kty === "oct" && typeof key.k === "string" ? Buffer.from(key.k, "base64url") : text;
 }
 
-/** @throws `CliFailure`, without the path: a key or a token may have been given in its place */
+/** @throws `bad-option`, without the path: a key or a token may have been given in its place */
 export function readGiven({ name, text: path }: Given): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    throw wrongUsage(`${name} must be the path of a readable file (${(error as NodeJS.ErrnoException).code})`);
+    throw wrongSetting(`${name} must be the path of a readable file (${(error as NodeJS.ErrnoException).code})`);
   }
 }
 
-/** Names the settings in a `bad-option` of the library. @throws `CliFailure` */
+/** Names the settings in a `bad-option` of the library. @throws `bad-option` */
 export function blaming<T>(settings: readonly Pick<Given, "name">[], make: () => T): T {
   try {
     return make();
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
-    throw code === "bad-option" ? wrongUsage(`${settings.map(({ name }) => name).join(" or ")}: ${message}`) : error;
+    if (code !== "bad-option" || isWrongSetting(error)) throw error;
+    throw wrongSetting(`${settings.map(({ name }) => name).join(" or ")}: ${message}`);
   }
 }
 
 function isOn(given: Given | undefined): boolean {
   if (given === undefined || /^(0|false)$/.test(given.text)) return false;
   if (/^(1|true)$/.test(given.text)) return true;
-  throw wrongUsage(`${given.name} must be 1 or 0`);
+  throw wrongSetting(`${given.name} must be 1 or 0`);
 }
 
 function listOf(given: Given | undefined): readonly string[] | undefined {
@@ -191,7 +193,7 @@ function jsonOf({ text }: Given): unknown {
 function objectOf(given: Given): Readonly<Record<string, unknown>> {
   const value = jsonOf(given);
   if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
-  throw wrongUsage(`${given.name} must be a JSON object, such as '{"role": "writer"}'`);
+  throw wrongSetting(`${given.name} must be a JSON object, such as '{"role": "writer"}'`);
 }
 
 /** A program and its arguments. No shell reads them, so a path may have any character. */
@@ -199,7 +201,7 @@ function wordsOf(given: Given): readonly string[] {
   if (!given.text.startsWith("[")) return [given.text];
   const words = jsonOf(given);
   if (Array.isArray(words) && words.length > 0 && words.every((word) => typeof word === "string")) return words;
-  throw wrongUsage(`${given.name} must be the path of a program, or a JSON array such as '["get-token", "--peer"]'`);
+  throw wrongSetting(`${given.name} must be the path of a program, or a JSON array such as '["get-token", "--peer"]'`);
 }
 
 /** Runs a program with the peer's id as its last argument. What it prints may be a key, so no error quotes it. */

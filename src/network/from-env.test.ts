@@ -1,0 +1,80 @@
+import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { Identity, Secret } from "../identity/index.ts";
+import { optionsFromEnv } from "./from-env.ts";
+import { Network } from "./network.ts";
+
+const SECRET = "0123456789abcdef";
+const folder = mkdtempSync(join(tmpdir(), "mosaik-env-"));
+after(() => rmSync(folder, { recursive: true }));
+
+function saved(content: string | Buffer, name = "secret"): string {
+  writeFileSync(join(folder, name), content);
+  return join(folder, name);
+}
+
+function accepts(verifier: string, prover: string): boolean {
+  const [{ peerId }, exported] = [Identity.fromSeed(new Uint8Array(32)), new Uint8Array(32)];
+  return new Secret(verifier).verify(peerId, exported, new Secret(prover).prove(peerId, exported));
+}
+
+test("`fromEnv` joins the network that the variables describe, and `create` ignores them", async (t) => {
+  await using first = await Network.create("shop", { secret: SECRET, listen: "127.0.0.1:0" });
+  const variables = {
+    MOSAIK_SECRET_FILE: saved(`\ufeff"${SECRET}" \r\n`),
+    MOSAIK_LISTEN: "127.0.0.1:0",
+    MOSAIK_BOOTSTRAP: first.status().addresses.join(),
+    MOSAIK_TAGS: "eu, gpu",
+  };
+  Object.assign(process.env, variables);
+  t.after(() => {
+    for (const name of Object.keys(variables)) delete process.env[name];
+  });
+  await using second = await Network.fromEnv("shop", { nodeName: "second", secret: undefined });
+  await second.discovery.when.found({ signal: AbortSignal.timeout(10_000) });
+  deepEqual([...second.discovery.self.tags], ["eu", "gpu"]);
+  await using plain = await Network.create("shop");
+  equal(plain.inspect().secrets.count, 0);
+  await rejects(Network.fromEnv("shop", { datadir: "x" } as never), /did you mean `dataDir`/);
+});
+
+test("a secret file matches both the plain secret and the file's exact text, which 0.2.0 uses", async () => {
+  const utf16 = Buffer.from(`\ufeff${SECRET}\r\n`, "utf16le");
+  for (const content of [`\ufeff${SECRET}`, `${SECRET} \n`, `${SECRET}\r\n\r\n`, `'${SECRET}'\n`, utf16]) {
+    const { options, warnings } = await optionsFromEnv({}, { MOSAIK_SECRET_FILE: saved(content) });
+    equal(options.secret, content.toString());
+    for (const peer of [SECRET, `${SECRET}\n`, content.toString()]) ok(accepts(content.toString(), peer));
+    deepEqual(warnings, []);
+  }
+  ok(!accepts(`"short"${" ".repeat(16)}`, "short"));
+});
+
+test("suspicious values are reported, without the secret", async () => {
+  const rows = [
+    [{ MOSAIK_SECRET_FILE: saved(`# production\n${SECRET}\n`, "lines") }, /^MOSAIK_SECRET_FILE has 2 lines/],
+    [{ MOSAIK_SECRET_FILE: saved(`MOSAIK_SECRET=${SECRET}\n`, "dotenv") }, /contains `MOSAIK_SECRET=`/],
+    [{ MOSAIK_DATA_DIR: "" }, /keeps its data in memory/],
+    [{ MOSAIK_SECRET: "" }, /has no secret/],
+  ] as const;
+  for (const [variables, expected] of rows) {
+    const text = (await optionsFromEnv({}, variables)).warnings.join();
+    match(text, expected);
+    ok(!text.includes(SECRET));
+  }
+});
+
+test("a wrong variable is named, unless its option is overridden", async () => {
+  const rows = [
+    [{ MOSAIK_SECRET_FILE: join(folder, "missing") }, /cannot read MOSAIK_SECRET_FILE \(ENOENT\)/],
+    [{ MOSAIK_SECRET_FILE: saved("\n") }, /MOSAIK_SECRET_FILE names an empty file/],
+    [{ MOSAIK_TICKET_PROGRAM: "get-token" }, /admit peers that have none/],
+    [{ MOSAIK_REQUIRE_ISSUER: "https://issuer.invalid" }, /would admit any peer/],
+  ] as const;
+  for (const [variables, message] of rows) {
+    await rejects(optionsFromEnv({}, variables), { code: "bad-option", message });
+    equal((await optionsFromEnv({ secret: SECRET, require: {} }, variables)).options.secret, SECRET);
+  }
+});

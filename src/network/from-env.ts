@@ -1,0 +1,50 @@
+import { wrongCall } from "../env/index.ts";
+import {
+  HOW_TO_REQUIRE,
+  NodeSettings,
+  refuseWholeIssuer,
+  tagsOf,
+  ticketSources,
+  ticketValidators,
+  type Variables,
+} from "../settings/index.ts";
+import type { NetworkOptions } from "./options.ts";
+
+/**
+ * The options of `Network.fromEnv`, and warnings for its logger. The variables of an overridden option are not read.
+ *
+ * @throws `bad-option`
+ */
+export async function optionsFromEnv(
+  overrides: NetworkOptions,
+  variables?: Variables,
+): Promise<{ readonly options: NetworkOptions; readonly warnings: readonly string[] }> {
+  const settings = new NodeSettings(variables);
+  const options = {
+    ...overrides,
+    secret: overrides.secret ?? settings.secret,
+    listen: overrides.listen ?? settings.listen,
+    bootstrap: overrides.bootstrap ?? settings.bootstrap,
+    dataDir: overrides.dataDir ?? settings.optionalDataDir,
+    tags: overrides.tags ?? tagsOf(settings),
+    tickets: overrides.tickets ?? (await ticketSources(settings)),
+    require: overrides.require ?? (await ruleOf(settings)),
+  };
+  const hasTicketVariables = overrides.tickets === undefined && [options.tickets].flat().length > 0;
+  if (hasTicketVariables && options.require === undefined && options.secret === undefined) {
+    const danger = "this node would join with a ticket but admit peers that have none";
+    throw wrongCall("require", `${danger}. Pass \`require\`, or ${HOW_TO_REQUIRE}`);
+  }
+  const warnings = [...settings.warnings];
+  if (options.dataDir === undefined && settings.isEmpty("MOSAIK_DATA_DIR"))
+    warnings.push("MOSAIK_DATA_DIR is empty, so this node keeps its data in memory");
+  if (options.secret === undefined && settings.isEmpty("MOSAIK_SECRET"))
+    warnings.push("MOSAIK_SECRET is empty, so this node has no secret");
+  return { options, warnings };
+}
+
+async function ruleOf(settings: NodeSettings): Promise<NetworkOptions["require"]> {
+  const ticket = await ticketValidators(settings);
+  refuseWholeIssuer(settings, "MOSAIK_REQUIRE");
+  return ticket.length === 0 ? undefined : { ticket };
+}

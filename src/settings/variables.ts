@@ -1,0 +1,94 @@
+import { readFileSync } from "node:fs";
+import { MosaikError, wrongCall } from "../env/index.ts";
+
+/** Variables of the environment, by name. */
+export type Variables = Readonly<Record<string, string | undefined>>;
+
+/** The `details.option` of an error about a variable. The message names the variable. */
+const ENVIRONMENT = "environment";
+
+/** @param message - must not include the value, which may be a secret */
+export function wrongSetting(message: string): MosaikError<"bad-option"> {
+  return wrongCall(ENVIRONMENT, message);
+}
+
+export function isWrongSetting(error: unknown): error is MosaikError<"bad-option"> {
+  return MosaikError.is(error, "bad-option") && error.details.option === ENVIRONMENT;
+}
+
+/** A node's settings, read lazily from environment variables. An empty variable counts as missing. */
+export class NodeSettings {
+  /** Warnings about the values read so far: they are valid, but may explain why peers reject this node. */
+  readonly warnings = new Set<string>();
+  readonly #variables: Variables;
+  readonly #options: Readonly<Record<string, unknown>>;
+
+  /** @param options - command-line options, which take precedence */
+  constructor(variables: Variables = process.env, options: Readonly<Record<string, unknown>> = {}) {
+    this.#variables = variables;
+    this.#options = options;
+  }
+
+  /** Addresses of nodes, as `Network.create` takes them. */
+  get bootstrap(): string | undefined {
+    return this.given("MOSAIK_BOOTSTRAP", "at")?.text;
+  }
+
+  get listen(): string | undefined {
+    return this.given("MOSAIK_LISTEN", "listen")?.text;
+  }
+
+  get optionalDataDir(): string | undefined {
+    return this.given("MOSAIK_DATA_DIR", "data-dir")?.text;
+  }
+
+  /** The network's secret. It is never read from an argument, which other users on the host could see. */
+  get secret(): string | undefined {
+    return this.#readSecret("MOSAIK_SECRET");
+  }
+
+  /** The group secret, if any. */
+  get groupSecret(): string | undefined {
+    return this.#readSecret("MOSAIK_GROUP_SECRET");
+  }
+
+  /** A command-line option, or else a variable, with the name under which it was given. Undefined if both are empty. */
+  given(variable: string, option = ""): { readonly name: string; readonly text: string } | undefined {
+    const value = this.#options[option] ?? this.#variables[variable];
+    if (typeof value !== "string" || value.trim() === "") return undefined;
+    return { name: this.#options[option] === undefined ? variable : `\`--${option}\``, text: value.trim() };
+  }
+
+  /** True if the variable is set, but to nothing. */
+  isEmpty(variable: string): boolean {
+    return this.#variables[variable]?.trim() === "";
+  }
+
+  /** Returns the text unchanged, because 0.2.0 nodes use it that way. `Secret` also accepts it without a BOM, quotes and white space. */
+  #readSecret(variable: string): string | undefined {
+    const path = this.#variables[`${variable}_FILE`];
+    const name = path ? `${variable}_FILE` : variable;
+    const text = path ? readSecretFile(name, path) : this.#variables[variable] || undefined;
+    const lines = text?.split("\n").filter((line) => /[^\s\0]/.test(line)).length ?? 0;
+    if (lines > 1) {
+      const fix = "if peers reject it, remove comments and all other lines but the secret";
+      this.warnings.add(`${name} has ${lines} lines, which together count as one secret; ${fix}`);
+    } else if (text?.includes(`${variable}=`)) {
+      this.warnings.add(`${name} contains \`${variable}=\`, which counts as part of the secret; keep only the value`);
+    }
+    return text;
+  }
+}
+
+function readSecretFile(name: string, path: string): string {
+  let text: string;
+  try {
+    text = readFileSync(path, "utf8");
+  } catch (error) {
+    // The error's own message has the path, and the secret may have been given in its place.
+    throw wrongSetting(`cannot read ${name} (${(error as NodeJS.ErrnoException).code}): set it to the path of a file`);
+  }
+  if (text.trim() === "")
+    throw wrongSetting(`${name} names an empty file: write the output of \`mosaik secret\` to it`);
+  return text;
+}
