@@ -144,7 +144,7 @@ export class CollectionsRegistry implements Collections {
     member.roles.isUpkeep = (command) => isUpkeep(command as Write);
     member.proposer.mayUseReserve = (command) => isUrgent(command as Write);
     const mayWrite = (): boolean => member.roles.admits("write", selfId);
-    const own = new CollectionsMember({ env, member, group, selfId, mayWrite, logger: this.#o.logger });
+    // Created first, so that it reports the limit before the member sends the writes that waited for the group.
     const bounds = new Bounds({
       env,
       group: group.name,
@@ -159,6 +159,7 @@ export class CollectionsRegistry implements Collections {
       send: (operations) => own.sendUpkeep(operations, BOUND_TIMEOUT_MS),
       end: (cause) => member.shutdown.stop(cause),
     });
+    const own = new CollectionsMember({ env, member, group, selfId, maxBytes, mayWrite, logger: this.#o.logger });
     const shared = { group, member: own, bounds, maxBytes, handles: 0, onGone: onOpened(group.name, bounds, own) };
     this.#shared.set(group.id, shared);
     void group.closed.then(() => this.#close(group.id, shared));

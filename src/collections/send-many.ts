@@ -7,7 +7,7 @@ import { checkOptions, encodedBytesMax, leaseNotesOf, type Method } from "./writ
 
 /** The size of one command. Other commands get through between two of them. */
 const OPERATIONS_MAX = 4_096;
-const BYTES_MAX = 262_144;
+export const BATCH_BYTES_MAX = 262_144;
 /** How long an item of a slow source waits for more items. */
 const FLUSH_MS = 20;
 
@@ -106,7 +106,7 @@ class Batch {
 
   hasRoomFor(bytes: number): boolean {
     const { length } = this.#operations;
-    return length === 0 || (length < OPERATIONS_MAX && this.#bytes + bytes <= BYTES_MAX);
+    return length === 0 || (length < OPERATIONS_MAX && this.#bytes + bytes <= BATCH_BYTES_MAX);
   }
 
   add(operation: Operation, value: unknown, bytes: number): void {

@@ -14,7 +14,16 @@ import type { TransactionDraft } from "./member/draft.ts";
 import { DraftAccess } from "./member/draft-access.ts";
 import type { LeaseOptions, Written } from "./options.ts";
 import type { Note, Operation } from "./state/index.ts";
-import { computedRequestOf, DEADLINE, encodedBytesMax, failing, LEASED, leaseNotesOf, type Method } from "./writes.ts";
+import {
+  computedRequestOf,
+  DEADLINE,
+  ENVELOPE_BYTES,
+  encodedBytesMax,
+  failing,
+  LEASED,
+  leaseNotesOf,
+  type Method,
+} from "./writes.ts";
 
 /** The write methods that a transaction may use. They return nothing, because the group has not applied them yet. */
 export type WritesOf<C> = {
@@ -99,8 +108,6 @@ function writeWithin<R>(
 }
 
 const METHOD: Method = { name: "transaction", takes: LEASED, spelling: DEADLINE };
-/** A command's own fields take less than this. */
-const ENVELOPE_BYTES = 128;
 
 /**
  * The draft's notes. Reads must not make a command too large, so where they would, one note for a whole collection replaces those for its keys. That

@@ -152,6 +152,9 @@ export function leaseNotesOf(access: Access, { lease }: Options<{ lease: Lease }
   return [{ type: "lease", collection: note.collection, key: 0, position: note.position, number: 0 }];
 }
 
+/** A command's own fields take less than this. */
+export const ENVELOPE_BYTES = 128;
+
 /** An upper bound of the bytes that an operation or a note takes in a command. */
 export function encodedBytesMax(step: Operation | Note): number {
   const { collection, key, value, values } = step as Operation & {

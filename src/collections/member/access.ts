@@ -2,6 +2,7 @@ import type { Env, Subscription, Wait } from "../../env/index.ts";
 import type { Deadline, Positioned } from "../../groups/index.ts";
 import type { Key } from "../keys.ts";
 import type { Collection, Kind, Note, Operation, StoredEntry, WriteAnswer } from "../state/index.ts";
+import type { Headroom } from "./headroom.ts";
 import type { Leases } from "./leases.ts";
 import type { ChangeBuffer } from "./watches.ts";
 
@@ -18,6 +19,8 @@ export interface Request<R> {
   readonly isComputed?: boolean;
   /** It was validated against the replica, so it is built again if it had to wait for this member to come online. */
   readonly readsReplica?: boolean;
+  /** Its operations depend on the group's version, so it waits until that is known, and is then built again. */
+  readonly needsVersion?: boolean;
   /** Set if its notes hold positions: see `Access.history`. They then count as changed once it aborts. */
   readonly history?: AbortSignal | undefined;
   /** The call fails with this error. The replica may be stale, so the group first confirms the notes that led to it. */
@@ -65,11 +68,13 @@ export interface Access {
   /** What is left of a lifetime, by the clock that ends it. Undefined: it has no end. */
   leftMs(lifetime: StoredEntry["lifetime"]): number | undefined;
   /**
-   * Sends a request. `request` is called again only if it `isComputed` or `readsReplica`.
+   * Sends a request. `request` is called again only if it `isComputed`, `readsReplica` or `needsVersion`.
    *
    * @throws what `request` throws; the errors of `Group.execute`; `group-full`, `definition-conflict`
    */
   write<R>(request: () => Request<R>, options: Deadline): Promise<Positioned<R>>;
+  /** Limits the writes of caches while the group is at version 1. */
+  readonly headroom: Headroom;
   /** Takes locks for this process. @throws `bad-option` in a transaction */
   readonly leases: Pick<Leases, "acquire" | "tryAcquire">;
   /** Waits until `probe` returns a value. It is called after each change. */

@@ -34,6 +34,7 @@ import {
 import type { Access, Request } from "./access.ts";
 import { TransactionDraft } from "./draft.ts";
 import { Expiry } from "./expiry.ts";
+import { Headroom } from "./headroom.ts";
 import { ignoredOptionLog } from "./ignored-options.ts";
 import { Leases } from "./leases.ts";
 import { type ReadReplica, resume } from "./resume.ts";
@@ -58,6 +59,8 @@ export interface MemberParts {
   readonly logger?: Logger;
   /** The version of the state machine, if there is no group to agree on it. */
   readonly version?: number;
+  /** This member's memory limit. Default: none. */
+  readonly maxBytes?: number;
   /** False unless `require.write` admits this node. Default: it does. */
   readonly mayWrite?: () => boolean;
 }
@@ -81,6 +84,7 @@ export class CollectionsMember {
   readonly #o: MemberParts;
   readonly #sender: Sender;
   readonly #gate: VersionGate;
+  readonly #headroom: Headroom;
   /** Sends the upkeep of a voter that may not write. */
   #upkeepSender: Sender | undefined;
   readonly #watches = new Watches();
@@ -113,6 +117,11 @@ export class CollectionsMember {
       offline: () => (member.isOnline ? undefined : member.offline),
       send: (request, options, defaultMs) => this.#sender.write(request, options, defaultMs),
       allowUnhandled: (call, wait) => allowUnhandledIn(group, call, wait),
+    });
+    this.#headroom = new Headroom({
+      state: () => (this.isReady ? this.applied : undefined),
+      version: () => this.version,
+      bytesMax: parts.maxBytes ?? Number.POSITIVE_INFINITY,
     });
     this.leases = new Leases({
       env,
@@ -248,6 +257,7 @@ export class CollectionsMember {
       read: (name, kind, key) => this.read(name, kind, key),
       leftMs: (lifetime) => this.leftMs(lifetime),
       write: (request, options) => this.write(request, options, timeoutMs),
+      headroom: this.#headroom,
       leases: {
         acquire: (request, wait) => this.leases.acquire(request, wait),
         tryAcquire: (request, { signal, timeoutMs: ownMs = timeoutMs }) =>

@@ -23,6 +23,9 @@ export class DraftAccess implements Access {
   get history(): AbortSignal {
     return this.#access.history;
   }
+  get headroom(): Access["headroom"] {
+    return this.#access.headroom;
+  }
   get owner(): object {
     return this.#access.owner;
   }

@@ -21,6 +21,10 @@ export function refusalError({ reason, data }: Refused, name: string, rejected: 
       const text = `the write would exceed the group's memory limit of ${data} bytes: delete some data, or raise \`maxBytes\` on all members`;
       return mosaikError("group-full", text, { ...init, details: { bytesMax: data as number } });
     }
+    case "reserved": {
+      const text = `a write to \`${name}\` would fill the group beyond ${data} bytes, and Keyv stores leave a quarter of \`maxBytes\` free: delete some data, set \`evictAboveBytes\` if this is a cache, or raise \`maxBytes\` on all members`;
+      return mosaikError("group-full", text, { ...init, details: { bytesMax: data as number } });
+    }
     case "kind": {
       const text = `this call writes to a collection that already exists as ${KINDS[data as Kind]?.text}: use the matching definition or a different name`;
       return mosaikError("definition-conflict", text, { details: { name } });

@@ -54,8 +54,8 @@ export class VersionGate {
     }
     const built = first;
     const isEarly = (built.readsReplica === true || findsEntry(built)) && offline() !== undefined;
-    const mustWait = this.#held.size > 0 || hasDeadline(built) || isEarly;
-    if (mustWait && built.readsReplica === true) first = undefined;
+    const mustWait = this.#held.size > 0 || hasDeadline(built) || isEarly || built.needsVersion === true;
+    if (mustWait && (built.readsReplica === true || built.needsVersion === true)) first = undefined;
     const replay = (): Request<R> => {
       const now = first ?? request();
       first = undefined;

@@ -7,6 +7,7 @@
  * Each kind of collection has a file with its data and one with its operations. `kinds.ts` is the registry of all kinds.
  */
 export type { CallOutcome } from "./answers.ts";
+export { type CachePut, cacheBytesMax } from "./cache-operations.ts";
 export type { Collection, ContentItem } from "./collection.ts";
 export type { LeaseNote, Note, Operation, Write, WriteAnswer } from "./command.ts";
 export { EXPIRED_KEYS_MAX, expire, forgetClient, isUpkeep, isUrgent, setBound, stayInLine } from "./duties.ts";
@@ -33,6 +34,7 @@ export { type Push, pushItem, type Splice, spliceItems, type TakeItem, takeItem 
 export { type Acquire, acquireLock, type Release, releaseLock } from "./lock-operations.ts";
 export { type LockClaim, LockCollection, type SeenLock } from "./locks.ts";
 export { type CollectionsMachine, collectionsMachine, OPERATION_TYPES, OPERATIONS } from "./machine.ts";
+export { entryBytes } from "./memory.ts";
 export { operationType } from "./operation.ts";
 export { OwnKeys } from "./own-keys.ts";
 export { type RankedItem, RankingCollection } from "./ranking.ts";

@@ -58,7 +58,7 @@ export function touchKey(kind: Kind, collection: string, key: Key, lifetime: Lif
 
 const COMMAND = "write";
 
-const put = operationType<Put>({
+export const put = operationType<Put>({
   code: 1,
   command: COMMAND,
   kinds: KEYED_KINDS,
@@ -229,6 +229,7 @@ export function putEntry(
   after: StoredEntry,
 ): void {
   collection.entries.set(after.key, after);
+  collection.noteChange(before, after);
   store.bytes += entryBytes(after, store.version) - (before === undefined ? 0 : entryBytes(before, store.version));
   store.onChange(collection, { before, after });
   noteLifetime(store, collection, before, after);
@@ -239,6 +240,7 @@ function changeLifetime(store: Store, collection: KeyedCollection, entry: Stored
   const { key, value, position } = entry;
   const after = { key, value, position, lifetime: store.lifetimeOf(change, entry.lifetime) };
   collection.entries.set(key, after);
+  collection.noteChange(entry, after);
   store.bytes += entryBytes(after, store.version) - entryBytes(entry, store.version);
   noteLifetime(store, collection, entry, after);
   if (entry.lifetime !== undefined && "expiresAt" in entry.lifetime) store.onRenewed(collection, after);
@@ -260,6 +262,7 @@ function noteLifetime(
 
 export function removeEntry(store: Store, collection: KeyedCollection, before: StoredEntry, isExpired: boolean): void {
   collection.entries.delete(before.key);
+  collection.noteChange(before, undefined);
   store.bytes -= entryBytes(before, store.version);
   if (before.lifetime !== undefined) store.onUntimed(collection.name, before.lifetime);
   store.onChange(collection, { before, isExpired });

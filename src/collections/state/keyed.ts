@@ -3,6 +3,7 @@ import type { ByteReader, ByteWriter } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import type { Clients } from "./clients.ts";
 import type { Collection, ContentItem } from "./collection.ts";
+import { EvictionOrder } from "./eviction-order.ts";
 import { KeyMap } from "./key-map.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
 import { type ItemMap, LayeredMap } from "./layered-map.ts";
@@ -27,6 +28,7 @@ export class KeyedCollection implements Collection {
   /** No entry has an earlier `expiresAt`. A hint for local readers, not part of the replicated state. */
   earliestExpiresAt = Number.POSITIVE_INFINITY;
   readonly entries: ItemMap<Key, StoredEntry>;
+  #evictionOrder: EvictionOrder | undefined;
 
   constructor(name: string, kind: Kind, entries: ItemMap<Key, StoredEntry> = new KeyMap<StoredEntry>()) {
     this.name = name;
@@ -36,6 +38,16 @@ export class KeyedCollection implements Collection {
 
   get size(): number {
     return this.entries.size;
+  }
+
+  /** Built on first use, so only maps that evict pay for it. */
+  get evictionOrder(): EvictionOrder {
+    this.#evictionOrder ??= new EvictionOrder(this.entries.values());
+    return this.#evictionOrder;
+  }
+
+  noteChange(before: StoredEntry | undefined, after: StoredEntry | undefined): void {
+    this.#evictionOrder?.replace(before, after);
   }
 
   positionOf(key: Key): number {

@@ -1,4 +1,5 @@
 import { mosaikError } from "../../env/index.ts";
+import { CACHE_OPERATIONS } from "./cache-operations.ts";
 import type { Collection, CollectionFactory } from "./collection.ts";
 import { KeyedCollection } from "./keyed.ts";
 import { KEYED_OPERATIONS } from "./keyed-operations.ts";
@@ -30,7 +31,7 @@ const ENTRIES = {
 
 /** The registry of collection kinds. docs/internals/collections.md explains how to add one. */
 export const KINDS: Readonly<Record<Kind, KindType>> = {
-  [KIND.map]: { ...ENTRIES, name: "map", text: "a map" },
+  [KIND.map]: { ...ENTRIES, operations: [...ENTRIES.operations, ...CACHE_OPERATIONS], name: "map", text: "a map" },
   [KIND.set]: { ...ENTRIES, name: "set", text: "a set" },
   [KIND.cell]: { ...ENTRIES, name: "cell", text: "a cell" },
   [KIND.once]: { ...ENTRIES, name: "once", text: "a write-once value" },

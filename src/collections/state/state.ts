@@ -2,6 +2,7 @@ import { type ApplyContext, Rejection } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
 import { keptOutcome } from "./answers.ts";
+import { type CachePut, cacheBytesMax, evict, fitsAfterEviction, isCacheWrite } from "./cache-operations.ts";
 import { type Client, Clients } from "./clients.ts";
 import type { Collection } from "./collection.ts";
 import type { Note, Operation, Write, WriteAnswer } from "./command.ts";
@@ -95,7 +96,8 @@ export class CollectionsState extends Store {
     }
     if (this.line.size > 0) this.#waitForTurn(write);
     for (const note of notes) if (!this.#holds(note)) this.#onChanged(write, note);
-    if (!fits(this, this.#types, operations, this.#bytesMax - this.bytes)) refuse("full", this.#bytesMax);
+    if (isCacheWrite(operations)) this.#checkHeadroom(operations);
+    else if (!fits(this, this.#types, operations, this.#bytesMax - this.bytes)) refuse("full", this.#bytesMax);
     if (this.version >= 2 && operations.length > 1) checkSums(this, operations);
     else for (const operation of operations) this.#types.of(operation).check?.(this, operation);
     this.claim = notes.length > 0 && this.version >= 2 ? claimIn(notes) : undefined;
@@ -108,6 +110,19 @@ export class CollectionsState extends Store {
       answer = type.apply(this, operation);
     }
     return answer;
+  }
+
+  #checkHeadroom(puts: readonly [CachePut, ...CachePut[]]): void {
+    const limitBytes = cacheBytesMax(this.#bytesMax);
+    const isAdmitted =
+      puts[0].budgetBytes > 0
+        ? fitsAfterEviction(this, puts, limitBytes)
+        : fits(this, this.#types, puts, limitBytes - this.bytes);
+    if (!isAdmitted) refuse("reserved", limitBytes);
+  }
+
+  override evictFor({ collection, key, budgetBytes }: Parameters<Store["evictFor"]>[0]): void {
+    evict(this, collection, key, budgetBytes, cacheBytesMax(this.#bytesMax));
   }
 
   /**

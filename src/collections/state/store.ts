@@ -32,6 +32,8 @@ export type Refusal =
   | "in-line"
   /** The collections have reached their memory limit. */
   | "full"
+  /** A cache would use the memory that it must leave free. Since version 2. */
+  | "reserved"
   /** A collection of this name is of another kind. */
   | "kind"
   /** The lease that the write needed is over. */
@@ -142,6 +144,9 @@ export abstract class Store {
     collection: Collection,
     change: { before?: object | undefined; after?: object | undefined; isExpired?: boolean; index?: number },
   ): void;
+
+  /** Makes room for an entry that a cache has just written. A trial evicts nothing, so it never underestimates the memory. */
+  evictFor(_put: { readonly collection: string; readonly key: Key; readonly budgetBytes: number }): void {}
 
   /** Called when an entry that had `expiresAt` got a new lifetime and kept its value. */
   onRenewed(_collection: Collection, _entry: object): void {}

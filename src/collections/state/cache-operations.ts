@@ -1,0 +1,71 @@
+import type { Key } from "../keys.ts";
+import type { Operation } from "./command.ts";
+import type { KeyedCollection, StoredEntry } from "./keyed.ts";
+import { type Put, put, removeEntry } from "./keyed-operations.ts";
+import { KIND } from "./kind-codes.ts";
+import { collectionBytes, entryBytes } from "./memory.ts";
+import { operationType } from "./operation.ts";
+import type { Store } from "./store.ts";
+
+/** Writes a value like `Put`, but leaves a quarter of the group's memory free. Since version 2. */
+export interface CachePut extends Omit<Put, "code"> {
+  readonly code: 6;
+  /** Other entries of the map are evicted until it holds at most this much, and the quarter is free. With 0, nothing is evicted. */
+  readonly budgetBytes: number;
+}
+
+/** How far a cache may fill a group. All members must agree, so the share changes only with the version of the state machine. */
+export function cacheBytesMax(bytesMax: number): number {
+  return Math.floor(0.75 * bytesMax);
+}
+
+const cachePut = operationType<CachePut>({
+  ...put,
+  code: 6,
+  kinds: [KIND.map],
+  write(writer, operation) {
+    put.write(writer, operation);
+    writer.varint(operation.budgetBytes);
+  },
+  read(reader, common) {
+    const { kind, collection, key, value, lifetime } = put.read(reader, common) as Put;
+    return { code: 6, kind, collection, key, value, lifetime, budgetBytes: reader.varint() };
+  },
+  apply(store, operation) {
+    put.apply(store, operation);
+    if (operation.budgetBytes > 0) store.evictFor(operation);
+    return true;
+  },
+});
+
+export const CACHE_OPERATIONS = [cachePut];
+
+/** True if the operations are those of one cache. No member sends them together with others. */
+export function isCacheWrite(operations: readonly Operation[]): operations is readonly [CachePut, ...CachePut[]] {
+  const first = operations[0] as CachePut | undefined;
+  if (first?.code !== cachePut.code) return false;
+  return (operations as readonly CachePut[]).every(
+    (one) => one.code === first.code && one.collection === first.collection && one.budgetBytes === first.budgetBytes,
+  );
+}
+
+/** True if each entry would fit once all others of its map are evicted. */
+export function fitsAfterEviction(store: Store, puts: readonly [CachePut, ...CachePut[]], limitBytes: number): boolean {
+  const [{ collection: name, budgetBytes }] = puts;
+  const map = store.find(name) as KeyedCollection | undefined;
+  const fixedBytes =
+    map === undefined
+      ? store.bytes + collectionBytes(name, store.kinds[KIND.map], 2)
+      : store.bytes - map.evictionOrder.bytes;
+  const freeBytes = Math.min(budgetBytes, limitBytes - fixedBytes);
+  return puts.every((one) => entryBytes(one, 2) <= freeBytes);
+}
+
+/** Removes entries until the map is within its budget and the group within `limitBytes`. The entry at `kept` stays. */
+export function evict(store: Store, name: string, kept: Key, budgetBytes: number, limitBytes: number): void {
+  const map = store.find(name) as KeyedCollection;
+  const order = map.evictionOrder;
+  while (map.size > 1 && (order.bytes > budgetBytes || store.bytes > limitBytes)) {
+    removeEntry(store, map, order.at(order.at(0)?.key === kept ? 1 : 0) as StoredEntry, false);
+  }
+}
