@@ -1,5 +1,17 @@
-import { type CollectionGroup, defineMap, type ReplicatedMap } from "../collections/index.ts";
-import { checkStoreOptions, readFrom, type StoreOptions } from "./options.ts";
+import type { CacheItem, CollectionGroup } from "../collections/index.ts";
+import { badOption, kindOf, type Options } from "../env/index.ts";
+import { KeyvEntries } from "./keyv-entries.ts";
+import { checkStoreOptions, type StoreOptions } from "./options.ts";
+
+/** The options of `keyvStore`. */
+export type KeyvOptions = StoreOptions &
+  Options<{
+    /**
+     * Makes the store a cache of at most this many bytes per namespace. A write that needs room evicts the entries that
+     * expire soonest, then those written longest ago. Default: nothing is evicted.
+     */
+    evictAboveBytes: number;
+  }>;
 
 /** The store that `keyvStore` returns. Only Keyv calls it. */
 export interface KeyvStorage {
@@ -12,26 +24,36 @@ export interface KeyvStorage {
   set(key: string, value: unknown, ttlMs?: number): Promise<boolean>;
   setMany(entries: readonly KeyvItem[]): Promise<boolean[]>;
   delete(key: string): Promise<boolean>;
+  /** Whether all keys existed. Keyv 6 gets a result for each key instead. */
   deleteMany(keys: readonly string[]): Promise<boolean>;
   clear(): Promise<void>;
+  iterator(): AsyncGenerator<[string, unknown], void, void>;
 }
 
 /** An entry in Keyv's format. `ttl` is in milliseconds. */
 type KeyvItem = Readonly<{ key: string; value: unknown; ttl?: number | undefined }>;
 
+const EVICT_BYTES_MIN = 1_024;
+
 /**
  * Creates a store for Keyv 5 or 6, and for packages built on Keyv, such as cache-manager: `new Keyv({ store })`.
  *
  * Each `Keyv` needs a separate store. Stores with the same namespace share their entries. Reads are `weak` by default.
- * Without a quorum, `set` and `delete` resolve with `false` and Keyv emits `error`.
+ * Together, the stores of a group leave a quarter of its `maxBytes` free. Beyond that, or without a quorum, a write
+ * resolves with `false` and Keyv emits `error`.
  *
  * @param group - keeps the entries in memory on every member
  * @param options - `name` defaults to `keyv`
  * @throws `bad-option`
  */
-export function keyvStore(group: CollectionGroup, options: StoreOptions = {}): KeyvStorage {
-  checkStoreOptions(options);
-  return new KeyvStore(group, { ...options, consistency: options.consistency ?? "weak" });
+export function keyvStore(group: CollectionGroup, options: KeyvOptions = {}): KeyvStorage {
+  checkStoreOptions(options, ["evictAboveBytes"]);
+  const { evictAboveBytes: bytes, consistency = "weak" } = options;
+  if (bytes !== undefined && !(Number.isSafeInteger(bytes) && bytes >= EVICT_BYTES_MIN)) {
+    throw badOption("evictAboveBytes", `must be a number of bytes, at least ${EVICT_BYTES_MIN}, got ${kindOf(bytes)}`);
+  }
+  const own = { ...options, consistency };
+  return new KeyvStore((namespace) => new KeyvEntries(group, namespace, own, bytes ?? 0));
 }
 
 /**
@@ -39,68 +61,102 @@ export function keyvStore(group: CollectionGroup, options: StoreOptions = {}): K
  * methods are not async functions as a `Map`.
  */
 class KeyvStore implements KeyvStorage {
-  readonly #group: CollectionGroup;
-  readonly #options: StoreOptions;
+  /** Keyv 5 offers `iterator` only if the URL names one of the databases that it knows. */
+  readonly opts = { dialect: "mosaik", url: "mosaik:iterable-like-etcd" };
+  readonly #open: (namespace: string | undefined) => KeyvEntries;
+  readonly #errorListeners: ((error: unknown) => void)[] = [];
   #namespace: string | undefined;
-  #entries: ReplicatedMap<string, unknown>;
+  #entries: KeyvEntries;
+  #isKeyv6 = false;
 
-  constructor(group: CollectionGroup, options: StoreOptions) {
-    this.#group = group;
-    this.#options = options;
-    this.#entries = this.#open();
+  constructor(open: (namespace: string | undefined) => KeyvEntries) {
+    this.#open = open;
+    this.#entries = open(undefined);
   }
 
   get namespace(): string | undefined {
     return this.#namespace;
   }
   set namespace(namespace: string | undefined) {
+    this.#entries = this.#open(namespace);
     this.#namespace = namespace;
-    this.#entries = this.#open();
+  }
+
+  /** Only Keyv 6 asks. Without capabilities it passes TTLs, as Keyv 5 does, but it expects a different result from `deleteMany`. */
+  get capabilities(): undefined {
+    this.#isKeyv6 = true;
+    return undefined;
+  }
+
+  /** Keyv subscribes to `error`, and passes it on. */
+  on(event: string, listener: (error: unknown) => void): this {
+    if (event === "error") this.#errorListeners.push(listener);
+    return this;
   }
 
   async get(key: string): Promise<unknown> {
-    return readFrom(this.#group, this.#options, () => this.#entries.get(key));
+    return (await this.getMany([key]))[0];
   }
 
   async getMany(keys: readonly string[]): Promise<unknown[]> {
-    return readFrom(this.#group, this.#options, () => keys.map((key) => this.#entries.get(key)));
+    return this.#inOrder((entries) => entries.get(keys));
   }
 
   async has(key: string): Promise<boolean> {
-    return readFrom(this.#group, this.#options, () => this.#entries.has(key));
+    return (await this.get(key)) !== undefined;
   }
 
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
-    return readFrom(this.#group, this.#options, () => keys.map((key) => this.#entries.has(key)));
+    return (await this.getMany(keys)).map((value) => value !== undefined);
   }
 
   async set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
-    // The TTL may have expired while Keyv was encoding the value.
-    if (ttlMs !== undefined && ttlMs <= 0) return this.delete(key);
-    const { timeoutMs } = this.#options;
-    return (await this.#entries.set(key, value, { ttlMs, timeoutMs })).result;
+    if (ttlMs === undefined || !(ttlMs <= 0)) return (await this.setMany([{ key, value, ttl: ttlMs }])).every(Boolean);
+    // The value has expired already, but it still replaces the previous one.
+    this.#results(await this.#entries.delete([key]));
+    return true;
   }
 
   async setMany(entries: readonly KeyvItem[]): Promise<boolean[]> {
-    return Promise.all(entries.map(({ key, value, ttl }) => this.set(key, value, ttl)));
+    return this.#results(await this.#entries.set(entries.map(itemOf)));
   }
 
   async delete(key: string): Promise<boolean> {
-    const { timeoutMs } = this.#options;
-    return (await this.#entries.delete(key, { timeoutMs })).result;
+    return this.#results(await this.#inOrder((entries) => entries.delete([key]))).every(Boolean);
   }
 
   async deleteMany(keys: readonly string[]): Promise<boolean> {
-    return (await Promise.all(keys.map((key) => this.delete(key)))).every(Boolean);
+    const results = this.#results(await this.#inOrder((entries) => entries.delete(keys)));
+    return this.#isKeyv6 ? (results as unknown as boolean) : results.every(Boolean);
   }
 
   async clear(): Promise<void> {
-    const { timeoutMs } = this.#options;
-    await this.#entries.clear({ timeoutMs });
+    await this.#inOrder((entries) => entries.clear());
   }
 
-  #open(): ReplicatedMap<string, unknown> {
-    const { name = "keyv" } = this.#options;
-    return this.#group.collection(defineMap(this.#namespace ? `${name}/${this.#namespace}` : name));
+  async *iterator(): AsyncGenerator<[string, unknown], void, void> {
+    yield* await this.#inOrder((entries) => entries.all());
   }
+
+  /** Keyv awaits its serializer before it calls `set`. Other calls wait one microtask too, so that they do not overtake it. */
+  async #inOrder<T>(call: (entries: KeyvEntries) => T): Promise<Awaited<T>> {
+    const entries = this.#entries;
+    await undefined;
+    return await call(entries);
+  }
+
+  /** Keyv reports `false` for every entry of a call that throws, so a call that partly succeeded emits its error instead. */
+  #results(outcomes: readonly PromiseSettledResult<boolean>[]): boolean[] {
+    const failure = outcomes.find((outcome) => outcome.status === "rejected");
+    if (failure !== undefined) {
+      if (outcomes.every(({ status }) => status === "rejected")) throw failure.reason;
+      for (const listener of this.#errorListeners) listener(failure.reason);
+    }
+    return outcomes.map((outcome) => outcome.status === "fulfilled" && outcome.value);
+  }
+}
+
+function itemOf({ key, value, ttl }: KeyvItem): CacheItem {
+  const isPermanent = typeof ttl !== "number" || ttl >= Number.MAX_SAFE_INTEGER;
+  return { key, value, ttlMs: isPermanent ? undefined : Math.max(1, ttl) };
 }

@@ -1,8 +1,10 @@
 // Keyv over a group of two nodes.
 import { deepEqual, equal, match } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { createCache } from "cache-manager";
 import { Keyv } from "keyv";
 import { keyvStore } from "../../src/adapters/index.ts";
+import { defineMap } from "../../src/index.ts";
 import { Pair } from "./pair.ts";
 
 describe("keyv", () => {
@@ -36,15 +38,38 @@ describe("keyv", () => {
     deepEqual([await short.get("b:key"), await long.get("key")], [undefined, 2]);
   });
 
+  it("serves cache-manager", async () => {
+    await using pair = await Pair.open();
+    const store = keyvStore(pair.first.group, { evictAboveBytes: 100_000 });
+    const cache = createCache({ stores: [new Keyv({ store })], ttl: 60_000 });
+    const url = `/search?q=${"a".repeat(2_000)}`;
+    deepEqual([await cache.wrap(url, () => "first"), await cache.wrap(url, () => "second")], ["first", "first"]);
+    await cache.mset([
+      { key: "ada", value: Buffer.from("tea") },
+      { key: "bob", value: 2 },
+    ]);
+    deepEqual(await cache.mget(["ada", "bob", "cyd"]), [Buffer.from("tea"), 2, undefined]);
+    equal(typeof (await cache.ttl("ada")), "number");
+    await cache.mdel(["ada"]);
+    deepEqual(await cache.mget(["ada", "bob"]), [undefined, 2]);
+    await cache.clear();
+    equal(await cache.get(url), undefined);
+    await cache.disconnect();
+  });
+
   it("without a majority reads go on, and writes say that they failed", async () => {
     await using pair = await Pair.open();
     const cache = new Keyv({ store: keyvStore(pair.first.group, { timeoutMs: 200 }) });
     const errors: unknown[] = [];
     cache.on("error", (error) => errors.push(error));
     await cache.set("ada", 1);
+    // Versions before 0.3.0 wrote a TTL in group time, which stands still without a leader.
+    const expired = JSON.stringify({ value: 1, expires: Date.now() - 1 });
+    await pair.first.group.collection(defineMap("keyv/keyv")).set("keyv:expired", expired, { ttlMs: 600_000 });
     await pair.second.network.close();
     await pair.first.group.when.offline();
     equal(await cache.get("ada"), 1);
+    deepEqual([await cache.get("expired"), await cache.has("expired"), errors], [undefined, false, []]);
     equal(await cache.set("ada", 2), false);
     match(`${errors}`, /majority|voters/);
   });

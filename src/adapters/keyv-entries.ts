@@ -1,0 +1,154 @@
+import { createHash } from "node:crypto";
+import {
+  type CacheItem,
+  type CacheWriter,
+  type CollectionGroup,
+  defineCacheWriter,
+  defineMap,
+  type ReplicatedMap,
+} from "../collections/index.ts";
+import { LIMITS, MosaikError } from "../env/index.ts";
+import { storedKey } from "./keys.ts";
+import { readFrom, type StoreOptions } from "./options.ts";
+import { OwnWrites } from "./own-writes.ts";
+
+/** How much a bulk call sends before it waits. It is a quarter of the proposer's window, which leaves room for other writes. */
+const WAVE = { count: LIMITS.windowEntriesMax / 4, bytes: LIMITS.windowBytesMax / 4 } as const;
+
+type Outcome = PromiseSettledResult<boolean>;
+
+/** The entries of one Keyv namespace, by their original keys. Calls take effect in the order in which they are made. */
+export class KeyvEntries {
+  readonly #group: CollectionGroup;
+  readonly #name: string;
+  readonly #options: StoreOptions;
+  readonly #map: ReplicatedMap<string, unknown>;
+  readonly #writer: CacheWriter;
+
+  /** @param budgetBytes - 0 if nothing is evicted */
+  constructor(group: CollectionGroup, namespace: string | undefined, options: StoreOptions, budgetBytes: number) {
+    this.#group = group;
+    this.#name = collectionName(options.name ?? "keyv", namespace);
+    this.#options = options;
+    this.#map = group.collection(defineMap(this.#name));
+    this.#writer = group.collection(defineCacheWriter(this.#name, budgetBytes));
+  }
+
+  get(keys: readonly string[]): Promise<unknown[]> {
+    const stored = keys.map(storedKey);
+    return this.#read(stored, () => stored.map((key) => this.#find(key)?.[1]));
+  }
+
+  /** Lists the keys first, so that a loop that writes entries still ends. */
+  async *all(): AsyncGenerator<[string, unknown], void, void> {
+    for (const key of await this.#read(undefined, () => [...this.#map.keys()])) {
+      const entry = this.#find(key);
+      if (entry !== undefined) yield entry;
+    }
+  }
+
+  set(items: readonly CacheItem[]): Promise<Outcome[]> {
+    const { timeoutMs } = this.#options;
+    const stored = items.map(({ key: original, value, ttlMs }) => {
+      const key = storedKey(original);
+      // The iterator needs the original of a hashed key. JSON escapes lone surrogates, which values cannot hold.
+      return { key, value: key === original ? value : [JSON.stringify(original), value], ttlMs };
+    });
+    return this.#write(stored, (wave) => this.#writer.put(wave, { timeoutMs }));
+  }
+
+  delete(keys: readonly string[]): Promise<Outcome[]> {
+    const { timeoutMs } = this.#options;
+    return this.#write(
+      keys.map((key) => ({ key: storedKey(key) })),
+      (wave) => wave.map(async ({ key }) => (await this.#map.delete(key, { timeoutMs })).result),
+    );
+  }
+
+  async clear(): Promise<void> {
+    const { timeoutMs } = this.#options;
+    await OwnWrites.run(this.#group, this.#name, { keys: undefined }, () => this.#map.clear({ timeoutMs }));
+  }
+
+  #find(key: string): [string, unknown] | undefined {
+    const stored = this.#map.get(key);
+    if (stored === undefined) return undefined;
+    // Keyv itself passes only strings and plain objects.
+    const isHashed = Array.isArray(stored) && String(key).startsWith("\0");
+    const entry: [string, unknown] = isHashed ? [JSON.parse(stored[0]), stored[1]] : [key, stored];
+    return hasExpired(entry[1]) ? undefined : entry;
+  }
+
+  async #read<T>(keys: readonly string[] | undefined, read: () => T): Promise<T> {
+    const group = this.#group;
+    const writes = OwnWrites.of(group, this.#name)?.before(keys) ?? [];
+    if (writes.length > 0) {
+      // Without a quorum the writes only wait for their timeout, and a weak read must not.
+      const mayGoAhead = (): boolean => this.#options.consistency === "weak" && group.state === "no-quorum";
+      const aborter = new AbortController();
+      await Promise.race([Promise.all(writes), group.when.matches(mayGoAhead, { signal: aborter.signal })]);
+      aborter.abort();
+    }
+    return readFrom(group, this.#options, read);
+  }
+
+  #write<T extends Sized>(items: readonly T[], send: (wave: readonly T[]) => Promise<boolean>[]): Promise<Outcome[]> {
+    const waves = wavesOf(items);
+    const scope = { keys: items.map(({ key }) => key), isLong: waves.length > 1 };
+    return OwnWrites.run(this.#group, this.#name, scope, async () => {
+      const outcomes: Outcome[] = [];
+      let failure: Outcome | undefined;
+      for (const wave of waves) {
+        const settled = failure === undefined ? await Promise.allSettled(send(wave)) : Array(wave.length).fill(failure);
+        failure ??= settled.find(affectsAll);
+        outcomes.push(...settled);
+      }
+      return outcomes;
+    });
+  }
+}
+
+interface Sized {
+  readonly key: string;
+  readonly value?: unknown;
+}
+
+function wavesOf<T extends Sized>(items: readonly T[]): T[][] {
+  const waves: T[][] = [];
+  let bytes = 0;
+  for (const item of items) {
+    const wave = waves.at(-1);
+    const text = Array.isArray(item.value) ? item.value[1] : item.value;
+    const size = typeof text === "string" ? Buffer.byteLength(text) : 0;
+    const hasRoom = wave !== undefined && wave.length < WAVE.count && bytes + size <= WAVE.bytes;
+    if (hasRoom) wave.push(item);
+    else waves.push([item]);
+    bytes = hasRoom ? bytes + size : size;
+  }
+  return waves;
+}
+
+/** True for a failure that later waves would repeat, each after its own timeout. */
+function affectsAll(outcome: Outcome): boolean {
+  if (outcome.status === "fulfilled") return false;
+  return !MosaikError.is(outcome.reason, "group-full", "too-large", "not-encodable", "bad-option");
+}
+
+/**
+ * Checks the expiry time that Keyv has put next to a value, if its serializer is the default one or none. Keyv awaits a `delete` whenever a read returns
+ * an expired value. That would block without a quorum, and could delete a newer value that this node has not seen yet.
+ */
+function hasExpired(value: unknown): boolean {
+  const expires: unknown =
+    typeof value === "string"
+      ? Number(/[{,]"expires":(\d+(?:\.\d+)?)}$/.exec(value.slice(-40))?.[1])
+      : Reflect.get(Object(value), "expires");
+  return typeof expires === "number" && Number.isFinite(expires) && expires <= Date.now();
+}
+
+function collectionName(name: string, namespace: string | undefined): string {
+  if (!namespace) return name;
+  const plain = `${name}/${namespace}`;
+  if (Buffer.byteLength(plain) <= LIMITS.nameBytesMax && plain.isWellFormed()) return plain;
+  return `${name}/sha256:${createHash("sha256").update(namespace, "utf16le").digest("base64url")}`;
+}
