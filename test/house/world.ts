@@ -70,7 +70,12 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // Real files, and a lock between processes.
   { path: /^src\/storage\/file\/real-file-system\.ts$/, names: names("node:fs") },
   { path: /^src\/storage\/file\/data-directory\.ts$/, names: names("node:fs node:path") },
-  { path: /^src\/storage\/file\/(directory-lock|socket-folder)\.ts$/, names: names("node:fs node:net process") },
+  {
+    path: /^src\/storage\/file\/(directory-lock|socket-folder)\.ts$/,
+    names: names("node:fs node:net node:os process"),
+  },
+  // Checks what the runtime supports and permits.
+  { path: /^src\/network\/runtime\.ts$/, names: names("node:fs node:tls process") },
   // The socket of a data directory, on both sides.
   { path: /^src\/operate\/(operator-desk|ask-node)\.ts$/, names: names("node:fs node:net process") },
   // Dates are values that are encoded and decoded.

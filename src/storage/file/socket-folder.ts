@@ -1,4 +1,5 @@
-import { closeSync, openSync, realpathSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, realpathSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
 
 /** The kernel silently truncates longer paths (at 108 bytes on Linux, 104 elsewhere). */
 const SOCKET_PATH_BYTES_MAX = 100;
@@ -12,11 +13,18 @@ export interface SocketFolder {
   close(): void;
 }
 
-/** A path to the directory that is short enough for a socket. @throws errors of the file system; RangeError */
+/** A path to the directory that is short enough for a socket. @throws errors of the file system */
 export function socketFolder(directory: string): SocketFolder {
   const path = realpathSync(directory);
-  if (Buffer.byteLength(path) + NAME_BYTES_MAX <= SOCKET_PATH_BYTES_MAX) return { path, close: () => {} };
-  if (process.platform !== "linux") throw new RangeError(`the path is too long for a Unix socket: ${path}`);
+  if (isShort(path)) return { path, close: () => {} };
+  return process.platform === "linux" ? throughDescriptor(path) : throughLink(path);
+}
+
+function isShort(path: string): boolean {
+  return Buffer.byteLength(path) + NAME_BYTES_MAX <= SOCKET_PATH_BYTES_MAX;
+}
+
+function throughDescriptor(path: string): SocketFolder {
   const descriptor = openSync(path, "r");
   let isOpen = true;
   return {
@@ -26,4 +34,24 @@ export function socketFolder(directory: string): SocketFolder {
       isOpen = false;
     },
   };
+}
+
+/** Without `/proc`, a symbolic link shortens the path. Its folder is private, so other users cannot redirect it. */
+function throughLink(path: string): SocketFolder {
+  const folder = mkdtempSync(`${isShort(`${tmpdir()}/mosaik-XXXXXX/d`) ? tmpdir() : "/tmp"}/mosaik-`);
+  const close = (): void => {
+    try {
+      // This removes the link, and does not follow it.
+      rmSync(folder, { recursive: true, force: true });
+    } catch {
+      // A leftover link is harmless, and must not keep the directory locked.
+    }
+  };
+  try {
+    symlinkSync(path, `${folder}/d`);
+  } catch (cause) {
+    close();
+    throw cause;
+  }
+  return { path: `${folder}/d`, close };
 }
