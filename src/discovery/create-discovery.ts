@@ -29,6 +29,8 @@ export interface DiscoveryOptions {
   readonly name?: string;
   /** `host:port`, `<peer-id>@host:port`, and functions that return such addresses. */
   readonly bootstrap: readonly (string | BootstrapFunction)[];
+  /** Whether the system chooses the port that this node listens on. Default: no. */
+  readonly hasRandomPort?: boolean;
   readonly tags: readonly string[];
   readonly attributes: Readonly<Record<string, string | undefined>>;
   /** Default: none. */
@@ -108,6 +110,7 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     network,
     local,
     bootstrap,
+    hasRandomPort: options.hasRandomPort,
     rule: options.require ?? {},
     hasSecret: options.hasSecret ?? (() => false),
     settings: makeSettings(options.settings),

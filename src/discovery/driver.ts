@@ -63,6 +63,7 @@ export interface DiscoveryDriverInit {
   readonly network: UniqueId;
   readonly local: LocalEntry;
   readonly bootstrap: readonly (BootstrapAddress | BootstrapFunction)[];
+  readonly hasRandomPort?: boolean | undefined;
   readonly rule: AdmissionRule;
   /** True if each link has proved a secret. */
   readonly hasSecret: () => boolean;
@@ -130,6 +131,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       ...shared,
       problems: init.problems,
       bootstrap: init.bootstrap,
+      hasRandomPort: init.hasRandomPort,
       nowMs,
       resolve: (address, options) => init.endpoint.resolve(address, options),
       adopt: (link, isLook) => this.#adoptSource(link, isLook),

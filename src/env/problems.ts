@@ -45,8 +45,8 @@ export type KeyedProblem = Problem & {
 
 /** Lets the CLI recognize a problem without parsing its message, and give its own advice. Not part of the public `Problem`, and never sent. */
 export interface Diagnosis {
-  readonly code: "not-admitted";
-  /** What is wrong, without the advice. */
+  readonly code: "not-admitted" | "no-listen";
+  /** The message without the advice that applies only to applications. */
   readonly summary: string;
 }
 

@@ -162,3 +162,12 @@ scenario(
   },
   SEEDS,
 );
+
+scenario(
+  "no-bootstrap names `listen` if the node listens on a random port",
+  async (nodes) => {
+    await nodes.start("ada", { listen: "10.0.0.1:0", bootstrap: "10.0.0.1:7000, 10.0.0.2:7000" });
+    await told(nodes, "ada", "no-bootstrap", /listens on a random port: if this node is .*, set `listen`/);
+  },
+  SEEDS,
+);

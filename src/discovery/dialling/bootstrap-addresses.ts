@@ -83,6 +83,8 @@ export interface BootstrapAddressesInit {
   readonly logger: Logger;
   readonly problems: ProblemReporter;
   readonly bootstrap: readonly (BootstrapAddress | BootstrapFunction)[];
+  /** The system chose this node's port, so no `bootstrap` can name it. */
+  readonly hasRandomPort?: boolean | undefined;
   readonly nowMs: () => number;
   /** Resolves a host name, as `Endpoint.resolve` does. */
   readonly resolve: Resolve;
@@ -365,7 +367,17 @@ export class BootstrapAddresses {
     bootstrap.problem = fields.problem;
     // The problem `refused` says what to do then.
     if (isRefusedWith(cause, CLOSE.notAdmitted)) return this.#right(bootstrap);
-    this.#init.problems.begin("no-bootstrap", bootstrap.text, problemText(bootstrap, cause), { quietMs: QUIET_MS });
+    const summary = problemText(bootstrap, cause);
+    const diagnosis = this.#mayLackListen(cause) ? ({ code: "no-listen", summary } as const) : undefined;
+    const text = diagnosis === undefined ? summary : withoutListenText(bootstrap, cause);
+    this.#init.problems.begin("no-bootstrap", bootstrap.text, text, { quietMs: QUIET_MS, diagnosis });
+  }
+
+  /** Copies of an application that sets no `listen` all dial ports on which none of them listens. */
+  #mayLackListen(cause: unknown): boolean {
+    const { hasRandomPort = false, hasNeighbours } = this.#init;
+    const isUnanswered = cause instanceof DialError && cause.failure === "unreachable";
+    return hasRandomPort && isUnanswered && !hasNeighbours() && !this.#sources().some((one) => one.hasAnswered);
   }
 
   // ── Waits ──
@@ -459,6 +471,16 @@ function problemText({ item, text }: BootstrapItem, cause: unknown): string {
   return typeof item === "function"
     ? `the \`bootstrap\` function returned no reachable address (${describeFailure(cause)}): fix it, or start a node at an address that it returns; this node keeps trying`
     : `bootstrap address ${text} cannot be reached (${describeFailure(cause)}): start a node there, or fix \`bootstrap\`; this node keeps trying`;
+}
+
+function withoutListenText({ item, text }: BootstrapItem, cause: unknown): string {
+  const what =
+    typeof item === "function"
+      ? "the `bootstrap` function returned no reachable address"
+      : `bootstrap address ${text} cannot be reached`;
+  const fix =
+    "if this node is one of those in `bootstrap`, set `listen` (MOSAIK_LISTEN with `Network.fromEnv`) to its address; otherwise start a node there, or fix `bootstrap`";
+  return `${what} (${describeFailure(cause)}), and this node listens on a random port: ${fix}; this node keeps trying`;
 }
 
 function newItem(item: BootstrapItem["item"], place: number): BootstrapItem {
