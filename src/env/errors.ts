@@ -127,6 +127,8 @@ export interface ErrorDetails {
   overloaded: Rejected;
   /** `listen` is not a loopback address, and the network has no secret. Set `secret`, or `insecure: true`. */
   "insecure-listen": { readonly address: string };
+  /** The runtime cannot connect nodes: it is Deno, or Node's permission model denies network access. */
+  "unsupported-runtime": object;
   /** The port is already in use. */
   "address-in-use": { readonly address: string };
   /** The data directory is in use by another process, or by another network in this process. */

@@ -90,7 +90,7 @@ export const Network: {
    * Resolves once the node is listening, before it has found any peer. Validators in `require` first get up to 5 seconds to fetch their keys.
    *
    * @param name - the network name. Nodes with the same name and secret belong to the same network
-   * @throws `bad-option`, `insecure-listen`, `address-in-use`
+   * @throws `bad-option`, `insecure-listen`, `address-in-use`, `unsupported-runtime`
    * @throws `too-large`: tags, attributes and tickets together exceed 16 KiB
    * @throws `data-dir-locked`: another process, or another network in this process, uses the directory
    * @throws `storage-failed`: the directory cannot be used, or the identity in it is corrupt

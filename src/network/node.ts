@@ -55,6 +55,7 @@ import { type CountingEndpoint, createEndpoint, type Transport, tlsTransport } f
 import { NetworkMetrics } from "./metrics.ts";
 import { type CheckedOptions, checkNetworkOptions, type NetworkOptions, type NetworkUpdate } from "./options.ts";
 import { RememberedVoters, type SmallFile } from "./remembered-voters.ts";
+import { checkRuntime } from "./runtime.ts";
 import { NetworkUpdates } from "./updates.ts";
 
 /** The environment of a node: clock, network, storage and identity. The simulator provides its own. */
@@ -119,6 +120,7 @@ async function realWorld(env: Env, { dataDir, identity: seed }: CheckedOptions):
 
 /** Starts a node on the real clock, network and disk. */
 export async function openNode(env: Env, name: string, options: CheckedOptions): Promise<Node> {
+  checkRuntime(options.dataDir);
   return startNode(name, options, await realWorld(env, options));
 }
 
@@ -231,6 +233,7 @@ export class Node {
       endpoint: this.#endpoint,
       network: this.id,
       name: options.nodeName ?? host ?? "",
+      hasRandomPort: options.listen.endsWith(":0"),
       hasSecret: () => this.#endpoint.secrets.length > 0,
       onFailure: (cause) => this.#fail(cause),
     });

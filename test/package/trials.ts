@@ -3,7 +3,8 @@ import { NODES } from "./nodes.ts";
 import { PROJECTS } from "./projects.ts";
 import { README } from "./readme.ts";
 import { RELEASED } from "./released.ts";
+import { RUNTIMES } from "./runtimes.ts";
 import type { Trial } from "./trial.ts";
 
 /** Long ones come first, so that both places have work until the end. */
-export const TRIALS: readonly Trial[] = [...NODES, ...MANAGERS, ...PROJECTS, RELEASED, README];
+export const TRIALS: readonly Trial[] = [...NODES, ...MANAGERS, ...PROJECTS, ...RUNTIMES, RELEASED, README];
