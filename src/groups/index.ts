@@ -63,6 +63,7 @@ export {
   timeOf,
   votersOf,
 } from "./entries/index.ts";
+export { pairText } from "./health/index.ts";
 export * from "./machine/index.ts";
 export { FailedCommands, Replica } from "./replica/index.ts";
 export { recordedIn } from "./replica-runner/index.ts";

@@ -56,6 +56,8 @@ const groupReport = object({
   id: text,
   state: text,
   voters: number,
+  /** Only two members may vote, so a single failure can stop the group. */
+  isPair: optional(boolean),
   votersConnected: number,
   name: optional(text),
   term: optional(number),

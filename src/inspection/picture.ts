@@ -1,3 +1,4 @@
+import { pairText } from "../groups/index.ts";
 import { UniqueId } from "../identity/index.ts";
 import type { GroupReport, NodeReport, ReportedProblem } from "./node-report.ts";
 import { type PictureAdmission, pictureAdmissions } from "./picture-access.ts";
@@ -18,7 +19,7 @@ export interface Picture {
   readonly summary: string;
   /** Problems that need attention, worst first. Empty only if the network is healthy or no node could be queried. */
   readonly problems: readonly PictureProblem[];
-  /** Information that requires no action. */
+  /** Information and advice that do not affect the verdict. */
   readonly notes: readonly string[];
   readonly groups: readonly PictureGroup[];
   readonly nodes: readonly PictureNode[];
@@ -136,6 +137,8 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
     all.filter(({ code, key }) => code !== "no-bootstrap" || !lost.addresses.has(key)),
     groups,
   );
+  const pairs = groups.filter(({ takesWrites }, at) => takesWrites && mostCredible(views[at]?.[1] ?? [])?.view.isPair);
+  notes.push(...pairs.map(({ name, voters }) => pairText(name, voters)));
   const isDown = groups.some(({ takesWrites }) => !takesWrites);
   const verdict = isDown ? "down" : problems.length > 0 ? "degraded" : "well";
   const members = new Set(
@@ -266,7 +269,7 @@ function isShared({ code }: ReportedProblem, group: PictureGroup | undefined): b
 function sortOut(
   all: readonly Told[],
   groups: readonly PictureGroup[],
-): { readonly problems: readonly PictureProblem[]; readonly notes: readonly string[] } {
+): { readonly problems: readonly PictureProblem[]; readonly notes: string[] } {
   const facts = new Map<string, Told[]>();
   for (const one of all) {
     const group = groups.find(({ id }) => id === one.group);

@@ -11,6 +11,7 @@ import { type Founder, restoresBefore, type Seen } from "../formation/index.ts";
 import { couldLead } from "../leading/index.ts";
 import type { MemberView } from "../node/index.ts";
 import { heldByObserver, type MissingVoter, type OfflineReason, voterLost, whyOffline } from "./offline-reason.ts";
+import { PairWarning } from "./pair-warning.ts";
 import { RoleProblems } from "./role-problems.ts";
 import { SilentVoters } from "./silent-voters.ts";
 
@@ -42,12 +43,14 @@ export class Health {
   readonly #closed = new Map<PeerId, { readonly atUs: number; readonly isOrderly: boolean }>();
   readonly #silentVoters: SilentVoters;
   readonly #roleProblems: RoleProblems;
+  readonly #pair: PairWarning;
   #leader: PeerId | undefined;
 
   constructor(options: HealthOptions) {
     this.#o = options;
     this.#silentVoters = new SilentVoters(options.env.clock, options.timing);
     this.#roleProblems = new RoleProblems({ ...options, describe: (peer) => this.#describe(peer) });
+    this.#pair = new PairWarning(options);
     // A previous member that failed may have left problems behind.
     options.problems.forget();
   }
@@ -64,6 +67,11 @@ export class Health {
   /** Voters that this node cannot reach. */
   get missingVoters(): readonly PeerId[] {
     return this.#silent.map(peerOf);
+  }
+
+  /** True if the group has only two members that may vote, and is not just forming or being deployed. */
+  get isPair(): boolean {
+    return this.#pair.isDue;
   }
 
   /** The reason why this member is not online. */
@@ -118,6 +126,7 @@ export class Health {
     if (code === "no-quorum") problems.begin("no-quorum", "", text, { quietMs: this.#quietMsOf(this.missingVoters) });
     if (code === "no-candidate") problems.begin("no-candidate", "", text, { quietMs: RESTART_QUIET_MS });
     if (state !== undefined) this.#roleProblems.look();
+    this.#pair.look(isOffline || state === undefined ? undefined : this.#o.member.raftNode);
     this.#tellRivals();
     this.#tellDisk();
     const unanswered = this.#unansweredByStore;

@@ -90,7 +90,7 @@ export function reportGroup({ id, name, isHidden, member }: JoinedMember, node: 
   const { history } = node;
   const { health, raftNode } = member;
   const { voterCount: voters, votersConnected } = health;
-  const common = { id, state: member.state, voters, votersConnected };
+  const common = { id, state: member.state, voters, isPair: health.isPair || undefined, votersConnected };
   if (isHidden) return common;
   return {
     ...common,
