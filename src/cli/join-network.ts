@@ -11,6 +11,9 @@ interface JoinOptions {
   readonly listen?: string | undefined;
   /** False for a bootstrap node, which does not wait for peers. */
   readonly needsPeers?: boolean;
+  /** True if the command joins no group. Default: the opposite of `needsPeers`. */
+  readonly isBeacon?: boolean;
+  readonly dataDir?: string | undefined;
 }
 
 /**
@@ -20,11 +23,11 @@ interface JoinOptions {
  */
 export async function asPeer<R>(
   { settings, signals, output }: Pick<CliCall, "settings" | "signals" | "output">,
-  { listen, needsPeers = true }: JoinOptions,
+  { listen, needsPeers = true, isBeacon = !needsPeers, dataDir }: JoinOptions,
   work: (network: Network) => Promise<R>,
 ): Promise<R> {
   const bootstrap = needsPeers ? settings.knownBootstrap : settings.bootstrap;
-  const access = await accessOf(settings, { isBeacon: !needsPeers });
+  const access = await accessOf(settings, { isBeacon });
   const { Network } = await import("../index.ts");
   let isLogging = !needsPeers;
   const warn = (_fields: object, message: string): void => {
@@ -34,6 +37,7 @@ export async function asPeer<R>(
     ...access,
     listen: listen ?? (isLocal(bootstrap) ? "127.0.0.1:0" : undefined),
     bootstrap,
+    dataDir,
     ...(settings.hasLog ? {} : { logger: { ...console, debug() {}, info() {}, warn, error: warn } }),
   });
   try {
@@ -83,9 +87,9 @@ async function findPeer(
   if (!isFound) {
     const { problems } = network.status();
     const [problem] = [...problems.filter(({ code }) => code === "refused"), ...problems];
-    const reason = problem?.message ?? `no node answered at ${addresses.join(", ")}`;
     // The library's message suggests options that the CLI does not have.
     const diagnosis = problem && diagnosisOf(problem);
+    const reason = diagnosis?.summary ?? problem?.message ?? `no node answered at ${addresses.join(", ")}`;
     if (diagnosis?.code === "not-admitted")
       throw new CliFailure(EXIT.unreachable, diagnosis.code, `${diagnosis.summary}. ${adviceIfRefused(hasTickets)}`);
     throw new CliFailure(EXIT.unreachable, problem?.code ?? "no-answer", reason);

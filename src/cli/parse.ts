@@ -104,6 +104,6 @@ function checkCount(command: CliCommand, count: number): void {
     .split(" ")
     .filter(Boolean);
   const required = words.filter((word) => !word.startsWith("[")).length;
-  if (count >= required && count <= words.length) return;
+  if (count >= required && (count <= words.length || command.parameters.endsWith("..."))) return;
   throw wrongUsage(`${count < required ? `${words[count]} is missing` : "too many arguments"}: ${usageOf(command)}`);
 }

@@ -55,6 +55,7 @@ const PRINTED: Readonly<Record<string, RegExp>> = {
   lead: /^orders-0\n$/,
   remove: /^orders: /,
   recover: /^orders: 1 of 1 voters is connected, 1 needed\n/,
+  vote: /^127\.0\.0\.1:\d+\n$/,
   beacon: /^127\.0\.0\.1:\d+\n$/,
   secret: /^$/,
   ticket: /^issuer\.key signs tokens/,
@@ -80,7 +81,7 @@ describe("the example of", () => {
       let printed = "";
       for await (const text of shell.stdout.setEncoding("utf8")) {
         printed += text;
-        if (name === "beacon" || name === "ui") shell.kill("SIGTERM");
+        if (name === "vote" || name === "beacon" || name === "ui") shell.kill("SIGTERM");
       }
       const [exitCode] = await exit;
       // Something may be wrong with the machine that runs this test.

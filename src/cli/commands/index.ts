@@ -17,6 +17,7 @@ import { deleteKey, set } from "./set.ts";
 import { status } from "./status.ts";
 import { ticket } from "./ticket.ts";
 import { ui } from "./ui.ts";
+import { vote } from "./vote.ts";
 
 /** All commands, in the order of the help. */
 export const COMMANDS: readonly CliCommand[] = [
@@ -35,6 +36,7 @@ export const COMMANDS: readonly CliCommand[] = [
   lead,
   remove,
   recover,
+  vote,
   beacon,
   secret,
   ticket,
