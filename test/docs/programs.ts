@@ -29,6 +29,7 @@ const SHELL = 'while IFS= read -r -u 3 command; do eval "$command"; done';
 
 /** The entry points that the programs of pages import. */
 export const ENTRY_POINTS = {
+  "mosaik/adapters": join(ROOT, "src/adapters/index.ts"),
   "mosaik/http": join(ROOT, "src/http/index.ts"),
   "mosaik/tickets": join(ROOT, "src/tickets/index.ts"),
   mosaik: join(ROOT, "src/index.ts"),
@@ -174,7 +175,7 @@ interface FreePorts {
 }
 
 /** Consecutive free ports. */
-async function freePorts(): Promise<FreePorts> {
+export async function freePorts(): Promise<FreePorts> {
   for (;;) {
     const base = 11_000 + PORT_COUNT * Math.floor(Math.random() * 1_000);
     const claim = createServer();
