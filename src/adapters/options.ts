@@ -41,3 +41,13 @@ export async function readFrom<T>(
   await group.sync({ timeoutMs });
   return read();
 }
+
+/** Reads this node's copy of the collections. Returns undefined if it has none yet. */
+export function readIfReady<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (MosaikError.is(error, "not-ready")) return undefined;
+    throw error;
+  }
+}

@@ -3,10 +3,13 @@ import {
   defineMap,
   type LeaseOptions,
   type Lifetime,
+  type MapEntry,
   type ReplicatedMap,
 } from "../collections/index.ts";
 import { MosaikError, type Options } from "../env/index.ts";
-import { checkStoreOptions, readFrom, type StoreOptions } from "./options.ts";
+import { storedKey } from "./keys.ts";
+import { checkStoreOptions, readFrom, readIfReady, type StoreOptions } from "./options.ts";
+import { OwnWrites } from "./own-writes.ts";
 
 /** Options of `sessionStore`. */
 export type SessionOptions = StoreOptions &
@@ -15,8 +18,11 @@ export type SessionOptions = StoreOptions &
     ttlMs: number;
   }>;
 
+type Cookie = Readonly<{ expires?: Date | string | null | undefined; originalMaxAge?: number | null | undefined }>;
 /** The part of a session that the store reads. */
-type Session = Readonly<{ cookie: Readonly<{ expires?: Date | string | null | undefined }> }>;
+type Session = Readonly<{ cookie?: Cookie | undefined; [LONG_ID]?: string }>;
+/** express-session links a session to its request, and Express links that to the response. */
+type Served = Readonly<{ req?: { res?: { cork?(): void; uncork(): void; readonly writableEnded: boolean } } }>;
 type Done<T = void> = (error?: unknown, result?: T) => void;
 
 /** The part of express-session's `Store` that is extended here. */
@@ -37,16 +43,23 @@ interface Repeatable {
 }
 
 const DAY_MS = 86_400_000;
+const DATE_MS_MAX = 8.64e15;
+/** The stored field that keeps an id whose key is a hash. */
+const LONG_ID = "\0id";
+/** @fastify/session has no `createSession`, but copies all fields of the stored data. This one marks a loaded session. It is undefined, so JSON omits it. */
+const LOADED = "mosaikLoaded";
+/** express-session recomputes `originalMaxAge` from the clock, and `expires` is recomputed here, so both can be slightly off. */
+const DRIFT_MS = 20;
 
 /**
- * Creates a store for express-session: `session({ store: sessionStore(session.Store, group), secret })`. A session
- * created on one node is available on all others.
+ * Creates a store for express-session or @fastify/session: `session({ store: sessionStore(session.Store, group), secret })`.
+ * A session created on one node is available on all others.
  *
  * A destroyed session stays destroyed: a slower request that started earlier cannot touch or save it. Sessions are
  * stored as JSON data. Reads are `strong` by default, because the next request may go to a different node. Without a
  * quorum, requests with a session fail after `timeoutMs`.
  *
- * @param Store - the `Store` class of express-session
+ * @param Store - the `Store` class of express-session, or the `MemoryStore` class of @fastify/session
  * @param options - `name` defaults to `sessions`
  * @throws `bad-option`
  */
@@ -67,16 +80,19 @@ export function sessionStore<Store extends object>(
       return session;
     }
     get(id: string, done: Done<Session | null>): void {
-      settle(sessions.get(id), done);
+      // express-session adds `generate` to its store.
+      settle(sessions.get(id), "generate" in this ? done : markingLoaded(done));
     }
     set(id: string, session: Session, done?: Done): void {
-      if (stored.has(session)) return settle(sessions.replace(id, session), done);
+      const isLoaded = stored.has(session) || LOADED in session;
       // A request may save its new session twice, and another request may destroy it in between.
-      const saved = sessions.put(id, session).then(() => void stored.add(session));
-      settle(saved, done);
+      const saved = isLoaded
+        ? sessions.replace(id, session, "generate" in this)
+        : sessions.put(id, session).then(() => void stored.add(session));
+      settle(holdingResponse(session as Served, saved), done);
     }
     touch(id: string, session: Session, done?: Done): void {
-      settle(sessions.touch(id, session), done);
+      settle(sessions.touch(id, session, stored.has(session)), done);
     }
     destroy(id: string, done?: Done): void {
       settle(sessions.delete(id), done);
@@ -101,112 +117,176 @@ function settle<T>(work: Promise<T>, done: Done<T> = () => {}): void {
   );
 }
 
-/** The sessions of a group, by their ids. */
+function markingLoaded(done: Done<Session | null>): Done<Session | null> {
+  return (error, session) => {
+    if (!session) return done(error, session);
+    Reflect.set(session, LOADED, undefined);
+    done(error, session);
+    Reflect.deleteProperty(session, LOADED);
+  };
+}
+
+/** express-session sends the headers while it saves, so a client could follow a redirect to another node before the session is there. */
+async function holdingResponse({ req }: Served, saved: Promise<void>): Promise<void> {
+  const response = req?.res;
+  if (typeof response?.cork !== "function" || response.writableEnded) return saved;
+  response.cork();
+  try {
+    await saved;
+  } finally {
+    if (!response.writableEnded) response.uncork();
+  }
+}
+
+/** The sessions of a group, by their ids. An entry's lifetime decides when its session ends, because `touch` leaves the stored cookie as it is. */
 class Sessions {
   readonly #group: CollectionGroup;
   readonly #options: SessionOptions;
   readonly #sessions: ReplicatedMap<string, Session>;
   readonly #repeatable = new Set<Repeatable>();
+  readonly #name: string;
 
   constructor(group: CollectionGroup, options: SessionOptions) {
     this.#group = group;
     this.#options = options;
-    this.#sessions = group.collection(defineMap<string, Session>(options.name ?? "sessions"));
+    this.#name = options.name ?? "sessions";
+    this.#sessions = group.collection(defineMap<string, Session>(this.#name));
   }
 
   get(id: string): Promise<Session | null> {
-    return this.#read(() => this.#sessions.get(id) ?? null);
+    return this.#read(id, () => {
+      const entry = this.#sessions.entry(storedKey(id));
+      return entry === undefined ? null : sessionOf(entry);
+    });
   }
   all(): Promise<Record<string, Session>> {
-    return this.#read(() => Object.fromEntries(this.#sessions));
+    return this.#read(undefined, () => {
+      const pairs = [...this.#sessions.keys()].flatMap((key) => {
+        const entry = this.#sessions.entry(key);
+        return entry === undefined ? [] : [[entry.value[LONG_ID] ?? key, sessionOf(entry)] as const];
+      });
+      return Object.fromEntries(pairs);
+    });
   }
   count(): Promise<number> {
-    return this.#read(() => this.#sessions.size);
+    return this.#read(undefined, () => this.#sessions.size);
   }
 
   async put(id: string, session: Session): Promise<void> {
-    if (isOver(session)) return this.delete(id);
-    const data = dataOf(session);
-    const set = (lifetime: Lifetime & LeaseOptions) => this.#sessions.set(id, data, lifetime);
-    await this.#supersede(this.#pending(id), () => this.#write(id, session, set, true));
+    const endMs = this.#endOf(session);
+    if (endMs <= Date.now()) return this.delete(id);
+    const data = dataOf(id, session);
+    const set = (lifetime: Lifetime & LeaseOptions) => this.#sessions.set(storedKey(id), data, lifetime);
+    await this.#supersede(id, this.#pending(id), () => this.#write(id, endMs, set, true));
   }
 
-  /** Does nothing if another request has destroyed the session meanwhile. */
-  async replace(id: string, session: Session): Promise<void> {
-    const data = isOver(session) ? undefined : dataOf(session);
+  /** Does nothing if another request has destroyed the session meanwhile. @param mayBeStale - other requests may have renewed the cookie */
+  async replace(id: string, session: Session, mayBeStale: boolean): Promise<void> {
+    const endMs = Math.max(this.#endOf(session), (mayBeStale && this.#renewedEndOf(id, session)) || 0);
+    if (endMs <= Date.now()) return this.delete(id);
+    const [key, data] = [storedKey(id), dataOf(id, session)];
     const pending = this.#pending(id);
     for (const one of pending.filter(({ isNew }) => isNew)) {
-      one.retry = () => (data === undefined ? this.delete(id) : this.#sessions.set(id, data, this.#ttlOf(data)));
+      one.retry = () => this.#sessions.set(key, data, this.#ttlUntil(endMs));
     }
     await this.#supersede(
+      id,
       pending.filter(({ isNew }) => !isNew),
-      () => this.#write(id, session, (lifetime) => this.#sessions.update(id, (now) => now && data, lifetime)),
+      () => this.#write(id, endMs, (lifetime) => this.#sessions.update(key, (now) => now && data, lifetime)),
     );
   }
 
-  async touch(id: string, session: Session): Promise<void> {
-    if (!isOver(session)) await this.#write(id, session, (lifetime) => this.#sessions.touch(id, lifetime));
+  async touch(id: string, session: Session, mayBeStale: boolean): Promise<void> {
+    const renewedEndMs = this.#renewedEndOf(id, session);
+    const endMs = Math.max(this.#endOf(session), (mayBeStale && renewedEndMs) || 0);
+    if (endMs <= Date.now()) return this.delete(id);
+    const key = storedKey(id);
+    if (renewedEndMs !== undefined) {
+      await this.#write(id, endMs, (lifetime) => this.#sessions.touch(key, lifetime));
+      return;
+    }
+    // The request has changed `maxAge`, as "remember me" does, and later requests need the new value.
+    const cookie = dataOf(key, { cookie: session.cookie });
+    const update = (lifetime: Lifetime) => this.#sessions.update(key, (now) => now && { ...now, ...cookie }, lifetime);
+    await this.#supersede(id, [], () => this.#write(id, endMs, update));
   }
 
   async delete(id: string): Promise<void> {
     const { timeoutMs } = this.#options;
-    await this.#supersede(this.#pending(id), () => this.#sessions.delete(id, { timeoutMs }));
+    await this.#supersede(id, this.#pending(id), () => this.#sessions.delete(storedKey(id), { timeoutMs }));
   }
   async clear(): Promise<void> {
     const { timeoutMs } = this.#options;
-    await this.#supersede([...this.#repeatable], () => this.#sessions.clear({ timeoutMs }));
+    await this.#supersede(undefined, [...this.#repeatable], () => this.#sessions.clear({ timeoutMs }));
   }
 
   #pending(id: string): Repeatable[] {
     return [...this.#repeatable].filter((one) => one.id === id);
   }
 
-  /** Starts a write that the retries of earlier ones must not overtake. */
-  #supersede(earlier: readonly Repeatable[], write: () => Promise<unknown>): Promise<unknown> {
-    const written = write();
+  /** Starts a write that neither reads nor the retries of earlier writes may overtake. */
+  #supersede(id: string | undefined, earlier: readonly Repeatable[], write: () => Promise<unknown>): Promise<unknown> {
+    const written = OwnWrites.run(this.#group, this.#name, { keys: id === undefined ? undefined : [id] }, write);
     for (const one of earlier) one.supersededBy = written;
     return written;
   }
 
-  #read<T>(read: () => T): Promise<T> {
+  async #read<T>(id: string | undefined, read: () => T): Promise<T> {
+    await Promise.all(OwnWrites.of(this.#group, this.#name)?.before(id === undefined ? undefined : [id]) ?? []);
     return readFrom(this.#group, this.#options, read);
   }
 
-  /** A session expires with its cookie, by the wall clock, because express-session accepts any session that the store returns. */
+  /** A session expires by the wall clock, because express-session accepts any session that the store returns. */
   async #write(
     id: string,
-    session: Session,
+    endMs: number,
     write: (lifetime: Lifetime & LeaseOptions) => Promise<unknown>,
     isNew = false,
   ): Promise<unknown> {
-    const { timeoutMs } = this.#options;
-    const { expires } = session.cookie;
-    if (!expires) return write(this.#ttlOf(session));
-    const expiresAt = new Date(expires);
     const call: Repeatable = { id, isNew };
     this.#repeatable.add(call);
     try {
-      return await write({ expiresAt, timeoutMs });
+      return await write({ expiresAt: new Date(endMs), timeoutMs: this.#options.timeoutMs });
     } catch (error) {
       // The group is still being upgraded.
       if (!MosaikError.is(error, "command-unsupported")) throw error;
-      return call.supersededBy ?? call.retry?.() ?? write(this.#ttlOf({ cookie: { expires: expiresAt } }));
+      return call.supersededBy ?? call.retry?.() ?? write(this.#ttlUntil(endMs));
     } finally {
       this.#repeatable.delete(call);
     }
   }
 
-  #ttlOf({ cookie: { expires } }: Session): Lifetime & LeaseOptions {
-    const { ttlMs = DAY_MS, timeoutMs } = this.#options;
-    return { ttlMs: expires ? Math.max(1, new Date(expires).getTime() - Date.now()) : ttlMs, timeoutMs };
+  #ttlUntil(endMs: number): Lifetime & LeaseOptions {
+    return { ttlMs: Math.max(1, endMs - Date.now()), timeoutMs: this.#options.timeoutMs };
+  }
+
+  #endOf({ cookie }: Session): number {
+    if (cookie?.expires) return new Date(cookie.expires).getTime();
+    return Math.min(Date.now() + (this.#options.ttlMs ?? DAY_MS), DATE_MS_MAX);
+  }
+
+  /** When the stored session ends, as far as this node knows. Undefined if its cookie has a different `maxAge`. */
+  #renewedEndOf(id: string, { cookie }: Session): number | undefined {
+    const entry = readIfReady(() => this.#sessions.entry(storedKey(id)));
+    if (entry === undefined) return undefined;
+    const stored = entry.value.cookie;
+    const driftMs = Math.abs((stored?.originalMaxAge ?? 0) - (cookie?.originalMaxAge ?? 0));
+    if (driftMs > DRIFT_MS || !stored?.expires !== !cookie?.expires) return undefined;
+    return Date.now() + (entry.expiresInMs ?? 0);
   }
 }
 
-function isOver({ cookie: { expires } }: Session): boolean {
-  return expires ? new Date(expires).getTime() <= Date.now() : false;
+/** The stored session, with the expiry that its last `touch` gave it. */
+function sessionOf({ value: { [LONG_ID]: _, ...session }, expiresInMs }: MapEntry<Session>): Session {
+  const { cookie } = session;
+  if (!cookie?.expires || expiresInMs === undefined) return session;
+  const endMs = Date.now() + expiresInMs;
+  if (Math.abs(endMs - new Date(cookie.expires).getTime()) <= DRIFT_MS) return session;
+  return { ...session, cookie: { ...cookie, expires: new Date(endMs).toISOString() } };
 }
 
 /** A session consists of class instances, whose `toJSON` methods define what is stored. */
-function dataOf(session: Session): Session {
-  return JSON.parse(JSON.stringify(session)) as Session;
+function dataOf(id: string, session: Session): Session {
+  const data = JSON.parse(JSON.stringify(session)) as Session;
+  return storedKey(id) === id ? data : { ...data, [LONG_ID]: id.toWellFormed() };
 }

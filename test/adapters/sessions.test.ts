@@ -121,7 +121,7 @@ describe("sessions", () => {
       throw mosaikError("command-unsupported", "version 1", { details: { members: [] }, hidden: { rejected: [] } });
     };
     const store = sessionStore(session.Store, {
-      collection: () => ({ set, delete: (id: string) => ids.delete(id) }),
+      collection: () => ({ set, delete: async (id: string) => ids.delete(id) }),
     } as never);
     const save = (id: string) =>
       promisify(store.set.bind(store))(id, { cookie: { expires: new Date(Date.now() + 60_000) } } as never);
