@@ -3,6 +3,8 @@
  *
  * They depend on none of those packages. If a package requires extending its base class, the caller passes it in.
  */
+
+export { type FastifyLimitStorage, fastifyRateLimitStore } from "./fastify-rate-limit.ts";
 export { type KeyvOptions, type KeyvStorage, keyvStore } from "./keyv.ts";
 export type { StoreOptions } from "./options.ts";
 export { type LimitStorage, rateLimitStore } from "./rate-limit.ts";

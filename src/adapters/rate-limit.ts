@@ -1,5 +1,6 @@
-import { type CollectionGroup, defineMap, type ReplicatedMap } from "../collections/index.ts";
-import { checkStoreOptions, readFrom, type StoreOptions } from "./options.ts";
+import type { CollectionGroup } from "../collections/index.ts";
+import { HitCounters, type HitWindow } from "./hit-counters.ts";
+import { checkStoreOptions, type StoreOptions } from "./options.ts";
 
 type Hits = Readonly<{ totalHits: number; resetTime: Date | undefined }>;
 
@@ -27,60 +28,47 @@ export interface LimitStorage {
  */
 export function rateLimitStore(group: CollectionGroup, options: StoreOptions = {}): LimitStorage {
   checkStoreOptions(options);
-  return new RateLimitStore(group, { ...options, consistency: options.consistency ?? "weak" });
+  return new RateLimitStore(group, options);
 }
 
 class RateLimitStore implements LimitStorage {
   readonly prefix: string;
   readonly localKeys = false;
-  readonly #group: CollectionGroup;
-  readonly #options: StoreOptions;
-  readonly #counts: ReplicatedMap<string, number>;
+  readonly #counters: HitCounters;
   #windowMs = 60_000;
 
   constructor(group: CollectionGroup, options: StoreOptions) {
     const { name = "rate-limit" } = options;
     this.prefix = `${name}:`;
-    this.#group = group;
-    this.#options = options;
-    this.#counts = group.collection(defineMap<string, number>(name));
+    this.#counters = new HitCounters(group, name, options);
   }
 
   init({ windowMs }: { readonly windowMs: number }): void {
     this.#windowMs = windowMs;
   }
 
-  get(key: string): Promise<Hits | undefined> {
-    return readFrom(this.#group, this.#options, () => {
-      const entry = this.#counts.entry(key);
-      return entry && { totalHits: entry.value, resetTime: this.#endOf(key) };
-    });
+  async get(key: string): Promise<Hits | undefined> {
+    const window = await this.#counters.read(key);
+    return window && hitsOf(window);
   }
 
-  /** The window starts with the first request, and later requests do not extend it. */
   async increment(key: string): Promise<Hits> {
-    const { timeoutMs } = this.#options;
-    const { result: totalHits } = await this.#counts.increment(key, 1, { ttlMs: this.#windowMs, timeoutMs });
-    return { totalHits, resetTime: this.#endOf(key) };
+    return hitsOf(await this.#counters.hit(key, this.#windowMs));
   }
 
-  /** Undoes a hit that should not count. A missing key is not recreated, because its window has expired. */
-  async decrement(key: string): Promise<void> {
-    const { timeoutMs } = this.#options;
-    await this.#counts.update(key, (hits) => (hits === undefined ? undefined : Math.max(0, hits - 1)), { timeoutMs });
+  decrement(key: string): Promise<void> {
+    return this.#counters.refund(key);
   }
 
-  async resetKey(key: string): Promise<void> {
-    const { timeoutMs } = this.#options;
-    await this.#counts.delete(key, { timeoutMs });
+  resetKey(key: string): Promise<void> {
+    return this.#counters.reset(key);
   }
 
-  async resetAll(): Promise<void> {
-    const { timeoutMs } = this.#options;
-    await this.#counts.clear({ timeoutMs });
+  resetAll(): Promise<void> {
+    return this.#counters.resetAll();
   }
+}
 
-  #endOf(key: string): Date {
-    return new Date(Date.now() + (this.#counts.entry(key)?.expiresInMs ?? this.#windowMs));
-  }
+function hitsOf({ hits, leftMs }: HitWindow): Hits {
+  return { totalHits: hits, resetTime: new Date(Date.now() + leftMs) };
 }

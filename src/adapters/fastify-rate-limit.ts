@@ -1,0 +1,100 @@
+import type { CollectionGroup } from "../collections/index.ts";
+import { HitCounters, type HitWindow } from "./hit-counters.ts";
+import { checkStoreOptions, type StoreOptions } from "./options.ts";
+
+type Done = (error: Error | null, result?: { current: number; ttl: number }) => void;
+
+/** An instance of the class that `fastifyRateLimitStore` returns. Only @fastify/rate-limit calls it. */
+export interface FastifyLimitStorage {
+  incr(key: string, done: Done, windowMs: number, max: number): void;
+  read(key: string, done: Done): void;
+  decr(key: string, done: Done): void;
+  child(settings: object): FastifyLimitStorage;
+}
+
+/** The plugin's settings, merged with those of a route. */
+type Settings = Readonly<{
+  continueExceeding?: boolean;
+  exponentialBackoff?: boolean;
+  max?: unknown;
+  timeWindow?: unknown;
+  routeInfo?: Readonly<{ method?: string | readonly string[]; url?: string }>;
+}>;
+
+/** Over a century, and still a valid lifetime. */
+const BACKOFF_MS_MAX = 2 ** 42;
+
+/**
+ * Creates a store class for @fastify/rate-limit that counts requests across all nodes: `app.register(rateLimit, { store, max })`.
+ *
+ * A route with its own limit is counted separately. Each registration of the plugin needs a unique `name`. Without a quorum, a request fails after
+ * `timeoutMs`, unless the plugin's `skipOnError` option lets it through.
+ *
+ * @param options - `name` defaults to `fastify-rate-limit`
+ * @throws `bad-option`
+ */
+export function fastifyRateLimitStore(
+  group: CollectionGroup,
+  options: StoreOptions = {},
+): new (
+  settings: object,
+) => FastifyLimitStorage {
+  checkStoreOptions(options);
+  const counters = new HitCounters(group, options.name ?? "fastify-rate-limit", options);
+  return class extends FastifyLimitStore {
+    constructor(settings: object) {
+      super(counters, settings);
+    }
+  };
+}
+
+class FastifyLimitStore implements FastifyLimitStorage {
+  readonly #counters: HitCounters;
+  readonly #settings: Settings;
+  readonly #prefix: string;
+
+  constructor(counters: HitCounters, settings: Settings = {}) {
+    this.#counters = counters;
+    this.#settings = settings;
+    this.#prefix = JSON.stringify(scopeOf(settings));
+  }
+
+  incr(key: string, done: Done, windowMs: number, max: number): void {
+    answer(this.#hit(this.#prefix + key, windowMs, max), done);
+  }
+
+  read(key: string, done: Done): void {
+    answer(this.#counters.read(this.#prefix + key), done);
+  }
+
+  decr(key: string, done: Done): void {
+    const scoped = this.#prefix + key;
+    const refunded = this.#counters.refund(scoped).then(() => this.#counters.read(scoped));
+    answer(refunded, done);
+  }
+
+  child(settings: object): FastifyLimitStorage {
+    return new FastifyLimitStore(this.#counters, settings);
+  }
+
+  async #hit(key: string, windowMs: number, max: number): Promise<HitWindow> {
+    const { continueExceeding, exponentialBackoff } = this.#settings;
+    const window = await this.#counters.hit(key, windowMs);
+    const { hits } = window;
+    if (hits <= max || !(continueExceeding || exponentialBackoff)) return window;
+    const doublings = continueExceeding ? 0 : Math.min(hits - max - 1, 64);
+    const leftMs = Math.min(windowMs * 2 ** doublings, BACKOFF_MS_MAX);
+    await this.#counters.extend(key, leftMs);
+    return { hits, leftMs };
+  }
+}
+
+/** Identifies a limit in the same way on every node. One from `createRateLimit` or `rateLimit` has no route, so its numbers have to do. */
+function scopeOf({ routeInfo, max, timeWindow }: Settings): readonly unknown[] {
+  if (routeInfo === undefined) return [];
+  return routeInfo.url === undefined ? [max, timeWindow] : [routeInfo.method, routeInfo.url];
+}
+
+function answer(work: Promise<HitWindow | undefined>, done: Done): void {
+  work.then((window) => done(null, { current: window?.hits ?? 0, ttl: window?.leftMs ?? 0 }), done);
+}

@@ -1,0 +1,110 @@
+import {
+  type CollectionGroup,
+  defineMap,
+  type LeaseOptions,
+  type Lifetime,
+  type ReplicatedMap,
+} from "../collections/index.ts";
+import { MosaikError } from "../env/index.ts";
+import { storedKey } from "./keys.ts";
+import { readFrom, readIfReady, type StoreOptions } from "./options.ts";
+import { OwnWrites } from "./own-writes.ts";
+
+/** The hits in a key's current window, and the time until that window ends. */
+export type HitWindow = Readonly<{ hits: number; leftMs: number }>;
+
+/** The counters behind the rate limit stores. Windows end by the wall clock, so an outage does not extend them. */
+export class HitCounters {
+  readonly #group: CollectionGroup;
+  readonly #options: StoreOptions;
+  readonly #counts: ReplicatedMap<string, number>;
+  readonly #name: string;
+
+  constructor(group: CollectionGroup, name: string, options: StoreOptions) {
+    this.#group = group;
+    this.#name = name;
+    this.#options = { ...options, consistency: options.consistency ?? "weak" };
+    this.#counts = group.collection(defineMap<string, number>(name));
+  }
+
+  async read(key: string): Promise<HitWindow | undefined> {
+    await this.#earlierWrites(key);
+    return readFrom(this.#group, this.#options, () => this.#local(key));
+  }
+
+  /** The window starts with the first hit, and later hits do not extend it. */
+  async hit(key: string, windowMs: number): Promise<HitWindow> {
+    const endMs = Date.now() + windowMs;
+    const sum = await this.#write([key], () => this.#add(key, 1, endMs));
+    // The sum is too low while an excess refund is being undone.
+    return {
+      hits: Math.max(1, sum),
+      leftMs: readIfReady(() => this.#local(key))?.leftMs ?? Math.max(0, endMs - Date.now()),
+    };
+  }
+
+  /** Undoes a hit, if the current window has one. */
+  async refund(key: string): Promise<void> {
+    const { timeoutMs } = this.#options;
+    const earlier = readIfReady(() => this.#local(key))?.hits ? undefined : this.#earlierWrites(key);
+    const refund = async (): Promise<void> => {
+      // The hit may still be in flight, or have been counted on another node.
+      if (earlier !== undefined) await earlier.then(() => this.#group.sync({ timeoutMs }));
+      await this.#subtract(key);
+    };
+    await this.#write([key], refund);
+  }
+
+  /** Moves the end of the current window. */
+  async extend(key: string, leftMs: number): Promise<void> {
+    const touch = (lifetime: Lifetime) => this.#counts.touch(storedKey(key), lifetime);
+    await this.#write([key], () => this.#until(Date.now() + leftMs, touch));
+  }
+
+  async reset(key: string): Promise<void> {
+    await this.#write([key], () => this.#counts.delete(storedKey(key), { timeoutMs: this.#options.timeoutMs }));
+  }
+
+  async resetAll(): Promise<void> {
+    await this.#write(undefined, () => this.#counts.clear({ timeoutMs: this.#options.timeoutMs }));
+  }
+
+  /** Adds -1, because a compare-and-set would make the requests for a busy key take turns. */
+  async #subtract(key: string): Promise<void> {
+    const before = this.#local(key);
+    if (!before?.hits) return;
+    const endMs = Date.now() + before.leftMs;
+    // If the window has ended meanwhile, this creates an entry that has already expired.
+    const sum = await this.#add(key, -1, 0);
+    // Concurrent refunds can exceed the hits, for example after a reset.
+    if (sum < 0 && Date.now() < endMs) await this.#add(key, 1, 0);
+  }
+
+  async #add(key: string, by: number, endMs: number): Promise<number> {
+    return (await this.#until(endMs, (lifetime) => this.#counts.increment(storedKey(key), by, lifetime))).result;
+  }
+
+  async #until<T>(expiresAt: number, write: (lifetime: Lifetime & LeaseOptions) => Promise<T>): Promise<T> {
+    const { timeoutMs } = this.#options;
+    try {
+      return await write({ expiresAt, timeoutMs });
+    } catch (error) {
+      // The group is still being upgraded.
+      if (!MosaikError.is(error, "command-unsupported")) throw error;
+      return write({ ttlMs: Math.max(1, expiresAt - Date.now()), timeoutMs });
+    }
+  }
+
+  #write<T>(keys: readonly string[] | undefined, send: () => Promise<T>): Promise<T> {
+    return OwnWrites.run(this.#group, this.#name, { keys }, send);
+  }
+
+  #earlierWrites(key: string): Promise<unknown> {
+    return Promise.all(OwnWrites.of(this.#group, this.#name)?.before([key]) ?? []);
+  }
+
+  #local(key: string): HitWindow | undefined {
+    const entry = this.#counts.entry(storedKey(key));
+    return entry && { hits: Math.max(0, entry.value), leftMs: Math.ceil(entry.expiresInMs ?? 0) };
+  }
+}
