@@ -20,6 +20,7 @@ interface Answer {
   readonly type?: string;
 }
 
+const NOT_FOUND: Answer = { code: 404, text: "not found\n" };
 const PLAIN_TEXT = "text/plain; charset=utf-8";
 const PROMETHEUS_TEXT = "text/plain; version=0.0.4; charset=utf-8";
 
@@ -39,18 +40,44 @@ const PROMETHEUS_TEXT = "text/plain; version=0.0.4; charset=utf-8";
  * @param networks - one network, or all networks of this process, whose metrics are then merged
  */
 export function handler(networks: Network | readonly Network[]): HttpHandler {
-  const all: readonly Network[] = Array.isArray(networks) ? networks : [networks];
-  if (all.length === 0 || !all.every(isNetwork)) {
-    throw wrongCall("networks", "`handler` expects a network or an array of networks; call `handler(network)`");
-  }
-  const health = all.map((network) => new NetworkHealth(network));
+  const route = router("handler", networks);
   return (request, response, next) => {
     const { method, url = "" } = "raw" in request ? request.raw : request;
-    const answer = method === "GET" || method === "HEAD" ? answerTo(url, all, health) : undefined;
+    const answer = route(method, url);
     if (answer === undefined && next !== undefined) return next();
     if ("hijack" in response) response.hijack();
-    send("raw" in response ? response.raw : response, method, answer ?? { code: 404, text: "not found\n" });
+    send("raw" in response ? response.raw : response, method, answer ?? NOT_FOUND);
   };
+}
+
+/**
+ * Serves the same paths as `handler`, for frameworks that use `Request` and `Response`, such as Hono and Next.js. Other requests get a 404.
+ *
+ * @param networks - one network, or all networks of this process, whose metrics are then merged
+ */
+export function fetchHandler(networks: Network | readonly Network[]): (request: Request) => Response {
+  const route = router("fetchHandler", networks);
+  return ({ method, url }) => {
+    if (typeof url !== "string" || !URL.canParse(url)) {
+      throw wrongCall("request", "`fetchHandler` expects a `Request`; for `node:http` and Express, use `handler`");
+    }
+    const { pathname, search } = new URL(url);
+    const answer = route(method, pathname + search) ?? NOT_FOUND;
+    return new Response(method === "HEAD" ? null : answer.text, { status: answer.code, headers: headersOf(answer) });
+  };
+}
+
+/** @param caller - the public function, for the error message */
+function router(
+  caller: string,
+  networks: Network | readonly Network[],
+): (method: string | undefined, url: string) => Answer | undefined {
+  const all: readonly Network[] = Array.isArray(networks) ? networks : [networks];
+  if (all.length === 0 || !all.every(isNetwork)) {
+    throw wrongCall("networks", `\`${caller}\` expects a network or an array of networks; call \`${caller}(network)\``);
+  }
+  const health = all.map((network) => new NetworkHealth(network));
+  return (method, url) => (method === "GET" || method === "HEAD" ? answerTo(url, all, health) : undefined);
 }
 
 function isNetwork(value: unknown): value is Network {
@@ -84,12 +111,16 @@ function linesOf(lines: readonly string[]): string {
   return lines.map((line) => `${line.replace(/\p{Cc}/gu, " ")}\n`).join("");
 }
 
-function send(response: ServerResponse, method: string | undefined, { code, text, type = PLAIN_TEXT }: Answer): void {
-  response.writeHead(code, {
+function send(response: ServerResponse, method: string | undefined, answer: Answer): void {
+  response.writeHead(answer.code, headersOf(answer));
+  response.end(method === "HEAD" ? undefined : answer.text);
+}
+
+function headersOf({ text, type = PLAIN_TEXT }: Answer): Record<string, string> {
+  return {
     "content-type": type,
-    "content-length": Buffer.byteLength(text),
+    "content-length": `${Buffer.byteLength(text)}`,
     "cache-control": "no-store",
     "x-content-type-options": "nosniff",
-  });
-  response.end(method === "HEAD" ? undefined : text);
+  };
 }

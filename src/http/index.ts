@@ -3,4 +3,4 @@
  *
  * It uses only the public `network.status()` and `network.metrics()`, so it depends on no internals of a node.
  */
-export { type HttpHandler, handler } from "./handler.ts";
+export { fetchHandler, type HttpHandler, handler } from "./handler.ts";
