@@ -1,3 +1,4 @@
+import { FRAMEWORKS } from "./frameworks.ts";
 import { MANAGERS } from "./managers.ts";
 import { NODES } from "./nodes.ts";
 import { PROJECTS } from "./projects.ts";
@@ -7,4 +8,4 @@ import { RUNTIMES } from "./runtimes.ts";
 import type { Trial } from "./trial.ts";
 
 /** Long ones come first, so that both places have work until the end. */
-export const TRIALS: readonly Trial[] = [...NODES, ...MANAGERS, ...PROJECTS, ...RUNTIMES, RELEASED, README];
+export const TRIALS: readonly Trial[] = [...NODES, FRAMEWORKS, ...MANAGERS, ...PROJECTS, ...RUNTIMES, RELEASED, README];
