@@ -31,7 +31,7 @@ service has one. It runs until you stop it.`,
     const access = { secret: settings.groupSecret, require: ticket.length === 0 ? undefined : { ticket } };
     // It may start before the service, and must outlast the service's restarts.
     const node = { listen: settings.listen, dataDir: settings.optionalDataDir, needsPeers: false, isBeacon: false };
-    // Without an address of its own or of a peer, it could never meet the service.
+    // With neither `listen` nor `bootstrap` it could never meet the service, so this getter throws.
     if (node.listen === undefined) void settings.knownBootstrap;
     return asPeer(call, node, async (network) => {
       const options = { ...VOTER_OPTIONS, ...access, expect };
