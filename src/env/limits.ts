@@ -95,8 +95,10 @@ export const LIMITS = {
   entryStreamsMax: 256,
   ticketsMax: 16,
   ticketBytesMax: 8 * KiB,
-  /** Keys of one validator. A token without a key id is tried against each. */
-  ticketKeysMax: 64,
+  /** Keys of one issuer. */
+  ticketKeysMax: 1_024,
+  /** Keys that one token is tried against. Without key ids, every key of its algorithm is a candidate. */
+  ticketKeyTriesMax: 256,
   /** Certificates in one ticket: the leaf and its intermediates. */
   ticketCertificatesMax: 5,
   /** A certificate or key file, or a key server's response. */

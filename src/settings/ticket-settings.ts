@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Ticket, TicketValidator } from "../discovery/index.ts";
-import type { PeerId } from "../identity/index.ts";
+import { flawOfKeyText, isPem, type PeerId, parseKeyJson, savedText } from "../identity/index.ts";
 import { isWrongSetting, type NodeSettings, wrongSetting } from "./variables.ts";
 
 export type TicketFunction = (self: PeerId) => Promise<Ticket>;
@@ -139,17 +139,13 @@ export function claimsOf(settings: NodeSettings, prefix: string, hasOptions = fa
  * @throws `bad-option`
  */
 export function readKey(file: Given): string | Uint8Array {
-  const text = readGiven(file).toString();
-  if (text.includes("-----BEGIN ")) return text;
-  let key: { readonly kty?: unknown; readonly k?: unknown } | null;
-  try {
-    key = JSON.parse(text);
-  } catch {
-    throw wrongSetting(
-      `${file.name} must contain a PEM or JWK key; a shared secret is \`{"kty":"oct","k":"<base64url>"}\``,
-    );
-  }
-  return key?.kty === "oct" && typeof key.k === "string" ? Buffer.from(key.k, "base64url") : text;
+  const text = savedText(readGiven(file).toString());
+  const json = parseKeyJson(text) as { readonly kty?: unknown; readonly k?: unknown } | null | undefined;
+  if (json?.kty === "oct" && typeof json.k === "string") return Buffer.from(json.k, "base64url");
+  if (isPem(text) || /^[{[]/.test(text)) return text;
+  const flaw = text === "" ? "is empty" : flawOfKeyText(text);
+  const advice = flaw === undefined ? '; a shared secret is `{"kty":"oct","k":"<base64url>"}`' : `, but it ${flaw}`;
+  throw wrongSetting(`${file.name} must contain a PEM or JWK key${advice}`);
 }
 
 /** @throws `bad-option`, without the path: a key or a token may have been given in its place */

@@ -29,16 +29,6 @@ export function parseJsonObject(text: string): JsonObject | undefined {
   }
 }
 
-/** Returns the PEM blocks whose labels match, including their BEGIN and END lines. */
-export function pemBlocks(text: string, label: RegExp): readonly string[] {
-  const blocks = [...text.matchAll(/-----BEGIN ([A-Z0-9 ]{1,40})-----[^-]*-----END \1-----/g)];
-  return blocks.filter((block) => label.test(`${block[1]}`)).map(([block]) => block);
-}
-
-export function isPem(text: string): boolean {
-  return text.includes("-----BEGIN ");
-}
-
 /** The minimum is from RFC 7518, section 3.3. The maximums keep an unauthenticated peer's key from making checks slow. */
 export function isSoundRsaKey({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): boolean {
   const { modulusLength: bits = 0, publicExponent: exponent = 0n } = asymmetricKeyDetails ?? {};

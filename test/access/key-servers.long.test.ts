@@ -148,7 +148,7 @@ describe("in a pod", () => {
 
   it("the pod's token goes to no server that the pod's CA has not signed", async () => {
     for (const [ca, reason] of [
-      [(await Certificate.root("other")).pem, /UNABLE_TO_VERIFY/],
+      [(await Certificate.root("other")).pem, /UNABLE_TO_GET_ISSUER_CERT_LOCALLY/],
       ["", /ca\.crt is empty/],
     ] as const) {
       writeFileSync(join(pod.folder, "ca.crt"), ca);
@@ -156,6 +156,20 @@ describe("in a pod", () => {
       await rejects(prepare(CLUSTER_ISSUER), isUndecided(reason));
     }
     deepEqual(api.requests, []);
+  });
+
+  it("the cluster's CA may be an intermediate, but a sibling or a leaf is no anchor", async () => {
+    const company = await Certificate.root("company");
+    await using cluster = await KubernetesApi.start(CLUSTER_ISSUER, await company.authority("kubernetes"));
+    await enter(cluster);
+    ok(await jwtValidator({ issuer: CLUSTER_ISSUER }).validate(await kubernetesTicket()(PEER.id), PEER));
+    for (const { pem } of [
+      await company.authority("kubernetes"),
+      await company.leaf("kubernetes", { keyOf: cluster.ca }),
+    ]) {
+      writeFileSync(join(pod.folder, "ca.crt"), pem);
+      await rejects(kubernetesTicket()(PEER.id), isUndecided(/cannot be reached/));
+    }
   });
 
   it("a token that opens the API server is never shown", async () => {

@@ -46,8 +46,8 @@ export class KubernetesApi extends LoopbackServer {
     super(certificate);
   }
 
-  static async start(issuer = CLUSTER_ISSUER): Promise<KubernetesApi> {
-    const ca = await Certificate.root("kubernetes");
+  static async start(issuer = CLUSTER_ISSUER, authority?: Certificate): Promise<KubernetesApi> {
+    const ca = authority ?? (await Certificate.root("kubernetes"));
     return new KubernetesApi(issuer, ca, await ca.leaf("kube-apiserver", { names: ["127.0.0.1"] })).listen();
   }
 

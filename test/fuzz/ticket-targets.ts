@@ -36,7 +36,7 @@ export const ticketTargets: readonly FuzzTarget[] = [
   {
     name: "jwk",
     make: (chance) => Buffer.from(JSON.stringify({ ...chance.pick(JWKS), kid: text(chance, 9), use: "sig" })),
-    decode: (bytes) => readPublishedKeys([parseJsonObject(Buffer.from(bytes).toString())])[0],
+    decode: (bytes) => readPublishedKeys([parseJsonObject(Buffer.from(bytes).toString())]).usable[0],
   },
   {
     name: "certificate-proof",
@@ -54,7 +54,8 @@ export const ticketTargets: readonly FuzzTarget[] = [
     decode: (bytes) => {
       const shown = readCertificate(bytes);
       flawOfLeaf(shown, NOW_MS);
-      return orRefused(() => endOfChain([CHAIN[0] ?? shown, shown], CHAIN.slice(-1), NOW_MS));
+      const endMs = endOfChain([CHAIN[0] ?? shown, shown], CHAIN.slice(-1), NOW_MS);
+      return typeof endMs === "number" ? endMs : undefined;
     },
   },
 ];

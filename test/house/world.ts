@@ -92,7 +92,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
     names: names("node:crypto"),
   },
   // Key servers, the files of certificates, and the pod of this process.
-  { path: /^src\/tickets\/host\/https\.ts$/, names: names("node:http node:https") },
+  { path: /^src\/tickets\/host\/https\.ts$/, names: names("node:http node:https node:net") },
+  { path: /^src\/tickets\/host\/proxy\.ts$/, names: names("node:http node:https node:net process fetch globalThis") },
   { path: /^src\/tickets\/host\/files\.ts$/, names: names("node:fs") },
   { path: /^src\/tickets\/host\/pod\.ts$/, names: names("process") },
   // The `MOSAIK_*` variables, the files that they name, and the program that prints a ticket.

@@ -2,6 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import { orAborted, realEnv, silentLogger, withTimeout } from "../../env/index.ts";
+import { flawOfTokenText, savedToken } from "../../identity/index.ts";
 import type { PeerId, Ticket, TicketValidator } from "../../index.ts";
 import { HOW_TO_SHOW, readGiven, ticketSources } from "../../settings/index.ts";
 import { EXIT } from "../cli-command.ts";
@@ -59,9 +60,16 @@ export async function ownTickets(settings: Settings): Promise<HeldTickets> {
 export async function tokenIn(path: string, shownBy: string | undefined): Promise<HeldTickets> {
   const given = shownBy === undefined ? undefined : checkPeerId("`--peer`", shownBy);
   const bytes = path === "-" ? await readInput() : readGiven({ name: "FILE", text: path });
-  const text = bytes.toString().trim();
+  const text = savedToken(bytes.toString());
   const content = bytes.length > TOKEN_BYTES_MAX ? undefined : contentOf(text);
-  if (content === undefined) throw new CliFailure(EXIT.no, "no-token", "the input is not a JSON Web Token");
+  if (content === undefined) {
+    const flaw = flawOfTokenText(text);
+    throw new CliFailure(
+      EXIT.no,
+      "no-token",
+      `the input is not a JSON Web Token${flaw === undefined ? "" : `: it ${flaw}`}`,
+    );
+  }
   const { UniqueId } = await import("../../index.ts");
   // Bypasses `jwtTicket`, which would reject some tokens before the validator can report its reason.
   const ticket = { class: UniqueId.from("mosaik/tickets/jwt/1"), data: Buffer.from(text) };

@@ -12,6 +12,7 @@ const LIFE_MS = 3_600_000;
 const OPTIONS = {
   key: { type: "string", value: "FILE", help: "issue: private key (default: MOSAIK_ISSUER_KEY_FILE)" },
   for: { type: "string", value: "1h", help: "issue: token lifetime" },
+  algorithm: { type: "string", value: "NAME", help: "issue: such as PS512 (default: depends on the key)" },
   issuer: { type: "string", value: "NAME", help: "`iss`. check without --keys: the URL of an OpenID issuer" },
   subject: { type: "string", value: "NAME", help: "`sub`" },
   audience: { type: "string", value: "A,B", help: "`aud`" },
@@ -25,7 +26,7 @@ type Call = CliCall<typeof OPTIONS>;
 
 const ACTIONS: Readonly<Record<string, { run(call: Call): Promise<number>; readonly options: readonly string[] }>> = {
   keys: { run: makeKeys, options: [] },
-  issue: { run: issue, options: ["key", "for", "issuer", "subject", "audience", "claims"] },
+  issue: { run: issue, options: ["key", "for", "algorithm", "issuer", "subject", "audience", "claims"] },
   show: { run: show, options: [] },
   check: { run: check, options: ["issuer", "subject", "audience", "claims", "keys", "roots", "peer"] },
 };
@@ -94,7 +95,9 @@ async function issue({ arguments: [, id], values, settings, output }: Call): Pro
   const expiresInMs = durationMs("for", values.for) ?? LIFE_MS;
   const options = { ...claimsOf(settings, "MOSAIK_TICKET", true), key: readKey(file), peer, expiresInMs };
   const { issueJwt } = await import("../../tickets/index.ts");
-  const { data, expires } = blaming([{ name: "cannot issue the token" }], () => issueJwt(options));
+  const { data, expires } = blaming([{ name: "cannot issue the token" }], () =>
+    issueJwt({ ...options, algorithm: values.algorithm }),
+  );
   const token = Buffer.from(data).toString();
   output.print({ token, peer, endMs: expires?.getTime() }, token);
   return EXIT.done;

@@ -1,7 +1,8 @@
 import { Buffer } from "node:buffer";
 import { constants, createPublicKey, type KeyObject, verify } from "node:crypto";
+import { countPemBlocks, flawOfKeyText, pemBlocks } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import { isSoundRsaKey, pemBlocks } from "../values.ts";
+import { isSoundRsaKey } from "../values.ts";
 import { type CertificateFields, namesIssuer, readFields } from "./fields.ts";
 
 /** A parsed certificate. Nothing in it is verified. */
@@ -11,8 +12,8 @@ export interface ParsedCertificate extends CertificateFields {
   readonly key: KeyObject | undefined;
 }
 
-/** Caches verified signatures, so a cached intermediate is verified once per issuer. */
-const signers = new WeakMap<ParsedCertificate, WeakSet<ParsedCertificate>>();
+/** Caches the results of signature checks, so each pair is verified once, however many paths and tickets contain it. */
+const signers = new WeakMap<ParsedCertificate, WeakMap<ParsedCertificate, boolean>>();
 
 /** @throws DecodeError */
 export function readCertificate(der: Uint8Array): ParsedCertificate {
@@ -23,7 +24,7 @@ export function readCertificate(der: Uint8Array): ParsedCertificate {
 /** Reads all certificates in a PEM text. Returns undefined if there are none or one is damaged, as in a half-written file. */
 export function readPemCertificates(text: string): readonly ParsedCertificate[] | undefined {
   const blocks = pemBlocks(text, /^CERTIFICATE$/);
-  if (blocks.length === 0 || blocks.length !== text.split("-----BEGIN CERTIFICATE-----").length - 1) return undefined;
+  if (blocks.length === 0 || blocks.length !== countPemBlocks(text, "CERTIFICATE-----")) return undefined;
   try {
     return blocks.map((block) => readCertificate(Buffer.from(block.replaceAll(/-----[A-Z ]+-----/g, ""), "base64")));
   } catch (cause) {
@@ -32,16 +33,23 @@ export function readPemCertificates(text: string): readonly ParsedCertificate[] 
   }
 }
 
+/** Explains why `readPemCertificates` returned undefined, as the predicate of a sentence about the text. */
+export function whyNoCertificates(text: string): string {
+  const flaw = flawOfKeyText(text);
+  return `contains no PEM certificate, or a damaged one${flaw === undefined ? "" : `: it ${flaw}`}`;
+}
+
 /** True if `certificate` names `issuer` as its issuer and is signed by it. Does not check that `issuer` is a CA. */
 export function isSignedBy(certificate: ParsedCertificate, issuer: ParsedCertificate): boolean {
   const { scheme, signed, signature } = certificate;
   const { key } = issuer;
   if (key === undefined || scheme === undefined || scheme.keyType !== key.asymmetricKeyType) return false;
-  if (signers.get(certificate)?.has(issuer) === true) return true;
+  if (!namesIssuer(certificate, issuer)) return false;
+  const known = signers.get(certificate) ?? new WeakMap<ParsedCertificate, boolean>();
   const padding = scheme.isPss ? { padding: constants.RSA_PKCS1_PSS_PADDING } : {};
-  if (!namesIssuer(certificate, issuer) || !verify(scheme.hash, signed, { key, ...padding }, signature)) return false;
-  signers.set(certificate, (signers.get(certificate) ?? new WeakSet()).add(issuer));
-  return true;
+  const isSigned = known.get(issuer) ?? verify(scheme.hash, signed, { key, ...padding }, signature);
+  signers.set(certificate, known.set(issuer, isSigned));
+  return isSigned;
 }
 
 function soundKeyOf({ jwk }: CertificateFields): KeyObject | undefined {

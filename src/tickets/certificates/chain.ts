@@ -1,44 +1,45 @@
 // Certificate path validation (RFC 5280, section 6). Name constraints and unknown critical extensions are rejected.
-import { TicketObjection } from "../../discovery/index.ts";
 import { CLOCK_TOLERANCE_MS } from "../values.ts";
 import { isSignedBy, type ParsedCertificate } from "./certificate.ts";
 import { namesIssuer } from "./fields.ts";
 
 const WEAK_KEY = "has a weak or unsupported key";
 
-/** A leaf, then each certificate's issuer. */
-export type CertificatePath = readonly [leaf: ParsedCertificate, ...issuers: ParsedCertificate[]];
+/** A leaf, then the certificates that may link it to a root. */
+export type CertificateChain = readonly [leaf: ParsedCertificate, ...intermediates: ParsedCertificate[]];
 
 /**
- * Follows the presented certificates up to a root. Further certificates are ignored, so a ticket may include one signed by an older root.
+ * Tries every path from the leaf to a root, so the order of the intermediates does not matter and spare ones do no harm. A root is any trusted
+ * CA certificate, self-signed or not, and its own constraints apply.
  *
- * @returns when the path expires, or undefined if no root has signed any of the certificates
- * @throws TicketObjection if no path is valid and the reason is known
+ * A ticket holds at most four intermediates and a path uses each only once, so there are at most 65 paths, with 16 signatures between them to verify.
+ *
+ * @returns when the longest-lived valid path expires, or else why no path is valid, or undefined if no path leads to a root
  */
 export function endOfChain(
-  shown: CertificatePath,
+  [leaf, ...intermediates]: CertificateChain,
   roots: readonly ParsedCertificate[],
   nowMs: number,
-): number | undefined {
-  let firstFlaw: string | undefined;
-  for (const [at, certificate] of shown.entries()) {
+): number | string | undefined {
+  const ends: number[] = [];
+  let pathFlaw: string | undefined;
+  let weakness: string | undefined;
+  const extend = (path: readonly ParsedCertificate[], last: ParsedCertificate): void => {
     // A renewed root has the same name and key as its predecessor, so several roots may match.
-    const paths = roots
-      .filter((root) => isSignedBy(certificate, root))
-      .map((root) => [...shown.slice(0, at + 1), root]);
-    const flaws = paths.map((path) => flawOfPath(path, nowMs));
-    const valid = paths.filter((_, index) => flaws[index] === undefined);
-    if (valid.length > 0) return Math.max(...valid.map(endOfPath));
-    firstFlaw ??= flaws[0];
-    if (certificate.scheme === undefined)
-      firstFlaw ??= "its certificate, or one of its issuers, is signed with a weak algorithm";
-    const next = shown[at + 1];
-    if (next === undefined) break;
-    if (next.key === undefined) firstFlaw ??= `an issuer of its certificate ${WEAK_KEY}`;
-    if (!isSignedBy(certificate, next)) break;
-  }
-  if (firstFlaw !== undefined) throw new TicketObjection(firstFlaw);
-  return undefined;
+    for (const root of roots.filter((one) => isSignedBy(last, one))) {
+      const flaw = flawOfPath([...path, root], nowMs);
+      if (flaw === undefined) ends.push(endOfPath([...path, root]));
+      pathFlaw ??= flaw;
+    }
+    if (last.scheme === undefined)
+      weakness ??= "its certificate, or one of its issuers, is signed with a weak algorithm";
+    for (const next of intermediates.filter((one) => !path.includes(one) && namesIssuer(last, one))) {
+      if (next.key === undefined) weakness ??= `an issuer of its certificate ${WEAK_KEY}`;
+      if (isSignedBy(last, next)) extend([...path, next], next);
+    }
+  };
+  extend([leaf], leaf);
+  return ends.length > 0 ? Math.max(...ends) : (pathFlaw ?? weakness);
 }
 
 export function endOfPath(path: readonly ParsedCertificate[]): number {
@@ -77,7 +78,7 @@ function flawOfContent(certificate: ParsedCertificate): string | undefined {
   return isForPeers ? undefined : "is not valid for TLS client or server authentication";
 }
 
-function flawOfTime({ notBeforeMs, notAfterMs }: ParsedCertificate, nowMs: number): string | undefined {
+export function flawOfTime({ notBeforeMs, notAfterMs }: ParsedCertificate, nowMs: number): string | undefined {
   if (nowMs >= notAfterMs + CLOCK_TOLERANCE_MS) return "has expired";
   return nowMs < notBeforeMs - CLOCK_TOLERANCE_MS ? "is not valid yet; check that the clocks are in sync" : undefined;
 }

@@ -16,7 +16,7 @@ const SIGNATURE_BYTES_MAX = 1_024;
 /** A statement, signed with a certificate's key, that one peer may use the certificate until `untilMs`. */
 export interface CertificateProof {
   readonly leaf: Uint8Array;
-  /** Each one is the issuer of the one before. */
+  /** In any order. Versions before 0.3.0 follow them only while each is the issuer of the one before. */
   readonly intermediates: readonly Uint8Array[];
   readonly untilMs: number;
   readonly signature: Uint8Array;

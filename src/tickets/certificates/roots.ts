@@ -1,8 +1,9 @@
 import { TicketObjection } from "../../discovery/index.ts";
 import { badOption } from "../../env/index.ts";
+import { isPem, savedText } from "../../identity/index.ts";
 import { readSmallFile } from "../host/files.ts";
-import { checkOptionalTexts, isPem } from "../values.ts";
-import { type ParsedCertificate, readPemCertificates } from "./certificate.ts";
+import { checkOptionalTexts } from "../values.ts";
+import { type ParsedCertificate, readPemCertificates, whyNoCertificates } from "./certificate.ts";
 import { flawOfAuthority } from "./chain.ts";
 
 /** The roots that can be read now. */
@@ -23,7 +24,9 @@ type Parsed = readonly ParsedCertificate[] | string;
  * @throws `bad-option`
  */
 export function rootReader(option: unknown): () => TrustedRoots {
-  const sources = checkOptionalTexts("roots", option)?.map((text) => (isPem(text) ? givenRoots(text) : rootFile(text)));
+  const sources = checkOptionalTexts("roots", option)?.map((text) =>
+    isPem(savedText(text)) ? givenRoots(savedText(text)) : rootFile(text),
+  );
   if (sources === undefined) throw badOption("roots", "is missing; pass your CA certificate as a path or as PEM");
   return () => {
     const results = sources.map((read) => read());
@@ -58,7 +61,7 @@ function rootFile(path: string): () => TrustedRoots {
 /** A bundle may contain unusable roots. They are kept so that a rejection can report what is wrong with them. */
 function parseRoots(text: string): Parsed {
   const roots = readPemCertificates(text);
-  if (roots === undefined) return "contains no PEM certificate, or a damaged one";
+  if (roots === undefined) return whyNoCertificates(text);
   const flaws = roots.map(flawOfAuthority);
   return flaws.includes(undefined) ? roots : `has no usable root: its first certificate ${flaws[0]}`;
 }

@@ -1,11 +1,12 @@
+import { Buffer } from "node:buffer";
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { type Ticket, TicketObjection } from "../../discovery/index.ts";
 import { badOption, checkFields, LIMITS, runningEnv } from "../../env/index.ts";
-import type { PeerId } from "../../identity/index.ts";
+import { flawOfKeyText, isPem, type PeerId, pemBlocks } from "../../identity/index.ts";
 import { readSmallFile } from "../host/files.ts";
-import { checkText, isPem } from "../values.ts";
-import { isSignedBy, type ParsedCertificate, readPemCertificates } from "./certificate.ts";
-import { type CertificatePath, endOfPath, flawOfLeaf } from "./chain.ts";
+import { checkText } from "../values.ts";
+import { isSignedBy, type ParsedCertificate, readPemCertificates, whyNoCertificates } from "./certificate.ts";
+import { type CertificateChain, endOfPath, flawOfLeaf, flawOfTime } from "./chain.ts";
 import { namesIssuer } from "./fields.ts";
 import { CERTIFICATE_CLASS, encodeProof, signProof } from "./proof.ts";
 
@@ -19,7 +20,7 @@ const TICKET_MS_MAX = 3_600_000;
  * @throws `bad-option`
  */
 export function certificateTicket(files: {
-  /** The path of a PEM file: the certificate, then its intermediates. */
+  /** The path of a PEM file: the certificate and its intermediates, in any order. */
   readonly certificate: string;
   /** The path of a PEM file with the unencrypted key: RSA of at least 2048 bits, P-256, P-384, P-521 or Ed25519. */
   readonly key: string;
@@ -28,24 +29,33 @@ export function certificateTicket(files: {
   const [certificatePath, keyPath] = [checkPath("certificate", files.certificate), checkPath("key", files.key)];
   return async (self) => {
     const nowMs = runningEnv().clock.wallMs();
-    const chain = readChain(certificatePath);
-    const [leaf, ...intermediates] = chain;
+    const certificates = readCertificates(certificatePath);
     const key = readKey(keyPath);
-    const endMs = endOfPath(chain);
-    const flaw = nowMs >= endMs ? "has expired; renew it" : flawOfLeaf(leaf, nowMs);
-    if (flaw !== undefined) throw new TicketObjection(`a certificate in ${certificatePath} ${flaw}`);
-    if (!isKeyOf(leaf, key)) {
-      const advice = "put the matching certificate first, or retry if the files are being renewed";
-      throw new TicketObjection(`the key does not match the first certificate in ${certificatePath}; ${advice}`);
+    const leaf = leafOf(certificates, key, nowMs);
+    const flaw = nowMs >= leaf.notAfterMs ? "has expired; renew it" : flawOfLeaf(leaf, nowMs);
+    const isMatch = isKeyOf(leaf, key);
+    if (flaw !== undefined && (isMatch || leaf.key === undefined))
+      throw new TicketObjection(`a certificate in ${certificatePath} ${flaw}`);
+    if (!isMatch) {
+      const advice = "pass the key of that certificate, or retry if the files are being renewed";
+      throw new TicketObjection(
+        `the key does not match the first certificate in ${certificatePath}, or any other; ${advice}`,
+      );
     }
-    const untilMs = Math.min(endMs, nowMs + TICKET_MS_MAX);
-    const unsigned = { leaf: leaf.der, intermediates: intermediates.map(({ der }) => der), untilMs };
-    const data = encodeProof(signProof(key, self, unsigned));
-    if (chain.length > LIMITS.ticketCertificatesMax || data.length > LIMITS.ticketBytesMax) {
-      const room = `${LIMITS.ticketCertificatesMax} certificates and ${LIMITS.ticketBytesMax} bytes`;
-      throw new TicketObjection(`the chain in ${certificatePath} is too long; a ticket holds at most ${room}`);
+    const untilMs = Math.min(leaf.notAfterMs, nowMs + TICKET_MS_MAX);
+    const proof = signProof(key, self, { leaf: leaf.der, intermediates: [], untilMs });
+    const current = certificates.filter((one) => nowMs < one.notAfterMs);
+    // Expired issuers are included if they fit, so that a validator that needs one can report why it rejects the ticket.
+    for (const candidates of [new Set([...current, ...certificates]), current]) {
+      const issuers = issuersOf(leaf, [...candidates]);
+      const data = encodeProof({ ...proof, intermediates: issuers.map(({ der }) => der) });
+      if (issuers.length >= LIMITS.ticketCertificatesMax || data.length > LIMITS.ticketBytesMax) continue;
+      // Only validators know which issuers are spare, so an issuer's expiry brings the renewal forward but does not end the proof.
+      const renewMs = Math.min(untilMs, endOfPath(issuers.filter((one) => current.includes(one))));
+      return Object.freeze({ class: CERTIFICATE_CLASS, data, expires: new Date(renewMs) });
     }
-    return Object.freeze({ class: CERTIFICATE_CLASS, data, expires: new Date(untilMs) });
+    const room = `${LIMITS.ticketCertificatesMax} certificates and ${LIMITS.ticketBytesMax} bytes`;
+    throw new TicketObjection(`the chain in ${certificatePath} is too long; a ticket holds at most ${room}`);
   };
 }
 
@@ -55,11 +65,37 @@ function checkPath(option: string, value: unknown): string {
   return path;
 }
 
-/** Omits roots, because validators already have them. */
-function readChain(path: string): CertificatePath {
-  const [leaf, ...above] = readPemCertificates(readSmallFile(path)) ?? [];
-  if (leaf === undefined) throw new TicketObjection(`${path} contains no PEM certificate, or a damaged one`);
-  return [leaf, ...above.filter((issuer) => !isRoot(issuer))];
+function readCertificates(path: string): CertificateChain {
+  const text = readSmallFile(path);
+  const [first, ...more] = readPemCertificates(text) ?? [];
+  if (first === undefined) throw new TicketObjection(`${path} ${whyNoCertificates(text)}`);
+  return [first, ...more];
+}
+
+/** Prefers a certificate that is valid now, because a renewed one may have been appended to its predecessor. */
+function leafOf(certificates: CertificateChain, key: KeyObject, nowMs: number): ParsedCertificate {
+  const own = certificates.filter((one) => isKeyOf(one, key));
+  return own.find((one) => nowMs < one.notAfterMs && flawOfTime(one, nowMs) === undefined) ?? own[0] ?? certificates[0];
+}
+
+/**
+ * Returns the certificates on any path up from the leaf, without duplicates. Roots are omitted, because validators already have them. The order
+ * is depth first, so versions before 0.3.0, which do not search, find a whole path at the start.
+ */
+function issuersOf(leaf: ParsedCertificate, candidates: readonly ParsedCertificate[]): readonly ParsedCertificate[] {
+  const found = [leaf];
+  const visit = (certificate: ParsedCertificate): void => {
+    for (const issuer of candidates.filter((one) => namesIssuer(certificate, one))) {
+      if (found.length > LIMITS.ticketCertificatesMax) return;
+      if (found.some(({ der }) => Buffer.compare(der, issuer.der) === 0) || isRoot(issuer)) continue;
+      // A weak link cannot be verified. It is kept, so that validators can report it.
+      if (certificate.scheme !== undefined && issuer.key !== undefined && !isSignedBy(certificate, issuer)) continue;
+      found.push(issuer);
+      visit(issuer);
+    }
+  };
+  visit(leaf);
+  return found.slice(1);
 }
 
 /** An old root may have signed itself with a weak algorithm. */
@@ -83,8 +119,11 @@ function readKey(path: string): KeyObject {
   const name = "the `key` file";
   const text = readSmallFile(path, name);
   try {
-    return createPrivateKey(text);
+    return createPrivateKey(pemBlocks(text, /PRIVATE KEY$/).join(""));
   } catch {
-    throw new TicketObjection(`${name} contains no unencrypted PEM private key`);
+    const flaw = flawOfKeyText(text);
+    throw new TicketObjection(
+      `${name} contains no unencrypted PEM private key${flaw === undefined ? ", or a damaged one" : `: it ${flaw}`}`,
+    );
   }
 }

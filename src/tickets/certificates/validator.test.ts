@@ -99,6 +99,65 @@ describe("a certificate is accepted", () => {
   });
 });
 
+describe("a path is found", async () => {
+  const expired = { notAfterMs: Date.now() - HOUR };
+  const next = await Certificate.root("next");
+  const byNext = certificateValidator({ roots: next.pem });
+  const cross = await next.authority("middle", { keyOf: middle });
+  const stale = await root.authority("middle", { keyOf: middle, ...expired });
+  const bundled = (...chain: Certificate[]): Promise<Ticket> => {
+    const files = orders.writeTo(folder);
+    writeFileSync(files.certificate, chain.map(({ pem }) => pem).join(""));
+    return certificateTicket(files)(PEER.id);
+  };
+  const sent = ({ data }: Ticket) => decodeProof(data).intermediates.map((der) => Uint8Array.from(der));
+
+  it("to either root of a cross-signed intermediate, in any order and among duplicates and unrelated certificates", async () => {
+    const unrelated = await next.authority("middle");
+    const ticket = await bundled(root, middle, unrelated, middle, next, orders, cross, middle);
+    for (const by of [validator, byNext]) accepts(ticket, by);
+    deepEqual(sent(ticket), [middle.der, cross.der]);
+  });
+
+  it("past an expired copy, which is sent last so that older versions find the valid one", async () => {
+    const old = await middle.leaf("orders", { keyOf: orders, ...expired });
+    const ticket = await bundled(old, stale, orders, middle);
+    accepts(ticket);
+    deepEqual(sent(ticket), [middle.der, stale.der]);
+    accepts(shown(orders, { chain: [orders, stale, middle] }));
+    refuses(await bundled(orders, stale, cross), /an issuer of its certificate has expired/);
+  });
+
+  it("that outlives a spare certificate", async () => {
+    const brief = await root.authority("middle", { keyOf: middle, notAfterMs: Date.now() + HOUR / 60 });
+    ok(Number(validator.validate(await bundled(orders, brief, middle), PEER)) > Date.now() + HOUR / 2);
+  });
+
+  it("through roots that sign each other, but not to a root outside the loop", async () => {
+    const loop = [await next.authority("root", { keyOf: root }), await root.authority("next", { keyOf: next })];
+    const ticket = await bundled(orders, ...loop, middle);
+    accepts(ticket, byNext);
+    refuses(ticket, /not from a trusted CA/, certificateValidator({ roots: (await Certificate.root("root")).pem }));
+  });
+
+  it("only within the constraints of an intermediate that is the anchor", async () => {
+    const below = shown(await (await middle.authority("below")).leaf("orders"));
+    const constraints = new x509.Extension("2.5.29.30", true, Uint8Array.of(0x30, 0));
+    const anchors: readonly [Certificate, RegExp][] = [
+      [await root.authority("middle", { keyOf: middle, pathLength: 0 }), /path length/],
+      [await root.authority("middle", { keyOf: middle, extensions: [constraints] }), /name constraints/],
+      [await root.leaf("middle", { keyOf: middle }), /not allowed to issue/],
+      [stale, /has expired/],
+    ];
+    for (const [{ pem }, reason] of anchors) refuses(below, reason, certificateValidator({ roots: pem + next.pem }));
+  });
+
+  it("or the ticket stays undecided, if a spare path fails while a file of roots is missing", () => {
+    const partial = certificateValidator({ roots: [root.pem, join(folder, "missing.crt")] });
+    throws(() => partial.validate(shown(orders, { chain: [orders, stale, cross] }), PEER), isUndecided(/ENOENT/));
+  });
+});
+
 describe("a certificate is refused", () => {
   it("when another peer has copied the ticket", () => {
     throws(() => validator.validate(shown(orders), OTHER_PEER), isRefusal(/is for another peer/));

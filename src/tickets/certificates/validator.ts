@@ -4,7 +4,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { CLOCK_TOLERANCE_MS, checkOptionalTexts } from "../values.ts";
 import { readCertificate } from "./certificate.ts";
-import { type CertificatePath, endOfChain, flawOfLeaf } from "./chain.ts";
+import { type CertificateChain, endOfChain, flawOfLeaf } from "./chain.ts";
 import { type CertificateFields, readFields } from "./fields.ts";
 import { Intermediates } from "./intermediates.ts";
 import { CERTIFICATE_CLASS, type CertificateProof, decodeProof, isProofFor } from "./proof.ts";
@@ -18,7 +18,7 @@ import { rootReader, type TrustedRoots } from "./roots.ts";
  */
 export function certificateValidator(
   rule: {
-    /** CA certificates, as PEM or as paths of PEM files. Files are read again for each check, so you can replace them. */
+    /** Root or intermediate CA certificates, as PEM or as paths of PEM files. Files are read again for each check. */
     readonly roots: OneOrMore<string>;
   } & Options<{
     /** DNS names or URIs, one of which must be a subject alternative name of the certificate. Wildcards are not expanded. Default: any name. */
@@ -52,7 +52,7 @@ export function certificateValidator(
 
 interface Decoded {
   readonly proof: CertificateProof;
-  readonly chain: CertificatePath;
+  readonly chain: CertificateChain;
 }
 
 function validate(
@@ -72,8 +72,8 @@ function validate(
     throw new TicketObjection("its certificate ticket is for another peer");
   const { roots, failure } = readRoots();
   const endMs = endOfChain(chain, roots, nowMs);
-  if (endMs === undefined)
-    throw failure ?? new TicketObjection("its certificate is not from a trusted CA, or lacks an intermediate");
+  if (typeof endMs !== "number")
+    throw failure ?? new TicketObjection(endMs ?? "its certificate is not from a trusted CA, or lacks an intermediate");
   return new Date(Math.min(endMs, proof.untilMs) + CLOCK_TOLERANCE_MS);
 }
 

@@ -1,8 +1,10 @@
 import { Buffer } from "node:buffer";
-import { request as httpRequest, type IncomingMessage } from "node:http";
+import { type Agent, request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
+import type { Socket } from "node:net";
 import { TicketObjection } from "../../discovery/index.ts";
 import { LIMITS } from "../../env/index.ts";
+import { savedText } from "../../identity/index.ts";
 import { fieldAt, type JsonObject, parseJsonObject } from "../values.ts";
 
 export interface JsonRequest {
@@ -10,7 +12,7 @@ export interface JsonRequest {
   readonly signal: AbortSignal;
   /** Makes it a POST. */
   readonly body?: object;
-  /** The only authorities to trust, as PEM. Default: those of the process. */
+  /** The only authorities to trust, roots or intermediates, as PEM. Default: those of the process. */
   readonly ca?: string;
   readonly bearer?: string;
   /** True if the open socket keeps the process alive. */
@@ -23,30 +25,62 @@ export interface JsonAnswer {
   readonly body: JsonObject | undefined;
 }
 
+/** How a request reaches its server. Default: a dedicated, direct connection. */
+export interface Route {
+  readonly agent?: Agent;
+  /** An open tunnel to the server. */
+  readonly socket?: Socket;
+}
+
 /**
- * Sends one JSON request over a dedicated connection. Redirects are not followed, so `bearer` only reaches the host of `url`.
+ * Sends one JSON request. Redirects are not followed, so `bearer` only reaches the host of `url`.
  *
  * @throws TicketObjection, undecided
  */
-export async function requestJson(url: string, init: JsonRequest): Promise<JsonAnswer> {
-  const { origin } = new URL(url);
+export async function requestJson(url: string, init: JsonRequest, route: Route = {}): Promise<JsonAnswer> {
   try {
-    const response = await send(url, init);
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      bytes += chunk.length;
-      if (bytes > LIMITS.ticketSourceBytesMax) {
-        throw new TicketObjection(`the response from ${origin} is too large`, { isUndecided: true });
-      }
-      chunks.push(chunk);
+    const response = await send(url, init, route);
+    // An agent's options override those of the request. Some agents also pass off the proxy's own response as the server's.
+    if (route.agent !== undefined && new URL(url).protocol === "https:" && !isVerified(response.socket)) {
+      response.destroy();
+      throw unreachable(url, `status ${response.statusCode} without a verified certificate`);
     }
-    return { status: response.statusCode ?? 0, body: parseJsonObject(Buffer.concat(chunks).toString()) };
+    return await readAnswer(url, response.statusCode ?? 0, response);
   } catch (cause) {
-    if (TicketObjection.is(cause)) throw cause;
-    const why = init.signal.aborted ? "timed out" : (fieldAt(cause, "code") ?? "the request failed");
-    throw new TicketObjection(`${origin} cannot be reached (${why})`, { isUndecided: true, cause });
+    throw TicketObjection.is(cause) ? cause : unreachable(url, reasonOf(cause, init.signal), cause);
   }
+}
+
+export function isVerified(socket: unknown): boolean {
+  return (socket as { readonly authorized?: boolean } | null | undefined)?.authorized === true;
+}
+
+export function reasonOf(cause: unknown, signal: AbortSignal): string {
+  const code = fieldAt(cause, "code") ?? fieldAt(cause, "cause", "code") ?? "the request failed";
+  return signal.aborted ? "timed out" : `${code}`;
+}
+
+export function unreachable(url: string, why: string, cause?: unknown): TicketObjection {
+  return new TicketObjection(`${new URL(url).origin} cannot be reached (${why})`, { isUndecided: true, cause });
+}
+
+/** @throws TicketObjection, undecided, or the error of `body` */
+export async function readAnswer(
+  url: string,
+  status: number,
+  body: AsyncIterable<Uint8Array> | null,
+): Promise<JsonAnswer> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of body ?? []) {
+    bytes += chunk.length;
+    if (bytes > LIMITS.ticketSourceBytesMax) {
+      throw new TicketObjection(`the response from ${new URL(url).origin} is too large`, { isUndecided: true });
+    }
+    chunks.push(chunk);
+  }
+  // A static JWKS is served as it was saved, perhaps with a byte order mark.
+  return { status, body: parseJsonObject(savedText(Buffer.concat(chunks).toString())) };
 }
 
 /** Returns the body of a successful response. @throws TicketObjection, undecided */
@@ -60,16 +94,23 @@ export function bodyOf(url: string, { status, body }: JsonAnswer): JsonObject {
   throw new TicketObjection(`${url} returned ${what}`, { isUndecided: true });
 }
 
-function send(url: string, { signal, body, ca, bearer, holdsProcess = false }: JsonRequest): Promise<IncomingMessage> {
+function send(
+  url: string,
+  { signal, body, ca, bearer, holdsProcess = false }: JsonRequest,
+  route: Route,
+): Promise<IncomingMessage> {
   const headers = {
     accept: "application/json, application/jwk-set+json",
     "user-agent": "mosaik",
+    connection: "close",
     ...(body !== undefined && { "content-type": "application/json" }),
     ...(bearer !== undefined && { authorization: `Bearer ${bearer}` }),
   };
   const method = body === undefined ? "GET" : "POST";
+  // A cluster's CA may be an intermediate, which OpenSSL does not accept as a trust anchor by default.
+  const trust = ca === undefined ? {} : { ca, allowPartialTrustChain: true };
   // Set explicitly, so that `NODE_TLS_REJECT_UNAUTHORIZED=0` does not let an attacker supply the keys.
-  const options = { method, headers, signal, agent: false, rejectUnauthorized: true, ...(ca !== undefined && { ca }) };
+  const options = { method, headers, signal, agent: false, rejectUnauthorized: true, ...trust, ...route };
   return new Promise((resolve, reject) => {
     const request = (new URL(url).protocol === "http:" ? httpRequest : httpsRequest)(url, options, resolve);
     request.on("error", reject);

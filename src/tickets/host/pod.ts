@@ -12,7 +12,7 @@ export interface Pod {
   readonly claims: JsonObject;
   /** The origin of the API server. */
   readonly server: string;
-  /** Calls the API server with the pod's token, trusting only the pod's CA. @throws TicketObjection, undecided */
+  /** Calls the API server, never through a proxy, with the pod's token, trusting only the pod's CA. @throws TicketObjection, undecided */
   ask(path: `/${string}`, request: Pick<JsonRequest, "signal" | "body" | "holdsProcess">): Promise<JsonAnswer>;
 }
 

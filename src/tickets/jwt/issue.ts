@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { type Ticket, TicketObjection } from "../../discovery/index.ts";
 import { badOption, checkFields, LIMITS, type OneOrMore, type Options, runningEnv } from "../../env/index.ts";
-import { type PeerId, UniqueId } from "../../identity/index.ts";
+import { flawOfTokenText, type PeerId, savedToken, UniqueId } from "../../identity/index.ts";
 import { checkDuration, checkOptionalText, checkOptionalTexts, checkText } from "../values.ts";
 import { audienceOf, checkClaimsOption, JWT_CLASS, namesAnyPeer, timeOf } from "./claims.ts";
 import { checkSigningKey, type JwtKey } from "./keys.ts";
@@ -17,7 +17,9 @@ const OWN_CLAIMS = { iss: "issuer", sub: "subject", aud: "audience", exp: "expir
  * @throws `bad-option`
  */
 export function jwtTicket(token: string): Ticket {
-  const data = new Uint8Array(Buffer.from(checkText("token", token).trim()));
+  const data = new Uint8Array(Buffer.from(savedToken(checkText("token", token))));
+  const flaw = flawOfTokenText(Buffer.from(data).toString());
+  if (flaw !== undefined) throw badOption("token", `is not a JWT: it ${flaw}`);
   try {
     const { claims } = decodeJwt(data);
     const expiresMs = timeOf(claims, "exp");
@@ -45,6 +47,8 @@ export function issueJwt(
     /** The expiry is rounded up to a whole second. */
     readonly expiresInMs: number;
   } & Options<{
+    /** Such as `PS512`. It must suit the key. Default: the `alg` of a JWK, or else RS256 for RSA and HS256 for a secret. */
+    algorithm: string;
     issuer: string;
     /** Default: the peer's id. With a different subject, the audience `mosaik:<peer-id>` binds the token to the peer. */
     subject: string;
@@ -53,10 +57,19 @@ export function issueJwt(
     claims: Readonly<Record<string, unknown>>;
   }>,
 ): Ticket {
-  checkFields(options, "options", ["key", "peer", "expiresInMs", "issuer", "subject", "audience", "claims"]);
+  checkFields(options, "options", [
+    "key",
+    "peer",
+    "expiresInMs",
+    "algorithm",
+    "issuer",
+    "subject",
+    "audience",
+    "claims",
+  ]);
   const { peer } = options;
   if (!UniqueId.is(peer)) throw badOption("peer", "must be a full peer id (64 lower-case hex digits)");
-  const key = checkSigningKey(options.key);
+  const key = checkSigningKey(options.key, checkOptionalText("algorithm", options.algorithm));
   const claims = checkClaimsOption(options.claims);
   for (const [name, option] of Object.entries(OWN_CLAIMS)) {
     if (Object.hasOwn(claims, name)) throw badOption(`claims.${name}`, `is set by \`issueJwt\`; use \`${option}\``);

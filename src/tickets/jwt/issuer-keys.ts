@@ -1,6 +1,6 @@
 import { TicketObjection } from "../../discovery/index.ts";
 import { orAborted, type RunningEnv, tryWithin, withTimeout } from "../../env/index.ts";
-import { KEYS_SUPPORTED, type SignatureKey } from "./algorithms.ts";
+import { type KeySet, keySetOf } from "./key-set.ts";
 import { fetchKeys, findKeysUrl, type GetJson } from "./openid.ts";
 
 /** The timeout for both requests of a fetch, so that a new peer is admitted within five seconds of an unresponsive issuer's recovery. */
@@ -21,7 +21,7 @@ const REFRESH_WAIT_MS = 300;
 export class IssuerKeys {
   readonly #issuer: string;
   readonly #get: GetJson;
-  #keys: readonly SignatureKey[] = [];
+  #keys = keySetOf([]);
   #keysUrl: string | undefined;
   #fetchedMs = Number.NEGATIVE_INFINITY;
   /** When a token last caused a fetch. */
@@ -36,13 +36,13 @@ export class IssuerKeys {
     this.#get = get;
   }
 
-  get keys(): readonly SignatureKey[] {
+  get keys(): KeySet {
     return this.#keys;
   }
 
   /** Resolves once there are keys. @throws TicketObjection, undecided */
   async prepare(env: RunningEnv): Promise<void> {
-    if (this.#keys.length === 0) await this.#fetch(env);
+    if (this.#keys.usable.length === 0) await this.#fetch(env);
     else this.#beginIfOld(env);
   }
 
@@ -68,7 +68,7 @@ export class IssuerKeys {
    *
    * @throws TicketObjection, undecided
    */
-  async fetchUntil(env: RunningEnv, isEnough: (keys: readonly SignatureKey[]) => boolean): Promise<boolean> {
+  async fetchUntil(env: RunningEnv, isEnough: (keys: KeySet) => boolean): Promise<boolean> {
     if (this.#running !== undefined) {
       await this.#running;
       if (isEnough(this.#keys)) return true;
@@ -111,8 +111,9 @@ export class IssuerKeys {
       });
       this.#fetchedMs = nowMs(env);
       this.#isAway = false;
-      if (this.#keys.length === 0)
-        throw new TicketObjection(`${this.#issuer} publishes no supported key (${KEYS_SUPPORTED})`);
+      const { usable, skipped } = this.#keys;
+      const why = skipped[0] === undefined ? "its JWKS is empty" : `the first one ${skipped[0].flaw}`;
+      if (usable.length === 0) throw new TicketObjection(`${this.#issuer} publishes no supported key: ${why}`);
     } catch (cause) {
       this.#isAway = true;
       // The keys may have moved. A server that is only slow keeps its URL, so the next fetch needs one request.

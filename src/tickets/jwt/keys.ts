@@ -3,74 +3,101 @@ import { createPrivateKey, createPublicKey, KeyObject } from "node:crypto";
 import { types } from "node:util";
 import { asList } from "../../discovery/index.ts";
 import { badOption, kindOf, LIMITS } from "../../env/index.ts";
-import { fieldAt, isJsonObject, isPem, type JsonObject, parseJsonObject, pemBlocks } from "../values.ts";
-import { algorithmsOf, KEYS_SUPPORTED, type SignatureKey } from "./algorithms.ts";
+import { flawOfKeyText, isPem, parseKeyJson, pemBlocks, savedText } from "../../identity/index.ts";
+import { fieldAt, isJsonObject, type JsonObject } from "../values.ts";
+import { algorithmsOf, HMAC_BYTES, KEYS_SUPPORTED, type SignatureKey } from "./algorithms.ts";
+import { type KeySet, keySetOf, type SkippedKey } from "./key-set.ts";
 
 /**
- * A key as PEM, JWK, JWKS or `KeyObject` (RSA of at least 2048 bits, P-256, P-384 or Ed25519), or a shared secret of at least 32 bytes.
- * With a shared secret, every node that validates tokens can also issue them. The key determines the algorithm, never the token.
+ * A key as PEM, JWK, JWKS or `KeyObject` (RSA of at least 2048 bits, P-256, P-384, P-521 or Ed25519), or a shared secret of at least 32 bytes.
+ * With a shared secret, every node that validates tokens can also issue them. The key determines which algorithms a token may use.
  */
 export type JwtKey = string | object | Uint8Array;
 
 type KeyUse = "sign" | "verify";
 
-/** RFC 7518, section 3.2. */
-const SECRET_BYTES_MIN = 32;
+type KeyEntry = SignatureKey | SkippedKey;
 
 /** Reads the keys of a validator. @throws `bad-option` */
-export function checkVerifyingKeys(value: unknown): readonly SignatureKey[] {
-  const keys = asList(value).flatMap((one) => readKeys("keys", one, "verify"));
-  if (keys.length === 0) throw badOption("keys", "must not be an empty list");
-  if (keys.length > LIMITS.ticketKeysMax) throw badOption("keys", `has more than ${LIMITS.ticketKeysMax} keys`);
+export function checkVerifyingKeys(value: unknown): KeySet {
+  const keys = keySetOf(asList(value).flatMap((one) => readKeys("keys", one, "verify")));
+  if (keys.usable.length === 0) throw badOption("keys", "must not be an empty list");
+  if (keys.usable.length > LIMITS.ticketKeysMax) throw badOption("keys", `has more than ${LIMITS.ticketKeysMax} keys`);
   return keys;
 }
 
-/** Reads the key of an issuer. @throws `bad-option` */
-export function checkSigningKey(value: unknown): SignatureKey {
-  const [key, other] = readKeys("key", value, "sign");
+/** Reads the key of an issuer. @param algorithm - default: the key's first. @throws `bad-option` */
+export function checkSigningKey(value: unknown, algorithm?: string): SignatureKey {
+  const [key, other] = keySetOf(readKeys("key", value, "sign")).usable;
   if (key === undefined || other !== undefined)
     throw badOption("key", "contains several keys; pass only the signing key");
-  return key;
+  if (algorithm === undefined) return key;
+  if (key.algorithms.some((name) => name === algorithm)) return { ...key, algorithms: [algorithm] } as SignatureKey;
+  const advice = "secret" in key ? "; HS384 needs a secret of 48 bytes, and HS512 one of 64" : "";
+  throw badOption(
+    "algorithm",
+    `must be ${key.algorithms.join(" or ")} for this key, got ${algorithm.slice(0, 12)}${advice}`,
+  );
 }
 
-/** Reads the `keys` of a published JWKS. A set may hold keys for other purposes, which are left out (RFC 7517, section 5). */
-export function readPublishedKeys(jwks: readonly unknown[]): readonly SignatureKey[] {
-  // Anybody can sign with a private key that was published.
-  const publicOnes = jwks.slice(0, 4 * LIMITS.ticketKeysMax).filter((jwk) => fieldAt(jwk, "d") === undefined);
-  return publicOnes.flatMap((jwk) => readJwk(jwk, "verify") ?? []).slice(0, LIMITS.ticketKeysMax);
+/** Reads the `keys` of a published JWKS. */
+export function readPublishedKeys(jwks: readonly unknown[]): KeySet {
+  return keySetOf(
+    jwks.map((jwk, at) => {
+      if (at >= LIMITS.ticketKeysMax) return skip(jwk, `comes after the first ${LIMITS.ticketKeysMax} of its set`);
+      if (fieldAt(jwk, "d") !== undefined)
+        return skip(jwk, "was published with its private part, so anyone can sign with it");
+      return readJwk(jwk, "verify");
+    }),
+  );
 }
 
-/** Returns at least one key. Node's errors are dropped because they may quote the key. */
-function readKeys(option: string, value: unknown, use: KeyUse): readonly SignatureKey[] {
+/** Returns at least one usable key. Only a JWKS may also contain others. Node's errors are dropped because they may quote the key. */
+function readKeys(option: string, value: unknown, use: KeyUse): readonly KeyEntry[] {
   if (types.isUint8Array(value)) return [readSecret(option, value)];
   if (types.isCryptoKey(value)) return readKeys(option, KeyObject.from(value), use);
   if (types.isKeyObject(value) && value.type === "secret") return [readSecret(option, value.export())];
   const keys = readPairKeys(option, value, use);
-  if (keys.length > 0 && keys.every((key) => key !== undefined)) return keys;
-  const wanted = use === "sign" ? "an unencrypted private key" : "a public key for signatures";
-  throw badOption(option, `must be ${wanted}: ${KEYS_SUPPORTED}`);
+  const { usable, skipped } = keySetOf(keys);
+  if (usable.length > 0) return keys;
+  throw unusable(option, use, skipped[0]?.flaw ?? "contains no such key");
 }
 
-/** A key that cannot be used is undefined in the result. */
-function readPairKeys(option: string, value: unknown, use: KeyUse): readonly (SignatureKey | undefined)[] {
-  const create = use === "sign" ? createPrivateKey : createPublicKey;
-  if (types.isKeyObject(value)) return [use === "sign" && value.type !== "private" ? undefined : pairKey(() => value)];
-  if (typeof value === "string" && isPem(value)) {
-    const label = use === "sign" ? /PRIVATE KEY$/ : /KEY$|^CERTIFICATE$/;
-    return pemBlocks(value, label).map((block) => pairKey(() => create(block)));
-  }
-  const json = typeof value === "string" ? parseJsonObject(value) : value;
-  const set = fieldAt(json, "keys");
-  if (Array.isArray(set)) return set.flatMap((jwk) => readJwk(jwk, use) ?? []);
+function unusable(option: string, use: KeyUse, flaw: string): Error {
+  const wanted = use === "sign" ? "an unencrypted private key" : "a public key for signatures";
+  return badOption(option, `must be ${wanted}, but it ${flaw}`);
+}
+
+function readPairKeys(option: string, value: unknown, use: KeyUse): readonly KeyEntry[] {
+  if (types.isKeyObject(value))
+    return [use === "sign" && value.type !== "private" ? skip({}, "is public") : pairKey(() => value)];
+  const text = typeof value === "string" ? savedText(value) : undefined;
+  if (text !== undefined && isPem(text)) return readPemKeys(option, text, use);
+  const json = text === undefined ? value : parseKeyJson(text);
+  const set = Array.isArray(json) ? json : fieldAt(json, "keys");
+  if (Array.isArray(set)) return set.map((jwk) => readJwk(jwk, use));
   const type = fieldAt(json, "kty");
   if (type === "oct")
     throw badOption(option, 'must be bytes if it is a shared secret; pass `Buffer.from(jwk.k, "base64url")`');
   if (type !== undefined) return [readJwk(json, use)];
-  const advice =
-    typeof value === "string" && value !== ""
-      ? "; pass a key file's content rather than its path, or a shared secret as bytes"
-      : "";
+  if (text !== undefined && json === undefined && /^[{[]/.test(text))
+    throw unusable(
+      option,
+      use,
+      "is damaged JSON; check for missing quotes or brackets, and put several keys in one JWKS",
+    );
+  const flaw = text === undefined ? undefined : flawOfKeyText(text);
+  if (flaw !== undefined) throw unusable(option, use, flaw);
+  const advice = text ? "; pass a key file's content rather than its path, or a shared secret as bytes" : "";
   throw badOption(option, `must be a key as PEM, JWK or JWKS, or the bytes of a secret, got ${kindOf(value)}${advice}`);
+}
+
+function readPemKeys(option: string, text: string, use: KeyUse): readonly KeyEntry[] {
+  const [create, label] = use === "sign" ? [createPrivateKey, /PRIVATE KEY$/] : [createPublicKey, /KEY$|^CERTIFICATE$/];
+  const keys = pemBlocks(text, label).map((block) => pairKey(() => create(block)));
+  const [textFlaw, keyFlaw] = [flawOfKeyText(text), keySetOf(keys).skipped[0]?.flaw];
+  if (keyFlaw !== undefined) throw unusable(option, use, textFlaw ?? keyFlaw);
+  return textFlaw === undefined ? keys : [...keys, skip({}, textFlaw)];
 }
 
 function readSecret(option: string, bytes: Uint8Array): SignatureKey {
@@ -82,43 +109,58 @@ function readSecret(option: string, bytes: Uint8Array): SignatureKey {
       'contains the bytes of a key file, but bytes are treated as a shared secret; pass PEM or JWK as a string: `readFileSync(path, "utf8")`',
     );
   }
-  if (secret.length < SECRET_BYTES_MIN) {
+  if (secret.length < HMAC_BYTES.HS256) {
     throw badOption(
       option,
-      `must have at least ${SECRET_BYTES_MIN} random bytes if it is a shared secret, got ${secret.length}`,
+      `must have at least ${HMAC_BYTES.HS256} random bytes if it is a shared secret, got ${secret.length}`,
     );
   }
-  return { id: undefined, algorithms: ["HS256"], secret };
+  const longer = (["HS384", "HS512"] as const).filter((name) => secret.length >= HMAC_BYTES[name]);
+  return { id: undefined, algorithms: ["HS256", ...longer], secret };
 }
 
 function isKeyFile(bytes: Buffer): boolean {
-  const text = bytes.toString();
-  if (isPem(text) || parseJsonObject(text) !== undefined) return true;
+  const text = savedText(bytes.toString());
+  if (isPem(text) || isJsonObject(parseKeyJson(text)) || /"kty\\?"|BEGIN[A-Z ]{1,20}KEY|^(ssh|ecdsa)-\S+ AAAA/.test(text)) return true;
   // DER starts with a sequence tag.
-  if (bytes[0] !== 0x30) return false;
+  const ders = [bytes, Buffer.from(text, "base64")].filter((der) => der[0] === 0x30);
   const types = ["spki", "pkcs1"] as const;
-  return types.some((type) => pairKey(() => createPublicKey({ key: bytes, format: "der", type })) !== undefined);
+  return ders.some((key) =>
+    types.some((type) => "key" in pairKey(() => createPublicKey({ key, format: "der", type }))),
+  );
 }
 
-function readJwk(jwk: unknown, use: KeyUse): SignatureKey | undefined {
-  if (!isJsonObject(jwk)) return undefined;
-  const { use: purpose = "sig", key_ops: operations = [use] } = jwk;
-  if (purpose !== "sig" || !Array.isArray(operations) || !operations.includes(use)) return undefined;
+function readJwk(jwk: unknown, use: KeyUse): KeyEntry {
+  if (!isJsonObject(jwk)) return skip(jwk, "is not a JWK");
+  const { kty, use: purpose = "sig", key_ops: operations = [use] } = jwk;
+  if (kty === "oct") return skip(jwk, "is a shared secret, which must be passed as bytes");
+  if (purpose !== "sig") return skip(jwk, "has a `use` other than `sig`");
+  if (!Array.isArray(operations) || !operations.includes(use)) return skip(jwk, `lacks \`${use}\` in its \`key_ops\``);
   return pairKey(() => (use === "sign" ? createPrivateKey : createPublicKey)({ key: jwk, format: "jwk" }), jwk);
 }
 
 /** The `alg` of a JWK narrows the algorithms of its key, and never widens them. */
-function pairKey(create: () => KeyObject, { alg, kid }: JsonObject = {}): SignatureKey | undefined {
+function pairKey(create: () => KeyObject, jwk: JsonObject = {}): KeyEntry {
   let key: KeyObject;
   try {
     key = create();
   } catch {
-    return undefined;
+    return skip(jwk, "is damaged, incomplete or of an unknown type");
   }
   const all = algorithmsOf(key);
-  const named = all.filter((name) => alg === undefined || name === alg);
+  if (all.length === 0) return skip(jwk, `is weak or unsupported (use ${KEYS_SUPPORTED})`);
+  const named = all.filter((name) => jwk["alg"] === undefined || name === jwk["alg"]);
   const synonyms = key.asymmetricKeyType === "ed25519" ? all.filter((name) => !named.includes(name)) : [];
   const [first, ...more] = named;
-  if (first === undefined) return undefined;
-  return { id: typeof kid === "string" ? kid : undefined, algorithms: [first, ...more, ...synonyms], key };
+  if (first === undefined) return skip(jwk, `has an \`alg\` other than ${all.join(" or ")}`);
+  return { id: idOf(jwk), algorithms: [first, ...more, ...synonyms], key };
+}
+
+function skip(jwk: unknown, flaw: string): SkippedKey {
+  return { id: idOf(jwk), flaw };
+}
+
+function idOf(jwk: unknown): string | undefined {
+  const id = fieldAt(jwk, "kid");
+  return typeof id === "string" ? id : undefined;
 }

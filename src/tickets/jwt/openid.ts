@@ -2,10 +2,11 @@
 import { isIPv4 } from "node:net";
 import { TicketObjection } from "../../discovery/index.ts";
 import { badOption } from "../../env/index.ts";
-import { bodyOf, requestJson } from "../host/https.ts";
+import { bodyOf } from "../host/https.ts";
 import { type Pod, readPod } from "../host/pod.ts";
+import { getThroughProxy } from "../host/proxy.ts";
 import { fieldAt } from "../values.ts";
-import type { SignatureKey } from "./algorithms.ts";
+import type { KeySet } from "./key-set.ts";
 import { readPublishedKeys } from "./keys.ts";
 
 /** Fetches and parses the JSON at a URL. `signal` aborts when the caller gives up. The simulator supplies a replacement. */
@@ -37,7 +38,7 @@ export async function findKeysUrl(issuer: string, get: GetJson, signal: AbortSig
 }
 
 /** @throws TicketObjection, or what `get` throws */
-export async function fetchKeys(url: string, get: GetJson, signal: AbortSignal): Promise<readonly SignatureKey[]> {
+export async function fetchKeys(url: string, get: GetJson, signal: AbortSignal): Promise<KeySet> {
   const keys = fieldAt(await get(url, signal), "keys");
   if (!Array.isArray(keys)) throw new TicketObjection(`${url} did not return a JWKS`);
   return readPublishedKeys(keys);
@@ -50,7 +51,7 @@ export async function fetchKeys(url: string, get: GetJson, signal: AbortSignal):
 export function realGet(issuer: string): GetJson {
   return async (url, signal) => {
     const pod = podOf(issuer);
-    if (pod === undefined) return bodyOf(url, await requestJson(url, { signal }));
+    if (pod === undefined) return bodyOf(url, await getThroughProxy(url, signal));
     const path = url === configurationUrl(issuer) ? CONFIGURATION_PATH : CLUSTER_KEYS_PATH;
     const answer = await pod.ask(path, { signal });
     if (answer.status !== 403) return bodyOf(`${pod.server}${path}`, answer);

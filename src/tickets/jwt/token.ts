@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { TicketObjection } from "../../discovery/index.ts";
 import { LIMITS } from "../../env/index.ts";
 import { type JsonObject, parseJsonObject } from "../values.ts";
-import { isKnownAlgorithm, type SignatureKey, signWith, verifyWith } from "./algorithms.ts";
+import { isKnownAlgorithm, type SignatureKey, signWith } from "./algorithms.ts";
 
 /** A parsed compact JWS. Nothing in it is verified. */
 export interface DecodedJws {
@@ -49,13 +49,6 @@ export function encodeJwt(key: SignatureKey, claims: JsonObject): string {
   const parts = [{ alg: key.algorithms[0], typ: "JWT", kid: key.id }, claims];
   const signed = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
   return `${signed}.${signWith(key, Buffer.from(signed)).toString("base64url")}`;
-}
-
-/** Tries each key whose id matches the token's. A missing id on either side matches any id. */
-export function isSignedByOneOf(keys: readonly SignatureKey[], jws: DecodedJws): boolean {
-  const { keyId, algorithm, signed, signature } = jws;
-  const isMeant = ({ id }: SignatureKey): boolean => id === undefined || keyId === undefined || id === keyId;
-  return keys.some((key) => isMeant(key) && verifyWith(key, algorithm, signed, signature));
 }
 
 /** Node skips invalid base64 characters, so a part is accepted only if it is the canonical encoding of its bytes. */

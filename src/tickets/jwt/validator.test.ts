@@ -1,24 +1,27 @@
-import { deepEqual, equal, ok, throws } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { createHmac, generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { inspect } from "node:util";
 import { generateKeyPair, jwtVerify, SignJWT } from "jose";
-import { isBadOption, isRefusal, OTHER_PEER, PEER } from "../../../test/access/verdicts.ts";
+import { isBadOption, isRefusal, isUndecided, OTHER_PEER, PEER } from "../../../test/access/verdicts.ts";
 import type { Ticket } from "../../discovery/index.ts";
 import { signWith } from "./algorithms.ts";
-import { audienceOf, issueJwt, JWT_CLASS, jwtTicket, jwtValidator } from "./index.ts";
+import { audienceOf, issueJwt, JWT_CLASS, jwtTicket, jwtValidator, jwtValidatorWith } from "./index.ts";
+import { isSignedByOneOf } from "./key-set.ts";
 import { checkSigningKey, checkVerifyingKeys } from "./keys.ts";
-import { decodeJws, isSignedByOneOf } from "./token.ts";
+import { decodeJws } from "./token.ts";
 
-type Rule = Partial<Parameters<typeof jwtValidator>[0]>;
+type Rule = Partial<Exclude<Parameters<typeof jwtValidator>[0], readonly unknown[]>>;
 
+const ISSUER = "https://issuer.shop.example";
 const HOUR = 3_600_000;
 const NOW_SECONDS = Math.floor(Date.now() / 1_000);
 const SECRET = randomBytes(32);
 const RSA = generateKeyPairSync("rsa", { modulusLength: 2_048 });
 const P256 = generateKeyPairSync("ec", { namedCurve: "P-256" });
 const P384 = generateKeyPairSync("ec", { namedCurve: "P-384" });
+const P521 = generateKeyPairSync("ec", { namedCurve: "P-521" });
 const ED25519 = generateKeyPairSync("ed25519");
 const VALID = { sub: PEER.id, exp: NOW_SECONDS + 3_600 };
 
@@ -62,15 +65,31 @@ describe("known answers", () => {
 });
 
 describe("jose", () => {
-  const shared = { privateKey: SECRET, publicKey: SECRET };
-  const pairs = { HS256: shared, RS256: RSA, PS256: RSA, ES256: P256, ES384: P384, EdDSA: ED25519, Ed25519: ED25519 };
+  const secret = randomBytes(64);
+  const shared = { privateKey: secret, publicKey: secret };
+  const pairs = {
+    ...{ HS256: shared, HS384: shared, HS512: shared, EdDSA: ED25519, Ed25519: ED25519 },
+    ...{
+      RS256: RSA,
+      RS384: RSA,
+      RS512: RSA,
+      PS256: RSA,
+      PS384: RSA,
+      PS512: RSA,
+      ES256: P256,
+      ES384: P384,
+      ES512: P521,
+    },
+  };
   for (const [alg, { privateKey, publicKey }] of Object.entries(pairs)) {
     it(`signs with ${alg} what we accept, and no flipped bit of it`, async () => {
       const token = await new SignJWT(VALID).setProtectedHeader({ alg }).sign(privateKey);
       const validator = jwtValidator({ keys: publicKey });
       deepEqual(validator.validate(jwtTicket(token), PEER), new Date(VALID.exp * 1_000 + 30_000));
       const { data } = raw(token);
-      for (const [at, byte] of data.entries()) {
+      // The longer hashes share all code but one table row with the others, so a sample is enough.
+      const step = /^(.S512|[HRP]S384)$/.test(alg) ? 23 : 1;
+      for (const [at, byte] of [...data.entries()].filter(([index]) => index % step === 0)) {
         const damaged = { class: JWT_CLASS, data: data.with(at, byte ^ (1 << (at % 8))) };
         throws(() => validator.validate(damaged, PEER), isRefusal(/^its token/));
       }
@@ -80,6 +99,7 @@ describe("jose", () => {
       const key = Buffer.isBuffer(privateKey) ? privateKey : jwk(privateKey, { alg, kid: "one" });
       const ticket = issueJwt({
         key,
+        algorithm: /^HS(384|512)$/.test(alg) ? alg : undefined,
         peer: PEER.id,
         expiresInMs: HOUR,
         issuer: "us",
@@ -89,7 +109,7 @@ describe("jose", () => {
       const expected = { algorithms: [alg], issuer: "us", audience: "shop", subject: PEER.id, maxTokenAge: "1h" };
       const { payload, protectedHeader } = await jwtVerify(ticket.data, publicKey, expected);
       deepEqual([payload["role"], Number(payload.exp) * 1_000], ["reader", Number(ticket.expires)]);
-      equal(protectedHeader.kid, alg === "HS256" ? undefined : "one");
+      equal(protectedHeader.kid, alg.startsWith("HS") ? undefined : "one");
     });
   }
 
@@ -172,14 +192,15 @@ describe("a token is refused", () => {
   it("with `alg: none`, with or without a signature", () => {
     const none = forged(VALID, { alg: "none" });
     for (const ticket of [none, raw(textOf(none).replace(/[^.]+$/, ""))]) refuses(ticket, /is not signed$/);
-    for (const alg of ["None", "HS512", "toString"]) refuses(forged(VALID, { alg }), /unsupported algorithm/);
+    for (const alg of ["None", "ES256K", "toString"]) refuses(forged(VALID, { alg }), /unsupported algorithm/);
   });
 
-  it("with an HMAC whose secret is the public key", () => {
+  it("with an HMAC whose secret is the public key", async () => {
     const keys = pem(RSA.publicKey);
-    refuses(forged(VALID, { alg: "HS256" }, keys), /signed with HS256, but no trusted key uses that algorithm/, {
-      keys,
-    });
+    for (const alg of ["HS256", "HS384", "HS512"]) {
+      const token = await new SignJWT(VALID).setProtectedHeader({ alg }).sign(Buffer.from(keys));
+      refuses(raw(token), /signed with HS\d+, but no trusted key uses that algorithm/, { keys });
+    }
   });
 
   it("with another algorithm than its key names", async () => {
@@ -204,6 +225,78 @@ describe("a token is refused", () => {
   });
 });
 
+describe("a key that cannot be used is named in the rejection", () => {
+  const signed = (key: KeyObject, kid?: string): Ticket =>
+    issueJwt({ key: jwk(key, { kid }), peer: PEER.id, expiresInMs: HOUR, issuer: ISSUER });
+  const published = async (keys: readonly object[], ticket: Ticket): Promise<unknown> =>
+    jwtValidatorWith({ issuer: ISSUER }, async () => ({ issuer: ISSUER, jwks_uri: ISSUER, keys })).validate(
+      ticket,
+      PEER,
+    );
+  const other = jwk(ED25519.publicKey, { kid: "other" });
+
+  for (const [key, reason] of [
+    [jwk(P256.publicKey, { use: "enc" }), /has a `use` other than `sig`/],
+    [jwk(P256.publicKey, { key_ops: ["sign"] }), /lacks `verify`/],
+    [jwk(P256.publicKey, { alg: "ES512" }), /has an `alg` other than ES256/],
+    [jwk(P256.publicKey, { y: undefined }), /is damaged/],
+    [{ kty: "oct", k: SECRET.toString("base64url") }, /is a shared secret/],
+  ] as const) {
+    it(`if it ${reason.source}`, async () => {
+      const keys = [other, { ...key, kid: "k" }];
+      for (const kid of ["k", undefined]) {
+        refuses(signed(P256.privateKey, kid), reason, { keys: { keys } });
+        await rejects(published(keys, signed(P256.privateKey, kid)), isRefusal(reason));
+      }
+    });
+  }
+
+  it("if it is beyond a limit, while the 65th key works", async () => {
+    const [key, ticket] = [jwk(P256.publicKey, { kid: "k" }), signed(P256.privateKey, "k")];
+    ok(await published([...Array(64).fill(other), key], ticket));
+    await rejects(published([other, ...Array(1_023).fill({}), key], ticket), isRefusal(/after the first 1024/));
+    const unnamed = issueJwt({ key: SECRET, peer: PEER.id, expiresInMs: HOUR });
+    refuses(unnamed, /more than 256 keys/, { keys: [...Array(256).fill(randomBytes(32)), SECRET] });
+  });
+
+  it("if it is too short for the algorithm", async () => {
+    const token = await new SignJWT(VALID).setProtectedHeader({ alg: "HS512" }).sign(SECRET);
+    refuses(raw(token), /needs a secret of at least 64 bytes/);
+  });
+});
+
+describe("with several issuers", () => {
+  const from = (issuer: string | undefined, { privateKey }: typeof P256, subject = "orders"): Ticket =>
+    issueJwt({ key: privateKey, peer: PEER.id, expiresInMs: HOUR, issuer, subject });
+
+  it("each key and each condition applies only to its own issuer", () => {
+    const validator = jwtValidator([
+      { issuer: "a", keys: P256.publicKey, subject: "orders" },
+      { issuer: "b", keys: ED25519.publicKey, subject: "billing" },
+    ]);
+    for (const ticket of [from("a", P256), from("b", ED25519, "billing")]) ok(validator.validate(ticket, PEER));
+    for (const [ticket, reason] of [
+      [from("a", ED25519), /no trusted key/],
+      [from("b", ED25519), /different subject/],
+      [from("c", P256), /different issuer/],
+      [from(undefined, P256), /different issuer/],
+    ] as const)
+      throws(() => validator.validate(ticket, PEER), isRefusal(reason));
+  });
+
+  it("an outage of one does not lock out the peers of another", async () => {
+    const down = () => Promise.reject(new Error("down"));
+    const validator = jwtValidatorWith([{ issuer: ISSUER }, { issuer: "b", keys: P256.publicKey }], down);
+    await validator.prepare?.();
+    ok(validator.validate(from("b", P256), PEER));
+    await rejects(async () => validator.validate(from(ISSUER, P256), PEER), isUndecided(/cannot be fetched/));
+    await rejects(
+      async () => jwtValidatorWith([{ issuer: ISSUER }], down).prepare?.(),
+      isUndecided(/cannot be fetched/),
+    );
+  });
+});
+
 it("wrong options throw at once, and quote no key and no token", () => {
   const issue = (more: object) => () => issueJwt({ key: SECRET, peer: PEER.id, expiresInMs: HOUR, ...more });
   const validate = (rule: object) => () => jwtValidator(rule as never);
@@ -213,6 +306,11 @@ it("wrong options throw at once, and quote no key and no token", () => {
   ];
   const cases: readonly [() => unknown, RegExp][] = [
     [validate({}), /`keys` is missing/],
+    [validate([]), /empty list/],
+    [validate([{ keys: SECRET }]), /each rule in a list needs one/],
+    [validate([{ issuer: ISSUER }, { issuer: ISSUER }]), /in two rules/],
+    [validate({ issuer: ["a", "b"], keys: SECRET }), /one rule per issuer/],
+    [issue({ key: RSA.privateKey, algorithm: "HS256" }), /must be RS256 or .* for this key, got HS256/],
     [validate({ keys: [] }), /empty list/],
     [validate({ keys: "" }), /got an empty string/],
     [validate({ keys: typed }), /or a shared secret as bytes/],

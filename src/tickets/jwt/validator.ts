@@ -2,12 +2,15 @@ import { type Ticket, TicketObjection, type TicketValidator } from "../../discov
 import { badOption, checkFields, type OneOrMore, type Options, runningEnv } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import { CLOCK_TOLERANCE_MS, checkDuration, checkOptionalText, checkOptionalTexts } from "../values.ts";
-import type { SignatureKey } from "./algorithms.ts";
+import { isHmac } from "./algorithms.ts";
 import { type ClaimRule, checkClaims, checkClaimsOption, JWT_CLASS } from "./claims.ts";
 import { IssuerKeys } from "./issuer-keys.ts";
+import { isSignedByOneOf, type KeySet, notSigned } from "./key-set.ts";
 import { checkVerifyingKeys, type JwtKey } from "./keys.ts";
 import { checkIssuerUrl, type GetJson, realGet } from "./openid.ts";
-import { type DecodedJwt, decodeJwt, isSignedByOneOf } from "./token.ts";
+import { decodeJwt } from "./token.ts";
+
+const SEVERAL_ISSUERS = "pass one rule per issuer: `jwtValidator([{ issuer: a }, { issuer: b }])`";
 
 /**
  * Accepts a token that is bound to the peer presenting it: the peer's id is the subject, or `mosaik:<peer-id>` is one
@@ -16,22 +19,29 @@ import { type DecodedJwt, decodeJwt, isSignedByOneOf } from "./token.ts";
  * Without `keys`, it uses the keys that `issuer` publishes through OpenID Connect Discovery. In a Kubernetes pod, it
  * reads the keys of the cluster's issuer from the API server.
  *
+ * To trust several issuers, pass a list of rules, each with a different `issuer`. A token is checked only against the rule and the keys of its `iss`.
+ *
  * @throws `bad-option`
  */
 export function jwtValidator(
-  rule: Options<{
-    /** The token's `sub`. */
-    subject: string;
-    /** The token must have one of these audiences. Without this option, a token that has audiences must have `mosaik:<peer-id>`. */
-    audience: OneOrMore<string>;
-    /** Claims that the token must have, at any depth. The token's objects may have extra fields, and its arrays extra items. */
-    claims: Readonly<Record<string, unknown>>;
-    /** A token expires this long after its `iat`, even if its `exp` is later. */
-    maxAgeMs: number;
-    /** The allowed clock skew between the issuer and this node. Default: 30 s. */
-    clockToleranceMs: number;
-  }> &
-    ({ readonly issuer: string; readonly keys?: OneOrMore<JwtKey> | undefined } | { readonly keys: OneOrMore<JwtKey> }),
+  rule: OneOrMore<
+    Options<{
+      /** The token's `sub`. */
+      subject: string;
+      /** The token must have one of these audiences. Without this option, a token that has audiences must have `mosaik:<peer-id>`. */
+      audience: OneOrMore<string>;
+      /** Claims that the token must have, at any depth. The token's objects may have extra fields, and its arrays extra items. */
+      claims: Readonly<Record<string, unknown>>;
+      /** A token expires this long after its `iat`, even if its `exp` is later. */
+      maxAgeMs: number;
+      /** The allowed clock skew between the issuer and this node. Default: 30 s. */
+      clockToleranceMs: number;
+    }> &
+      (
+        | { readonly issuer: string; readonly keys?: OneOrMore<JwtKey> | undefined }
+        | { readonly keys: OneOrMore<JwtKey> }
+      )
+  >,
 ): TicketValidator {
   return jwtValidatorWith(rule, undefined);
 }
@@ -41,9 +51,40 @@ export function jwtValidator(
  * separate validator, because a crashed process's timers never fire to end a fetch.
  */
 export function jwtValidatorWith(rule: Parameters<typeof jwtValidator>[0], get: GetJson | undefined): TicketValidator {
+  if (!Array.isArray(rule)) return withOneIssuer(rule, get);
+  if (rule.length === 0) throw badOption("rule", "must not be an empty list");
+  const byIssuer = new Map<unknown, TicketValidator>();
+  for (const one of rule as readonly unknown[]) {
+    const { issuer } = checkClaimRule(one);
+    if (issuer === undefined) throw badOption("issuer", "is missing; each rule in a list needs one");
+    if (byIssuer.has(issuer)) throw badOption("issuer", `is ${issuer} in two rules; list all its keys in one rule`);
+    byIssuer.set(issuer, withOneIssuer(one, get));
+  }
+  return withSeveralIssuers(byIssuer);
+}
+
+function withSeveralIssuers(byIssuer: ReadonlyMap<unknown, TicketValidator>): TicketValidator {
+  return {
+    class: JWT_CLASS,
+    describe,
+    // One issuer is enough, so that an outage of one does not lock out the peers of the others.
+    prepare: () =>
+      Promise.any([...byIssuer.values()].map((one) => one.prepare?.())).catch(({ errors }: AggregateError) =>
+        Promise.reject(errors[0]),
+      ),
+    validate(ticket, peer) {
+      const validator = byIssuer.get(decodeJwt(ticket.data).claims["iss"]);
+      if (validator === undefined) throw new TicketObjection("its token is from a different issuer");
+      return validator.validate(ticket, peer);
+    },
+  };
+}
+
+function withOneIssuer(rule: unknown, get: GetJson | undefined): TicketValidator {
   const claimRule = checkClaimRule(rule);
   const { issuer } = claimRule;
-  if (rule.keys !== undefined) return withGivenKeys(claimRule, checkVerifyingKeys(rule.keys));
+  const { keys } = rule as { readonly keys?: unknown };
+  if (keys !== undefined) return withGivenKeys(claimRule, checkVerifyingKeys(keys));
   if (issuer === undefined) throw badOption("keys", "is missing; pass the issuer's public key, or its URL as `issuer`");
   checkIssuerUrl(issuer);
   return withIssuerKeys(claimRule, new IssuerKeys(issuer, get ?? realGet(issuer)));
@@ -53,8 +94,10 @@ function checkClaimRule(rule: unknown): ClaimRule {
   checkFields(rule, "rule", ["issuer", "keys", "subject", "audience", "claims", "maxAgeMs", "clockToleranceMs"], {
     algorithm: "the key determines the algorithm",
     algorithms: "the key determines the algorithm",
+    issuers: SEVERAL_ISSUERS,
   });
   const { issuer, subject, audience, claims, maxAgeMs, clockToleranceMs } = rule as Record<string, unknown>;
+  if (Array.isArray(issuer)) throw badOption("issuer", `must be a string, got a list; ${SEVERAL_ISSUERS}`);
   return {
     issuer: checkOptionalText("issuer", issuer),
     subject: checkOptionalText("subject", subject),
@@ -65,7 +108,7 @@ function checkClaimRule(rule: unknown): ClaimRule {
   };
 }
 
-function withGivenKeys(rule: ClaimRule, keys: readonly SignatureKey[]): TicketValidator {
+function withGivenKeys(rule: ClaimRule, keys: KeySet): TicketValidator {
   return {
     class: JWT_CLASS,
     describe,
@@ -89,8 +132,8 @@ function withIssuerKeys(rule: ClaimRule, issuer: IssuerKeys): TicketValidator {
       // Check the claims first, so that a token that is invalid anyway causes no fetch.
       const end = checkClaims(token.claims, rule, peer.id, env.clock.wallMs());
       const isSigned = isSignedByOneOf(issuer.keys, token);
-      const isKeyKnown = token.keyId !== undefined && issuer.keys.some(({ id }) => id === token.keyId);
-      if (isSigned || isKeyKnown || token.algorithm === "HS256") {
+      const isKeyKnown = token.keyId !== undefined && issuer.keys.usable.some(({ id }) => id === token.keyId);
+      if (isSigned || isKeyKnown || isHmac(token.algorithm)) {
         const refreshed = issuer.refreshIfOld(env);
         if (!isSigned) throw notSigned(issuer.keys, token);
         // The issuer may have withdrawn the key.
@@ -105,15 +148,6 @@ function withIssuerKeys(rule: ClaimRule, issuer: IssuerKeys): TicketValidator {
         .then((isFound) => (isFound ? end : Promise.reject(notSigned(issuer.keys, token))));
     },
   };
-}
-
-function notSigned(keys: readonly SignatureKey[], { algorithm }: DecodedJwt): TicketObjection {
-  const hasKey = keys.some(({ algorithms }) => algorithms.some((name) => name === algorithm));
-  return new TicketObjection(
-    hasKey
-      ? "its token is not signed by a trusted key"
-      : `its token is signed with ${algorithm}, but no trusted key uses that algorithm`,
-  );
 }
 
 function describe(ticket: Ticket): string {
