@@ -1,6 +1,7 @@
 // The Fastify and Hono recipes, each as one of three nodes. `test/package/frameworks.ts` runs all recipes as real processes.
 import { deepEqual, equal } from "node:assert/strict";
 import { it, type TestContext } from "node:test";
+import { transformSync } from "esbuild";
 import fastify, { type FastifyInstance } from "fastify";
 import { Hono } from "hono";
 import { fetchHandler, handler } from "../../src/http/index.ts";
@@ -20,8 +21,8 @@ async function start<Exports>(t: TestContext, heading: string, file: string) {
   const bootstrap = first.status().addresses;
   const others = [first, await Network.create("shop", { listen: "127.0.0.1:0", logger: false, bootstrap })];
   t.after(() => Promise.all(others.map((other) => other.close())));
-  const code = (recipeOf(heading).get(file) ?? "")
-    .replace(/^import (\w+) from/gm, "import { default: $1 } from")
+  const code = transformSync(recipeOf(heading).get(file) ?? "", { loader: "ts" })
+    .code.replace(/^import (\w+) from/gm, "import { default: $1 } from")
     .replace(/^import (.+) from (".+");/gm, "const $1 = modules[$2];")
     .replaceAll("export const", "const");
   const AsyncFunction = (async () => {}).constructor;
@@ -50,7 +51,7 @@ it("the Fastify recipe becomes ready, serves, and closes its node on SIGTERM", a
   const { app, network, formGroup } = await start<{ app: FastifyInstance; network: Network }>(
     t,
     "Fastify",
-    "server.mjs",
+    "server.ts",
   );
   t.after(() => app.close());
   await checkServing((path) => fetch(app.listeningOrigin + path), formGroup);
@@ -59,7 +60,7 @@ it("the Fastify recipe becomes ready, serves, and closes its node on SIGTERM", a
 });
 
 it("the Hono recipe becomes ready, serves, and is not ready once its node closes", async (t) => {
-  const { app, network, formGroup } = await start<{ app: Hono; network: Network }>(t, "Hono", "app.mjs");
+  const { app, network, formGroup } = await start<{ app: Hono; network: Network }>(t, "Hono", "app.ts");
   t.after(() => network.close());
   await checkServing((path) => app.request(path), formGroup);
   await network.close();

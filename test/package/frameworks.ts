@@ -14,6 +14,7 @@ import { run } from "./run.ts";
 import type { Trial } from "./trial.ts";
 
 const WAIT_MS = 120_000;
+const TYPESCRIPT = { loader: "ts", tsconfigRaw: { compilerOptions: { experimentalDecorators: true } } } as const;
 const NEXT = "node_modules/next/dist/bin/next";
 const NEXT_START = [NEXT, "start", "--hostname", "127.0.0.1"];
 
@@ -31,14 +32,11 @@ export async function checkRecipes(project: string): Promise<void> {
   for (const heading of ["Fastify", "Hono", "NestJS", "Next.js"]) {
     for (const [path, code] of recipeOf(heading)) {
       mkdirSync(dirname(join(project, path)), { recursive: true });
-      writeFileSync(join(project, path), code);
+      const compiled = path.endsWith(".ts") ? transformSync(code, TYPESCRIPT).code : code;
+      writeFileSync(join(project, path.replace(/\.ts$/, ".js")), compiled);
     }
-    if (heading === "NestJS") {
-      const tsconfigRaw = { compilerOptions: { experimentalDecorators: true } };
-      const { code } = transformSync(recipeOf(heading).get("main.ts") ?? "", { loader: "ts", tsconfigRaw });
-      writeFileSync(join(project, "server.mjs"), code);
-    }
-    if (heading !== "Next.js") await checkThree(project, ["server.mjs"], ["server.mjs"]);
+    const args = [heading === "NestJS" ? "main.js" : "server.js"];
+    if (heading !== "Next.js") await checkThree(project, args, args);
   }
   await run(project, process.execPath, [NEXT, "build"], commonVariables(project));
   await checkThree(project, NEXT_START, NEXT_START);
