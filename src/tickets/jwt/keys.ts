@@ -121,7 +121,12 @@ function readSecret(option: string, bytes: Uint8Array): SignatureKey {
 
 function isKeyFile(bytes: Buffer): boolean {
   const text = savedText(bytes.toString());
-  if (isPem(text) || isJsonObject(parseKeyJson(text)) || /"kty\\?"|BEGIN[A-Z ]{1,20}KEY|^(ssh|ecdsa)-\S+ AAAA/.test(text)) return true;
+  if (
+    isPem(text) ||
+    isJsonObject(parseKeyJson(text)) ||
+    /"kty\\?"|BEGIN[A-Z ]{1,20}KEY|^(ssh|ecdsa)-\S+ AAAA/.test(text)
+  )
+    return true;
   // DER starts with a sequence tag.
   const ders = [bytes, Buffer.from(text, "base64")].filter((der) => der[0] === 0x30);
   const types = ["spki", "pkcs1"] as const;
