@@ -44,6 +44,7 @@ export function defineCell<V, In = V>(
   return defineCollection(name, {
     kind: KIND.cell,
     writes: CELL_WRITES,
+    hasCodec: options.codec !== undefined,
     ignored: unknownIn(options, ["schema", "codec"]),
     view: (access) => new CellView(access, new Entries(access, parts), values),
   });
@@ -59,6 +60,7 @@ export function defineOnce<V, In = V>(
   return defineCollection(name, {
     kind: KIND.once,
     writes: ONCE_WRITES,
+    hasCodec: options.codec !== undefined,
     ignored: unknownIn(options, ["schema", "codec"]),
     view: (access) => new OnceView(access, new Entries(access, parts), values),
   });

@@ -13,13 +13,16 @@ export interface Content {
   readonly history?: string | undefined;
   /** The total number of items, including omitted ones. */
   readonly size: number;
-  /** The items are immutable. */
-  readonly items: readonly ContentItem[];
+  /** The items are immutable. In a list of collections, each has the `kind` and `size` of one. */
+  readonly items: readonly (ContentItem & { readonly kind?: string; readonly size?: number })[];
+  /** How this node has defined the collection. Without `kind` if it has not opened it. */
+  readonly opened?: { readonly kind?: string; readonly hasCodec?: boolean | undefined };
 }
 
 export interface ContentRequest {
+  /** An empty name lists the collections. */
   readonly collection: string;
-  /** A key as a string, which may also match a number or a bigint. Undefined selects all items. */
+  /** A key as a string, which also matches a number and a bigint. Undefined selects all items. */
   readonly key: string | undefined;
   /** Whether the read must be linearizable. */
   readonly isCurrent: boolean;
@@ -35,15 +38,27 @@ const WAIT_MS = 20_000;
 /** @throws the reason of `signal`; `not-ready` if the member does not know its state */
 export async function readContent(
   env: Env,
-  member: Pick<CollectionsMember, "applied" | "history" | "until">,
+  member: Pick<CollectionsMember, "applied" | "history" | "opened" | "until">,
   { collection, key, known }: ContentRequest,
   signal: AbortSignal,
 ): Promise<Content> {
+  if (collection === "") return listOf(member.applied);
   if (known !== undefined) {
     const hasChanged = (): true | undefined => positionOf(member.applied, collection, key) !== known || undefined;
     await tryWithin(env, { timeoutMs: WAIT_MS, signal }, (either) => member.until(hasChanged, { signal: either }));
   }
-  return { ...contentOf(member.applied, collection, key), history: member.history };
+  const own = member.opened.get(collection);
+  const opened = own === undefined ? {} : { kind: KINDS[own.kind].name, hasCodec: own.hasCodec };
+  return { ...contentOf(member.applied, collection, key), history: member.history, opened };
+}
+
+function listOf(state: CollectionsState): Content {
+  const items: Content["items"][number][] = [];
+  for (const { name, kind, size, changedAt } of state.all) {
+    if (items.length === ITEMS_MAX) break;
+    items.push({ key: name, position: changedAt, kind: KINDS[kind].name, size });
+  }
+  return { kind: "collections", position: state.position, size: state.count, items };
 }
 
 function positionOf(state: CollectionsState, name: string, key: string | undefined): number {
@@ -64,19 +79,14 @@ function contentOf(state: CollectionsState, name: string, key: string | undefine
     }
     return { kind, position: collection.changedAt, size: collection.size, items };
   }
-  const [item] = keysOf(key).flatMap((one) => collection.contentAt(one) ?? []);
-  return {
-    kind,
-    position: item?.position ?? 0,
-    size: item === undefined ? 0 : 1,
-    items: item === undefined ? [] : [item],
-  };
+  const items = keysOf(key).flatMap((one) => collection.contentAt(one) ?? []);
+  return { kind, position: Math.max(0, ...items.map(({ position }) => position)), size: items.length, items };
 }
 
 function keysOf(text: string): readonly Key[] {
   const number = Number(text);
   const keys: Key[] = [text];
   if (Number.isFinite(number) && String(number) === text) keys.push(number);
-  if (/^-?(0|[1-9]\d*)$/.test(text)) keys.push(BigInt(text));
+  if (/^(0|-?[1-9]\d*)$/.test(text)) keys.push(BigInt(text));
   return keys;
 }

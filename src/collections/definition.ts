@@ -13,6 +13,8 @@ export interface CollectionDefinition<Collection> {
 interface Parts<Collection> {
   readonly kind: Kind;
   readonly writes: WriteMethods<keyof NoInfer<Collection>>;
+  /** True if its values have a custom codec. */
+  readonly hasCodec?: boolean;
   /** Unknown options of the definition. They are logged when it is opened, because only a node has a logger. */
   readonly ignored?: readonly string[];
   /** Creates a view of the collection in one group, or in a transaction. */
@@ -54,6 +56,7 @@ export function openCollection<C>(
   }
   if (options !== undefined) checkFields(options, "options", ["readOnly"]);
   if (access.isReady) access.checkKind(definition.name, parts.kind);
+  access.onOpened?.(definition.name, parts);
   for (const option of parts.ignored ?? []) access.logIgnored(`define…("${definition.name}")`, option);
   const view = parts.view(access);
   ORIGINS.set(view, { parts, owner: access.owner });

@@ -94,6 +94,7 @@ export function defineList<V, In = V>(
   return defineCollection(name, {
     kind: KIND.list,
     writes: WRITES,
+    hasCodec: options.codec !== undefined,
     ignored: unknownIn(options, ["schema", "codec", "maxLength"]),
     view: (access) => new ListView(access, parts),
   });

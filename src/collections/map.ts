@@ -91,6 +91,7 @@ export function defineMap<K extends Key = string, V = unknown, In = V>(
   return defineCollection(name, {
     kind: KIND.map,
     writes: WRITES,
+    hasCodec: options.codec !== undefined,
     ignored: unknownIn(options, ["keys", "schema", "codec"]),
     view: (access): ReplicatedMap<K, V, In> => new MapView(access, new Entries(access, parts), values),
   });

@@ -77,6 +77,7 @@ export function definePriorityQueue<K extends Key = string, V = unknown, In = V>
   return defineCollection(name, {
     kind: KIND.ranking,
     writes: WRITES,
+    hasCodec: options.codec !== undefined,
     ignored: unknownIn(options, ["keys", "schema", "codec", "capacity"]),
     view: (access) => new PriorityQueueView(access, parts),
   });

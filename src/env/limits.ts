@@ -253,6 +253,8 @@ export const LIMITS = {
   // ── Collections ──
   /** A key, encoded. */
   collectionKeyBytesMax: 1 * KiB,
+  /** The collections of one group whose definitions a node remembers for the CLI. */
+  openedCollectionsMax: 4_096,
   /** Calls of one process that took items and ended with `outcome-unknown`, until `outcomeOf` returns them; and the bytes of those items. */
   unclaimedItemsMax: 10_000,
   unclaimedBytesMax: 16 * MiB,

@@ -65,6 +65,40 @@ export class CollectionReader {
   async read(request: Omit<ReadRequest, "proof" | "group">, signal: AbortSignal): Promise<ReadCollection> {
     checkName("collection", request.collection);
     if (request.key !== undefined && request.key !== "") checkName("key", request.key, LIMITS.collectionKeyBytesMax);
+    return this.#read(request, signal);
+  }
+
+  /** Lists the collections that are not empty, as items with a `kind` and a `size`. @throws as `read` */
+  async list(isCurrent: boolean, signal: AbortSignal): Promise<Pick<ReadCollection, "size" | "items">> {
+    const answer = await this.#read({ collection: "", key: undefined, isCurrent, known: undefined }, signal);
+    if (answer.kind !== undefined) return answer;
+    // 0.2.0 lists only the largest collections, in its report.
+    const { count = 0, listed = [] } = this.#members[0]?.groups.find(({ id }) => id === this.#group)?.collections ?? {};
+    const items = listed.map(({ name, kind, entries }) => ({
+      key: name,
+      position: 0,
+      value: undefined,
+      kind,
+      size: entries,
+    }));
+    return { size: count, items };
+  }
+
+  /**
+   * Asks every member how it has defined a collection, because each service opens only what it uses. Members that fail to answer are left out.
+   *
+   * @throws as `read`
+   */
+  async definitions(collection: string, signal: AbortSignal): Promise<readonly ReadCollection["opened"][]> {
+    checkName("collection", collection);
+    await this.#findMembers(signal);
+    const request = { collection, key: "", isCurrent: false, known: undefined };
+    const answers = await Promise.allSettled(this.#members.map(({ id }) => this.#ask(id, request, signal)));
+    signal.throwIfAborted();
+    return answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value.opened] : []));
+  }
+
+  async #read(request: Omit<ReadRequest, "proof" | "group">, signal: AbortSignal): Promise<ReadCollection> {
     const isNew = this.#members.length === 0;
     if (isNew) await this.#findMembers(signal);
     const reasons: string[] = [];
@@ -84,8 +118,8 @@ export class CollectionReader {
         this.#members = others;
       }
     }
-    // The previously known members are gone, and others may have joined.
-    if (!isNew) return this.read(request, signal);
+    // The previously known members are gone, and others may have joined. After a restart, the known position may belong to a different history.
+    if (!isNew) return this.#read({ ...request, known: undefined }, signal);
     throw new ReadError("not-read", reasons.join("; "));
   }
 

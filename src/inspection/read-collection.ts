@@ -1,5 +1,5 @@
 import { DecodeError, decodeMessagePack } from "../wire/index.ts";
-import { list, number, object, optional, optionalBase64, optionalFinite, text, texts } from "./schema.ts";
+import { boolean, list, number, object, optional, optionalBase64, optionalFinite, text, texts } from "./schema.ts";
 
 /** A collection's contents, as reported by one member. */
 export type ReadCollection = ReturnType<typeof readCollection>;
@@ -14,6 +14,9 @@ const sentItem = object({
   /** Of a lock: the ids of the peers that hold it, and the calls that wait. */
   holders: optional(texts),
   waiting: optional(number),
+  /** Of a collection in the list of all collections. */
+  kind: optional(text),
+  size: optional(number),
 });
 
 function readItem(sent: unknown) {
@@ -39,6 +42,8 @@ export const readCollection = object({
   /** The number of all items. There are fewer `items` if they did not fit in one answer. */
   size: number,
   items: list(readItem),
+  /** How the member has defined the collection. Without `kind` if it has not opened it. Undefined if the member runs 0.2.0. */
+  opened: optional(object({ kind: optional(text), hasCodec: optional(boolean) })),
 });
 
 /** Decodes a value with the default codec. Undefined if the collection has a custom codec. */

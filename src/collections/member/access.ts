@@ -6,6 +6,12 @@ import type { Headroom } from "./headroom.ts";
 import type { Leases } from "./leases.ts";
 import type { ChangeBuffer } from "./watches.ts";
 
+/** How an application has defined a collection. The replicated state has no trace of an empty collection, or of a codec. */
+export interface Opened {
+  readonly kind: Kind;
+  readonly hasCodec?: boolean;
+}
+
 /** What a call asks of the group: operations that apply only if the notes still hold. */
 export interface Request<R> {
   readonly operations: readonly Operation[];
@@ -44,6 +50,8 @@ export interface Access {
   readonly isDraft?: true;
   /** Logs once that a method ignores an option. */
   logIgnored(method: string, option: string): void;
+  /** Records how the application has defined a collection. */
+  onOpened?(name: string, definition: Opened): void;
   /** This member has been online, so it can serve reads. */
   readonly isReady: boolean;
   /**

@@ -1,5 +1,6 @@
 import {
   type Env,
+  LIMITS,
   type Logger,
   MosaikError,
   mosaikError,
@@ -31,7 +32,7 @@ import {
   type Operation,
   type StoredEntry,
 } from "../state/index.ts";
-import type { Access, Request } from "./access.ts";
+import type { Access, Opened, Request } from "./access.ts";
 import { TransactionDraft } from "./draft.ts";
 import { Expiry } from "./expiry.ts";
 import { Headroom } from "./headroom.ts";
@@ -92,6 +93,8 @@ export class CollectionsMember {
   /** One uses group time, the other the wall clock. */
   readonly #expiries: readonly Expiry[];
   readonly leases: Leases;
+  /** The collections that this process has opened, for the CLI. The first ones are kept, because generated names come later than fixed ones. */
+  readonly opened = new Map<string, Opened>();
   /** The state that reads see. Undefined before this member was online for the first time. */
   #state: CollectionsState | undefined;
   /** The incarnation of the group that it belongs to. */
@@ -243,6 +246,9 @@ export class CollectionsMember {
       owner: this,
       env: this.#o.env,
       logIgnored: this.#logIgnored,
+      onOpened: (name, { kind, hasCodec = false }) => {
+        if (this.opened.size < LIMITS.openedCollectionsMax) this.opened.set(name, { kind, hasCodec });
+      },
       get isReady() {
         return member.isReady;
       },
