@@ -3,10 +3,13 @@
  * The `mosaik` command-line tool. It loads the library only for commands that need it, so
  * that help and completion start quickly.
  */
+import { whenAborted } from "../env/index.ts";
 import { EXIT } from "./cli-command.ts";
 import { GUARD, runGuard } from "./guard.ts";
 import { main } from "./main.ts";
 import { EndSignals } from "./signals.ts";
+
+const FLUSH_MS = 1_000;
 
 const [first, ...rest] = process.argv.slice(2);
 if (first === GUARD && process.connected) runGuard(rest);
@@ -26,5 +29,7 @@ function runCommand(): void {
     process.exitCode = exitCode;
     // Flush first, so that a pipe gets all output and a full disk is reported.
     stdout.write("", () => setImmediate(() => process.exit()));
+    // After a signal, a reader that has stalled must not keep the process alive.
+    whenAborted(signals.asked, () => setTimeout(() => process.exit(), FLUSH_MS));
   });
 }

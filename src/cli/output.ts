@@ -1,3 +1,7 @@
+// The dashboard bundles this file, so it imports nothing from Node.
+
+/** Moves to the start of the line and clears it. */
+const CLEAR_LINE = "\r\u001b[K";
 /** The version of all documents that `--json` prints. Fields are added to a version, and never change. */
 const VERSION = 1;
 
@@ -5,6 +9,7 @@ const VERSION = 1;
 export class Output {
   readonly isJson: boolean;
   readonly #streams: { readonly stdout: TextWriter; readonly stderr: TextWriter };
+  #showsProgress = false;
 
   constructor(isJson: boolean, streams: { readonly stdout: TextWriter; readonly stderr: TextWriter }) {
     this.isJson = isJson;
@@ -23,12 +28,46 @@ export class Output {
 
   /** Prints a note to stderr on a single line, so that text from a peer cannot pose as our own output. */
   note(text: string): void {
+    this.progress("");
     this.#streams.stderr.write(`${oneLine(text)}\n`);
+  }
+
+  /** Shows a line that replaces the previous one, if stderr is a terminal. An empty text removes it. */
+  progress(text: string): void {
+    const { stderr } = this.#streams;
+    if (stderr.isTTY !== true || (text === "" && !this.#showsProgress)) return;
+    this.#showsProgress = text !== "";
+    stderr.write(`${CLEAR_LINE}${oneLine(text)}`);
+  }
+
+  /**
+   * Waits while a slow reader is behind. A command that prints without end calls it between lines, because unread output stays in memory.
+   *
+   * @throws the reason of `signal`
+   */
+  async drained(signal: AbortSignal): Promise<void> {
+    for (const stream of [this.#streams.stdout, this.#streams.stderr]) {
+      if (stream.writableNeedDrain !== true || signal.aborted) continue;
+      await new Promise<void>((resolve) => {
+        const wake = (): void => {
+          for (const event of ["drain", "close"]) stream.off?.(event, wake);
+          signal.removeEventListener("abort", wake);
+          resolve();
+        };
+        for (const event of ["drain", "close"]) stream.on?.(event, wake);
+        signal.addEventListener("abort", wake);
+      });
+    }
+    signal.throwIfAborted();
   }
 }
 
 export interface TextWriter {
   write(text: string): unknown;
+  readonly isTTY?: boolean;
+  readonly writableNeedDrain?: boolean;
+  on?(event: string, listener: () => void): unknown;
+  off?(event: string, listener: () => void): unknown;
 }
 
 /** Characters that change what a terminal shows: all control characters but the line end, and marks of direction. */
@@ -47,15 +86,29 @@ export function oneLine(text: string): string {
 /**
  * JSON on one line. Control characters that JSON allows are escaped as well, so the value stays the same.
  *
- * Values of a network may hold more than JSON knows: bytes become base64, a large integer its digits, and a map the list
- * of its entries.
+ * Values of a network may hold more than JSON knows: bytes become base64, a bigint, `NaN` and `Infinity` become strings, and a map
+ * becomes the list of its entries. See `tagged` for a form that keeps the types.
  */
 export function jsonText(value: unknown): string {
-  return plainText(JSON.stringify(value, asJson) ?? "null");
+  let hasMinusZero = false;
+  const stringify = (minusZero: string): string =>
+    JSON.stringify(value, (_key, inner: unknown) => {
+      if (!Object.is(inner, -0)) return asJson(inner);
+      hasMinusZero = true;
+      return minusZero;
+    }) ?? "null";
+  const text = stringify("");
+  if (!hasMinusZero) return plainText(text);
+  // `JSON.stringify` drops the sign of -0, so it gets a placeholder that the text does not contain.
+  const taken = new Set(text.match(/zero\d+/g));
+  let number = 0;
+  while (taken.has(`zero${number}`)) number++;
+  return plainText(stringify(`zero${number}`).replaceAll(`"zero${number}"`, "-0"));
 }
 
-function asJson(_key: string, value: unknown): unknown {
+function asJson(value: unknown): unknown {
   if (typeof value === "bigint") return String(value);
+  if (typeof value === "number" && !Number.isFinite(value)) return String(value);
   if (value instanceof Map || value instanceof Set) return [...value];
   if (value instanceof ArrayBuffer) return Buffer.from(value).toString("base64");
   if (ArrayBuffer.isView(value))

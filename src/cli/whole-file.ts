@@ -12,12 +12,13 @@ export interface WrittenBytes<T> {
 /**
  * Writes a file atomically: data goes to `PATH.part`, which is synced and renamed, or removed after a failure.
  *
- * @throws `CliFailure`; errors of `pieces`
+ * @param fill - writes the content
+ * @throws `CliFailure`; errors of `fill`
  */
 export async function writeWholeFile<T>(
   path: string,
-  pieces: AsyncGenerator<Uint8Array, T, void>,
-): Promise<WrittenBytes<T>> {
+  fill: (write: (bytes: Uint8Array) => Promise<void>) => Promise<T>,
+): Promise<T> {
   await checkTarget(path);
   const part = `${path}.part`;
   try {
@@ -25,7 +26,7 @@ export async function writeWholeFile<T>(
     await files.rm(part, { force: true });
     const file = await files.open(part, "wx", 0o600);
     try {
-      const written = await writeAll(pieces, (bytes) => file.writeFile(bytes));
+      const written = await fill((bytes) => file.writeFile(bytes));
       await file.sync();
       await checkOwner(part, await file.stat());
       await files.rename(part, path);
@@ -65,7 +66,9 @@ export async function writeAll<T>(
 async function checkTarget(path: string): Promise<void> {
   const found = await files.stat(path).catch(() => undefined);
   if (found === undefined || found.isFile()) return;
-  throw wrongUsage("FILE exists and is not a regular file: choose a different name, or omit it to write to a pipe");
+  throw wrongUsage(
+    "FILE exists and is not a regular file or a pipe: choose a different name, or pass `-` for standard output",
+  );
 }
 
 /** @throws `CliFailure` if a different process has started writing the same file */

@@ -4,7 +4,6 @@ import { UniqueId } from "../identity/index.ts";
 import { groupsIn, hasBegun, realFileSystem } from "../storage/index.ts";
 import type { OperatedNode } from "./group-tasks.ts";
 import { OperatorError } from "./messages.ts";
-import { readPieces } from "./restore-folder.ts";
 
 /** A group, as the node in a data directory knows it. */
 export interface FoundGroup {
@@ -33,7 +32,7 @@ export function findForRestore({ groups, networkId }: OperatedNode, name: string
  * @throws OperatorError if the file cannot be read; `snapshot-refused`; the reason of `signal`
  */
 export async function checkBackup(
-  path: string,
+  pieces: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
 ): Promise<{ position: number; group: string | undefined }> {
   const env = realEnv();
@@ -41,7 +40,7 @@ export async function checkBackup(
   const end = (): void => void scope.close(signal.reason);
   signal.addEventListener("abort", end);
   try {
-    return await checkExport({ env, scope }, readPieces(realFileSystem(), path));
+    return await checkExport({ env, scope }, pieces);
   } catch (cause) {
     if (!MosaikError.is(cause, "snapshot-refused") || cause.details.reason !== "source-failed") throw cause;
     const reason = isError(cause.cause) ? cause.cause.message : String(cause.cause);

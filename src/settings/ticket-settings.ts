@@ -151,7 +151,8 @@ export function readKey(file: Given): string | Uint8Array {
 /** @throws `bad-option`, without the path: a key or a token may have been given in its place */
 export function readGiven({ name, text: path }: Given): Buffer {
   try {
-    return readFileSync(path);
+    // In an option of the CLI, `-` is standard input. In a variable it is a path.
+    return readFileSync(path === "-" && name.startsWith("`--") ? 0 : path);
   } catch (error) {
     throw wrongSetting(`${name} must be the path of a readable file (${(error as NodeJS.ErrnoException).code})`);
   }

@@ -110,6 +110,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
       "AbortSignal Date setImmediate setTimeout clearTimeout setInterval clearInterval node:child_process node:crypto node:os node:readline node:timers/promises",
     ),
   },
+  // A `Socket` wraps the descriptor of a pipe, and connects to nothing.
+  { path: /^src\/cli\/pipes\.ts$/, names: names("node:net node:stream") },
   // The page of `mosaik ui`, which a browser runs, and its server.
   { path: /^src\/cli\/ui\/page\//, names: names("fetch") },
   { path: /^src\/cli\/ui\/page-server\.ts$/, names: names("node:http") },

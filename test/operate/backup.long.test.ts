@@ -58,6 +58,26 @@ describe("mosaik backup", () => {
     equal(readFileSync(file).subarray(0, 8).toString(), "mosaikex");
   });
 
+  it("goes through pipes of every kind, and so does a restore", () => {
+    const { options, path } = program("src/cli/index.ts");
+    const script = `
+      m() { "\${words[@]}" "$@"; }; words=("$@"); cd "$FOLDER"; set -eo pipefail; mkdir a b c d; mkfifo fifo
+      m backup orders - | m restore orders - --data-dir a
+      m backup orders fifo & m restore orders fifo --data-dir b; wait $!
+      m restore orders <(m backup orders /dev/stdout) --data-dir c
+      head -c 200000 a/restore/orders | m restore orders /dev/stdin --data-dir d || echo "exit $?"`;
+    const folder = join(services.folder, "pipes");
+    mkdirSync(folder);
+    const env = { ...process.env, FOLDER: folder, MOSAIK_DATA_DIR: ada.dataDir };
+    const words = [process.execPath, ...options, path];
+    const printed = execFileSync("bash", ["-c", script, "bash", ...words], { env, stdio: "pipe", encoding: "utf8" });
+    const { size } = statSync(join(folder, "a/restore/orders"));
+    ok(size > 300_000);
+    for (const name of ["b", "c"]) equal(statSync(join(folder, name, "restore/orders")).size, size);
+    match(printed, /exit 1\n$/);
+    deepEqual([readdirSync(folder), readdirSync(join(folder, "d"))], [["a", "b", "c", "d", "fifo"], []]);
+  });
+
   it("leaves no file behind if the disk takes no more", () => {
     const { options, path } = program("src/cli/index.ts");
     const folder = join(services.folder, "full");

@@ -1,6 +1,9 @@
+import { orAborted } from "../../env/index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { wrongUsage } from "../failure.ts";
+import { CliFailure, wrongUsage } from "../failure.ts";
 import { operateNode } from "../operate-node.ts";
+import { isPipe, isStandardOutput, openToWrite } from "../pipes.ts";
+import { withProgress } from "../progress.ts";
 import { DATA_DIR_OPTION } from "../settings.ts";
 import { type WrittenBytes, writeAll, writeWholeFile } from "../whole-file.ts";
 
@@ -10,26 +13,30 @@ export const backup = defineCommand({
   summary: "writes the state of a running group to a file",
   details: `
 Run it on a node's host, as the service's user. FILE appears only once it is
-complete. Without FILE, the backup goes to standard output.
+complete. It may also be a pipe. Without FILE, or with \`-\`, the backup goes to
+standard output.
 It also works without a quorum. The backup is not encrypted.`,
   example: "mosaik backup orders orders.backup --data-dir data",
   usesNetwork: false,
   options: DATA_DIR_OPTION,
   async run(call) {
     const { output } = call;
-    const [group = "", path] = call.arguments;
-    if (path === undefined && output.isJson) {
+    const [group = "", path = "-"] = call.arguments;
+    const isToOutput = isStandardOutput(path);
+    if (isToOutput && output.isJson) {
       throw wrongUsage("`--json` requires a FILE, because otherwise the backup itself goes to standard output");
     }
-    if (path === undefined && process.stdout.isTTY)
+    if (isToOutput && process.stdout.isTTY)
       throw wrongUsage("cannot write a binary backup to a terminal: pass a FILE, or use a pipe");
-    const pieces = operateNode(call, { task: "backup", group });
-    const written = path === undefined ? await writeToPipe(call, pieces) : await writeWholeFile(path, pieces);
+    const pieces = withProgress(output, "backing up", operateNode(call, { task: "backup", group }));
+    const written = isPipe(path)
+      ? await writeToPipe(call, path, pieces)
+      : await writeWholeFile(path, (write) => writeAll(pieces, write));
     if (written === undefined) return EXIT.no;
     const { bytes, result } = written;
     const { position, entriesLeftOut } = result as { readonly position?: unknown; readonly entriesLeftOut?: number };
     const text = `${group} at position ${position}, ${bytes} bytes`;
-    if (path === undefined) output.note(text);
+    if (isToOutput) output.note(text);
     else output.print({ group, position, bytes, file: path, entriesLeftOut }, text);
     if (entriesLeftOut !== undefined) {
       const entries = entriesLeftOut === 1 ? "1 later log entry" : `${entriesLeftOut} later log entries`;
@@ -43,16 +50,20 @@ It also works without a quorum. The backup is not encrypted.`,
 /** @returns undefined if the pipe was closed early, which leaves the backup incomplete */
 async function writeToPipe(
   { signals, output }: Pick<CliCall, "signals" | "output">,
+  path: string,
   pieces: AsyncGenerator<Uint8Array, unknown, void>,
 ): Promise<WrittenBytes<unknown> | undefined> {
-  const write = (bytes: Uint8Array): Promise<void> =>
-    new Promise((resolve, reject) => {
-      process.stdout.write(bytes, (error) => (error ? reject(error) : resolve()));
-    });
   try {
-    return await writeAll(pieces, write);
+    const pipe = await openToWrite(path, signals.asked);
+    const write = (bytes: Uint8Array): Promise<void> =>
+      new Promise((resolve, reject) => {
+        pipe.write(bytes, (error) => (error ? reject(error) : resolve()));
+      });
+    return await writeAll(pieces, (bytes) => orAborted(write(bytes), signals.asked));
   } catch (error) {
-    if (signals.asked.reason !== "SIGPIPE" && (error as NodeJS.ErrnoException).code !== "EPIPE") throw error;
+    const { code, syscall, message } = error as NodeJS.ErrnoException;
+    if (signals.asked.reason !== "SIGPIPE" && code !== "EPIPE")
+      throw syscall === undefined ? error : new CliFailure(EXIT.no, "not-written", `cannot write the file: ${message}`);
     output.note("mosaik: the pipe was closed before the backup was complete");
     return undefined;
   }

@@ -2,8 +2,10 @@ import { existsSync, promises as files } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { FoundGroup } from "../../operate/index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { CliFailure } from "../failure.ts";
+import { CliFailure, wrongUsage } from "../failure.ts";
 import { operateGroup } from "../operate-node.ts";
+import { isPipe, isStandardInput, readPipe } from "../pipes.ts";
+import { withProgress } from "../progress.ts";
 import { DATA_DIR_OPTION, NETWORK_OPTIONS } from "../settings.ts";
 import { shellWord } from "../shell-word.ts";
 import { writeWholeFile } from "../whole-file.ts";
@@ -17,7 +19,7 @@ Run it on one node's host, as the service's user. It verifies FILE and copies it
 into the data directory. Then start exactly as many nodes as \`expect\` specifies,
 including this one. The group becomes available once they all have the state.
 It changes nothing if the group exists there, or if FILE is a backup of a group
-with a different name.
+with a different name. FILE may be a pipe, or \`-\` for standard input.
 
 Exit codes: 0 done, 1 rejected.`,
   example: "mosaik restore orders orders.backup --data-dir new-data",
@@ -30,21 +32,38 @@ Exit codes: 0 done, 1 rejected.`,
   async run(call) {
     const { output, settings, signals } = call;
     const [group = "", file = ""] = call.arguments;
+    if (isStandardInput(file) && process.stdin.isTTY)
+      throw wrongUsage("cannot read a binary backup from a terminal: pass a FILE, or use a pipe");
     const { checkBackup, checkRoomFor, RestoreFolder, readPieces } = await import("../../operate/index.ts");
     const { realFileSystem } = await import("../../storage/file/index.ts");
     const dataDir = resolve(settings.dataDir);
     const real = realFileSystem();
-    const { position, group: source } = await checkBackup(file, signals.asked);
-    checkSource(file, source, call.values["from-group"] ?? group);
-    const found = await findGroup(call, group);
-    await checkRoomFor(group, dataDir, found, () => settings.network);
+    const read = (doing: string): AsyncGenerator<Uint8Array, void, void> =>
+      withProgress(output, doing, isPipe(file) ? readPipe(file, signals.asked) : readPieces(real, file));
+    const verify = async (pieces: AsyncIterable<Uint8Array>): Promise<number> => {
+      const { position, group: source } = await checkBackup(pieces, signals.asked);
+      checkSource(file === "-" ? "standard input" : file, source, call.values["from-group"] ?? group);
+      return position;
+    };
+    const checkRoom = async (): Promise<FoundGroup | undefined> => {
+      const found = await findGroup(call, group);
+      await checkRoomFor(group, dataDir, found, () => settings.network);
+      return found;
+    };
+    // A pipe can be read only once, so it is verified only while it is copied.
+    if (!isPipe(file)) await verify(read("verifying"));
+    await checkRoom();
 
     const folder = new RestoreFolder(real, dataDir);
-    await checkOwner(dataDir);
-    await makeFolder(dataDir);
-    await makeFolder(folder.path);
     const path = folder.pathOf(group);
-    const { bytes } = await writeWholeFile(path, readPieces(real, file));
+    await checkOwner(dataDir);
+    const { position, bytes, found } = await inFolders([dataDir, folder.path], () =>
+      writeWholeFile(path, async (write) => {
+        const copied = await copyVerified(read("copying"), write, verify);
+        // The group may have formed while a slow pipe was read.
+        return { ...copied, found: await checkRoom() };
+      }),
+    );
     await giveToOwner(dataDir, [folder.path, path]);
     output.print(
       { group, position, bytes, file: path },
@@ -53,6 +72,39 @@ Exit codes: 0 done, 1 rejected.`,
     return EXIT.done;
   },
 });
+
+/** Writes each piece as `verify` reads it, so that input that is not a backup is rejected before it fills the disk. */
+async function copyVerified(
+  pieces: AsyncIterable<Uint8Array>,
+  write: (bytes: Uint8Array) => Promise<void>,
+  verify: (pieces: AsyncIterable<Uint8Array>) => Promise<number>,
+): Promise<{ readonly position: number; readonly bytes: number }> {
+  let bytes = 0;
+  let writing = Promise.resolve();
+  async function* copied(): AsyncGenerator<Uint8Array, void, void> {
+    for await (const piece of pieces) {
+      writing = write(piece);
+      await writing;
+      bytes += piece.length;
+      yield piece;
+    }
+  }
+  // `verify` would report a failed write as a failed read.
+  const position = await verify(copied()).finally(() => writing);
+  return { position, bytes };
+}
+
+/** Creates the directories that are missing, and removes those again if `work` fails. */
+async function inFolders<T>(paths: readonly string[], work: () => Promise<T>): Promise<T> {
+  const missing = paths.filter((path) => !existsSync(path));
+  try {
+    for (const path of missing) await makeFolder(path);
+    return await work();
+  } catch (error) {
+    for (const path of missing.reverse()) await files.rmdir(path).catch(() => undefined);
+    throw error;
+  }
+}
 
 /** @param source - undefined for a backup that does not name its group @throws `CliFailure` */
 function checkSource(file: string, source: string | undefined, expected: string): void {

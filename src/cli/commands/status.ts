@@ -51,6 +51,7 @@ async function look(
     if (values.watch) {
       if (!output.isJson && process.stdout.isTTY) output.line(CLEAR_SCREEN);
       output.print(picture, text);
+      await output.drained(signals.asked);
       await sleep(WATCH_EVERY_MS, undefined, { signal: signals.asked });
     } else if (looks < ELECTION.looks && picture.groups.some(({ isElecting }) => isElecting)) {
       await sleep(ELECTION.everyMs, undefined, { signal: signals.asked });
