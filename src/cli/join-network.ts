@@ -106,12 +106,3 @@ function isLocal(bootstrap: string | undefined): boolean {
   const isLoopback = (address: string): boolean => /^(.*@)?(127\.[\d.]+|localhost|\[::1\]):\d+$/i.test(address);
   return addresses.length > 0 && addresses.every(isLoopback);
 }
-
-/** Reads a value that a user typed. @throws `CliFailure`, without the value */
-export function parseJson(what: string, text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw wrongUsage(`${what} is not valid JSON: write a string as '"text"', and an object as '{"key": 1}'`);
-  }
-}

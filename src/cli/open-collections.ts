@@ -3,6 +3,10 @@ import type { CollectionGroup, Network } from "../index.ts";
 import { refuseWholeIssuer, ticketValidators } from "../settings/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure } from "./failure.ts";
+import { visitNetwork } from "./visit-network.ts";
+
+/** The timeout for the remaining nodes once one has answered. */
+const PATIENCE_MS = 500;
 
 /**
  * Joins a service's group of collections as an observer, which gets a copy of the whole group. The first argument names
@@ -30,4 +34,44 @@ export async function openCollections(
     throw new CliFailure(EXIT.unreachable, problem?.code ?? "group-offline", reason);
   }
   return { group, collection };
+}
+
+/** What the group's members know about a collection, even an empty one. */
+export interface CollectionUse {
+  /** False only if the members could be queried, and none has opened it. */
+  readonly mayBeUsed: boolean;
+  readonly hasCodec: boolean;
+}
+
+/**
+ * Asks the members how they have defined a collection. The first write decides the kind of an empty collection, so a write of the wrong kind would make
+ * the service's own calls fail.
+ *
+ * @throws `CliFailure` if a member has opened it as a different kind
+ */
+export async function checkUse(
+  call: Pick<CliCall, "settings" | "signals" | "output">,
+  { group, collection, kind }: { readonly group: string; readonly collection: string; readonly kind: string },
+): Promise<CollectionUse> {
+  const { ReadError } = await import("../inspection/index.ts");
+  const survey = await visitNetwork(call, PATIENCE_MS);
+  try {
+    const reader = survey.reader(group, call.settings.groupSecret);
+    const definitions = await reader.definitions(collection, call.signals.asked);
+    const other = definitions.find((one) => (one?.kind ?? kind) !== kind)?.kind;
+    if (other !== undefined) {
+      const text = `the service has opened \`${collection}\` as kind \`${other}\`, but this command needs kind \`${kind}\``;
+      throw new CliFailure(EXIT.usage, "definition-conflict", `${text}: use a different name, or write it from code`);
+    }
+    return {
+      mayBeUsed: definitions.length === 0 || definitions.some((one) => one === undefined || one.kind !== undefined),
+      hasCodec: definitions.some((one) => one?.hasCodec === true),
+    };
+  } catch (error) {
+    // Nodes with `inspection: false` still accept writes.
+    if (error instanceof ReadError) return { mayBeUsed: true, hasCodec: false };
+    throw error;
+  } finally {
+    await survey.close();
+  }
 }

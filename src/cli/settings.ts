@@ -69,20 +69,27 @@ export class Settings extends NodeSettings {
   }
 }
 
-const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const UNITS_MS: Readonly<Record<string, number>> = {
+  ms: 1,
+  s: 1_000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+  w: 604_800_000,
+};
 
 /**
- * Reads a time such as `500ms`, `5s` or `2m`.
+ * Reads a time such as `500ms`, `1.5h` or `1h30m`, in whole milliseconds.
  *
  * @throws `CliFailure` for anything else, including a number without a unit, which would be ambiguous
  */
 export function durationMs(option: string, text: unknown): number | undefined {
   if (text === undefined) return undefined;
-  const [, amount, unit = ""] = /^(\d{1,9}(?:\.\d{1,3})?)(ms|s|m|h|d)$/.exec(String(text)) ?? [];
-  const factor = UNITS_MS[unit];
-  if (factor === undefined)
+  const parts = [...String(text).matchAll(/(\d{1,15}(?:\.\d+)?|\.\d+)(ms|s|m|h|d|w)/g)];
+  if (parts.length === 0 || parts.map(([part]) => part).join("") !== text)
     throw wrongUsage(`\`--${option}\` must be a duration with a unit, such as \`500ms\`, \`5s\` or \`2m\``);
-  return Number(amount) * factor;
+  const ms = parts.reduce((sum, [, amount, unit = ""]) => sum + Number(amount) * (UNITS_MS[unit] ?? 0), 0);
+  return ms > 0 ? Math.max(1, Math.round(ms)) : 0;
 }
 
 /** Reads a whole number. @throws `CliFailure` */

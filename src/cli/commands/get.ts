@@ -1,9 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Key } from "../../index.ts";
 import type { CollectionReader, ReadCollection, ReadError, ReadItem, storedValue } from "../../inspection/index.ts";
 import { HOW_TO_SHOW } from "../../settings/index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
 import { jsonText, oneLine } from "../output.ts";
+import { TYPED_OPTION, tagged } from "../typed-json.ts";
+import { KEY_TYPE_OPTION, possibleKeys, unclearKey } from "../typed-keys.ts";
 import { visitNetwork } from "../visit-network.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
@@ -15,16 +18,18 @@ const OPTIONS = {
   watch: { type: "boolean", help: "keep running and print each change" },
   weak: { type: "boolean", help: "read one member's copy, even without a quorum" },
   bytes: { type: "boolean", help: "print the stored bytes in base64" },
+  typed: TYPED_OPTION,
+  "key-type": KEY_TYPE_OPTION,
 } as const;
 
 export const get = defineCommand({
   name: "get",
-  parameters: "GROUP/COLLECTION [KEY]",
-  summary: "prints the entries of a collection, one per line",
+  parameters: "GROUP[/COLLECTION] [KEY]",
+  summary: "prints a collection's entries, or a group's collections",
   details: `
 Reads from a member of the group without joining it. Prints keys as they are and
-values as JSON. If the collection has a custom codec, the JSON may be wrong: use
-\`--bytes\`.
+values as JSON, or in base64 if the member has opened the collection with a custom codec.
+With only GROUP, prints the name, kind and size of each collection that is not empty.
 
 Exit codes: 0 printed, 1 not found or too large to print in full, 3 no member
 could answer.`,
@@ -32,36 +37,65 @@ could answer.`,
   usesNetwork: true,
   options: OPTIONS,
   async run(call) {
-    const [name = "", key] = call.arguments;
-    const slash = name.indexOf("/");
-    if (slash < 1 || slash === name.length - 1) throw wrongUsage("expected GROUP/COLLECTION, such as `shop/flags`");
+    const [name = "", text] = call.arguments;
+    const { "key-type": keyType, watch: isWatch, weak } = call.values;
+    const [, group, collection] = /^([^/]+)(?:\/(.+))?$/s.exec(name) ?? [];
+    if (group === undefined || (collection === undefined && (text !== undefined || isWatch)))
+      throw wrongUsage("expected GROUP/COLLECTION, such as `shop/flags`");
+    if (text === undefined && keyType !== undefined) throw wrongUsage("`--key-type` requires a KEY");
+    const key = text === undefined ? undefined : String(possibleKeys(text, keyType)[0]);
     const { groupSecret } = call.settings;
     const { storedValue } = await import("../../inspection/index.ts");
     const survey = await visitNetwork(call, PATIENCE_MS);
     try {
-      const [group, collection] = [name.slice(0, slash), name.slice(slash + 1)];
       const reader = survey.reader(group, groupSecret);
-      const request = { collection, key, isCurrent: !call.values.weak };
+      if (collection === undefined) return printList(await reader.list(!weak, call.signals.asked), call.output);
+      const read = async (known?: number): Promise<ReadCollection> => {
+        const content = await reader.read({ collection, key, isCurrent: !weak, known }, call.signals.asked);
+        return key === undefined ? content : withOneKey(content, keyType);
+      };
       const decode: typeof storedValue = (bytes) => (call.values.bytes ? undefined : storedValue(bytes));
-      const print = new Printer(call.output, key !== undefined, (id) => reader.nameOf(id), decode);
-      if (!call.values.watch) {
-        const isWhole = print.all(await reader.read({ ...request, known: undefined }, call.signals.asked), name);
-        return isWhole ? EXIT.done : EXIT.no;
-      }
-      await watch(reader, request, print, call);
+      const style = { hasKey: key !== undefined, isTyped: call.values.typed };
+      const print = new Printer(call.output, style, (id) => reader.nameOf(id), decode);
+      if (!isWatch) return print.all(await read(), name) ? EXIT.done : EXIT.no;
+      await watch(read, print, call);
       return EXIT.done;
     } catch (error) {
       if (call.values.watch && call.signals.asked.aborted) return EXIT.done;
-      throw failureOf(error, name, call.values.weak, survey.adviceIfRefused);
+      throw failureOf(error, group, weak, survey.adviceIfRefused);
     } finally {
       await survey.close();
     }
   },
 });
 
+function printList({ size, items }: Awaited<ReturnType<CollectionReader["list"]>>, output: CliCall["output"]): number {
+  const collections = items
+    .map(({ key, kind, size }) => ({ name: String(key), kind, size }))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  if (output.isJson) output.print({ size, collections }, "");
+  else for (const { name, kind, size } of collections) output.line(oneLine(`${name} ${kind} ${size}`));
+  if (items.length === size) return EXIT.done;
+  output.note(`${size - items.length} more collections do not fit in the response`);
+  return EXIT.no;
+}
+
+/** A member answers with the key in each type that it has. @throws `CliFailure` if that leaves a choice */
+function withOneKey(content: ReadCollection, keyType: string | undefined): ReadCollection {
+  const items = content.items.filter(({ key }) => keyType === undefined || typeof key === keyType);
+  const [first, second] = items;
+  if (first === undefined || second === undefined)
+    return { ...content, items, size: content.items.length === 0 ? content.size : items.length };
+  const keys = items.flatMap(({ key }) => key ?? []);
+  if (content.kind !== "locks") throw unclearKey("the collection has this key in several types", keys);
+  // `mosaik lock` takes all of them, so they count as one lock.
+  const holders = [...new Set(items.flatMap((item) => item.holders ?? []))];
+  const waiting = items.reduce((sum, item) => sum + (item.waiting ?? 0), 0);
+  return { ...content, size: 1, items: [{ ...first, position: content.position, holders, waiting }] };
+}
+
 async function watch(
-  reader: CollectionReader,
-  request: Omit<Parameters<CollectionReader["read"]>[0], "known">,
+  read: (known?: number) => Promise<ReadCollection>,
   print: Printer,
   { signals, output }: Pick<CliCall, "signals" | "output">,
 ): Promise<void> {
@@ -69,11 +103,12 @@ async function watch(
   let isLost = false;
   for (;;) {
     try {
-      const now = await reader.read({ ...request, known: before?.position }, signals.asked);
+      const now = await read(isLost ? undefined : before?.position);
       if (now.items.length < now.size) throw tooMany(now);
       print.changes(before, now);
       before = now;
       isLost = false;
+      await output.drained(signals.asked);
     } catch (error) {
       // Only retry after a first successful read.
       const isPassing = before !== undefined && PASSING.has((error as ReadError).failure);
@@ -85,8 +120,13 @@ async function watch(
   }
 }
 
-/** Transient failures, such as a restart of all nodes. */
-const PASSING: ReadonlySet<unknown> = new Set<ReadError["failure"]>(["unreachable", "no-group", "not-read"]);
+/** Transient failures, such as a restart of all nodes. A node that is closing the group reports `no-collections` for a moment. */
+const PASSING: ReadonlySet<unknown> = new Set<ReadError["failure"]>([
+  "unreachable",
+  "no-group",
+  "no-collections",
+  "not-read",
+]);
 
 function tooMany({ size, items }: ReadCollection): CliFailure {
   return new CliFailure(
@@ -100,22 +140,33 @@ function tooMany({ size, items }: ReadCollection): CliFailure {
 class Printer {
   readonly #output: CliCall["output"];
   readonly #hasKey: boolean;
+  readonly #isTyped: boolean;
+  /** The types of all keys so far. */
+  readonly #keyTypes = new Set<string>();
+  #hasCodec = false;
   readonly #nameOf: (id: string) => string;
   readonly #storedValue: typeof storedValue;
   /** The highest position printed in this history. A member that lags may answer with a lower one. */
   #printedTo = 0;
 
   /** @param hasKey - the user named a key, so no line repeats it */
-  constructor(output: CliCall["output"], hasKey: boolean, nameOf: (id: string) => string, decode: typeof storedValue) {
+  constructor(
+    output: CliCall["output"],
+    { hasKey, isTyped }: { readonly hasKey: boolean; readonly isTyped: boolean },
+    nameOf: (id: string) => string,
+    decode: typeof storedValue,
+  ) {
     this.#output = output;
     this.#hasKey = hasKey;
+    this.#isTyped = isTyped;
     this.#nameOf = nameOf;
     this.#storedValue = decode;
   }
 
   /** @returns false if there is more than it printed. @throws CliFailure if there is nothing */
-  all({ kind, position, size, items }: ReadCollection, name: string): boolean {
-    this.#checkKey(kind);
+  all(content: ReadCollection, name: string): boolean {
+    const { kind, position, size, items } = content;
+    this.#take(content);
     if (size === 0) {
       const what =
         this.#hasKey && kind !== undefined ? `key not found in \`${name}\`` : `\`${name}\` is empty or does not exist`;
@@ -136,7 +187,7 @@ class Printer {
 
   /** Prints additions and deletions. Lists only report additions, and locks only report holders, not waiters. */
   changes(before: ReadCollection | undefined, now: ReadCollection): void {
-    this.#checkKey(now.kind);
+    this.#take(now);
     const isReset = before?.history !== undefined && now.history !== undefined && before.history !== now.history;
     if (isReset) this.#reset();
     const printedTo = this.#printedTo;
@@ -154,8 +205,8 @@ class Printer {
     }
     if (before?.kind === "list") return;
     for (const { key } of known.values()) {
-      if (this.#output.isJson) this.#output.print({ type: "delete", key }, "");
-      else this.#output.line(this.#hasKey || key === undefined ? "deleted" : `${oneLine(String(key))} deleted`);
+      if (this.#output.isJson) this.#output.print({ type: "delete", ...keyFields(key) }, "");
+      else this.#output.line(this.#hasKey || key === undefined ? "deleted" : `${this.#keyText(key)} deleted`);
     }
   }
 
@@ -165,29 +216,52 @@ class Printer {
     else this.#output.note("the group was restored or re-created, so all entries are printed again");
   }
 
-  /** @throws CliFailure if the user named a key, and there are none */
-  #checkKey(kind: string | undefined): void {
+  /** Notes what decides how items are printed. @throws CliFailure if the user named a key, and there are none */
+  #take({ kind, items, opened }: ReadCollection): void {
+    for (const { key } of items) this.#keyTypes.add(typeof key);
+    this.#hasCodec ||= opened?.hasCodec === true;
     const isWithout = kind === "cell" || kind === "once" || kind === "list";
     if (this.#hasKey && isWithout) throw wrongUsage(`a ${kind} has no keys: omit KEY`);
   }
 
   #documentOf({ key, position, value, priority, holders, waiting }: ReadItem): object {
-    return { key, value: this.#valueOf(value), priority, holders: holders?.map(this.#nameOf), waiting, position };
+    return {
+      ...keyFields(key),
+      value: this.#valueOf(value),
+      priority,
+      holders: holders?.map(this.#nameOf),
+      waiting,
+      position,
+    };
   }
 
   #lineOf({ key, value, priority, holders, waiting }: ReadItem): string {
-    const texts = this.#hasKey || key === undefined ? [] : [oneLine(String(key))];
+    const texts = this.#hasKey || key === undefined ? [] : [this.#keyText(key)];
     if (priority !== undefined) texts.push(String(priority));
     if (value !== undefined) texts.push(jsonText(this.#valueOf(value)));
     if (holders !== undefined) texts.push(jsonText({ holders: holders.map(this.#nameOf), waiting }));
     return texts.length === 0 ? "true" : texts.join(" ");
   }
 
+  /** Among keys of several types, a string that looks like a number is quoted, and a bigint ends in `n`. */
+  #keyText(key: Key): string {
+    if (this.#isTyped) return jsonText(tagged(key));
+    if (this.#keyTypes.size === 1) return oneLine(String(key));
+    if (typeof key !== "string") return typeof key === "bigint" ? `${key}n` : String(key);
+    return /^("|-?\d[\d.e+-]*n?$)/.test(key) ? jsonText(key) : oneLine(key);
+  }
+
   #valueOf(bytes: Uint8Array | undefined): unknown {
     if (bytes === undefined) return undefined;
-    const decoded = this.#storedValue(bytes);
-    return decoded === undefined ? Buffer.from(bytes).toString("base64") : decoded.value;
+    const decoded = this.#hasCodec ? undefined : this.#storedValue(bytes);
+    if (decoded === undefined) return Buffer.from(bytes).toString("base64");
+    return this.#isTyped ? tagged(decoded.value) : decoded.value;
   }
+}
+
+/** JSON shows a bigint as a string, so its type is added. */
+function keyFields(key: Key | undefined): object {
+  return typeof key === "bigint" ? { key, keyType: "bigint" } : { key };
 }
 
 function idOf({ key }: ReadItem): string {
@@ -195,9 +269,8 @@ function idOf({ key }: ReadItem): string {
 }
 
 /** Translates the reader's errors. They are recognized by their fields, because this file does not load the library. */
-function failureOf(error: unknown, name: string, isWeak: boolean, adviceIfRefused: string): unknown {
+function failureOf(error: unknown, group: string, isWeak: boolean, adviceIfRefused: string): unknown {
   const { failure, message } = error as ReadError;
-  const group = name.slice(0, name.indexOf("/"));
   switch (failure) {
     case "no-group":
       return new CliFailure(EXIT.no, failure, `no node that answered is a member of group \`${group}\``);

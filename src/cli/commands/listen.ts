@@ -1,8 +1,9 @@
 import type { Consumer, Network } from "../../index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
-import { asPeer, parseJson } from "../join-network.ts";
+import { asPeer } from "../join-network.ts";
 import { jsonText } from "../output.ts";
 import { countOf } from "../settings.ts";
+import { parseValue, TYPED_OPTION, tagged } from "../typed-json.ts";
 
 export const listen = defineCommand({
   name: "listen",
@@ -17,19 +18,20 @@ It cannot read a stream that has a custom codec.`,
   options: {
     count: { type: "string", value: "N", help: "exit after N values" },
     where: { type: "string", value: "JSON", help: "filter criteria, as passed to `consume`" },
+    typed: TYPED_OPTION,
   },
   async run(call) {
     const {
-      values: { count, where },
+      values: { count, where, typed },
     } = call;
     const countMax = count === undefined ? Number.POSITIVE_INFINITY : countOf("count", count);
-    const criteria = where === undefined ? {} : { criteria: parseJson("`--where`", where) };
+    const criteria = where === undefined ? {} : { criteria: parseValue("`--where`", where, typed) };
     return asPeer(call, {}, async (network) => {
       const { defineStream } = await import("../../index.ts");
       const [name = ""] = call.arguments;
       const consumer = network.streams.consume(defineStream<unknown, unknown, unknown>(name), criteria);
       try {
-        await printValues(consumer, network, countMax, call);
+        await printValues(consumer, network, { countMax, isTyped: typed }, call);
       } catch (error) {
         // Without a count the command runs until a signal ends it.
         if (!call.signals.asked.aborted) throw error;
@@ -42,12 +44,13 @@ It cannot read a stream that has a custom codec.`,
 async function printValues(
   consumer: Consumer<unknown>,
   network: Network,
-  countMax: number,
+  { countMax, isTyped }: { readonly countMax: number; readonly isTyped: boolean },
   { output, signals }: Pick<CliCall, "output" | "signals">,
 ): Promise<void> {
   const senders = new Set<string>();
   let count = 0;
-  for await (const { value, from, missed } of consumer.messages({ signal: signals.asked })) {
+  for await (const { value: received, from, missed } of consumer.messages({ signal: signals.asked })) {
+    const value = isTyped ? tagged(received) : received;
     const address = network.discovery.get(from)?.addresses[0];
     if (output.isJson) output.print({ value, from, address, missed }, "");
     else {
@@ -59,6 +62,7 @@ async function printValues(
     if (senders.size >= SENDERS_MAX) senders.clear();
     senders.add(from);
     if (++count >= countMax) return;
+    await output.drained(signals.asked);
   }
 }
 

@@ -1,11 +1,12 @@
 import { realEnv, tryWithin } from "../../env/index.ts";
-import type { Lease, Network } from "../../index.ts";
+import type { Key, Lease, Network } from "../../index.ts";
 import { type CliCall, defineCommand } from "../cli-command.ts";
 import { CliFailure } from "../failure.ts";
 import { exitCodeOf, runGuarded } from "../guarded-program.ts";
 import { asPeer } from "../join-network.ts";
-import { openCollections } from "../open-collections.ts";
+import { checkUse, openCollections } from "../open-collections.ts";
 import { durationMs } from "../settings.ts";
+import { KEY_TYPE_OPTION, possibleKeys } from "../typed-keys.ts";
 
 const WAIT_MS = 10_000;
 const LEASE_MS = 15_000;
@@ -23,49 +24,67 @@ NAME is one of your service's collection groups, or GROUP/COLLECTION to share lo
 with the service. This process replicates that group while it runs.
 If the lock is lost, the command gets SIGTERM, then SIGKILL before another holder can
 acquire it. Exits with the command's code, or 75 if the lock was not free in time.
-MOSAIK_TOKEN increases with each acquisition: use it as a fencing token.`,
+MOSAIK_TOKEN increases with each acquisition: use it as a fencing token.
+A KEY such as 7 locks the string, the number and the bigint.`,
   example: "mosaik lock shop nightly -- echo done",
   usesNetwork: true,
   options: {
     wait: { type: "string", value: "10s", help: "how long to wait for the lock" },
     lease: { type: "string", value: "15s", help: "how long the lock stays held if this host dies" },
+    "key-type": KEY_TYPE_OPTION,
   },
   async run(call) {
     const waitMs = durationMs("wait", call.values.wait) ?? WAIT_MS;
     const leaseMs = durationMs("lease", call.values.lease) ?? LEASE_MS;
+    const keys = possibleKeys(call.arguments[1] ?? "", call.values["key-type"]);
     return asPeer(call, {}, async (network) => {
-      const lease = await acquire(network, { waitMs, leaseMs }, call);
+      const leases = await acquire(network, keys, { waitMs, leaseMs }, call);
+      const token = Math.max(...leases.map((lease) => lease.token));
       const end = await runGuarded(call, {
-        lost: lease.signal,
+        lost: AbortSignal.any(leases.map((lease) => lease.signal)),
         // `lost` comes after nine tenths of the lease, and others may have the lock after all of it.
         killAfterMs: leaseMs / 20,
-        leftMs: () => lease.expiresInMs,
-        variables: { MOSAIK_TOKEN: String(lease.token) },
+        leftMs: () => Math.min(...leases.map((lease) => lease.expiresInMs)),
+        variables: { MOSAIK_TOKEN: String(token) },
       });
-      await lease.release();
+      await Promise.all(leases.map((lease) => lease.release()));
       if (end.isCutShort) call.output.note("mosaik: the lock was lost, so the command was stopped");
       const exitCode = exitCodeOf(end);
-      if (call.output.isJson) call.output.print({ exitCode, token: lease.token }, "");
+      if (call.output.isJson) call.output.print({ exitCode, token }, "");
       return exitCode;
     });
   },
 });
 
-/** @throws `CliFailure`, with `NOT_IN_TIME` if others hold the lock */
+/**
+ * Acquires every key, because the service may take any of them later. All commands use the same order, so they do not deadlock. After a failure, closing
+ * the network releases what was acquired.
+ *
+ * @throws `CliFailure`, with `NOT_IN_TIME` if others hold the lock
+ */
 async function acquire(
   network: Network,
+  keys: readonly Key[],
   { waitMs, leaseMs }: { readonly waitMs: number; readonly leaseMs: number },
-  call: Pick<CliCall, "arguments" | "settings" | "signals">,
-): Promise<Lease> {
+  call: Pick<CliCall, "arguments" | "settings" | "signals" | "output">,
+): Promise<readonly Lease[]> {
   const { defineLocks } = await import("../../index.ts");
-  const { group, collection } = await openCollections(network, call);
-  const locks = group.collection(defineLocks(collection ?? COLLECTION));
-  const [, key = ""] = call.arguments;
+  const { group, collection = COLLECTION } = await openCollections(network, call);
+  await checkUse(call, { group: group.name, collection, kind: "locks" });
+  const locks = group.collection(defineLocks<Key>(collection));
+  const acquireAll = async (signal: AbortSignal): Promise<readonly Lease[] | undefined> => {
+    const leases: Lease[] = [];
+    for (const key of keys) {
+      const lease = await (waitMs === 0
+        ? locks.tryAcquire(key, { signal, leaseMs })
+        : locks.acquire(key, { signal, leaseMs }));
+      if (lease === undefined) return undefined;
+      leases.push(lease);
+    }
+    return leases;
+  };
   const limit = { timeoutMs: waitMs, signal: call.signals.asked };
-  const lease =
-    waitMs === 0
-      ? await locks.tryAcquire(key, { signal: limit.signal, leaseMs })
-      : await tryWithin(realEnv(), limit, (signal) => locks.acquire(key, { signal, leaseMs }));
-  if (lease === undefined) throw new CliFailure(NOT_IN_TIME, "not-in-time", "the lock is held by another process");
-  return lease;
+  const leases = await (waitMs === 0 ? acquireAll(limit.signal) : tryWithin(realEnv(), limit, acquireAll));
+  if (leases === undefined) throw new CliFailure(NOT_IN_TIME, "not-in-time", "the lock is held by another process");
+  return leases;
 }

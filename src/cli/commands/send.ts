@@ -2,8 +2,10 @@ import { createInterface } from "node:readline";
 import type { Network, Producer } from "../../index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
-import { asPeer, parseJson } from "../join-network.ts";
+import { asPeer } from "../join-network.ts";
+import { isStandardInput } from "../pipes.ts";
 import { durationMs } from "../settings.ts";
+import { parseValue, TYPED_OPTION } from "../typed-json.ts";
 
 const WAIT_MS = 1_000;
 
@@ -12,7 +14,7 @@ export const send = defineCommand({
   parameters: "STREAM [VALUE]",
   summary: "sends a value to all consumers of a stream",
   details: `
-VALUE is JSON. Without VALUE, each line of standard input is sent as a value.
+VALUE is JSON. Without it, or with \`-\`, each line of standard input is a value.
 Consumers need time to discover a new producer, so the command first waits a second.
 It ignores their criteria, and prints which ones received the value.
 
@@ -21,12 +23,15 @@ Exit code 1: the stream has no consumers.`,
   usesNetwork: true,
   options: {
     wait: { type: "string", value: "1s", help: "how long to wait for consumers" },
+    typed: TYPED_OPTION,
   },
   async run(call) {
-    const [name = "", text] = call.arguments;
+    const [name = "", text = "-"] = call.arguments;
+    const { typed } = call.values;
     const waitMs = durationMs("wait", call.values.wait) ?? WAIT_MS;
-    if (text === undefined && process.stdin.isTTY) throw wrongUsage("pass a VALUE, or pipe values into this command");
-    const values = text === undefined ? linesOf(process.stdin) : [parseJson("the value", text)];
+    if (isStandardInput(text) && process.stdin.isTTY)
+      throw wrongUsage("pass a VALUE, or pipe values into this command");
+    const values = isStandardInput(text) ? linesOf(process.stdin, typed) : [parseValue("the value", text, typed)];
     return asPeer(call, {}, async (network) => {
       const { defineStream } = await import("../../index.ts");
       const producer = network.streams.produce(defineStream<unknown>(name), { lagging: "wait" });
@@ -41,11 +46,11 @@ Exit code 1: the stream has no consumers.`,
 });
 
 /** Values from standard input. Each one is sent before the next line is read. */
-async function* linesOf(input: NodeJS.ReadableStream): AsyncGenerator<unknown> {
+async function* linesOf(input: NodeJS.ReadableStream, isTyped: boolean): AsyncGenerator<unknown> {
   let number = 0;
   for await (const line of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY })) {
     number++;
-    if (line.trim() !== "") yield parseJson(`line ${number}`, line);
+    if (line.trim() !== "") yield parseValue(`line ${number}`, line, isTyped);
   }
 }
 

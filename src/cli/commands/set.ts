@@ -1,9 +1,11 @@
-import type { ReplicatedMap } from "../../index.ts";
+import type { Codec, Key, ReplicatedMap } from "../../index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
-import { asPeer, parseJson } from "../join-network.ts";
-import { openCollections } from "../open-collections.ts";
+import { asPeer } from "../join-network.ts";
+import { type CollectionUse, checkUse, openCollections } from "../open-collections.ts";
 import { durationMs } from "../settings.ts";
+import { bytesOf, needsTags, parseValue, TYPED_OPTION } from "../typed-json.ts";
+import { KEY_TYPE_OPTION, keyIn, possibleKeys } from "../typed-keys.ts";
 
 const IF_POSITION = {
   type: "string",
@@ -16,8 +18,8 @@ export const set = defineCommand({
   parameters: "GROUP/MAP KEY VALUE",
   summary: "writes a map entry and prints its position",
   details: `
-VALUE is JSON. It is not validated, so it must match what the service writes. This
-process replicates the group while it runs.
+VALUE is JSON. It is not validated, so it must match what the service writes. A KEY
+such as 42 gets the type of the map's keys. This process replicates the group while it runs.
 
 Exit codes: 1 the condition was not met, 4 the write was sent but its outcome is
 unknown.`,
@@ -26,13 +28,21 @@ unknown.`,
   options: {
     "if-position": IF_POSITION,
     ttl: { type: "string", value: "1h", help: "expire the entry after this time" },
+    "key-type": KEY_TYPE_OPTION,
+    typed: TYPED_OPTION,
+    bytes: { type: "boolean", help: "VALUE is the stored bytes in base64" },
   },
   async run(call) {
-    const [, key = "", text = ""] = call.arguments;
-    const value = parseJson("the value", text);
+    const [, , text = ""] = call.arguments;
+    const { typed, bytes } = call.values;
+    const value = bytes ? storedBytes(text) : parseValue("the value", text, typed);
     const ttlMs = durationMs("ttl", call.values.ttl);
     const ifPosition = positionOf(call.values["if-position"]);
-    return write(call, (map) => map.set(key, value, { ttlMs, ifPosition }));
+    return write(call, (map, key, { hasCodec }) => {
+      if (!bytes && hasCodec) throw wrongUsage(CUSTOM_CODEC);
+      if (!bytes && !typed) checkPlain(map, key);
+      return map.set(key, value, { ttlMs, ifPosition });
+    });
   },
 });
 
@@ -48,23 +58,31 @@ Exit codes: 1 the key was not found or the condition was not met, 4 the delete w
 sent but its outcome is unknown.`,
   example: "mosaik delete shop/flags checkout",
   usesNetwork: true,
-  options: { "if-position": IF_POSITION },
+  options: { "if-position": IF_POSITION, "key-type": KEY_TYPE_OPTION },
   async run(call) {
-    const [, key = ""] = call.arguments;
     const ifPosition = positionOf(call.values["if-position"]);
-    return write(call, (map) => map.delete(key, { ifPosition }));
+    return write(call, (map, key) => map.delete(key, { ifPosition }));
   },
 });
 
+type AnyMap = ReplicatedMap<Key, unknown>;
+
 async function write(
-  call: Pick<CliCall, "arguments" | "settings" | "signals" | "output">,
-  change: (map: ReplicatedMap<string, unknown>) => ReturnType<ReplicatedMap<string, unknown>["delete"]>,
+  call: Pick<CliCall, "arguments" | "settings" | "signals" | "output"> & {
+    readonly values: { readonly "key-type": string | undefined; readonly bytes?: boolean };
+  },
+  change: (map: AnyMap, key: Key, use: CollectionUse) => ReturnType<AnyMap["delete"]>,
 ): Promise<number> {
-  if (!/^[^/]+\/./.test(call.arguments[0] ?? "")) throw wrongUsage("expected GROUP/MAP, such as `shop/flags`");
+  const [name = "", text = ""] = call.arguments;
+  if (!/^[^/]+\/./.test(name)) throw wrongUsage("expected GROUP/MAP, such as `shop/flags`");
+  const keys = possibleKeys(text, call.values["key-type"]);
   return asPeer(call, {}, async (network) => {
     const { defineMap } = await import("../../index.ts");
     const { group, collection = "" } = await openCollections(network, call);
-    const { result, position } = await change(group.collection(defineMap<string, unknown>(collection)));
+    const use = await checkUse(call, { group: group.name, collection, kind: "map" });
+    await group.sync({ signal: call.signals.asked });
+    const map = group.collection(defineMap<Key, unknown>(collection, call.values.bytes ? { codec: AS_IS } : {}));
+    const { result, position } = await change(map, keyIn(map, text, keys, use.mayBeUsed), use);
     if (!result)
       throw new CliFailure(
         EXIT.no,
@@ -74,6 +92,30 @@ async function write(
     call.output.print({ position }, String(position));
     return EXIT.done;
   });
+}
+
+const AS_IS: Codec<unknown> = { name: "bytes", encode: (bytes) => bytes as Uint8Array, decode: (bytes) => bytes };
+const CUSTOM_CODEC =
+  "the map has a custom codec, so JSON would be misread: pass `--bytes` and the encoded value in base64";
+
+/** Takes the base64 with or without the quotes that `get --bytes` prints. */
+function storedBytes(text: string): Uint8Array {
+  const bytes = bytesOf(text.replace(/^"(.*)"$/, "$1"));
+  if (bytes === undefined) throw wrongUsage("with `--bytes`, the value must be base64");
+  return bytes;
+}
+
+/** Rejects plain JSON in place of a value that it cannot express. A new entry is compared with all others. @throws `CliFailure` */
+function checkPlain(map: AnyMap, key: Key): void {
+  if (map.size === 0) return;
+  try {
+    for (const value of map.has(key) ? [map.get(key)] : map.values()) if (!needsTags(value)) return;
+  } catch (error) {
+    throw (error as Error).name === "DecodeError" ? wrongUsage(CUSTOM_CODEC) : error;
+  }
+  const problem =
+    "the service stores a bigint, bytes, a date, a map or a set here, which plain JSON would turn into a different type";
+  throw wrongUsage(`${problem}: pass \`--typed\`, and write the value as \`mosaik get --typed\` prints it`);
 }
 
 function positionOf(text: string | undefined): number | undefined {
