@@ -13,6 +13,8 @@ export interface Tool {
 export const TOOLS: readonly Tool[] = [
   { name: "openssl", tests: "test/tools/openssl.tools.ts", find: findOpenssl },
   { name: "openssl", tests: "test/tools/tickets.tools.ts", find: findOpenssl },
+  { name: "openssl", tests: "test/tools/chains-openssl.tools.ts", find: findOpenssl },
+  { name: "go", tests: "test/tools/chains-go.tools.ts", find: findGo },
   {
     name: "promtool",
     tests: "test/tools/promtool.tools.ts",
@@ -36,6 +38,13 @@ export function tool(name: string): Program {
 
 function findOpenssl(): Program {
   return debianProgram("openssl", ["bin", "openssl"], /^OpenSSL (\S+)/, "version");
+}
+
+/** The toolchain is too large to download for one test. */
+function findGo(): Program {
+  const { stdout, status } = spawnSync("go", ["version"], { encoding: "utf8" });
+  if (status !== 0) throw new MissingPeer("go was not found");
+  return { path: "go", version: /go(\d\S+)/.exec(stdout)?.[1] ?? "", env: process.env };
 }
 
 /** A browser needs too many libraries to be unpacked beside the checkout. So it is installed, which only root can do. */
