@@ -1,5 +1,6 @@
 // Child processes in tests: start them, read their output and messages, and end them.
 import { type ChildProcess, type ChildProcessByStdio, fork, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { createInterface, type Interface } from "node:readline";
@@ -96,4 +97,16 @@ export async function freePorts(count: number, host = "127.0.0.1"): Promise<read
 
 export async function freePort(host?: string): Promise<number> {
   return (await freePorts(1, host))[0] as number;
+}
+
+/** The first of `count` consecutive ports that were free a moment ago. They are below those that the system assigns to outgoing connections. */
+export async function freePortRange(count: number): Promise<number> {
+  for (let attempt = 0; attempt < 100; attempt++) {
+    const first = randomInt(20_000, 32_000);
+    const servers = Array.from({ length: count }, (_, at) => createServer().listen(first + at, "127.0.0.1"));
+    const results = await Promise.allSettled(servers.map((server) => once(server, "listening")));
+    await Promise.all(servers.map((server) => once(server.close(), "close")));
+    if (results.every(({ status }) => status === "fulfilled")) return first;
+  }
+  throw new Error(`found no ${count} consecutive free ports`);
 }

@@ -38,6 +38,8 @@ export async function asPeer<R>(
     listen: listen ?? (isLocal(bootstrap) ? "127.0.0.1:0" : undefined),
     bootstrap,
     dataDir,
+    // MOSAIK_LISTEN may name the port of a service on this host, which will not release it.
+    takeoverTimeoutMs: 0,
     ...(settings.hasLog ? {} : { logger: { ...console, debug() {}, info() {}, warn, error: warn } }),
   });
   try {

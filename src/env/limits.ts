@@ -273,6 +273,8 @@ export const LIMITS = {
   /** Changes to a map, set or cell that are queued for one watcher. Beyond this, only the last change per key is kept. */
   watchBytesMax: 32 * MiB,
   secretCharactersMin: 16,
+  /** The `workers` option: identical processes on one host. */
+  workersMax: 128,
   /** Open problems of one node. Further ones are not reported. */
   problemsMax: 512,
   // ── Streams ──

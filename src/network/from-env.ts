@@ -26,6 +26,7 @@ export async function optionsFromEnv(
     listen: overrides.listen ?? settings.listen,
     bootstrap: overrides.bootstrap ?? settings.bootstrap,
     dataDir: overrides.dataDir ?? settings.optionalDataDir,
+    workers: overrides.workers ?? settings.workers,
     tags: overrides.tags ?? tagsOf(settings),
     tickets: overrides.tickets ?? (await ticketSources(settings)),
     require: overrides.require ?? (await ruleOf(settings)),

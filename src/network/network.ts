@@ -88,6 +88,7 @@ export const Network: {
   /**
    * Starts a node and joins a network. With a `dataDir` or an `identity` the node keeps its peer id across restarts; otherwise it is a new peer.
    * Resolves once the node is listening, before it has found any peer. Validators in `require` first get up to 5 seconds to fetch their keys.
+   * If another process still has the port or the directory, waits up to `takeoverTimeoutMs` for it.
    *
    * @param name - the network name. Nodes with the same name and secret belong to the same network
    * @throws `bad-option`, `insecure-listen`, `address-in-use`, `unsupported-runtime`
@@ -98,7 +99,8 @@ export const Network: {
   readonly create: (name: string, options?: NetworkOptions) => Promise<Network>;
   /**
    * Like `create`, with options from the environment variables that the CLI reads: `MOSAIK_SECRET_FILE` or `MOSAIK_SECRET`, `MOSAIK_LISTEN`,
-   * `MOSAIK_BOOTSTRAP`, `MOSAIK_DATA_DIR`, `MOSAIK_TAGS`, and those for tickets and `MOSAIK_REQUIRE_*`. An empty variable counts as missing.
+   * `MOSAIK_BOOTSTRAP`, `MOSAIK_DATA_DIR`, `MOSAIK_WORKERS`, `MOSAIK_TAGS`, and those for tickets and `MOSAIK_REQUIRE_*`.
+   * An empty variable counts as missing.
    *
    * @param overrides - options that take precedence over the variables, unless they are `undefined`
    * @throws the errors of `create`

@@ -56,7 +56,9 @@ import { NetworkMetrics } from "./metrics.ts";
 import { type CheckedOptions, checkNetworkOptions, type NetworkOptions, type NetworkUpdate } from "./options.ts";
 import { RememberedVoters, type SmallFile } from "./remembered-voters.ts";
 import { checkRuntime } from "./runtime.ts";
+import { takeOver } from "./takeover.ts";
 import { NetworkUpdates } from "./updates.ts";
+import { closeBeforeExit, slotsOf } from "./worker-slots.ts";
 
 /** The environment of a node: clock, network, storage and identity. The simulator provides its own. */
 export interface World {
@@ -92,11 +94,12 @@ export interface World {
  * The environment of a real process. Without a data directory the groups are in memory, and without an identity as well
  * the node is a new peer.
  */
-async function realWorld(env: Env, { dataDir, identity: seed }: CheckedOptions): Promise<World> {
+async function realWorld(env: Env, { dataDir, identity: seed, slot }: CheckedOptions): Promise<World> {
   const host = hostName();
   const common = {
     env,
-    transport: tlsTransport,
+    transport: (options: Parameters<World["transport"]>[0]) =>
+      tlsTransport({ ...options, shared: slot?.sharedAddress }),
     hostName: isNodeName(host) ? host : undefined,
     logger: stderrLogger(),
     memoryBytes,
@@ -121,7 +124,27 @@ async function realWorld(env: Env, { dataDir, identity: seed }: CheckedOptions):
 /** Starts a node on the real clock, network and disk. */
 export async function openNode(env: Env, name: string, options: CheckedOptions): Promise<Node> {
   checkRuntime(options.dataDir);
-  return startNode(name, options, await realWorld(env, options));
+  const node = await takeOver(env, options, slotsOf(options), async (slot, mayBeTaken) => {
+    const world = await realWorld(env, slot);
+    // Starting a node may call a ticket issuer, which should not happen for each attempt.
+    if (mayBeTaken) await checkPort(world, slot.listen);
+    return startNode(name, slot, world);
+  });
+  if (options.workers !== undefined) closeBeforeExit(node);
+  return node;
+}
+
+/** Releases the world if the port is taken. @throws `address-in-use`, `bad-option` */
+async function checkPort({ env, identity, close }: World, listen: string): Promise<void> {
+  const transport = tlsTransport({ env, identity, listen });
+  try {
+    await transport.listen([], (connection) => connection.destroy());
+  } catch (error) {
+    await close?.();
+    throw error;
+  } finally {
+    await transport.close();
+  }
 }
 
 /** As `openNode`, in a given environment. The environment decides where data is stored, regardless of `dataDir`. */

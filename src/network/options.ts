@@ -22,6 +22,7 @@ import {
   mosaikError,
   type OneOrMore,
   type Options,
+  parseNumber,
   silentLogger,
 } from "../env/index.ts";
 import { ID_BYTES, type Secret, secretsOf } from "../identity/index.ts";
@@ -96,6 +97,17 @@ export type NetworkOptions = Options<{
    * Default: true.
    */
   inspection: boolean;
+  /**
+   * The number of identical processes that pm2 or `node:cluster` runs on this host. They find each other without `bootstrap`. Each takes one of the
+   * `2 * workers` ports after the port of `listen` (and of `advertise`), and a subfolder of `dataDir`. One of them also answers at `listen` itself.
+   * If the application has no listener for `SIGINT` or `SIGTERM`, the node closes before that signal ends the process.
+   */
+  workers: number;
+  /**
+   * How long `create` waits for another process to release the port or the `dataDir`, as the previous process does during a reload. 0 fails
+   * immediately. Default: 10,000.
+   */
+  takeoverTimeoutMs: number;
 }>;
 
 /** The options that `network.update` changes. An option that is missing or `undefined` keeps its value. */
@@ -118,6 +130,10 @@ export interface CheckedOptions {
   readonly tickets: readonly TicketSource[];
   readonly logger: Logger;
   readonly inspection: boolean;
+  readonly workers: number | undefined;
+  readonly takeoverTimeoutMs: number;
+  /** Set once a worker has chosen its slot. `sharedAddress` is the original `listen`. */
+  readonly slot?: { readonly number: number; readonly sharedAddress: string; readonly siblings: readonly string[] };
 }
 
 /** Options of other calls and of other products, each with a hint about what to use here. */
@@ -146,6 +162,8 @@ const KNOWN = [
   "require",
   "logger",
   "inspection",
+  "workers",
+  "takeoverTimeoutMs",
 ];
 
 /** Checks the name of the network, and the names of the options. @throws `bad-option` */
@@ -188,6 +206,8 @@ export function checkNetworkOptions(name: string, options: NetworkOptions, defau
     tickets: checkTicketSources(options.tickets),
     logger: checkLogger(options.logger, defaultLogger),
     inspection: checkInspection(options.inspection),
+    workers: checkWorkers(options, listen),
+    takeoverTimeoutMs: checkTakeoverTimeout(options.takeoverTimeoutMs),
   };
 }
 
@@ -286,6 +306,27 @@ function checkLogger(logger: unknown, defaultLogger: Logger): Logger {
 function checkInspection(given: unknown): boolean {
   if (given === undefined || typeof given === "boolean") return given ?? true;
   throw badOption("inspection", `must be true or false, got ${kindOf(given)}`);
+}
+
+function checkWorkers({ workers, identity }: NetworkOptions, listen: string): number | undefined {
+  if (workers === undefined) return undefined;
+  const count = parseNumber(workers);
+  if (typeof count !== "number" || !Number.isInteger(count) || count < 1 || count > LIMITS.workersMax)
+    throw badOption("workers", `must be a whole number from 1 to ${LIMITS.workersMax}, got ${kindOf(count)}`);
+  if (parseAddress(listen)?.port === 0)
+    throw badOption(
+      "workers",
+      "needs a fixed port in `listen`, such as `127.0.0.1:7000`, where the workers find each other",
+    );
+  if (identity !== undefined)
+    throw badOption("workers", "cannot be combined with `identity`, because each worker needs its own: use `dataDir`");
+  return count;
+}
+
+function checkTakeoverTimeout(given: unknown): number {
+  const ms = parseNumber(given ?? 10_000);
+  if (typeof ms === "number" && ms >= 0 && Number.isFinite(ms)) return ms;
+  throw badOption("takeoverTimeoutMs", `must be a number of milliseconds, 0 or more, got ${kindOf(ms)}`);
 }
 
 /** Removes white space that comes from a file or manifest, and converts to lower case, since host names ignore case. */

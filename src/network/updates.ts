@@ -9,6 +9,7 @@ import {
   checkNetworkUpdate,
   type NetworkUpdate,
 } from "./options.ts";
+import { inSlot } from "./worker-slots.ts";
 
 export interface NetworkUpdatesInit {
   readonly env: Env;
@@ -50,7 +51,7 @@ export class NetworkUpdates {
 
   /** Updates take effect in the order of their calls. Each one does so completely or not at all. */
   async update(given: NetworkUpdate): Promise<void> {
-    const change = checkNetworkUpdate(given);
+    const change = inSlot(this.#init.options.slot, checkNetworkUpdate(given));
     // A revocation must not wait for an issuer that an earlier update is calling.
     const isEmpty = Object.values(change).every((value) => value === undefined);
     if (isEmpty || (change.tickets === undefined && this.#waiting === undefined)) return this.#apply(change, []).judged;

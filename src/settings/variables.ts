@@ -38,6 +38,12 @@ export class NodeSettings {
     return this.given("MOSAIK_LISTEN", "listen")?.text;
   }
 
+  get workers(): number | undefined {
+    const text = this.given("MOSAIK_WORKERS")?.text;
+    if (text === undefined || /^\d+$/.test(text)) return text === undefined ? undefined : Number(text);
+    throw wrongSetting("MOSAIK_WORKERS must be the number of worker processes on this host, such as 3");
+  }
+
   get optionalDataDir(): string | undefined {
     return this.given("MOSAIK_DATA_DIR", "data-dir")?.text;
   }

@@ -36,7 +36,13 @@ const tell = (message: object): void => void process.send?.(message);
 const { dataDir, bootstrap } = JSON.parse(process.argv[2] ?? "") as { dataDir: string; bootstrap: string[] };
 
 try {
-  const network = await Network.create("e2e durable", { logger: false, listen: "127.0.0.1:0", bootstrap, dataDir });
+  const network = await Network.create("e2e durable", {
+    logger: false,
+    listen: "127.0.0.1:0",
+    bootstrap,
+    dataDir,
+    takeoverTimeoutMs: 0,
+  });
   const group = network.groups.join("ids", { expect: 3, machine: Ids });
   const obey = async (order: Order): Promise<unknown> => {
     const user = order.type === "add" ? { user: { name: "eve" } } : {};

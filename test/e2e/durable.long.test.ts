@@ -256,7 +256,9 @@ describe("a data directory", () => {
     const directory = join(root, "locked");
     const first = await Process.start(directory);
     await rejects(Process.start(directory), { code: "data-dir-locked" });
-    await rejects(Network.create("e2e durable", { dataDir: directory, logger: false }), { code: "data-dir-locked" });
+    await rejects(Network.create("e2e durable", { dataDir: directory, logger: false, takeoverTimeoutMs: 0 }), {
+      code: "data-dir-locked",
+    });
     await first.end("SIGKILL");
     const second = await Process.start(directory);
     equal(second.peerId, first.peerId);
@@ -270,7 +272,9 @@ describe("a data directory", () => {
     const dataDir = join(root, "port in use");
     const other = await Network.create("e2e durable", { logger: false });
     const [listen] = other.status().addresses;
-    await rejects(Network.create("e2e durable", { dataDir, listen, logger: false }), { code: "address-in-use" });
+    await rejects(Network.create("e2e durable", { dataDir, listen, logger: false, takeoverTimeoutMs: 0 }), {
+      code: "address-in-use",
+    });
     const network = await Network.create("e2e durable", { dataDir, logger: false });
     await network.close();
     await other.close();

@@ -136,7 +136,7 @@ describe("wrong options", () => {
   it("a port in use", async () => {
     const ada = await start();
     const [address] = ada.status().addresses;
-    await rejects(start({ listen: address }), { code: "address-in-use", details: { address } });
+    await rejects(start({ listen: address, takeoverTimeoutMs: 0 }), { code: "address-in-use", details: { address } });
   });
 
   it("a listen beyond loopback without a secret", async () => {

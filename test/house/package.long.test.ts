@@ -317,7 +317,7 @@ describe("the package", () => {
       import { Network } from "mosaik";
       const first = await Network.create("one", { listen: "127.0.0.1:0", logger: false });
       const [listen] = first.status().addresses;
-      await Network.create("one", { listen, logger: false }).catch(({ code }) => console.log(code));
+      await Network.create("one", { listen, logger: false, takeoverTimeoutMs: 150 }).catch(({ code }) => console.log(code));
       await first.close();`;
     const child = spawnSync(process.execPath, ["--input-type=module", "-e", program], {
       cwd: project,

@@ -98,6 +98,8 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/tickets\/host\/pod\.ts$/, names: names("process") },
   // The `MOSAIK_*` variables, the files that they name, and the program that prints a ticket.
   { path: /^src\/settings\//, names: names("process node:fs node:child_process") },
+  // The number that pm2 gives a worker, the signals that stop it, and its directory.
+  { path: /^src\/network\/worker-slots\.ts$/, names: names("process node:fs node:path") },
   // A command line is not part of the library that it runs.
   {
     path: /^(src\/cli\/.*|test\/random\/(main|processes))\.ts$/,

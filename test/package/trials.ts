@@ -1,6 +1,7 @@
 import { FRAMEWORKS } from "./frameworks.ts";
 import { MANAGERS } from "./managers.ts";
 import { NODES } from "./nodes.ts";
+import { PM2 } from "./pm2.ts";
 import { PROJECTS } from "./projects.ts";
 import { README } from "./readme.ts";
 import { RELEASED } from "./released.ts";
@@ -8,4 +9,13 @@ import { RUNTIMES } from "./runtimes.ts";
 import type { Trial } from "./trial.ts";
 
 /** Long ones come first, so that both places have work until the end. */
-export const TRIALS: readonly Trial[] = [...NODES, FRAMEWORKS, ...MANAGERS, ...PROJECTS, ...RUNTIMES, RELEASED, README];
+export const TRIALS: readonly Trial[] = [
+  ...PM2,
+  ...NODES,
+  FRAMEWORKS,
+  ...MANAGERS,
+  ...PROJECTS,
+  ...RUNTIMES,
+  RELEASED,
+  README,
+];

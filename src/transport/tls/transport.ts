@@ -15,7 +15,7 @@ import {
   type Protocol,
   type Transport,
 } from "../types.ts";
-import { Acceptor } from "./acceptor.ts";
+import { Acceptor, type AcceptorOptions } from "./acceptor.ts";
 import { makeCredentials, makeSecureContext } from "./certificate.ts";
 import type { TlsConnection } from "./connection.ts";
 import { dialAddress, resolveHost } from "./dialer.ts";
@@ -27,6 +27,8 @@ export interface TlsTransportOptions {
   readonly identity: Identity;
   /** The address to listen on, as `host:port`. Port 0 means any free port. Undefined means any free port on loopback. */
   readonly listen: Address | undefined;
+  /** A second address that the workers of a host share. The transport listens there too whenever no other process does. */
+  readonly shared?: Address | undefined;
   /** Replaces `LIMITS` in tests. */
   readonly limits?: Partial<TransportLimits>;
 }
@@ -42,6 +44,8 @@ export function tlsTransport(options: TlsTransportOptions): Transport {
 
 /** Time after which a missing address is checked again. */
 const SECOND_LOOK_MS = 2_000;
+/** How often a transport checks whether the shared address has become free. */
+const SHARED_RETRY_MS = 1_000;
 
 type DialOptions = Parameters<Transport["dial"]>[2];
 
@@ -57,6 +61,9 @@ class TlsTransport implements Transport {
   #context: SecureContext | undefined;
   #isListening = false;
   #acceptor: Acceptor | undefined;
+  readonly #shared: HostAndPort | undefined;
+  #sharedAcceptor: Acceptor | undefined;
+  #sharedRetry: Timer | undefined;
   /** The bound port. Undefined while the transport does not listen. */
   #port: number | undefined;
   /** Addresses of this host at the last `refresh`. */
@@ -67,10 +74,11 @@ class TlsTransport implements Transport {
   #localAddresses: readonly Address[] = [];
   #closing: Promise<void> | undefined;
 
-  constructor({ env, identity, listen = "127.0.0.1:0", limits }: TlsTransportOptions) {
+  constructor({ env, identity, listen = "127.0.0.1:0", shared, limits }: TlsTransportOptions) {
     const parsed = parseAddress(listen);
     if (parsed === undefined) throw badOption("listen", `must be \`host:port\`, got ${listen}`);
     this.#listen = parsed;
+    this.#shared = shared === undefined ? undefined : parseAddress(shared);
     this.#env = env;
     this.#identity = identity;
     this.#limits = transportLimits(limits);
@@ -85,7 +93,7 @@ class TlsTransport implements Transport {
     assert(!this.#isListening, "listen must be called only once");
     this.#isListening = true;
     const context = this.#secureContext();
-    const acceptor = new Acceptor({
+    const options: AcceptorOptions = {
       env: this.#env,
       selfId: this.#identity.peerId,
       context,
@@ -97,10 +105,20 @@ class TlsTransport implements Transport {
         onConnection(connection);
       },
       sockets: this.#sockets,
-    });
-    this.#acceptor = acceptor;
-    this.#port = await acceptor.listen(this.#listen);
+    };
+    this.#acceptor = new Acceptor(options);
+    this.#port = await this.#acceptor.listen(this.#listen);
     this.refresh();
+    if (this.#shared !== undefined) await this.#listenShared(this.#shared, options);
+  }
+
+  async #listenShared(address: HostAndPort, options: AcceptorOptions): Promise<void> {
+    if (this.#closing !== undefined) return;
+    this.#sharedAcceptor = new Acceptor(options);
+    await this.#sharedAcceptor.listen(address).catch(() => {
+      if (this.#closing !== undefined) return;
+      this.#sharedRetry = this.#env.after(SHARED_RETRY_MS, () => void this.#listenShared(address, options));
+    });
   }
 
   refresh(): void {
@@ -174,6 +192,8 @@ class TlsTransport implements Transport {
   async #close(): Promise<void> {
     this.#dials.endAll(new DialError("unreachable", "the transport is closed"));
     this.#acceptor?.close();
+    this.#sharedAcceptor?.close();
+    this.#sharedRetry?.cancel();
     this.#secondLook?.cancel();
     this.#localAddresses = [];
     for (const connection of this.#connections) connection.destroy();

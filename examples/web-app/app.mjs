@@ -1,0 +1,76 @@
+// A web application with sessions, a rate limit, a cache and socket.io, shared by all its pm2 workers. See README.md in this folder.
+import { once } from "node:events";
+import { createServer } from "node:http";
+import express from "express";
+import { rateLimit } from "express-rate-limit";
+import session from "express-session";
+import { Keyv } from "keyv";
+import { defineMap, Network } from "mosaik";
+import { keyvStore, rateLimitStore, sessionStore, socketAdapter } from "mosaik/adapters";
+import { handler } from "mosaik/http";
+import { Server } from "socket.io";
+import { ClusterAdapterWithHeartbeat } from "socket.io-adapter";
+
+const network = await Network.fromEnv("web-app");
+const web = network.collections.join("web", { expect: Number(process.env.MOSAIK_EXPECT ?? 1) });
+const notes = web.collection(defineMap("notes"));
+const cache = new Keyv({ store: keyvStore(web) });
+cache.on("error", (error) => console.error(error));
+
+const app = express();
+const server = createServer(app);
+// Long polling would need sticky sessions, which pm2 does not have.
+const io = new Server(server, {
+  transports: ["websocket"],
+  adapter: socketAdapter(ClusterAdapterWithHeartbeat, network),
+});
+
+app.use(handler(network)); // /livez, /readyz and /metrics
+app.use(rateLimit({ windowMs: 60_000, limit: Number(process.env.RATE_LIMIT ?? 600), store: rateLimitStore(web) }));
+const secret = process.env.COOKIE_SECRET ?? "only to try it out";
+app.use(session({ store: sessionStore(session.Store, web), secret, resave: false, saveUninitialized: false }));
+
+app.post("/login/:user", ({ params, session }, response, next) => {
+  session.user = params.user;
+  // Saving before the response means that a client never gets a cookie for a session that was not stored.
+  session.save((error) => (error ? next(error) : response.json({ user: session.user })));
+});
+
+app.use(({ session }, response, next) => {
+  if (session.user === undefined) response.status(401).json({ error: "log in first: POST /login/NAME" });
+  else next();
+});
+
+app.get("/me", ({ session }, response) => response.json({ user: session.user, worker: process.pid }));
+
+app.put("/notes/:id", express.text({ type: "*/*" }), async ({ params, session, body = "" }, response) => {
+  const note = { id: params.id, user: session.user, text: body };
+  await notes.set(note.id, note);
+  io.emit("note", note); // to the clients of all workers
+  response.json(note);
+});
+
+app.get("/notes", async (_, response) => {
+  await web.sync(); // catch up with writes acknowledged by any worker
+  response.json([...notes.values()]);
+});
+
+app.get("/stats", async ({ session: { user } }, response) => {
+  let stats = await cache.get(user);
+  if (stats === undefined) {
+    stats = { notes: [...notes.values()].filter((note) => note.user === user).length };
+    await cache.set(user, stats, 5_000);
+  }
+  response.json(stats);
+});
+
+await network.when.ready();
+await once(server.listen(Number(process.env.PORT ?? 8080), process.env.HOST ?? "127.0.0.1"), "listening");
+process.send?.("ready"); // pm2 may now stop the worker that this one replaces
+
+process.once("SIGINT", async () => {
+  void io.close(); // disconnects this worker's sockets, and closes the server once its requests are finished
+  await once(server, "close", { signal: AbortSignal.timeout(4_000) }).catch(() => {});
+  await network.close();
+  process.exit();
+});
