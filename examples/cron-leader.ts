@@ -6,10 +6,7 @@
 // the host:port of a running node.
 import { Network } from "mosaik";
 
-const network = await Network.create("billing", {
-  secret: process.env["MOSAIK_SECRET"],
-  bootstrap: process.env["MOSAIK_BOOTSTRAP"],
-});
+const network = await Network.fromEnv("billing");
 process.once("SIGTERM", () => void network.close());
 
 const cron = network.groups.join("nightly-invoices", { expect: Number(process.env["CRON_EXPECT"] ?? 1) });

@@ -19,12 +19,7 @@ const Orders = defineStream("orders", {
   matches: (order, wanted: { minCents: number }) => order.cents >= wanted.minCents,
 });
 
-await using network = await Network.create("shop", {
-  secret: process.env["MOSAIK_SECRET"],
-  listen: process.env["MOSAIK_LISTEN"] ?? "127.0.0.1:0",
-  bootstrap: process.env["MOSAIK_BOOTSTRAP"],
-  tags: "shop",
-});
+await using network = await Network.fromEnv("shop", { tags: "shop" });
 
 if (process.argv[2] === "produce") {
   // With `wait`, the slowest consumer sets the pace, so a consumer misses nothing while it stays connected.

@@ -7,7 +7,6 @@
 // By default this forms a single-node group. For three nodes, give each MOSAIK_EXPECT=3, the same MOSAIK_SECRET and a different PORT.
 // Start the first with MOSAIK_LISTEN=127.0.0.1:7000, and the others with MOSAIK_BOOTSTRAP=127.0.0.1:7000.
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { defineMachine, MosaikError, Network } from "mosaik";
@@ -19,13 +18,7 @@ const Visits = defineMachine("visits", {
   queries: { count: (visits) => visits.count },
 });
 
-const secretFile = process.env["MOSAIK_SECRET_FILE"];
-const network = await Network.create("shop", {
-  secret: secretFile === undefined ? process.env["MOSAIK_SECRET"] : readFileSync(secretFile, "utf8"),
-  listen: process.env["MOSAIK_LISTEN"],
-  bootstrap: process.env["MOSAIK_BOOTSTRAP"],
-  dataDir: process.env["MOSAIK_DATA_DIR"],
-});
+const network = await Network.fromEnv("shop");
 const visits = network.groups.join("visits", { machine: Visits, expect: Number(process.env["MOSAIK_EXPECT"] ?? 1) });
 // Serves /livez, /readyz and /metrics. This service cannot work without its group, so probes use /readyz?group=visits.
 const health = handler(network);

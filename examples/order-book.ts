@@ -61,10 +61,7 @@ const OrderBook = defineMachine("order-book", {
   queries: { top: (book) => ({ bid: book.best("bid"), ask: book.best("ask") }) },
 });
 
-const network = await Network.create("exchange", {
-  secret: process.env["MOSAIK_SECRET"],
-  bootstrap: process.env["MOSAIK_BOOTSTRAP"],
-});
+const network = await Network.fromEnv("exchange");
 const book = network.groups.join("eth-usdc", { machine: OrderBook, expect: 1 });
 
 const seen: Applied<typeof OrderBook>[] = [];

@@ -16,12 +16,7 @@ declare module "express-session" {
   }
 }
 
-const network = await Network.create("shop", {
-  secret: process.env["MOSAIK_SECRET"],
-  listen: process.env["MOSAIK_LISTEN"],
-  bootstrap: process.env["MOSAIK_BOOTSTRAP"],
-  dataDir: process.env["MOSAIK_DATA_DIR"],
-});
+const network = await Network.fromEnv("shop");
 const group = network.collections.join("shop", { expect: Number(process.env["MOSAIK_EXPECT"] ?? 1) });
 const shop = new Shop(group);
 
