@@ -14,7 +14,7 @@ import { ClusterAdapterWithHeartbeat } from "socket.io-adapter";
 const network = await Network.fromEnv("web-app");
 const web = network.collections.join("web", { expect: Number(process.env.MOSAIK_EXPECT ?? 1) });
 const notes = web.collection(defineMap("notes"));
-const cache = new Keyv({ store: keyvStore(web) });
+const cache = new Keyv({ store: keyvStore(web, { evictAboveBytes: 16 * 1024 * 1024 }) });
 cache.on("error", (error) => console.error(error));
 
 const app = express();
