@@ -64,6 +64,8 @@ app.get("/stats", async ({ session: { user } }, response) => {
   response.json(stats);
 });
 
+// `pm2 start` waits for each worker before it starts the next, but a new group needs all of them. If no leader is known by then, let pm2 continue.
+setTimeout(() => web.term === 0 && process.send?.("ready"), 2_000);
 await network.when.ready();
 await once(server.listen(Number(process.env.PORT ?? 8080), process.env.HOST ?? "127.0.0.1"), "listening");
 process.send?.("ready"); // pm2 may now stop the worker that this one replaces

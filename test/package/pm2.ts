@@ -1,5 +1,5 @@
 // Runs examples/web-app under real pm2, and replaces its workers under load.
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, ok } from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, mkdtempSync } from "node:fs";
@@ -93,7 +93,12 @@ async function checkBroadcast({ port }: Host): Promise<void> {
 
 async function reloadsAndKills(host: Host, isOnDisk: boolean): Promise<void> {
   const [load, killsMs] = [new WebLoad(host.port), [] as number[]];
+  const firstStartMs = performance.now();
   await host.pm2("start", CONFIG);
+  ok(
+    performance.now() - firstStartMs < 120_000,
+    "pm2 waited out `listen_timeout` for workers that needed the next one",
+  );
   await serving(host);
   await load.during(async () => {
     for (let reload = 1; reload <= 10; reload++) {
