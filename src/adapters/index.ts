@@ -9,4 +9,4 @@ export { type KeyvOptions, type KeyvStorage, keyvStore } from "./keyv.ts";
 export type { StoreOptions } from "./options.ts";
 export { type LimitStorage, rateLimitStore } from "./rate-limit.ts";
 export { type SessionOptions, sessionStore } from "./sessions.ts";
-export { type SocketOptions, socketAdapter } from "./socket-io.ts";
+export { type SocketOptions, socketAdapter } from "./socket-io/index.ts";

@@ -315,6 +315,18 @@ export const LIMITS = {
   streamConsumersMax: 4_096,
   /** A closing producer waits this long for its consumers to take the queued values. */
   streamDrainTimeoutMs: 5_000,
+  // ── socket.io ──
+  /** One encoded broadcast, request or reply. */
+  socketMessageBytesMax: 128 * MiB,
+  /** How far another server may fall behind, in messages and bytes, before it misses the oldest ones. */
+  socketQueuedMax: 262_144,
+  socketQueuedBytesMax: 256 * MiB,
+  /** Requests of one server that wait for replies. */
+  socketRequestsMax: 262_144,
+  /** Namespaces that are tracked for each server that runs 0.2.0. */
+  socketNamespacesMax: 16_384,
+  /** The broadcasts that one server keeps in the group for connection state recovery. */
+  socketRecoveryBytesMax: 8 * MiB,
 
   /** Events queued for a slow subscriber. Beyond this, it gets a `reset` instead. */
   subscriptionItemsMax: 1_024,

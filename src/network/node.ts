@@ -22,6 +22,7 @@ import {
   MosaikError,
   memoryBytes,
   mosaikError,
+  orAborted,
   type Problem,
   Problems,
   requireCalls,
@@ -52,6 +53,7 @@ import {
 } from "../storage/index.ts";
 import { StreamRegistry, type Streams } from "../streams/index.ts";
 import { type CountingEndpoint, createEndpoint, type Transport, tlsTransport } from "../transport/index.ts";
+import { INTERNALS, type NodeInternals } from "./internals.ts";
 import { NetworkMetrics } from "./metrics.ts";
 import { type CheckedOptions, checkNetworkOptions, type NetworkOptions, type NetworkUpdate } from "./options.ts";
 import { RememberedVoters, type SmallFile } from "./remembered-voters.ts";
@@ -183,6 +185,8 @@ export class Node {
   readonly #rememberedVoters: RememberedVoters;
   readonly #operatorDesk: OperatorDesk | undefined;
   readonly #world: World;
+  /** What adapters have to finish before the node is ready. */
+  readonly #startups = new Set<Promise<void>>();
   #resolveClosed: (cause: MosaikError | undefined) => void = () => {};
   #closing: Promise<void> | undefined;
 
@@ -242,6 +246,7 @@ export class Node {
     this.#collections = this.#makeCollections(env, identity.peerId, logger);
     this.#metrics = this.#makeMetrics(name, options);
     this.#operatorDesk = this.#makeOperatorDesk(logger);
+    this.#offerInternals(options);
     if (options.inspection) this.#offerInspection(options);
     for (const part of [this, this.#streams, this.#groups, this.#collections]) bindMethods(part);
     showAs(this, () => ({ id: this.id, peerId: this.peerId, ...this.status() }));
@@ -289,6 +294,20 @@ export class Node {
       describe: (peer) => (peer === selfId ? "this node" : describePeer(peer, this.#discovery.directory.get(peer))),
       onOpened: (...opened) => this.#metrics.addCollections(...opened),
     });
+  }
+
+  #offerInternals({ logger, bootstrap }: CheckedOptions): void {
+    const value: NodeInternals = {
+      env: this.#world.env,
+      logger,
+      hasBootstrap: bootstrap.length > 0,
+      producersOf: (stream) => this.#streams.producersOf(stream),
+      delayReady: (work) => {
+        this.#startups.add(work);
+        void work.then(() => this.#startups.delete(work));
+      },
+    };
+    Object.defineProperty(this, INTERNALS, { value });
   }
 
   #offerInspection({ logger }: CheckedOptions): void {
@@ -438,7 +457,8 @@ export class Node {
           throw error;
         }),
     );
-    await Promise.all([this.#streams.whenOnline(signal), ...groups]);
+    const startups = [...this.#startups].map((work) => orAborted(work, signal));
+    await Promise.all([this.#streams.whenOnline(signal), ...groups, ...startups]);
   }
 
   #fail(cause: unknown): void {

@@ -1,5 +1,5 @@
 import { badOption, LIMITS, type MosaikError, mosaikError, Scope } from "../env/index.ts";
-import { hash, UniqueId } from "../identity/index.ts";
+import { hash, type PeerId, UniqueId } from "../identity/index.ts";
 import { LinkRefused, type ProtocolHandler } from "../transport/index.ts";
 import { CLOSE, encodeMessagePack } from "../wire/index.ts";
 import { ConnectionCap } from "./connection-cap.ts";
@@ -123,6 +123,11 @@ export class StreamRegistry implements Streams {
       await node.close();
       if (this.#consumers.delete(node)) this.#figures.end(runtime.name);
     });
+  }
+
+  /** The other peers that advertise a stream. */
+  producersOf(name: string): readonly PeerId[] {
+    return this.#context.directory.producing(this.#idOf(name)).map(({ id }) => id);
   }
 
   /** Totals of all streams, open and closed, for metrics. */

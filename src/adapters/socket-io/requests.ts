@@ -1,0 +1,133 @@
+import { type Env, LIMITS, mosaikError, type Timer } from "../../env/index.ts";
+import { type ClusterMessage, type Data, TYPE } from "./protocol.ts";
+
+/** The same as in socket.io's own cluster adapter. */
+const TIMEOUT_MS = 5_000;
+
+export interface ServerRequest {
+  readonly namespace: string;
+  /** Default: 5 seconds without any progress, so that a large reply can take longer. */
+  readonly timeoutMs?: number | undefined;
+  /** Called with the reply of each server that has the namespace. */
+  readonly onReply: (data: Data) => void;
+  /** For a broadcast: called with each client's acknowledgement. These follow the reply with their count. */
+  readonly onAck?: (value: unknown) => void;
+  /** Called once, when all servers have replied or the request has failed. */
+  readonly onDone: (error: Error | null) => void;
+}
+
+interface Pending {
+  readonly request: ServerRequest;
+  /** Undefined until the request is sent. */
+  missing: Set<string> | undefined;
+  acksDue: number;
+  isDone: boolean;
+  timer: Timer;
+}
+
+/** The requests of one server that wait for replies from the others. */
+export class Requests {
+  readonly #env: Env;
+  readonly #call: (callback: () => void) => void;
+  readonly #pending = new Map<string, Pending>();
+  #nextId = 1;
+
+  /** @param call - runs application code, and reports its errors */
+  constructor(env: Env, call: (callback: () => void) => void) {
+    this.#env = env;
+    this.#call = call;
+  }
+
+  get isEmpty(): boolean {
+    return this.#pending.size === 0;
+  }
+
+  /** Returns the id of the request. @throws `overloaded` */
+  add(request: ServerRequest): string {
+    if (this.#pending.size >= LIMITS.socketRequestsMax) {
+      const message = `${this.#pending.size} socket.io requests are already waiting for other servers; await some first`;
+      throw mosaikError("overloaded", message, { hidden: { rejected: [] } });
+    }
+    const id = String(this.#nextId++);
+    this.#pending.set(id, { request, missing: undefined, acksDue: 0, isDone: false, timer: this.#timer(id, request) });
+    return id;
+  }
+
+  cancel(id: string): void {
+    this.#pending.get(id)?.timer.cancel();
+    this.#pending.delete(id);
+  }
+
+  onSent(id: string, servers: readonly string[]): void {
+    const pending = this.#pending.get(id);
+    if (pending === undefined) return;
+    pending.missing = new Set(servers);
+    // Callbacks must not run before the call that made the request has returned.
+    if (servers.length === 0) void Promise.resolve().then(() => this.#check(id, pending));
+  }
+
+  onReply(server: string, { type, data }: ClusterMessage): void {
+    const id = data?.requestId ?? "";
+    const pending = this.#pending.get(id);
+    if (pending === undefined) return;
+    if (type === TYPE.clientAck) {
+      pending.acksDue--;
+      this.#call(() => pending.request.onAck?.(data?.packet));
+    } else {
+      pending.missing?.delete(server);
+      pending.acksDue += data?.clientCount ?? 0;
+      if (type !== TYPE.noNamespace && !pending.isDone) pending.request.onReply(data as Data);
+    }
+    this.#check(id, pending);
+  }
+
+  /** Restarts the default timeout of the requests that wait for a server, because it is sending a large message. */
+  onProgress(server: string): void {
+    for (const [id, pending] of this.#pending) {
+      if (pending.request.timeoutMs !== undefined || pending.missing?.has(server) !== true) continue;
+      pending.timer.cancel();
+      pending.timer = this.#timer(id, pending.request);
+    }
+  }
+
+  /** @param namespace - set if the server closed only this namespace */
+  onGone(server: string, isLost: boolean, namespace?: string): void {
+    for (const [id, pending] of [...this.#pending]) {
+      if (namespace !== undefined && namespace !== pending.request.namespace) continue;
+      if (pending.missing?.delete(server) !== true) continue;
+      if (isLost) this.#fail(id, new Error("lost the connection to a socket.io server before it responded"));
+      else this.#check(id, pending);
+    }
+  }
+
+  close(): void {
+    for (const id of [...this.#pending.keys()]) {
+      this.#fail(id, mosaikError("closed", "the socket.io server or its network closed before all servers responded"));
+    }
+  }
+
+  #timer(id: string, { timeoutMs = TIMEOUT_MS }: ServerRequest): Timer {
+    return this.#env.after(timeoutMs, () => {
+      // Applications match this text, which is that of socket.io's own cluster adapter.
+      this.#fail(id, new Error(`timeout reached: missing ${this.#pending.get(id)?.missing?.size ?? "all"} responses`));
+    });
+  }
+
+  #check(id: string, pending: Pending): void {
+    if (pending.missing?.size !== 0) return;
+    if (pending.acksDue <= 0) this.cancel(id);
+    this.#finish(pending, null);
+  }
+
+  #fail(id: string, error: Error): void {
+    const pending = this.#pending.get(id);
+    this.cancel(id);
+    if (pending !== undefined) this.#finish(pending, error);
+  }
+
+  #finish(pending: Pending, error: Error | null): void {
+    if (pending.isDone) return;
+    pending.isDone = true;
+    this.#call(() => pending.request.onDone(error));
+  }
+}

@@ -1,0 +1,23 @@
+import { badOption, type Env, type Logger } from "../env/index.ts";
+import type { PeerId } from "../identity/index.ts";
+
+/** What the adapters need from a node, beyond its public API. */
+export interface NodeInternals {
+  readonly env: Env;
+  readonly logger: Logger;
+  readonly hasBootstrap: boolean;
+  /** The other peers that advertise a stream, whether or not they are connected. */
+  producersOf(stream: string): readonly PeerId[];
+  /** Makes `when.ready` wait for `work` too, which must end and never reject. */
+  delayReady(work: Promise<void>): void;
+}
+
+// A global symbol, because the network may come from another copy of the package.
+export const INTERNALS = Symbol.for("mosaik.node/1");
+
+/** @throws `bad-option` */
+export function internalsOf(network: object): NodeInternals {
+  const internals: unknown = Reflect.get(Object(network), INTERNALS);
+  if (internals === undefined) throw badOption("network", "must be the result of `await Network.create(...)`");
+  return internals as NodeInternals;
+}
