@@ -1,20 +1,31 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
+import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import {
+  type Family,
+  isGoneWithin,
+  killFamily,
+  markedEnvironment,
+  sharedFamily,
+  sharesTerminal,
+  signalFamily,
+} from "./process-family.ts";
+import { BROADCAST_MS, SignalWitness } from "./signal-witness.ts";
 import { exitCodeOfSignal, PASSED_SIGNALS } from "./signals.ts";
 
-/**
- * A message from the lease holder to its guard. A message without a signal confirms the lease, and the first of
- * these starts the program.
- */
+/** A message from the lease holder to its guard, or from a guard to its backup. */
 export interface GuardOrder {
   /** How much longer the program may run. The first such order starts it. */
   readonly allowedMs?: number;
-  /** The guard passes this signal on to the program. */
+  /** The guard sends this signal to the program. */
   readonly signal?: NodeJS.Signals;
+  /** The lease holder received `signal`, so the program may have received it too. */
+  readonly isForwarded?: boolean;
+  /** The processes that a backup guard watches. */
+  readonly family?: Family;
 }
 
-/** A message from the guard: first the program's process id, then its exit status. */
-export type GuardReport = { readonly pid: number | undefined } | ProgramEnd;
+/** A message from the guard: first the program's processes, then its exit status. */
+export type GuardReport = { readonly family: Family } | ProgramEnd;
 
 export interface ProgramEnd {
   /** The program's exit code, or 128 plus the number of the signal that killed it. */
@@ -23,7 +34,7 @@ export interface ProgramEnd {
   readonly isCutShort: boolean;
 }
 
-/** The first argument of a process that is a guard. The other ones are the program and its arguments. */
+/** The first argument of a process that is a guard. The other ones are the program and its arguments; a backup guard has none. */
 export const GUARD = "--guard";
 
 /** When the host resumes from suspension, the program is killed within this time. */
@@ -32,122 +43,138 @@ const SUSPENDED_LOOK_MS = 500;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 /** Children that outlive the program get SIGTERM, and SIGKILL after this time. */
 const CHILDREN_MS = 2_000;
-/** Only a process blocked on a broken disk survives SIGKILL for longer. */
-const KILLED_MS = 500;
-const LOOK_EVERY_MS = 20;
+/** The signals with which a terminal suspends a job. */
+const STOP_SIGNALS: readonly NodeJS.Signals[] = ["SIGTSTP", "SIGTTIN", "SIGTTOU"];
+
+export function spawnGuard(program: readonly string[], options: SpawnOptions): ChildProcess {
+  return spawn(process.execPath, [...process.execArgv, process.argv[1] ?? "", GUARD, ...program], options);
+}
+
+export function sendOrder(guard: ChildProcess | undefined, order: GuardOrder): void {
+  // The guard may be gone already.
+  if (guard?.connected) guard.send(order, () => {});
+}
 
 /**
- * Runs a program in a dedicated process group, and kills that group when the lease holder is gone.
+ * Runs a program, and kills it with its descendants when the lease holder is gone.
  *
  * The lease holder cannot do this itself, because it may be killed with `kill -9` or suspended while the lease expires. So it
  * regularly sends how much longer the program may run, and the guard enforces that deadline.
  */
-export function runGuard([file = "", ...args]: readonly string[]): void {
-  let program: ChildProcess | undefined;
-  let isCutShort = false;
-  let limit: NodeJS.Timeout | undefined;
-  /** The deadline by the wall clock, because timers may pause while the host is suspended. A clock jump past it also kills the program. */
-  let limitWallMs = Number.POSITIVE_INFINITY;
-  const finish = (exitCode: number): void => {
-    clearTimeout(limit);
-    clearInterval(looking);
-    // An order that is still on its way must not start the program now.
-    process.removeAllListeners("message");
-    report({ exitCode, isCutShort }, () => process.exit());
-  };
-  const cutShort = (): void => {
-    isCutShort = true;
-    signalGroup(program, "SIGKILL");
-  };
-  const look = (): void => {
-    if (Date.now() > limitWallMs) cutShort();
-  };
-  const looking = setInterval(look, SUSPENDED_LOOK_MS);
-  // A signal for the whole session reaches the program, too, and the guard goes after it.
-  for (const name of PASSED_SIGNALS) process.on(name, () => {});
-  process.on("disconnect", () => {
-    signalGroup(program, "SIGKILL");
-    process.exit();
-  });
-  process.on("message", ({ signal, allowedMs }: GuardOrder) => {
-    if (allowedMs !== undefined) {
-      // After a suspension, the lease holder may not know yet that the lease has moved on.
-      look();
-      clearTimeout(limit);
-      limit = setTimeout(cutShort, Math.min(allowedMs, TIMER_MS_MAX));
-      limitWallMs = Date.now() + allowedMs;
-      program ??= start(file, args, finish);
-    }
-    if (signal === undefined) return;
-    if (program === undefined) finish(exitCodeOfSignal(signal));
-    else signalGroup(program, signal);
-  });
+export function runGuard(program: readonly string[]): void {
+  // The guard must outlast the program, whatever signal they both get.
+  for (const name of [...PASSED_SIGNALS, ...STOP_SIGNALS]) process.on(name, () => {});
+  const guard = new Guard(program);
+  process.on("disconnect", () => guard.abandon());
+  process.on("message", (order: GuardOrder) => guard.obey(order));
 }
 
-function start(file: string, args: readonly string[], finish: (exitCode: number) => void): ChildProcess {
-  const program = spawn(file, args, { stdio: "inherit", detached: true });
-  report({ pid: program.pid });
-  program.on("error", (error: NodeJS.ErrnoException) => {
-    // As shells do: 127 for a program that is not there, 126 for one that cannot run.
-    process.stderr.write(`mosaik: cannot run the command: ${error.code}\n`);
-    finish(error.code === "ENOENT" ? 127 : 126);
-  });
-  program.on("exit", async (code, signal) => {
-    await endChildren(program);
-    finish(code ?? exitCodeOfSignal(signal ?? "SIGKILL"));
-  });
-  return program;
+class Guard {
+  readonly #program: readonly string[];
+  readonly #witness: SignalWitness | undefined;
+  /** At a terminal this guard is part of the shell's job, which `kill -STOP %1` suspends as a whole. Its backup runs outside the job. */
+  readonly #backup: ChildProcess | undefined;
+  #family: Family | undefined;
+  #mayStart: boolean;
+  #isCutShort = false;
+  #hasGotSigterm = false;
+  #limit: NodeJS.Timeout | undefined;
+  /** The deadline by the wall clock, because timers may pause while the host is suspended. A clock jump past it also kills the program. */
+  #limitWallMs = Number.POSITIVE_INFINITY;
+
+  constructor(program: readonly string[]) {
+    this.#program = program;
+    this.#mayStart = program.length > 0;
+    setInterval(() => this.#checkDeadline(), SUSPENDED_LOOK_MS);
+    if (!this.#mayStart) return;
+    this.#witness = new SignalWitness((name) => {
+      this.#hasGotSigterm ||= name === "SIGTERM";
+    });
+    if (sharesTerminal())
+      this.#backup = spawnGuard([], { stdio: ["ignore", "ignore", "ignore", "ipc"], detached: true });
+  }
+
+  obey({ allowedMs, signal, isForwarded, family }: GuardOrder): void {
+    this.#family ??= family;
+    if (allowedMs !== undefined) this.#allow(allowedMs);
+    if (signal === undefined) return;
+    if (this.#family === undefined) {
+      if (this.#mayStart && signal !== "SIGWINCH") this.#finish(exitCodeOfSignal(signal));
+    } else if (isForwarded) void this.#witness?.wasBroadcast(signal).then((was) => was || this.#signal(signal));
+    else this.#signal(signal);
+  }
+
+  abandon(): void {
+    this.#mayStart = false;
+    void killFamily(this.#family).then(() => process.exit());
+  }
+
+  #allow(allowedMs: number): void {
+    // After a suspension, the lease holder may not know yet that the lease has moved on.
+    this.#checkDeadline();
+    clearTimeout(this.#limit);
+    this.#limit = setTimeout(() => this.#cutShort(), Math.min(allowedMs, TIMER_MS_MAX));
+    this.#limitWallMs = Date.now() + allowedMs;
+    if (this.#mayStart) this.#start();
+    sendOrder(this.#backup, { allowedMs });
+  }
+
+  #checkDeadline(): void {
+    if (Date.now() > this.#limitWallMs) this.#cutShort();
+  }
+
+  #cutShort(): void {
+    this.#isCutShort = true;
+    this.#signal("SIGKILL");
+  }
+
+  #signal(signal: NodeJS.Signals): void {
+    this.#hasGotSigterm ||= signal === "SIGTERM";
+    if (signal === "SIGKILL") void killFamily(this.#family);
+    else signalFamily(this.#family, signal);
+  }
+
+  #start(): void {
+    this.#mayStart = false;
+    const [file = "", ...args] = this.#program;
+    const mark = sharesTerminal() ? randomUUID() : undefined;
+    const placement = mark === undefined ? { detached: true } : { env: markedEnvironment(mark) };
+    const child = spawn(file, args, { stdio: "inherit", ...placement });
+    child.on("error", (error: NodeJS.ErrnoException) => {
+      // As shells do: 127 for a program that is not there, 126 for one that cannot run.
+      process.stderr.write(`mosaik: cannot run the command: ${error.code}\n`);
+      this.#finish(error.code === "ENOENT" ? 127 : 126);
+    });
+    child.on("exit", async (code, signal) => {
+      // The backup may have killed the program while this guard was suspended.
+      if (signal === "SIGKILL") this.#checkDeadline();
+      await this.#endChildren();
+      this.#finish(code ?? exitCodeOfSignal(signal ?? "SIGKILL"));
+    });
+    if (child.pid === undefined) return;
+    const family = mark === undefined ? { pid: child.pid } : sharedFamily(child.pid, mark);
+    this.#family = family;
+    report({ family });
+    sendOrder(this.#backup, { family });
+  }
+
+  /** Ends the processes that the program left behind. */
+  async #endChildren(): Promise<void> {
+    // The SIGTERM that ended the program may have reached them too, and many programs treat a second one as an order to abort.
+    if (await isGoneWithin(this.#family, BROADCAST_MS)) return;
+    if (!this.#hasGotSigterm) this.#signal("SIGTERM");
+    if (!(await isGoneWithin(this.#family, CHILDREN_MS))) await killFamily(this.#family);
+  }
+
+  #finish(exitCode: number): void {
+    // An order that is still on its way must not start the program now.
+    this.#mayStart = false;
+    this.#family = undefined;
+    this.#backup?.kill("SIGKILL");
+    report({ exitCode, isCutShort: this.#isCutShort }, () => process.exit());
+  }
 }
 
 function report(given: GuardReport, onSent = (): void => {}): void {
   process.send?.(given, onSent);
-}
-
-/** Ends what the program left behind in its group. */
-async function endChildren(program: ChildProcess): Promise<void> {
-  for (const [signal, ms] of [
-    ["SIGTERM", CHILDREN_MS],
-    ["SIGKILL", KILLED_MS],
-  ] as const) {
-    signalGroup(program, signal);
-    for (let leftMs: number = ms; leftMs > 0 && hasLiving(program); leftMs -= LOOK_EVERY_MS) {
-      await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
-    }
-  }
-}
-
-/**
- * Whether the process group has a live process. In a container without an init process, zombies are never reaped and
- * stay in the group forever.
- */
-function hasLiving(program: ChildProcess): boolean {
-  if (!signalGroup(program, 0)) return false;
-  if (process.platform !== "linux") return true;
-  return readdirSync("/proc").some((name) => {
-    if (!/^\d+$/.test(name)) return false;
-    try {
-      // The name of the program, in brackets, may hold anything.
-      const [state, , group] = readFileSync(`/proc/${name}/stat`, "utf8")
-        .replace(/^.*\) /s, "")
-        .split(" ");
-      return group === String(program.pid) && state !== "Z" && state !== "X";
-    } catch {
-      return false; // it has ended meanwhile
-    }
-  });
-}
-
-/** @param signal - 0 only asks. @returns false if the group is empty */
-export function signalGroup(
-  program: { readonly pid?: number | undefined } | undefined,
-  signal: NodeJS.Signals | 0,
-): boolean {
-  const pid = program?.pid;
-  if (pid === undefined) return false;
-  try {
-    // Windows has no process groups.
-    return process.kill(process.platform === "win32" ? pid : -pid, signal);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "EPERM";
-  }
 }

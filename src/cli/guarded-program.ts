@@ -1,6 +1,7 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { type CliCall, EXIT } from "./cli-command.ts";
-import { GUARD, type GuardOrder, type GuardReport, type ProgramEnd, signalGroup } from "./guard.ts";
+import { type GuardOrder, type GuardReport, type ProgramEnd, sendOrder, spawnGuard } from "./guard.ts";
+import { type Family, killFamily, sharesTerminal } from "./process-family.ts";
 import { exitCodeOfSignal } from "./signals.ts";
 
 /** What allows a program to run. */
@@ -29,16 +30,13 @@ export async function runGuarded(
 ): Promise<ProgramEnd> {
   // From here on signals go to the program.
   signals.asked.throwIfAborted();
-  const guard = spawn(process.execPath, [...process.execArgv, process.argv[1] ?? "", GUARD, ...program], {
+  const guard = spawnGuard(program, {
     // With `--json` standard output is for the document.
     stdio: ["inherit", output.isJson ? 2 : "inherit", "inherit", "ipc"],
-    detached: true,
+    detached: !sharesTerminal(),
     env: { ...process.env, ...variables },
   });
-  const order = (given: GuardOrder): void => {
-    // The guard may be gone already, and its end is awaited below.
-    if (guard.connected) guard.send(given, () => {});
-  };
+  const order = (given: GuardOrder): void => sendOrder(guard, given);
   const allow = (): void => {
     const ms = leftMs();
     if (ms > 0) order({ allowedMs: ms + killAfterMs });
@@ -54,7 +52,7 @@ export async function runGuarded(
   };
   if (lost.aborted) onLost();
   else lost.addEventListener("abort", onLost, { once: true });
-  const endPassing = signals.passTo((signal) => order({ signal }));
+  const endPassing = signals.passTo((signal) => order({ signal, isForwarded: true }));
   try {
     const { exitCode, isCutShort } = await endOf(guard);
     return { exitCode, isCutShort: isCutShort || lost.aborted };
@@ -69,17 +67,17 @@ export async function runGuarded(
 /** Resolves once the program and its children are gone. */
 function endOf(guard: ChildProcess): Promise<ProgramEnd> {
   return new Promise((resolve, reject) => {
-    let pid: number | undefined;
+    let family: Family | undefined;
     let end: ProgramEnd | undefined;
     guard.on("message", (report: GuardReport) => {
-      if ("pid" in report) pid = report.pid;
+      if ("family" in report) family = report.family;
       else end = report;
     });
     guard.on("error", reject);
     // The channel still delivers messages after `exit`.
-    guard.on("close", (code, signal) => {
+    guard.on("close", async (code, signal) => {
       // The guard was killed. The program must not continue without it.
-      if (end === undefined) signalGroup({ pid }, "SIGKILL");
+      if (end === undefined) await killFamily(family);
       resolve(end ?? { exitCode: code || exitCodeOfSignal(signal ?? "SIGKILL"), isCutShort: false });
     });
   });

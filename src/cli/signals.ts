@@ -3,7 +3,7 @@ import { EXIT } from "./cli-command.ts";
 
 const END_SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"];
 /** Signals that `mosaik` itself does not use. */
-const OTHER_SIGNALS: readonly NodeJS.Signals[] = ["SIGUSR1", "SIGUSR2"];
+const OTHER_SIGNALS: readonly NodeJS.Signals[] = ["SIGUSR1", "SIGUSR2", "SIGWINCH"];
 /** Signals that `mosaik` forwards to a program that it runs. */
 export const PASSED_SIGNALS = [...END_SIGNALS, ...OTHER_SIGNALS];
 

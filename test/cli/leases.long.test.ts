@@ -3,6 +3,7 @@
 import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { after, describe, it } from "node:test";
 import { defineLocks, Network } from "../../src/index.ts";
 import { Children, endOf } from "../children.ts";
@@ -29,6 +30,12 @@ function start(args: readonly string[], env: Record<string, string>): ChildProce
   const child = children.add(startMosaik(args, { env }));
   child.stdout?.setEncoding("utf8");
   return child;
+}
+
+/** A process and its descendants, down to this depth. */
+function treeOf(pid: number, depth: number): readonly number[] {
+  const below = depth === 0 ? [] : (readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? []);
+  return [pid, ...below.flatMap((one) => treeOf(Number(one), depth - 1))];
 }
 
 /** Prints its process id, and goes on whatever signal it gets. */
@@ -80,6 +87,25 @@ describe("mosaik lock", () => {
     const [exit] = await Promise.all([once(child, "exit"), once(child.stdout!, "end"), child.kill("SIGTERM")]);
     deepEqual(exit, [143, null]);
   });
+
+  for (const [sender, depth] of [
+    ["systemd, which signals every process", 9],
+    ["`killall node`, which also signals the guard", 1],
+  ] as const) {
+    it(`lets a command and its child each get one SIGTERM from ${sender}`, async () => {
+      const counter = `process.on("SIGTERM", () => { console.log("term"); setTimeout(process.exit, 700); });
+        console.log("on"); setInterval(() => {}, 1000)`;
+      const child = start(
+        ["lock", "shop", "b", "--", "sh", "-c", '"$0" -e "$1" & wait', process.execPath, counter],
+        env,
+      );
+      await once(child.stdout!, "data");
+      const ended = endOf(child);
+      for (const pid of treeOf(child.pid!, depth)) process.kill(pid, "SIGTERM");
+      const { exitCode, stdout } = await ended;
+      deepEqual([exitCode, stdout], [143, "term\n"]);
+    });
+  }
 
   it("ends children that the command left behind, before it frees the lock", async () => {
     const leaving = "sh -c 'trap \"\" TERM; sleep 1000' & exit 0";

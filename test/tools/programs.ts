@@ -27,6 +27,11 @@ export const TOOLS: readonly Tool[] = [
   },
   { name: "chromium", tests: "test/tools/chromium.tools.ts", find: findBrowser },
   { name: "strace", tests: "test/tools/own-store.tools.ts", find: findTracer },
+  {
+    name: "script",
+    tests: "test/tools/terminal.tools.ts",
+    find: () => debianProgram("bsdutils", ["bin", "script"], /util-linux (\S+)/),
+  },
 ];
 
 /** For the tests of that tool, which run only where it is. */

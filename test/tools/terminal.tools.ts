@@ -1,0 +1,122 @@
+// Commands under `mosaik leader` at a real pseudo-terminal, which script(1) provides. `mosaik lock` uses the same guard.
+import { doesNotMatch, equal, ok } from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { describe, it, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { program } from "../program.ts";
+import { tool } from "./programs.ts";
+
+const DEADLINE_MS = 60_000;
+const quoted = (word: string): string => `'${word.replaceAll("'", `'\\''`)}'`;
+
+function underLeader(...command: string[]): string {
+  const { options, path } = program("src/cli/index.ts");
+  const leader = "leader job --expect 1 --network terminal --listen 127.0.0.1:0 --".split(" ");
+  return [process.execPath, ...options, path, ...leader, ...command].map(quoted).join(" ");
+}
+
+async function until(isDone: () => boolean, explain: () => string): Promise<void> {
+  for (const endMs = Date.now() + DEADLINE_MS; !isDone(); await sleep(20)) ok(Date.now() < endMs, explain());
+}
+
+function atTerminal(t: TestContext, line: string) {
+  const env = { PATH: process.env["PATH"], SHELL: "/bin/sh" };
+  const script = spawn(tool("script").path, ["-qec", line, "/dev/null"], { env });
+  t.after(() => script.kill("SIGKILL"));
+  let screen = "";
+  script.stdout.on("data", (text) => (screen += text));
+  return {
+    type: (text: string) => script.stdin.write(text),
+    screen: () => screen,
+    async shows(pattern: RegExp): Promise<readonly string[]> {
+      await until(
+        () => pattern.test(screen),
+        () => `${pattern} is not in: ${screen}`,
+      );
+      return pattern.exec(screen)?.slice(1) ?? [];
+    },
+  };
+}
+
+/** The state and the parent of a process. */
+function statOf(pid: string): readonly string[] {
+  try {
+    return readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
+  } catch {
+    return ["X"];
+  }
+}
+const isAlive = (pid: string): boolean => !["X", "Z"].includes(statOf(pid)[0] ?? "");
+
+/** Starts an orphan without an environment, an orphan in a different process group, and a child. All ignore signals. */
+const SCATTER = `trap '' TERM HUP INT; a=$(env -i sleep 100 >/dev/null & echo $!); b=$(timeout 100 sleep 100 >/dev/null & echo $!)
+  env -i sleep 100 & sleep 0.5; echo "guard $PPID family $$ $a $b $! ."`;
+
+describe("a command at a terminal", () => {
+  it("prompts on /dev/tty, learns of a new window size, and gets each signal once", async (t) => {
+    const counter = `for (const name of ["SIGINT", "SIGWINCH", "SIGTERM"]) process.on(name, () => console.log("got", name));
+      process.on("SIGTERM", () => process.exit(7)); console.log("guard " + process.ppid + " ."); setInterval(() => {}, 1000)`;
+    const ask = `printf 'name? ' >/dev/tty; read name </dev/tty; echo "hello $name at $(tty) ."; exec "$0" -e "$1"`;
+    const terminal = atTerminal(
+      t,
+      `trap : INT; ${underLeader("sh", "-c", ask, process.execPath, counter)}; echo "exit $?"`,
+    );
+    await terminal.shows(/name\? /);
+    terminal.type("ada\n");
+    const [device = ""] = await terminal.shows(/hello ada at (\S+) \./);
+    const [guard = ""] = await terminal.shows(/guard (\d+) \./);
+    spawn("stty", ["-F", device, "cols", "99"]);
+    await terminal.shows(/got SIGWINCH/);
+    terminal.type("\x03");
+    await terminal.shows(/got SIGINT/);
+    // Signals are forwarded in order, so any duplicate would come before this one.
+    process.kill(Number(statOf(guard)[1]), "SIGTERM");
+    await terminal.shows(/exit 7/);
+    equal(
+      terminal
+        .screen()
+        .match(/got \w+/g)
+        ?.join(),
+      "got SIGWINCH,got SIGINT,got SIGTERM",
+    );
+  });
+
+  it("leaves no descendant behind, and spares the other processes of its script", async (t) => {
+    const neighbour = `until [ "$line" ]; do read line; done; echo "$line"; sleep 100 & echo "neighbour $! ."; cat; echo closed; wait`;
+    const command = underLeader("sh", "-c", `${SCATTER}; read line </dev/tty`);
+    const terminal = atTerminal(t, `${command} | { ${neighbour}; }`);
+    const [family = "", other = ""] = await terminal.shows(/family ([\d ]+) \.\s+neighbour (\d+) \./);
+    ok(family.split(" ").every(isAlive));
+    terminal.type("\n");
+    await terminal.shows(/closed/);
+    equal(family.split(" ").filter(isAlive).join(), "");
+    ok(isAlive(other));
+    process.kill(Number(other));
+  });
+
+  for (const blow of [
+    "kill -9 of mosaik",
+    "kill -9 of the guard",
+    "kill -9 of the job",
+    "kill -STOP of the job",
+    "Ctrl-Z",
+  ]) {
+    it(`dies with all its descendants after ${blow}`, async (t) => {
+      const command = underLeader("sh", "-c", `${SCATTER}; wait`);
+      const terminal = atTerminal(t, `set -m; ${command}; read line; echo "shell is" "alive"`);
+      const [guard = "", family = ""] = await terminal.shows(/guard (\d+) family ([\d ]+) \./);
+      const mosaik = Number(statOf(guard)[1]);
+      const isSuspension = !blow.includes("-9");
+      if (isSuspension) t.after(() => isAlive(`${mosaik}`) && process.kill(-mosaik, "SIGKILL"));
+      if (blow === "Ctrl-Z") terminal.type("\x1a");
+      else if (blow.endsWith("job")) process.kill(-mosaik, isSuspension ? "SIGSTOP" : "SIGKILL");
+      else process.kill(blow.endsWith("guard") ? Number(guard) : mosaik, "SIGKILL");
+      const living = (): string => family.split(" ").filter(isAlive).join();
+      await until(() => living() === "", living);
+      doesNotMatch(terminal.screen(), /Error/);
+      terminal.type("\n");
+      await terminal.shows(/shell is alive/);
+    });
+  }
+});
