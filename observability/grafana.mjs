@@ -8,15 +8,19 @@ const PATH = fileURLToPath(new URL("./grafana.json", import.meta.url));
 const WIDTH = 24;
 // Grafana substitutes the variables when it queries Prometheus.
 const DATASOURCE = { type: "prometheus", uid: `\${datasource}` };
-const NETWORK = 'network=~"$network"';
+/** Deployments with the same network name differ in these scrape labels. "All" also matches a label that is absent. */
+const SCOPE_LABELS = ["cluster", "namespace", "job"];
+const SCOPE = [...SCOPE_LABELS, "network"].join(", ");
+const filterOf = (labels) => labels.map((label) => `${label}=~"$${label}"`).join(", ");
+const NETWORK = filterOf([...SCOPE_LABELS, "network"]);
 const GROUP = `${NETWORK}, group=~"$group"`;
 
 const rate = (metric, filter) => `rate(${metric}{${filter}}[$__rate_interval])`;
-/** The 99th percentile. Without `by`, it is computed over all series. */
+/** The 99th percentile of each deployment. */
 const mostly = (metric, filter, by = "") =>
-  `histogram_quantile(0.99, sum by (${by === "" ? "le" : `${by}, le`}) (${rate(`${metric}_bucket`, filter)}))`;
+  `histogram_quantile(0.99, sum by (${SCOPE}, ${by === "" ? "le" : `${by}, le`}) (${rate(`${metric}_bucket`, filter)}))`;
 /** All members report the same value for their group. */
-const ofGroup = (metric) => `max by (network, group) (${metric}{${GROUP}})`;
+const ofGroup = (metric) => `max by (${SCOPE}, group) (${metric}{${GROUP}})`;
 
 /** Rows of panels. A panel is `kind(title, description, unit, query, legend or colours)`. */
 const ROWS = [
@@ -33,10 +37,10 @@ const ROWS = [
         colors: { yellow: 1 },
       }),
       number("Commands per second", "Total for all groups.", "ops", {
-        query: `sum(max by (network, group) (${rate("mosaik_group_commands_applied_total", GROUP)}))`,
+        query: `sum(max by (${SCOPE}, group) (${rate("mosaik_group_commands_applied_total", GROUP)}))`,
       }),
-      number("Command latency (p99)", "From `execute` to its result.", "s", {
-        query: mostly("mosaik_group_command_seconds", GROUP),
+      number("Command latency (p99)", "From `execute` to its result, in the slowest deployment.", "s", {
+        query: `max(${mostly("mosaik_group_command_seconds", GROUP)} >= 0)`,
         colors: { yellow: 0.25, red: 1 },
       }),
       number("Disk sync latency (p99)", "On the slowest node.", "s", {
@@ -50,31 +54,31 @@ const ROWS = [
     height: 8,
     panels: [
       lines("Commands per second", "", "ops", {
-        query: `max by (network, group) (${rate("mosaik_group_commands_applied_total", GROUP)})`,
+        query: `max by (${SCOPE}, group) (${rate("mosaik_group_commands_applied_total", GROUP)})`,
         legend: "{{group}}",
       }),
       lines("Command latency (p99)", "Measured on the nodes that call `execute`.", "s", {
-        query: mostly("mosaik_group_command_seconds", GROUP, "network, group"),
+        query: mostly("mosaik_group_command_seconds", GROUP, "group"),
         legend: "{{group}}",
       }),
       timeline("Leader", "A gap means that the group had no leader.", "short", {
-        query: `max by (group, instance) (mosaik_group_leader{${GROUP}}) == 1`,
+        query: `max by (${SCOPE}, group, instance) (mosaik_group_leader{${GROUP}}) == 1`,
         legend: "{{group}}: {{instance}}",
       }),
       lines("Elections in 5 minutes", "Commands wait for about a second during an election.", "short", {
-        query: `${ofGroup("mosaik_group_term")} - max by (network, group) (mosaik_group_term{${GROUP}} offset 5m)`,
+        query: `${ofGroup("mosaik_group_term")} - max by (${SCOPE}, group) (mosaik_group_term{${GROUP}} offset 5m)`,
         legend: "{{group}}",
       }),
       lines("Replication lag", "Committed log entries that a member has not applied yet.", "short", {
-        query: `${ofGroup("mosaik_group_commit_index")} - on (network, group) group_right () max by (network, group, instance) (mosaik_group_applied_index{${GROUP}})`,
+        query: `${ofGroup("mosaik_group_commit_index")} - on (${SCOPE}, group) group_right () max by (${SCOPE}, group, instance) (mosaik_group_applied_index{${GROUP}})`,
         legend: "{{group}} on {{instance}}",
       }),
       lines("Pending calls", "Grows while the group has no leader or is overloaded.", "short", {
-        query: `sum by (network, group) (mosaik_group_commands_waiting{${GROUP}})`,
+        query: `sum by (${SCOPE}, group) (mosaik_group_commands_waiting{${GROUP}})`,
         legend: "{{group}}",
       }),
       lines("Failed calls per second", "", "ops", {
-        query: `sum by (network, group, code) (${rate("mosaik_group_commands_failed_total", GROUP)})`,
+        query: `sum by (${SCOPE}, group, code) (${rate("mosaik_group_commands_failed_total", GROUP)})`,
         legend: "{{group}}: {{code}}",
       }),
       lines("State machine apply time (p99)", "The node's event loop is blocked during this time.", "s", {
@@ -103,15 +107,15 @@ const ROWS = [
     height: 7,
     panels: [
       lines("Values sent per second", "Counted once per consumer.", "ops", {
-        query: `sum by (network, stream) (${rate("mosaik_stream_values_sent_total", NETWORK)})`,
+        query: `sum by (${SCOPE}, stream) (${rate("mosaik_stream_values_sent_total", NETWORK)})`,
         legend: "{{stream}}",
       }),
       lines("Values missed per second", "Dropped because a consumer was too slow.", "ops", {
-        query: `sum by (network, stream) (${rate("mosaik_stream_values_missed_total", NETWORK)})`,
+        query: `sum by (${SCOPE}, stream) (${rate("mosaik_stream_values_missed_total", NETWORK)})`,
         legend: "{{stream}}",
       }),
       lines("Consumers", "", "short", {
-        query: `sum by (network, stream) (mosaik_stream_consumers{${NETWORK}})`,
+        query: `sum by (${SCOPE}, stream) (mosaik_stream_consumers{${NETWORK}})`,
         legend: "{{stream}}",
       }),
     ],
@@ -138,7 +142,7 @@ function number(title, description, unit, { query, colors = {} }) {
 function lines(title, description, unit, { query, legend }) {
   const custom = { lineWidth: 2, fillOpacity: 5, showPoints: "never", spanNulls: false };
   return {
-    ...panel("timeseries", title, description, query, legend),
+    ...panel("timeseries", title, description, query, scoped(legend)),
     fieldConfig: fields({ unit, min: 0, custom }),
     options: { legend: { displayMode: "list", placement: "bottom" }, tooltip: { mode: "multi", sort: "desc" } },
   };
@@ -146,10 +150,14 @@ function lines(title, description, unit, { query, legend }) {
 
 function timeline(title, description, unit, { query, legend }) {
   return {
-    ...panel("state-timeline", title, description, query, legend),
+    ...panel("state-timeline", title, description, query, scoped(legend)),
     fieldConfig: fields({ unit }),
     options: { showValue: "never", mergeValues: true, legend: { displayMode: "hidden" } },
   };
+}
+
+function scoped(legend) {
+  return [legend, ...SCOPE_LABELS.map((label) => `{{${label}}}`)].join(" ");
 }
 
 function panel(type, title, description, expr, legendFormat = "") {
@@ -210,7 +218,10 @@ export function dashboard() {
     templating: {
       list: [
         { type: "datasource", name: "datasource", label: "Data source", query: "prometheus", refresh: 1 },
-        variable("network", "Network", "label_values(mosaik_node_info, network)"),
+        variable("cluster", "Cluster", "label_values(mosaik_node_info, cluster)"),
+        variable("namespace", "Namespace", `label_values(mosaik_node_info{${filterOf(["cluster"])}}, namespace)`),
+        variable("job", "Job", `label_values(mosaik_node_info{${filterOf(["cluster", "namespace"])}}, job)`),
+        variable("network", "Network", `label_values(mosaik_node_info{${filterOf(SCOPE_LABELS)}}, network)`),
         variable("group", "Group", `label_values(mosaik_group_online{${NETWORK}}, group)`),
       ],
     },

@@ -1,11 +1,12 @@
 # Prometheus alert rules. docs/operating/monitoring.md explains each alert's causes and what to do.
 #
-# The rules group only by `network`, `group` and `instance`, so extra scrape labels, such as the pod, have no effect.
+# The rules keep `cluster`, `namespace` and `job` apart, so that a healthy staging cannot hide a stopped production. Any of the three may be absent.
+# Other scrape labels, such as the pod, have no effect.
 groups:
   - name: mosaik
     rules:
       - alert: MosaikGroupStopped
-        expr: max by (network, group) (mosaik_group_online) == 0
+        expr: max by (cluster, namespace, job, network, group) (mosaik_group_online) == 0
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -13,34 +14,34 @@ groups:
           description: "No member of {{ $labels.group }} in {{ $labels.network }} has a leader. This usually means that at least half of the voters are down: restart them. No data is lost."
       - alert: MosaikVoterMissing
         # Long enough for a rolling restart, during which Prometheus may never see all voters up at the same time.
-        expr: max by (network, group) (mosaik_group_voters) - max by (network, group) (mosaik_group_voters_connected) > 0
+        expr: max by (cluster, namespace, job, network, group) (mosaik_group_voters) - max by (cluster, namespace, job, network, group) (mosaik_group_voters_connected) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.group }} is missing {{ $value }} of its voters"
           description: "The group is available, but another failure may stop it. Restart the missing node, or start a replacement."
       - alert: MosaikGroupTwice
-        expr: max by (network, group) (mosaik_group_rivals) > 0
+        expr: max by (cluster, namespace, job, network, group) (mosaik_group_rivals) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "Split brain: two groups named {{ $labels.group }} are accepting commands"
           description: "Choose the group to keep, then rejoin the nodes of the other group with the `discard` option."
       - alert: MosaikMachineHalted
-        expr: max by (network, group, instance) (mosaik_group_machine_halted) > 0
+        expr: max by (cluster, namespace, job, network, group, instance) (mosaik_group_machine_halted) > 0
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot apply the commands of {{ $labels.group }}"
           description: "The node probably runs an older application version than the group uses. Its log shows which version it needs."
       - alert: MosaikDiskFull
-        expr: max by (network, group, instance) (mosaik_group_storage_full) > 0
+        expr: max by (cluster, namespace, job, network, group, instance) (mosaik_group_storage_full) > 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot write the data of {{ $labels.group }} to disk"
           description: "The group stays available while a majority of its voters can write. Free up disk space, and the node will catch up automatically."
       - alert: MosaikDiskSlow
-        expr: histogram_quantile(0.99, sum by (network, instance, le) (rate(mosaik_storage_sync_seconds_bucket[5m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (cluster, namespace, job, network, instance, le) (rate(mosaik_storage_sync_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -48,27 +49,27 @@ groups:
           description: "Every command waits for a disk sync on a majority of the voters. Check whether other processes are using this disk."
       - alert: MosaikLeadersChange
         # Unlike a counter, the term survives a restart. A deploy of five nodes causes at most five elections.
-        expr: max by (network, group) (mosaik_group_term) - max by (network, group) (mosaik_group_term offset 15m) > 5
+        expr: max by (cluster, namespace, job, network, group) (mosaik_group_term) - max by (cluster, namespace, job, network, group) (mosaik_group_term offset 15m) > 5
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.group }} had {{ $value }} elections in 15 minutes"
           description: "Leaders keep stalling for a second or more. Check for a blocked event loop, a slow disk or packet loss."
       - alert: MosaikMemberBehind
-        expr: max by (network, group) (mosaik_group_commit_index) - on (network, group) group_right () max by (network, group, instance) (mosaik_group_applied_index) > 10000
+        expr: max by (cluster, namespace, job, network, group) (mosaik_group_commit_index) - on (cluster, namespace, job, network, group) group_right () max by (cluster, namespace, job, network, group, instance) (mosaik_group_applied_index) > 10000
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} log entries behind in {{ $labels.group }}"
           description: "The node serves stale reads and cannot immediately replace a lost voter. Its CPU or disk is too slow."
       - alert: MosaikCollectionsFull
-        expr: max by (network, group) (mosaik_group_collections_bytes / mosaik_group_collections_max_bytes) > 0.9
+        expr: max by (cluster, namespace, job, network, group) (mosaik_group_collections_bytes / mosaik_group_collections_max_bytes) > 0.9
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The collections of {{ $labels.group }} use {{ $value | humanizePercentage }} of their memory limit"
           description: "At 100%, the group rejects writes that add data. Delete entries, or raise `maxBytes` on all voters."
       - alert: MosaikClockOff
-        expr: max by (network, instance) (mosaik_clock_offset_seconds) > 25
+        expr: max by (cluster, namespace, job, network, instance) (mosaik_clock_offset_seconds) > 25
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -76,7 +77,7 @@ groups:
           description: "Nodes reject each other if their clocks differ by more than 50 seconds. Synchronize both clocks with NTP."
       - alert: MosaikTicketEnds
         # A ticket may last ten minutes or a year, so no fixed threshold works. The node reports when renewal is overdue.
-        expr: min by (network, instance) (mosaik_ticket_end_timestamp_seconds) - time() and on (network, instance) mosaik_ticket_overdue == 1
+        expr: min by (cluster, namespace, job, network, instance) (mosaik_ticket_end_timestamp_seconds) - time() and on (cluster, namespace, job, network, instance) mosaik_ticket_overdue == 1
         for: 1m
         labels: { severity: warning }
         annotations:

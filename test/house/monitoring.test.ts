@@ -10,6 +10,7 @@ import { ROOT } from "../root.ts";
 
 const RULES = "observability/mosaik.rules.yml";
 const DASHBOARD = "observability/grafana.json";
+const SCOPE = ["cluster", "namespace", "job", "network"];
 const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 
 /** The series of each metric, as a query names them. */
@@ -26,7 +27,7 @@ function findingsIn(query: string): readonly string[] {
     const labels = SERIES.get(name);
     if (labels === undefined) return [`${name} is not exported`];
     const asked = [...filter.matchAll(/(\w+)=/g)].map(([, label = ""]) => label);
-    return asked.filter((label) => ![...labels, "network"].includes(label)).map((label) => `${name} has no ${label}`);
+    return asked.filter((label) => ![...labels, ...SCOPE].includes(label)).map((label) => `${name} has no ${label}`);
   });
 }
 
@@ -40,12 +41,23 @@ describe("alerts and dashboard", () => {
     const variables = templating.list.flatMap(({ query }: { query: string | { query: string } }) =>
       typeof query === "string" ? [] : [query.query],
     );
-    ok(rules.length >= 8 && panelQueries.length >= 16 && variables.length === 2);
+    ok(rules.length >= 8 && panelQueries.length >= 16 && variables.length === 5);
     deepEqual([...rules, ...panelQueries, ...variables].flatMap(findingsIn), []);
     deepEqual(findingsIn('mosaik_groups{} + mosaik_peers{group="a"}'), [
       "mosaik_groups is not exported",
       "mosaik_peers has no group",
     ]);
+  });
+
+  it("keep deployments apart in every grouping and every match", () => {
+    const lists = [...`${read(RULES)}${dashboardText()}`.matchAll(/\b(?:by|on) \(([^)]*)\)/g)].map(
+      ([, list = ""]) => list,
+    );
+    ok(lists.length > 30);
+    deepEqual(
+      lists.filter((list) => !list.startsWith(SCOPE.join(", "))),
+      [],
+    );
   });
 
   it(`${DASHBOARD} is what its script makes`, () => {

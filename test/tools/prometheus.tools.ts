@@ -96,7 +96,7 @@ describe("a real Prometheus", () => {
     for (const { title, targets = [] } of dashboard().panels) {
       for (const { expr } of targets) {
         const asked = expr
-          .replaceAll(/\$(network|group)/g, ".*")
+          .replaceAll(/\$(cluster|namespace|job|network|group)/g, ".*")
           .replaceAll("$__rate_interval", "10s")
           .replace("offset 5m", "offset 2s");
         await until(async () => (await server.query(asked)).length > 0, true).catch((error: unknown) => {
