@@ -7,7 +7,7 @@ services:
       replicas: 3
     environment:
       MOSAIK_SECRET_FILE: /run/secrets/mosaik
-      MOSAIK_LISTEN: 0.0.0.0:7000
+      MOSAIK_LISTEN: "[::]:7000"
       # The service name resolves to all replicas.
       MOSAIK_BOOTSTRAP: visits:7000
       MOSAIK_EXPECT: "3"

@@ -5,6 +5,7 @@ metadata:
   name: orders
 spec:
   clusterIP: None
+  ipFamilyPolicy: PreferDualStack
   # Members must discover each other before they are ready, because readiness requires a quorum.
   publishNotReadyAddresses: true
   selector:
@@ -19,6 +20,7 @@ kind: Service
 metadata:
   name: orders-http
 spec:
+  ipFamilyPolicy: PreferDualStack
   selector:
     app: orders
   ports:
@@ -56,18 +58,32 @@ spec:
     spec:
       # Allows 5 s for preStop, 10 s for in-flight requests and 10 s for `network.close()`.
       terminationGracePeriodSeconds: 30
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        # Makes the volume writable for this user.
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: orders
           image: registry.example/orders:1
           command: [node, /app/main.mjs]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop: [ALL]
           env:
             - name: MOSAIK_SECRET
               valueFrom:
                 secretKeyRef:
                   name: mosaik
                   key: secret
+            # All IPv6 and IPv4 addresses. Also works on a host without IPv6.
             - name: MOSAIK_LISTEN
-              value: 0.0.0.0:7000
+              value: "[::]:7000"
             # The service name resolves to all pods, so it does not change when you scale.
             - name: MOSAIK_BOOTSTRAP
               value: orders:7000

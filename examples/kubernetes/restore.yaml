@@ -17,11 +17,24 @@ kind: Pod
 metadata:
   name: orders-restore
 spec:
-  # If the StatefulSet has a `securityContext`, copy it here, because the files must belong to the service's user.
+  # Keep this equal to the StatefulSet's, because the files must belong to the service's user.
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 1000
+    runAsGroup: 1000
+    # Makes the volume writable for this user.
+    fsGroup: 1000
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile:
+      type: RuntimeDefault
   containers:
     - name: restore
       image: registry.example/orders:1
       command: [sleep, infinity]
+      securityContext:
+        allowPrivilegeEscalation: false
+        capabilities:
+          drop: [ALL]
       env:
         - name: MOSAIK_DATA_DIR
           value: /data

@@ -1,5 +1,5 @@
 // What people copy into their own systems must at least be what it says.
-import { deepEqual, equal, ok, rejects } from "node:assert/strict";
+import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -122,7 +122,8 @@ describe("the manifests fit together", () => {
       ]);
       const env = variablesOf(pods);
       equal(env["MOSAIK_BOOTSTRAP"], `${name}:7000`);
-      equal(env["MOSAIK_LISTEN"], "0.0.0.0:7000");
+      equal(env["MOSAIK_LISTEN"], "[::]:7000");
+      for (const service of [peers, clients]) equal(at(service, "spec.ipFamilyPolicy"), "PreferDualStack");
       equal(env["MOSAIK_EXPECT"], at(pods, "spec.replicas"));
       equal(at(pods, `${CONTAINER}.readinessProbe.httpGet.path`), "/readyz?group=visits");
       equal(at(pods, `${CONTAINER}.livenessProbe.httpGet.path`), "/livez");
@@ -156,6 +157,85 @@ describe("the manifests fit together", () => {
   it("docs/operating/deploy.md names the workloads that are there", () => {
     const workloads = read("docs/operating/deploy.md").match(/\b(deployment|statefulset)\/\w+/g) ?? [];
     deepEqual([...new Set(workloads)], ["statefulset/orders"]);
+  });
+});
+
+/** Every scalar of a value, with its path. List indexes are omitted. */
+function fieldsOf(value: Yaml | undefined, path = ""): readonly (readonly [path: string, value: string])[] {
+  if (value === undefined) return [];
+  if (typeof value === "string") return [[path, value]];
+  return Object.entries(value).flatMap(([key, inner]) =>
+    fieldsOf(inner, Array.isArray(value) ? path : `${path}.${key}`),
+  );
+}
+
+const NOTHING = /(?!)/;
+/**
+ * The fields that the levels `baseline` and `restricted` limit, and their allowed values if they are set. For sysctls, SELinux and annotations,
+ * which the manifests do not need, this allows less than https://kubernetes.io/docs/concepts/security/pod-security-standards/ does.
+ */
+const RESTRICTED: readonly (readonly [field: RegExp, allowed: RegExp])[] = [
+  [/\.(hostNetwork|hostPID|hostIPC|hostCgroupNamespace|hostProcess|privileged|allowPrivilegeEscalation)$/, /^false$/],
+  [/\.hostPort$/, /^0$/],
+  [/\.(httpGet|tcpSocket)\.host$/, /^$/],
+  [/\.capabilities\.add$/, /^NET_BIND_SERVICE$/],
+  [/\.(appArmorProfile|seccompProfile)\.type$/, /^(RuntimeDefault|Localhost)$/],
+  [/\.procMount$/, /^Default$/],
+  [/\.cgroupOptions\.mountMode$/, /^ReadOnly$/],
+  [/\.runAsNonRoot$/, /^true$/],
+  [/\.runAsUser$/, /^[1-9]\d*$/],
+  [/\.(sysctls|seLinuxOptions|annotations)\./, NOTHING],
+  [
+    /\.volumes\.(?!name$|(configMap|csi|downwardAPI|emptyDir|ephemeral|image|persistentVolumeClaim|projected|secret)\b)/,
+    NOTHING,
+  ],
+];
+
+function violationsOf(pod: Yaml | undefined): readonly string[] {
+  const forbidden = fieldsOf(pod).filter(([path, value]) =>
+    RESTRICTED.some(([field, allowed]) => field.test(path) && !allowed.test(value)),
+  );
+  const containers = ["containers", "initContainers", "ephemeralContainers"].flatMap(
+    (kind) => at(pod, `spec.${kind}`) ?? [],
+  );
+  const missing = containers.flatMap((container) => {
+    const own = (field: string) => at(container, `securityContext.${field}`);
+    const inherited = (field: string) => own(field) ?? at(pod, `spec.securityContext.${field}`);
+    return [
+      ...["runAsNonRoot", "seccompProfile.type"].filter((field) => inherited(field) === undefined),
+      ...(own("allowPrivilegeEscalation") === undefined ? ["allowPrivilegeEscalation"] : []),
+      ...(fieldsOf(own("capabilities.drop")).some(([, name]) => name === "ALL") ? [] : ["capabilities.drop"]),
+    ];
+  });
+  return [...forbidden.map(([path]) => path), ...missing];
+}
+
+describe("the pods run without privileges", () => {
+  const member = at(orders.get("StatefulSet orders"), "spec.template");
+  const restore = readObjects("examples/kubernetes/restore.yaml").get("Pod orders-restore");
+  const pods = [member, restore, at(visits.get("Deployment visits"), "spec.template")];
+
+  it("they meet the `restricted` Pod Security Standard, which a careless pod does not", () => {
+    deepEqual(pods.map(violationsOf), [[], [], []]);
+    const careless = {
+      spec: { hostPID: "true", containers: [{ name: "a" }], volumes: [{ name: "a", hostPath: { path: "/" } }] },
+    };
+    deepEqual(violationsOf(careless), [
+      ...[".spec.hostPID", ".spec.volumes.hostPath.path"],
+      ...["runAsNonRoot", "seccompProfile.type", "allowPrivilegeEscalation", "capabilities.drop"],
+    ]);
+  });
+
+  it("they run as the numeric user of the Dockerfile, who can write to the volume", () => {
+    const dockerfile = read("examples/Dockerfile");
+    const [, user, group] = /^USER ([1-9]\d*):(\d+)$/m.exec(dockerfile) ?? [];
+    ok(user !== undefined);
+    for (const pod of pods)
+      deepEqual([at(pod, "spec.securityContext.runAsUser"), at(pod, "spec.securityContext.runAsGroup")], [user, group]);
+    equal(at(member, "spec.securityContext.fsGroup"), group);
+    deepEqual(at(restore, "spec.securityContext"), at(member, "spec.securityContext"));
+    const folder = at(member, "spec.containers.0.volumeMounts.0.mountPath");
+    match(dockerfile, new RegExp(`install -d -o ${user} -g ${group} .*${folder}$[^]*^VOLUME ${folder}$`, "m"));
   });
 });
 
@@ -203,6 +283,7 @@ describe("members run with the environment of their manifest", () => {
   it("systemd: one unit on each of three hosts, and one of them may be down", async () => {
     equal(unit.get("ExecStart")?.[0], "/usr/bin/node /opt/orders/main.mjs");
     const env = Object.fromEntries((unit.get("Environment") ?? []).map((setting) => setting.split("="))) as Variables;
+    equal(env["MOSAIK_LISTEN"], "[::]:7000");
     equal(env["MOSAIK_SECRET_FILE"], `%d/${unit.get("LoadCredential")?.[0]?.split(":")[0]}`);
     equal(env["MOSAIK_DATA_DIR"], `/var/lib/${unit.get("StateDirectory")?.[0]}`);
 
