@@ -1,7 +1,10 @@
 import type { PeerId } from "../identity/index.ts";
 import { type Collection, type CollectionsState, KINDS, LockCollection, type SeenLock } from "./state/index.ts";
 
-/** Statistics about a group's collections, as plain JSON. Contains no keys or values. */
+/** Keeps a report with a thousand locks small. */
+const KEY_LENGTH_MAX = 100;
+
+/** Statistics about a group's collections, as plain JSON. Contains no values, and only the keys of locks. */
 export interface CollectionsOverview {
   /** The memory that all collections use, and their limit. */
   readonly bytes: number;
@@ -27,8 +30,10 @@ export interface CollectionNumbers {
 }
 
 export interface LockNumbers {
-  /** The name of the lock's collection. Its key is not reported. */
+  /** The name of the lock's collection. */
   readonly collection: string;
+  /** As text, and shortened if it is long. */
+  readonly key: string;
   /** The peer that holds it, or the first of several holders. */
   readonly holder: PeerId;
   readonly holders: number;
@@ -70,12 +75,13 @@ export function overviewOf(
 function* numbersOf({ name, all }: LockCollection, max: number, tokenBase: number): Generator<LockNumbers, void, void> {
   const ranking = new Ranking<SeenLock>(max, (a, b) => b.waiters.size - a.waiters.size || a.changedAt - b.changedAt);
   for (const lock of all) ranking.add(lock);
-  for (const { holders, waiters } of ranking.first) {
+  for (const { key, holders, waiters } of ranking.first) {
     const [first] = holders.values();
     if (first === undefined) continue;
     const { peer: holder, token: position } = first;
     yield {
       collection: name,
+      key: shortened(String(key)),
       holder,
       holders: holders.size,
       token: tokenBase + position,
@@ -83,6 +89,10 @@ function* numbersOf({ name, all }: LockCollection, max: number, tokenBase: numbe
       waiting: waiters.size,
     };
   }
+}
+
+function shortened(key: string): string {
+  return key.length <= KEY_LENGTH_MAX ? key : `${key.slice(0, KEY_LENGTH_MAX - 1)}…`;
 }
 
 /** Selects the top items in one pass. It keeps twice as many as needed, so that it rarely sorts. */

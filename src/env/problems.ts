@@ -86,6 +86,8 @@ export interface ProblemReporter {
 /** The problems of one group. */
 export interface GroupProblems extends ProblemReporter {
   readonly all: readonly Problem[];
+  /** Drops a problem without logging it as resolved, because a different problem now covers it. */
+  withdraw(code: ProblemCode, key: string): void;
   /** Drops all of the group's problems without logging them as resolved. Called when the member is gone. */
   forget(): void;
 }
@@ -162,6 +164,7 @@ export class Problems implements ProblemReporter {
       },
       begin: (code, key, message, options) => this.#begin({ code, key, group, isSecret }, message, options),
       end: (code, key) => this.#end(idOf(group, code, key)),
+      withdraw: (code, key) => void this.#open.delete(idOf(group, code, key)),
       forget: () => {
         for (const [id, problem] of [...this.#open]) if (problem.group === group) this.#open.delete(id);
       },

@@ -1,6 +1,7 @@
 import { checkName, type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
 import type { Secret, UniqueId } from "../identity/index.ts";
 import { REFUSAL, type ReadRequest } from "./frames.ts";
+import { nodeNames } from "./node-names.ts";
 import type { ReadCollection } from "./read-collection.ts";
 import type { ReceivedReport, Survey, Surveyor } from "./survey.ts";
 import { VisitError } from "./visit.ts";
@@ -47,7 +48,7 @@ export class CollectionReader {
   readonly #secret: Secret | undefined;
   /** The members that have not failed, in the order in which they are asked. */
   #members: readonly ReceivedReport[] = [];
-  readonly #names = new Map<string, string>();
+  #nameOf = (id: string): string => id;
 
   constructor(env: Env, surveyor: Surveyor, group: UniqueId, secret: Secret | undefined) {
     this.#env = env;
@@ -58,7 +59,7 @@ export class CollectionReader {
 
   /** The name of a peer, or its id. */
   nameOf(id: string): string {
-    return this.#names.get(id) ?? id;
+    return this.#nameOf(id);
   }
 
   /** @throws ReadError; the reason of `signal`; `bad-option` if the name or the key is too long for any collection */
@@ -158,9 +159,7 @@ export class CollectionReader {
       const isRefused = unasked.some(({ failure }) => failure === "not-admitted");
       throw new ReadError(isRefused ? "not-admitted" : "unreachable", `no node could be queried: ${reasons}`);
     }
-    for (const report of reports) {
-      for (const { id, name } of [...report.peers, report]) if (name !== "") this.#names.set(id, name);
-    }
+    this.#nameOf = nodeNames(survey);
     const stateOf = (report: ReceivedReport): string | undefined =>
       report.groups.find(({ id }) => id === this.#group)?.state;
     const members = reports.filter((report) => !["closed", undefined].includes(stateOf(report)));

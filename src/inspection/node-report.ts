@@ -23,6 +23,8 @@ export type LockReport = ReturnType<typeof lockReport>;
 const lockReport = object({
   /** The name of the locks that it belongs to. */
   collection: text,
+  /** As text, and shortened if it is long. Version 0.2.0 does not report it. */
+  key: optional(text),
   /** The id of the peer that holds it. Of several holders the first one. */
   holder: peerId,
   holders: number,
@@ -34,7 +36,7 @@ const lockReport = object({
   waiting: number,
 });
 
-/** Statistics of a collection group, without keys or values. */
+/** Statistics of a collection group, without entries. */
 export type CollectionsReport = ReturnType<typeof collectionsReport>;
 const collectionsReport = object({
   /** The memory that all collections take, and the memory that they may take. */

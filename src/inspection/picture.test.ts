@@ -297,3 +297,46 @@ test("a stream has its producers, its consumers, and the slowest link first", ()
   ]);
   deepEqual(pictureOf(survey(reports), { id: hash("orders"), name: "orders" }).streams, []);
 });
+
+test("nodes with the same name get their port, or a short id if the ports are equal too", () => {
+  const pictureAt = (addressOf: (at: number) => string) => {
+    const full = { code: "storage-full", key: "", message: "no disk space", sinceMs: NOW_MS };
+    const reports = NAMES.map((name, at) => ({
+      ...report(name, [orders([])], at === 1 ? [full] : []),
+      ...{ name: at < 2 ? "web" : name, addresses: [addressOf(at)] },
+      events: [{ atMs: NOW_MS, type: "leader", group: hash("orders"), leader: idOf("ada"), term: 2 }],
+    }));
+    const { nodes, groups, problems, events } = pictureOf(survey(reports));
+    return [nodes.map(({ name }) => name).join(), groups[0]?.leader, problems[0]?.message, events[0]?.message];
+  };
+  deepEqual(
+    pictureAt((at) => `10.0.0.1:700${at}`),
+    ["cyd,web:7000,web:7001", "web:7000", "web:7001: no disk space", "web:7000 became leader"],
+  );
+  equal(pictureAt((at) => `10.0.0.${at}:7000`)[1], `web#${idOf("ada").slice(0, 10)}`);
+});
+
+test("a dead voter is not said to be back when it is replaced, or when a node of 0.2.0 loses its quorum", () => {
+  const event = (type: string, code: string, key: string, atMs: number) => ({
+    type,
+    code,
+    key,
+    atMs,
+    group: hash("orders"),
+  });
+  const history = (view: GroupReport, ...later: ReturnType<typeof event>[]): readonly string[] => {
+    const events = [
+      event("began", "voter-lost", idOf("cyd"), 0),
+      ...later,
+      event("over", "voter-lost", idOf("cyd"), 9_000),
+    ];
+    return pictureOf(survey([{ ...report("ada", [view]), events }]))
+      .events.map(({ message }) => message)
+      .slice(1);
+  };
+  deepEqual(history(orders([])), ["cyd is back"]);
+  deepEqual(history(orders([], { voterIds: ids("ada", "bob") })), ["cyd was replaced or removed"]);
+  deepEqual(history(orders(["bob", "cyd"]), event("began", "no-quorum", "", 9_000)), [
+    "ada: the group lost its quorum",
+  ]);
+});

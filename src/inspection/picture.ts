@@ -1,5 +1,6 @@
 import { pairText } from "../groups/index.ts";
 import { UniqueId } from "../identity/index.ts";
+import { nodeNames } from "./node-names.ts";
 import type { GroupReport, NodeReport, ReportedProblem } from "./node-report.ts";
 import { type PictureAdmission, pictureAdmissions } from "./picture-access.ts";
 import { type PictureCollections, pictureCollections } from "./picture-collections.ts";
@@ -104,6 +105,7 @@ interface Told extends ReportedProblem {
 
 /** Nodes notice one event at different times. */
 const SAME_EVENT_MS = 15_000;
+const SAME_CHECK_MS = 100;
 const EVENTS_MAX = 256;
 
 /** Clocks that differ by less are taken as equal, so that a time stays the same in each picture. */
@@ -136,6 +138,7 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
   const { problems, notes } = sortOut(
     all.filter(({ code, key }) => code !== "no-bootstrap" || !lost.addresses.has(key)),
     groups,
+    names,
   );
   const pairs = groups.filter(({ takesWrites }, at) => takesWrites && mostCredible(views[at]?.[1] ?? [])?.view.isPair);
   notes.push(...pairs.map(({ name, voters }) => pairText(name, voters)));
@@ -147,9 +150,9 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
   const nodes = nodesOf(survey, names)
     .filter(({ id }) => only === undefined || (id !== null && members.has(id)))
     .map((node) => ({ ...node, groups: rolesOf(node, views, groups) }));
-  const rotation = pictureRotation(survey, (id) => names.of(id));
+  const rotation = pictureRotation(survey, names.of);
   const told = survey.reports.map((report) => [report, aheadMs(report)] as const);
-  const admissions = only === undefined ? pictureAdmissions(told, (id) => names.of(id)) : [];
+  const admissions = only === undefined ? pictureAdmissions(told, names.of) : [];
   return {
     verdict,
     summary: summaryOf(verdict, groups),
@@ -159,7 +162,7 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
     nodes,
     ...(admissions.length === 0 ? {} : { admissions }),
     ...(rotation === null ? {} : { rotation }),
-    streams: only === undefined ? pictureStreams(survey.reports, (id) => names.of(id)) : [],
+    streams: only === undefined ? pictureStreams(survey.reports, names.of) : [],
     events: eventsOf(survey.reports, groups, names).filter(({ group }) => only === undefined || group === only.name),
   };
 }
@@ -210,7 +213,7 @@ function groupOf(id: string, views: readonly View[], names: Names, knownName: st
         collections: view.collections,
         aheadMs: aheadMs(by),
       })),
-      (id) => names.of(id),
+      names.of,
     ),
   };
 }
@@ -269,6 +272,7 @@ function isShared({ code }: ReportedProblem, group: PictureGroup | undefined): b
 function sortOut(
   all: readonly Told[],
   groups: readonly PictureGroup[],
+  names: Names,
 ): { readonly problems: readonly PictureProblem[]; readonly notes: string[] } {
   const facts = new Map<string, Told[]>();
   for (const one of all) {
@@ -283,12 +287,12 @@ function sortOut(
     const concerned = groups.filter(({ id }) => told.some(({ group }) => group === id));
     const first = (told.find(({ group }) => group === concerned[0]?.id) ?? told[0]) as Told;
     const isDown = concerned.some(({ takesWrites }) => !takesWrites);
-    const message = messageOf(first, concerned);
+    const message = messageOf(first, concerned, names);
     if (problemKind(first.code).severity === "note" && !isDown) notes.push(message);
     else {
       const sinceMs = Math.min(...told.map((one) => one.sinceMs));
-      const names = concerned.map(({ name }) => name);
-      problems.push({ code: first.code, level: isDown ? "down" : "degraded", message, sinceMs, groups: names });
+      const groupNames = concerned.map(({ name }) => name);
+      problems.push({ code: first.code, level: isDown ? "down" : "degraded", message, sinceMs, groups: groupNames });
     }
   }
   const isWorse = ({ level }: PictureProblem): number => (level === "down" ? 0 : 1);
@@ -301,10 +305,10 @@ function sentenceWithout({ message }: ReportedProblem, group: PictureGroup | und
   return text.replace(/\d{4}-\d\d-\d\d \d\d:\d\d UTC/g, "");
 }
 
-function messageOf(told: Told, groups: readonly PictureGroup[]): string {
+function messageOf(told: Told, groups: readonly PictureGroup[], names: Names): string {
   const others = groups.filter(({ id }) => id !== told.group).map(({ name }) => `\`${name}\``);
   const same = others.length === 0 ? "" : `. The same applies to ${listed(others)}`;
-  return `${isShared(told, groups[0]) ? "" : `${nameOf(told.by)}: `}${told.message}${same}`;
+  return `${isShared(told, groups[0]) ? "" : `${names.of(told.by.id)}: `}${told.message}${same}`;
 }
 
 function summaryOf(verdict: NetworkVerdict, groups: readonly PictureGroup[]): string {
@@ -322,7 +326,21 @@ function eventsOf(
   groups: readonly PictureGroup[],
   names: Names,
 ): readonly PictureEvent[] {
-  const all = reports.flatMap((by) => by.events.map((event) => ({ ...event, atMs: event.atMs + aheadMs(by), by })));
+  const all = reports.flatMap((by) =>
+    by.events
+      .filter((event) => !isFalseReturn(event, by.events))
+      .map((event) => ({ ...event, atMs: event.atMs + aheadMs(by), by })),
+  );
+  const voters = new Map(viewsOf(reports).map(([id, views]) => [id, mostCredible(views)?.view.voterIds ?? []]));
+  /** `voter-lost` also ends when a dead voter loses its vote. */
+  const isRemoval = ({ type, code, key = "", group = "", atMs }: ReportedEvent): boolean =>
+    type === "over" &&
+    code === "voter-lost" &&
+    !voters.get(group)?.includes(key) &&
+    !reports.some(({ id }) => id === key) &&
+    !all.some(
+      (one) => one.type === "began" && one.code === code && one.key === key && one.group === group && one.atMs > atMs,
+    );
   const latest = new Map<string, { readonly type: string; readonly atMs: number }>();
   const events: PictureEvent[] = [];
   for (const event of all.sort((a, b) => a.atMs - b.atMs)) {
@@ -334,22 +352,32 @@ function eventsOf(
     // A voter in a crash loop is lost and back within seconds. Each change is shown, so the latest event reflects its state.
     const isNew = last?.type !== type || atMs - last.atMs > SAME_EVENT_MS;
     latest.set(fact, { type, atMs });
-    const message = `${isOwn ? `${nameOf(event.by)}: ` : ""}${eventText(event, names)}`;
-    if (isNew) events.push({ atMs, type, code: code ?? null, message, group });
+    if (!isNew) continue;
+    const text = isRemoval(event) ? `${names.of(key ?? "")} was replaced or removed` : eventText(event, names);
+    const message = `${isOwn ? `${names.of(event.by.id)}: ` : ""}${text}`;
+    events.push({ atMs, type, code: code ?? null, message, group });
   }
   return events.slice(-EVENTS_MAX);
 }
 
+/** When a group stops, version 0.2.0 reports that its lost voters have returned, in the same check. */
+function isFalseReturn({ type, code, group, atMs }: ReportedEvent, events: readonly ReportedEvent[]): boolean {
+  const isStop = (one: ReportedEvent): boolean =>
+    one.type === "began" && (one.code === "no-quorum" || one.code === "no-candidate") && one.group === group;
+  if (type !== "over" || code !== "voter-lost") return false;
+  return events.some((one) => isStop(one) && atMs >= one.atMs && atMs - one.atMs < SAME_CHECK_MS);
+}
+
 function eventText({ type, code, key = "", leader }: ReportedEvent, names: Names): string {
   if (type === "leader") return leader === undefined ? "there is a new leader" : `${names.of(leader)} became leader`;
-  const [began, over] = problemKind(code).timeline(key, (id) => names.of(id));
+  const [began, over] = problemKind(code).timeline(key, names.of);
   return type === "over" ? over : began;
 }
 
 function nodesOf({ atMs, reports, unasked }: Survey, names: Names): readonly PictureNode[] {
   const answered = reports.map((report) => ({
     id: report.id,
-    name: nameOf(report),
+    name: names.of(report.id),
     address: report.addresses[0] ?? null,
     hasAnswered: true,
     reason: null,
@@ -399,23 +427,17 @@ function notesOfUnasked(survey: Survey, nodes: readonly PictureNode[], lost: Rea
 
 /** What any node knows of the others. */
 class Names {
-  readonly #names = new Map<string, string>();
+  readonly of: (id: string) => string;
   readonly #heardMs = new Map<string, number>();
 
-  constructor({ reports }: Survey) {
-    for (const report of reports) {
-      for (const { id, name } of report.admission?.notAdmitted ?? []) if (name !== "") this.#names.set(id, name);
-      for (const { id, name, heardMs } of report.peers) {
-        if (name !== "") this.#names.set(id, name);
+  constructor(survey: Survey) {
+    this.of = nodeNames(survey);
+    for (const report of survey.reports) {
+      for (const { id, heardMs } of report.peers) {
         const heard = heardMs === undefined ? 0 : heardMs + aheadMs(report);
         if (heard > (this.#heardMs.get(id) ?? 0)) this.#heardMs.set(id, heard);
       }
     }
-    for (const report of reports) this.#names.set(report.id, nameOf(report));
-  }
-
-  of(id: string): string {
-    return this.#names.get(id) ?? UniqueId.short(id as UniqueId);
   }
 
   heardMs(id: string): number | undefined {
@@ -427,10 +449,6 @@ class Names {
 export function aheadMs({ atMs, receivedMs }: ReceivedReport): number {
   const ms = receivedMs - atMs;
   return Math.abs(ms) < CLOCK_SLACK_MS ? 0 : ms;
-}
-
-function nameOf({ id, name }: Pick<NodeReport, "id" | "name">): string {
-  return name === "" ? UniqueId.short(id as UniqueId) : name;
 }
 
 function largest(values: readonly (number | undefined)[]): number | null {

@@ -19,7 +19,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   "voter-lost": {
     severity: "problem",
     shared: "always",
-    timeline: (key, nameOf) => [`${nameOf(key)} became unreachable`, `${nameOf(key)} is back, or was replaced`],
+    timeline: (key, nameOf) => [`${nameOf(key)} became unreachable`, `${nameOf(key)} is back`],
   },
   "no-quorum": {
     severity: "problem",
@@ -119,7 +119,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     shared: "never",
     timeline: (key, nameOf) => [
       `the clock differed from that of ${nameOf(key)}`,
-      `the clock agrees with that of ${nameOf(key)}`,
+      `the clock agrees with that of ${nameOf(key)}, or that node is gone`,
     ],
   },
   "duplicate-identity": {

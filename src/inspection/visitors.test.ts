@@ -346,8 +346,17 @@ check("an answer may take long while it goes on, and one that stops is late", as
   };
   const address = await other(INSPECTION_PROTOCOL, (link, id) => void answer(link, id));
   const visit = await visitor().visit(undefined, [address], never());
-  const report = { id: visit.id, name: "ada", groups: [{ id: REQUEST.group, state: "online" }], peers: [] };
-  const surveyor = { look: async () => ({ reports: [report] }), visitOf: () => (visit.isOpen ? visit : undefined) };
+  const report = {
+    id: visit.id,
+    name: "ada",
+    groups: [{ id: REQUEST.group, state: "online" }],
+    addresses: [],
+    peers: [],
+  };
+  const surveyor = {
+    look: async () => ({ reports: [report], unasked: [] }),
+    visitOf: () => (visit.isOpen ? visit : undefined),
+  };
   const reader = new CollectionReader(env, surveyor as unknown as Surveyor, REQUEST.group, undefined);
   const request = { ...REQUEST, known: undefined };
   equal((await reader.read(request, never())).position, 9);

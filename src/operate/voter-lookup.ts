@@ -1,4 +1,4 @@
-import type { PeerDirectory } from "../discovery/index.ts";
+import { isLabelOf, labelPeers, type PeerDirectory } from "../discovery/index.ts";
 import { type JoinedMember, type KnownVoters, peerOf } from "../groups/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { OperatorError } from "./messages.ts";
@@ -15,6 +15,8 @@ export interface Voters {
 export interface VoterReport {
   readonly id: PeerId;
   readonly name: string;
+  /** The name, with a port or a short id if several voters share it. Nodes of version 0.2.0 do not send it. */
+  readonly label?: string | undefined;
   readonly address: string | undefined;
   readonly isThisNode: boolean;
   readonly isConnected: boolean;
@@ -44,18 +46,21 @@ export function reportVoters({ directory, knownVoters }: Voters, { member }: Joi
       last: isThisNode ? member.status().last : isConnected ? bond?.status.last : undefined,
     };
   });
-  return reports.sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
+  const labels = labelPeers(reports);
+  return reports
+    .map((voter) => ({ ...voter, label: labels.get(voter.id) }))
+    .sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
 }
 
 /** The name of a voter in a sentence. */
-export function nameOf({ id, name }: Pick<VoterReport, "id" | "name">): string {
-  return name === "" ? id.slice(0, 10) : name;
+export function nameOf({ id, name, label }: Pick<VoterReport, "id" | "name" | "label">): string {
+  return label ?? (name || id.slice(0, 10));
 }
 
-/** Finds a voter by its name, its address, or the beginning of its id. @throws OperatorError */
+/** Finds a voter by its name or label, its address, or the beginning of its id. @throws OperatorError */
 export function findVoter(voters: readonly VoterReport[], text: string): VoterReport {
   const isMeant = ({ id, name, address }: VoterReport): boolean =>
-    name === text || address === text || (text.length >= ID_DIGITS_MIN && id.startsWith(text));
+    isLabelOf({ id, name, address }, text) || address === text || (text.length >= ID_DIGITS_MIN && id.startsWith(text));
   const [found, ...others] = voters.filter(isMeant);
   if (found !== undefined && others.length === 0) return found;
   const reason = found === undefined ? `no voter is called \`${text}\`` : `several voters are called \`${text}\``;

@@ -121,6 +121,26 @@ describe("a visitor", () => {
     await until("well");
   });
 
+  check("the history says that a voter is back only once it is", async ({ simulation, surveyor, until }) => {
+    const ends = async (): Promise<readonly string[]> => {
+      const { events } = pictureOf(await surveyor.look({ hasEvents: true }));
+      return events.filter(({ group, type }) => group === "orders" && type === "over").map(({ message }) => message);
+    };
+    for (const name of ["cyd", "bob"]) {
+      simulation.node(name).crash();
+      await simulation.sleep(NOTICED_MS);
+    }
+    deepEqual(await ends(), []);
+    const [ada] = (await surveyor.look({ hasEvents: true })).reports;
+    deepEqual(
+      ada?.events.filter(({ type }) => type === "over"),
+      [],
+    );
+    await Promise.all(["bob", "cyd"].map((name) => simulation.node(name).restart()));
+    await until("well");
+    ok((await ends()).includes("cyd is back"));
+  });
+
   check(
     "sees no delay of voters where there is none, at 100 writes a second",
     async ({ simulation, look }) => {
@@ -162,10 +182,10 @@ describe("a visitor", () => {
         await vault[0]?.collection(defineMap("hidden")).set(key, "secret-value");
       }
       const locks = defineLocks("doors");
-      const lease = await second.collection(locks).acquire("secret-key-3");
+      const lease = await second.collection(locks).acquire("front");
       const heldMs = simulation.world.env("clock").clock.wallMs();
       await vault[0]?.collection(defineLocks("hidden-doors")).acquire("secret-key-3");
-      const next = first.collection(locks).acquire("secret-key-3");
+      const next = first.collection(locks).acquire("front");
 
       await simulation.until(
         async () => (await look()).groups.some(({ collections }) => collections?.waiting === 1),
@@ -180,6 +200,7 @@ describe("a visitor", () => {
       ]);
       const [door] = collections?.locks ?? [];
       deepEqual([door?.collection, door?.holder, door?.token, door?.waiting], ["doors", "bob", lease.token, 1]);
+      equal(door?.key, "front");
       ok(Math.abs((door?.sinceMs ?? 0) - heldMs) <= 6_000, `${door?.sinceMs} and ${heldMs}`);
       const ada = await visit("ada");
       for (const topic of [TOPIC.report, TOPIC.metrics]) {

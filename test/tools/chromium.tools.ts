@@ -300,7 +300,13 @@ function largePicture(groupCount: number, nameLength: number): PagePicture {
       ...{ bytes: 2 ** 25, bytesMax: 2 ** 26, count: 99, lockCount: 99, waiting: 70 },
       listed: Array.from({ length: 64 }, (_, one) => ({ name: nameOf("map", one), kind: "map", entries: one * 100 })),
       locks: Array.from({ length: 10 }, (_, token) => ({
-        ...{ collection: nameOf("lock", at), token, holder: nameOf("node", token), holders: 1 },
+        ...{
+          collection: nameOf("lock", at),
+          key: nameOf("key", token),
+          token,
+          holder: nameOf("node", token),
+          holders: 1,
+        },
         ...{ sinceMs: atMs - token * 9_000, waiting: token },
       })),
     },

@@ -19,8 +19,8 @@ Exit codes: 0 done, 1 rejected, 4 timed out waiting for the new leader.`,
   async run(call) {
     const [group = "", node] = call.arguments;
     const answer = (await operateGroup(call, { task: "lead", group, node })) as { readonly leader?: VoterReport };
-    const { id = "", name = "", address = "" } = answer.leader ?? {};
-    call.output.print({ group, leader: { id, name, address } }, name || address || id);
+    const { id = "", name = "", address = "", label } = answer.leader ?? {};
+    call.output.print({ group, leader: { id, name, address } }, name === "" ? address || id : (label ?? name));
     return EXIT.done;
   },
 });

@@ -3,8 +3,8 @@ import { oneLine } from "../output.ts";
 import { lengthOf } from "./status-text.ts";
 
 /** Returns a voter's display name, on a single line. */
-export function nameOf({ id, name }: { readonly id: string; readonly name: string }): string {
-  return oneLine(name || id.slice(0, 10));
+export function nameOf({ id, name, label }: { readonly id: string } & Pick<VoterReport, "name" | "label">): string {
+  return oneLine(label ?? (name || id.slice(0, 10)));
 }
 
 export function silenceOf({ heardMs }: Pick<VoterReport, "heardMs">, nowMs: number): string {

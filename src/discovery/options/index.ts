@@ -13,6 +13,7 @@ export {
   splitAddresses,
 } from "./options.ts";
 export { type Attributes, describePeer, fits, makePeer, type Peer, type PeerRule, unmeasuredPeer } from "./peer.ts";
+export { isLabelOf, labelPeers, type NamedPeer } from "./peer-labels.ts";
 export {
   type AdmissionRule,
   checkAdmissionRule,

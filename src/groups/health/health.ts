@@ -37,7 +37,8 @@ export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds
 /** Reports a group's problems as one member sees them: missing voters, and what this member is waiting for. */
 export class Health {
   readonly #o: HealthOptions;
-  readonly #lost = new Set<PeerId>();
+  /** Voters that were reported as lost, and whether that problem is still open. */
+  readonly #lost = new Map<PeerId, boolean>();
   readonly #rivals = new Set<IncarnationId>();
   /** How the connections to missing voters ended. */
   readonly #closed = new Map<PeerId, { readonly atUs: number; readonly isOrderly: boolean }>();
@@ -119,8 +120,13 @@ export class Health {
     const isCutOff = leader !== undefined && !isLed && !this.#o.isObserver && !this.#hasMajority;
     const isOffline = state !== undefined && (state !== "online" || isCutOff);
     const { code, text } = isOffline ? this.offline : { code: undefined, text: "" };
-    for (const one of ["waiting", "no-quorum", "no-candidate", "restore-failed"] as const)
-      if (one !== code) problems.end(one, "");
+    // Without a majority, a different diagnosis does not mean that the voters have returned.
+    const lacksQuorum = state === undefined || (isOffline && !this.#hasMajority);
+    for (const one of ["waiting", "no-quorum", "no-candidate", "restore-failed"] as const) {
+      if (one === code) continue;
+      if (lacksQuorum && (one === "no-quorum" || one === "no-candidate")) problems.withdraw(one, "");
+      else problems.end(one, "");
+    }
     if (code === "waiting") problems.begin("waiting", "", text, { quietMs: WAITING_QUIET_MS });
     if (code === "restore-failed") problems.begin("restore-failed", "", text);
     if (code === "no-quorum") problems.begin("no-quorum", "", text, { quietMs: this.#quietMsOf(this.missingVoters) });
@@ -134,7 +140,7 @@ export class Health {
     else problems.end("waiting", "store");
     // Also during an election, because the lost voter may be the previous leader. The `no-candidate` message already names missing voters.
     const isJudge = state !== undefined && !this.#o.isObserver && this.#hasMajority && code !== "no-candidate";
-    this.#tellLost(isJudge ? this.missingVoters : []);
+    this.#tellLost(isJudge);
   }
 
   #tellDisk(): void {
@@ -218,17 +224,24 @@ export class Health {
     return `${text}: check whether its database is hanging, then restart the node`;
   }
 
-  #tellLost(silent: readonly PeerId[]): void {
-    const { problems, group } = this.#o;
-    for (const peer of [...this.#lost]) {
-      if (silent.includes(peer)) continue;
-      this.#lost.delete(peer);
-      problems.end("voter-lost", peer);
+  #tellLost(isJudge: boolean): void {
+    const { problems, group, events, member } = this.#o;
+    const silent = this.missingVoters;
+    for (const [peer, isOpen] of this.#lost) {
+      if (member.raftNode !== undefined && !silent.includes(peer)) {
+        this.#lost.delete(peer);
+        if (isOpen) problems.end("voter-lost", peer);
+        else events?.add({ type: "over", code: "voter-lost", key: peer, group });
+      } else if (!isJudge) {
+        // The voter is still missing, so neither the log nor the history may say that it is back.
+        this.#lost.set(peer, false);
+        problems.withdraw("voter-lost", peer);
+      }
     }
-    if (silent.length === 0) return;
+    if (!isJudge || silent.length === 0) return;
     const missing = this.#missing;
     for (const peer of silent) {
-      this.#lost.add(peer);
+      this.#lost.set(peer, true);
       const text = voterLost(group, this.voterCount, missing, this.#missingVoter(peer));
       problems.begin("voter-lost", peer, text, { quietMs: this.#quietMsOf([peer]) });
     }

@@ -320,6 +320,7 @@ export class GroupMember implements MemberView {
       },
       begin: (...problem) => (this.isHidden ? hiddenProblems : problems).begin(...problem),
       end: (code, key) => problems.end(code, key),
+      withdraw: (code, key) => problems.withdraw(code, key),
       forget: () => problems.forget(),
     };
   }

@@ -3,7 +3,7 @@ import { lengthOf } from "../../commands/status-text.ts";
 import type { PageGroupHistory } from "../page-history.ts";
 import type { PagePicture } from "../page-picture.ts";
 import { countOf, useFirst } from "./parts.tsx";
-import { extremesOf, minutesOf, PLOT, pathsOf } from "./plot.ts";
+import { delayOf, extremesOf, minutesOf, PLOT, pathsOf, twoDigitsOf } from "./plot.ts";
 
 const SHOWN = 3;
 
@@ -28,7 +28,7 @@ export function History({ history, events, atMs }: PagePicture) {
         return (
           <figure key={group.name}>
             <figcaption>{group.name}</figcaption>
-            <Plot {...common} title="Writes/s" values={group.writes} textOf={countOf} />
+            <Plot {...common} title="Writes/s" values={group.writes} textOf={rateOf} />
             <Plot {...common} title="Mean latency" values={group.callMs} textOf={delayOf} />
           </figure>
         );
@@ -108,7 +108,6 @@ function Plot({ title, values, textOf, stepMs, to, marks }: PlotProps) {
   );
 }
 
-function delayOf(ms: number): string {
-  if (ms >= 1_000) return `${(ms / 1_000).toFixed(1)} s`;
-  return `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`;
+function rateOf(perSecond: number): string {
+  return perSecond < 10 ? twoDigitsOf(perSecond) : countOf(perSecond);
 }

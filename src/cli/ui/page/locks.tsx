@@ -21,6 +21,7 @@ export function Locks({ groups, atMs }: PagePicture) {
           <thead>
             <tr>
               <th scope="col">Collection</th>
+              <th scope="col">Key</th>
               <th scope="col">Group</th>
               <th scope="col">Held by</th>
               <th scope="col" class="number">
@@ -32,9 +33,12 @@ export function Locks({ groups, atMs }: PagePicture) {
             </tr>
           </thead>
           <tbody>
-            {shown.map(({ group, collection, token, holder, holders, sinceMs, waiting }) => (
+            {shown.map(({ group, collection, key, token, holder, holders, sinceMs, waiting }) => (
               <tr key={`${group.id} ${token} ${collection}`}>
                 <th scope="row">{collection}</th>
+                <td data-label="Key" class="whole">
+                  {key ?? "–"}
+                </td>
                 <td data-label="Group" class="whole">
                   {group.name}
                 </td>

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { extremesOf, minutesOf, pathsOf } from "./plot.ts";
+import { delayOf, extremesOf, minutesOf, pathsOf, twoDigitsOf } from "./plot.ts";
 
 test("a line has a gap where nothing is known, and an isolated value gets a short line", () => {
   const { line, area } = pathsOf([0, 10, null, null, 5, null, 0, 0, 0, 0], { from: 0, to: 1 });
@@ -18,4 +18,9 @@ test("a text has the latest value unless it is old, the highest one, and the mea
   deepEqual(extremesOf([3, 9, 4, null, null, null]), { last: undefined, most: 9 });
   equal(extremesOf([null]), undefined);
   deepEqual(minutesOf([1, 3, null, null, 7], 30_000), [2, null, 7]);
+});
+
+test("a small peak is not rounded to 0", () => {
+  deepEqual([0, 0.0167, 0.2, 3].map(twoDigitsOf), ["0", "0.017", "0.2", "3"]);
+  deepEqual([0, 0.04, 0.25, 1_500].map(delayOf), ["0.0 ms", "0.04 ms", "0.3 ms", "1.5 s"]);
 });

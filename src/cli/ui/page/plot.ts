@@ -49,3 +49,14 @@ export function minutesOf(values: readonly (number | null)[], stepMs: number): r
     return known.length === 0 ? null : known.reduce((sum, value) => sum + value, 0) / known.length;
   });
 }
+
+/** Keeps two digits of a small value, so that a peak is never rounded to 0. */
+export function twoDigitsOf(value: number): string {
+  return String(Number(value.toPrecision(2)));
+}
+
+export function delayOf(ms: number): string {
+  if (ms >= 1_000) return `${(ms / 1_000).toFixed(1)} s`;
+  if (ms > 0 && ms < 0.1) return `${twoDigitsOf(ms)} ms`;
+  return `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`;
+}
