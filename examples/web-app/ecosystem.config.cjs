@@ -12,7 +12,7 @@ module.exports = {
       wait_ready: true,
       // pm2 stops the old worker after this time even without "ready". In memory, that should never happen. On disk it always does, because the new
       // worker needs the old one's directory; the time must then be longer than a worker takes to start, and shorter than `takeoverTimeoutMs`.
-      listen_timeout: process.env.MOSAIK_DATA_DIR ? 3_000 : 60_000,
+      listen_timeout: process.env.MOSAIK_DATA_DIR ? 7_000 : 60_000,
       // Leaves time for in-flight requests (4 s) and `network.close()` (10 s).
       kill_timeout: 15_000,
       env: {

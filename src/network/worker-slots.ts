@@ -62,7 +62,7 @@ function addressOfSlot(option: string, address: string, number: number): string 
   return formatAddress(host, port + 1 + number);
 }
 
-/** This worker's number in pm2's cluster mode. In fork mode the process may have workers of its own, which all inherit one number. */
+/** This worker's number in pm2's cluster mode. In fork mode the process may fork workers, which all inherit one number. */
 function pm2Instance(): number | undefined {
   const { exec_mode: mode, NODE_APP_INSTANCE: instance = "" } = process.env;
   return mode === "cluster_mode" && /^\d{1,3}$/.test(instance) ? Number(instance) : undefined;
