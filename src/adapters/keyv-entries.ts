@@ -3,7 +3,7 @@ import {
   type CacheItem,
   type CacheWriter,
   type CollectionGroup,
-  defineCacheWriter,
+  cacheWriterOf,
   defineMap,
   type ReplicatedMap,
 } from "../collections/index.ts";
@@ -31,7 +31,7 @@ export class KeyvEntries {
     this.#name = collectionName(options.name ?? "keyv", namespace);
     this.#options = options;
     this.#map = group.collection(defineMap(this.#name));
-    this.#writer = group.collection(defineCacheWriter(this.#name, budgetBytes));
+    this.#writer = group.collection(cacheWriterOf(this.#name, budgetBytes));
   }
 
   get(keys: readonly string[]): Promise<unknown[]> {

@@ -28,7 +28,7 @@ export interface CacheWriter {
 }
 
 /** For the Keyv adapter. @param budgetBytes - see `CachePut` */
-export function defineCacheWriter(name: string, budgetBytes: number): CollectionDefinition<CacheWriter> {
+export function cacheWriterOf(name: string, budgetBytes: number): CollectionDefinition<CacheWriter> {
   return defineCollection(name, {
     kind: KIND.map,
     writes: writeMethods<CacheWriter>({}),

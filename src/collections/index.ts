@@ -5,7 +5,7 @@
  * transaction's reads. The files in this folder are the public API: one for each kind of collection, and one for the group.
  */
 export * from "./api/index.ts";
-export { type CacheItem, type CacheWriter, defineCacheWriter } from "./cache.ts";
+export { type CacheItem, type CacheWriter, cacheWriterOf } from "./cache.ts";
 export { CollectionsRegistry } from "./collections.ts";
 export { openCollection } from "./definition.ts";
 export { CollectionsMember } from "./member/collections-member.ts";

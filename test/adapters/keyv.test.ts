@@ -44,7 +44,7 @@ describe("keyv", () => {
     const cache = createCache({ stores: [new Keyv({ store })], ttl: 60_000 });
     const url = `/search?q=${"a".repeat(2_000)}`;
     deepEqual([await cache.wrap(url, () => "first"), await cache.wrap(url, () => "second")], ["first", "first"]);
-    await cache.mset([
+    await cache.mset<unknown>([
       { key: "ada", value: Buffer.from("tea") },
       { key: "bob", value: 2 },
     ]);
