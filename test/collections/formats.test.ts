@@ -3,7 +3,14 @@ import { deepEqual, equal } from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { type CollectionsState, collectionsMachine, KIND, type Write } from "../../src/collections/state/index.ts";
+import {
+  type CollectionsState,
+  collectionsMachine,
+  KIND,
+  OPERATION_TYPES,
+  type Write,
+} from "../../src/collections/state/index.ts";
+import { writeCodec } from "../../src/collections/state/write.ts";
 import { runtimeOf } from "../../src/groups/index.ts";
 import { UniqueId } from "../../src/identity/index.ts";
 import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
@@ -90,6 +97,18 @@ test("commands and snapshots of collections are read as they were first written"
     [...applied.state.all].map(({ name, size }) => [name, size]),
   );
   equal(state.bytes, applied.state.bytes);
+});
+
+test("the write of a cache keeps the bytes that 0.3.0 gave it", () => {
+  const codec = writeCodec(OPERATION_TYPES);
+  const bytes = Buffer.from("4d010100000000010601036d6170000161040504a37465618008", "hex");
+  const write = codec.read(new ByteReader(bytes), bytes.length);
+  deepEqual(write.operations, [
+    { ...map, code: 6, key: "a", value: VALUE, lifetime: { expiresAt: 5 }, budgetBytes: 1_024 },
+  ]);
+  const writer = new ByteWriter();
+  codec.write(writer, write);
+  deepEqual(Buffer.from(writer.finish()), bytes);
 });
 
 function apply(commands: readonly string[]): {
