@@ -1,4 +1,5 @@
 import { FRAMEWORKS } from "./frameworks.ts";
+import { KEYV } from "./keyv.ts";
 import { MANAGERS } from "./managers.ts";
 import { NODES } from "./nodes.ts";
 import { PM2 } from "./pm2.ts";
@@ -13,6 +14,7 @@ export const TRIALS: readonly Trial[] = [
   ...PM2,
   ...NODES,
   FRAMEWORKS,
+  KEYV,
   ...MANAGERS,
   ...PROJECTS,
   ...RUNTIMES,
