@@ -1,11 +1,12 @@
 import type { Key } from "../keys.ts";
 import type { Operation } from "./command.ts";
-import type { KeyedCollection, StoredEntry } from "./keyed.ts";
+import type { KeyedCollection } from "./keyed.ts";
 import { type Put, put, removeEntry } from "./keyed-operations.ts";
 import { KIND } from "./kind-codes.ts";
 import { collectionBytes, entryBytes } from "./memory.ts";
 import { operationType } from "./operation.ts";
 import type { Store } from "./store.ts";
+import type { StoredEntry } from "./stored-entry.ts";
 
 /** Writes a value like `Put`, but leaves a quarter of the group's memory free. Since version 2. */
 export interface CachePut extends Omit<Put, "code"> {

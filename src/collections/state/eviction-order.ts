@@ -1,8 +1,8 @@
 import { textOfKey } from "./key-map.ts";
-import type { StoredEntry } from "./keyed.ts";
 import { LIFETIME_MS_MAX } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
 import { Sequence } from "./sequence.ts";
+import type { StoredEntry } from "./stored-entry.ts";
 
 /**
  * The entries of a map in the order of their eviction: soonest to expire, then oldest write, then by key.

@@ -12,7 +12,7 @@ export type { Collection, ContentItem } from "./collection.ts";
 export type { LeaseNote, Note, Operation, Write, WriteAnswer } from "./command.ts";
 export { EXPIRED_KEYS_MAX, expire, forgetClient, isUpkeep, isUrgent, setBound, stayInLine } from "./duties.ts";
 export { textOfKey } from "./key-map.ts";
-export { KeyedCollection, type StoredEntry } from "./keyed.ts";
+export { KeyedCollection } from "./keyed.ts";
 export {
   type Add,
   addToKey,
@@ -56,4 +56,5 @@ export type { Schedule } from "./schedule.ts";
 export { captureState } from "./snapshot.ts";
 export { CollectionsState } from "./state.ts";
 export { type ItemChange, type Refusal, Store } from "./store.ts";
+export type { StoredEntry } from "./stored-entry.ts";
 export { OperationTypes } from "./write.ts";

@@ -3,12 +3,13 @@ import { decodeMessagePack, encodeMessagePackText } from "../../wire/index.ts";
 import { type Key, readKey, writeKey } from "../keys.ts";
 import { bytesOf } from "../values.ts";
 import type { Operation } from "./command.ts";
-import type { KeyedCollection, StoredEntry } from "./keyed.ts";
+import type { KeyedCollection } from "./keyed.ts";
 import { KEYED_KINDS, KIND, type Kind } from "./kind-codes.ts";
 import { type LifetimeChange, readLifetimeChange, writeLifetimeChange } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
 import { operationType } from "./operation.ts";
 import { refuse, type Store } from "./store.ts";
+import type { StoredEntry } from "./stored-entry.ts";
 
 /** Writes a value. For a set, the answer is whether the key is new. */
 export interface Put extends Operation {

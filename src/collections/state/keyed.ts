@@ -9,16 +9,7 @@ import { KIND, type Kind } from "./kind-codes.ts";
 import { type ItemMap, LayeredMap } from "./layered-map.ts";
 import { dueMsOf, expiresAtOf, type Lifetime, readLifetime, writeLifetime } from "./lifetimes.ts";
 import { entryBytes } from "./memory.ts";
-
-/** An immutable entry. */
-export interface StoredEntry {
-  readonly key: Key;
-  /** The encoded value, one character per byte. A string uses less memory than a byte array, and much less than the decoded value. */
-  readonly value: string;
-  /** The position at which the value was written. */
-  readonly position: number;
-  readonly lifetime: Lifetime | undefined;
-}
+import type { StoredEntry } from "./stored-entry.ts";
 
 /** Entries by their keys, in order of insertion: a map, a set, a cell, or a write-once value. */
 export class KeyedCollection implements Collection {

@@ -3,10 +3,11 @@ import { type ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
 import { type Key, keySize, readKey, writeKey } from "../keys.ts";
 import type { Operation } from "./command.ts";
 import { KeyMap } from "./key-map.ts";
-import type { KeyedCollection, StoredEntry } from "./keyed.ts";
+import type { KeyedCollection } from "./keyed.ts";
 import type { Touch } from "./keyed-operations.ts";
 import type { Kind } from "./kind-codes.ts";
 import { type Lapse, readLifetime, writeLifetime } from "./lifetimes.ts";
+import type { StoredEntry } from "./stored-entry.ts";
 
 /** Beyond either amount of memory the older half is forgotten. All members have to agree, so they never change. */
 const BYTES_MAX = 2 * 1_048_576;

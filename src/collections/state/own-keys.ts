@@ -2,12 +2,13 @@ import type { Key } from "../keys.ts";
 import { ShortestTime } from "../shortest-time.ts";
 import type { Operation } from "./command.ts";
 import { textOfKey } from "./key-map.ts";
-import { KeyedCollection, type StoredEntry } from "./keyed.ts";
+import { KeyedCollection } from "./keyed.ts";
 import { KIND } from "./kind-codes.ts";
 import { type Lapses, TOUCH } from "./lapses.ts";
 import { type EndKey, endKey, type PutAgain } from "./leased-key-operations.ts";
 import type { ClientLease, LeasedKey, Lifetime } from "./lifetimes.ts";
 import type { Store } from "./store.ts";
+import type { StoredEntry } from "./stored-entry.ts";
 
 type OwnedState = Store & { readonly ownKeys: OwnKeys | undefined; readonly lapses: Lapses };
 

@@ -7,7 +7,7 @@ import { type Client, Clients } from "./clients.ts";
 import type { Collection } from "./collection.ts";
 import type { Note, Operation, Write, WriteAnswer } from "./command.ts";
 import { fits } from "./growth.ts";
-import { KeyedCollection, type StoredEntry } from "./keyed.ts";
+import { KeyedCollection } from "./keyed.ts";
 import { checkSums, removeIfDue } from "./keyed-operations.ts";
 import type { Kind } from "./kind-codes.ts";
 import { KINDS } from "./kinds.ts";
@@ -19,6 +19,7 @@ import { collectionBytes } from "./memory.ts";
 import type { OwnKeys } from "./own-keys.ts";
 import { Schedule } from "./schedule.ts";
 import { type ItemChange, refuse, Store } from "./store.ts";
+import type { StoredEntry } from "./stored-entry.ts";
 import type { Timed } from "./timed-queue.ts";
 import type { OperationTypes } from "./write.ts";
 
