@@ -217,8 +217,14 @@ tests:
   - name: a healthy staging does not hide a stopped production if only `namespace` differs
     interval: 15s
     input_series:
-      - { series: 'mosaik_group_online{job="shop",namespace="production",network="shop",group="orders",instance="a"}', values: "0x10" }
-      - { series: 'mosaik_group_online{job="shop",namespace="staging",network="shop",group="orders",instance="a"}', values: "1x10" }
+      - {
+          series: 'mosaik_group_online{job="shop",namespace="production",network="shop",group="orders",instance="a"}',
+          values: "0x10",
+        }
+      - {
+          series: 'mosaik_group_online{job="shop",namespace="staging",network="shop",group="orders",instance="a"}',
+          values: "1x10",
+        }
     alert_rule_test:
       - eval_time: 2m
         alertname: MosaikGroupStopped
@@ -231,13 +237,20 @@ tests:
   - name: a healthy staging does not hide a stopped production if only `cluster` differs
     interval: 15s
     input_series:
-      - { series: 'mosaik_group_online{cluster="production",namespace="shop",job="shop",network="shop",group="orders",instance="a"}', values: "0x10" }
-      - { series: 'mosaik_group_online{cluster="staging",namespace="shop",job="shop",network="shop",group="orders",instance="a"}', values: "1x10" }
+      - {
+          series: 'mosaik_group_online{cluster="production",namespace="shop",job="shop",network="shop",group="orders",instance="a"}',
+          values: "0x10",
+        }
+      - {
+          series: 'mosaik_group_online{cluster="staging",namespace="shop",job="shop",network="shop",group="orders",instance="a"}',
+          values: "1x10",
+        }
     alert_rule_test:
       - eval_time: 2m
         alertname: MosaikGroupStopped
         exp_alerts:
-          - exp_labels: { cluster: production, namespace: shop, job: shop, network: shop, group: orders, severity: critical }
+          - exp_labels:
+              { cluster: production, namespace: shop, job: shop, network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "orders is not accepting commands"
               description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them. No data is lost."
@@ -246,7 +259,10 @@ tests:
     interval: 15s
     input_series:
       - { series: 'mosaik_group_online{network="shop",group="orders",instance="a"}', values: "0x10" }
-      - { series: 'mosaik_group_online{cluster="staging",namespace="staging",network="shop",group="orders",instance="a"}', values: "1x10" }
+      - {
+          series: 'mosaik_group_online{cluster="staging",namespace="staging",network="shop",group="orders",instance="a"}',
+          values: "1x10",
+        }
     alert_rule_test:
       - eval_time: 2m
         alertname: MosaikGroupStopped
@@ -259,14 +275,38 @@ tests:
   - name: staging neither hides a missing voter of production nor lags behind it
     interval: 1m
     input_series:
-      - { series: 'mosaik_group_voters{namespace="production",network="shop",group="orders",instance="a"}', values: "3x15" }
-      - { series: 'mosaik_group_voters_connected{namespace="production",network="shop",group="orders",instance="a"}', values: "2x15" }
-      - { series: 'mosaik_group_commit_index{namespace="production",network="shop",group="orders",instance="a"}', values: "900000x15" }
-      - { series: 'mosaik_group_applied_index{namespace="production",network="shop",group="orders",instance="a"}', values: "900000x15" }
-      - { series: 'mosaik_group_voters{namespace="staging",network="shop",group="orders",instance="a"}', values: "3x15" }
-      - { series: 'mosaik_group_voters_connected{namespace="staging",network="shop",group="orders",instance="a"}', values: "3x15" }
-      - { series: 'mosaik_group_commit_index{namespace="staging",network="shop",group="orders",instance="a"}', values: "7x15" }
-      - { series: 'mosaik_group_applied_index{namespace="staging",network="shop",group="orders",instance="a"}', values: "7x15" }
+      - {
+          series: 'mosaik_group_voters{namespace="production",network="shop",group="orders",instance="a"}',
+          values: "3x15",
+        }
+      - {
+          series: 'mosaik_group_voters_connected{namespace="production",network="shop",group="orders",instance="a"}',
+          values: "2x15",
+        }
+      - {
+          series: 'mosaik_group_commit_index{namespace="production",network="shop",group="orders",instance="a"}',
+          values: "900000x15",
+        }
+      - {
+          series: 'mosaik_group_applied_index{namespace="production",network="shop",group="orders",instance="a"}',
+          values: "900000x15",
+        }
+      - {
+          series: 'mosaik_group_voters{namespace="staging",network="shop",group="orders",instance="a"}',
+          values: "3x15",
+        }
+      - {
+          series: 'mosaik_group_voters_connected{namespace="staging",network="shop",group="orders",instance="a"}',
+          values: "3x15",
+        }
+      - {
+          series: 'mosaik_group_commit_index{namespace="staging",network="shop",group="orders",instance="a"}',
+          values: "7x15",
+        }
+      - {
+          series: 'mosaik_group_applied_index{namespace="staging",network="shop",group="orders",instance="a"}',
+          values: "7x15",
+        }
     alert_rule_test:
       - { eval_time: 14m, alertname: MosaikMemberBehind, exp_alerts: [] }
       - eval_time: 14m
