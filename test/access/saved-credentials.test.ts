@@ -89,6 +89,29 @@ it("a root that is commented out is not trusted", async () => {
   throws(() => certificateValidator({ roots }).validate(ticket, PEER), isRefusal(/not from a trusted CA/));
 });
 
+it("a certificate or public key never becomes a shared secret, whether it is DER, base64 or hex", () => {
+  for (const der of [Buffer.from(root.der), publicKey.export({ type: "spki", format: "der" })]) {
+    const hex = der.toString("hex");
+    for (const form of [der, der.toString("base64"), hex, hex.replaceAll(/..\B/g, "$&:")])
+      throws(() => jwtValidator({ keys: Buffer.from(form) }), isBadOption(/bytes of a key file/));
+  }
+  const secret = Buffer.from(`30${"1f".repeat(31)}`);
+  ok(jwtValidator({ keys: secret }).validate(issue(secret), PEER));
+});
+
+it("a root in an unsupported PEM block is named, even next to a usable one", async () => {
+  const [ticket, next] = [await certificateTicket(leaf.writeTo(folder))(PEER.id), await Certificate.root("next")];
+  for (const label of ["TRUSTED CERTIFICATE", "PKCS7"]) {
+    const [roots, cause] = [root.pem.replaceAll("CERTIFICATE", label), new RegExp(`a ${label} block`)];
+    throws(() => certificateValidator({ roots }), isBadOption(cause));
+    throws(() => certificateValidator({ roots: `${next.pem}\n${roots}` }).validate(ticket, PEER), isRefusal(cause));
+  }
+});
+
+it("a root that is not marked as a CA is rejected with the extension that it lacks", () => {
+  throws(() => certificateValidator({ roots: leaf.pem }), isBadOption(/basicConstraints/));
+});
+
 it("a token may be wrapped or copied from a header, and other mistakes are named", () => {
   for (const text of [`Bearer ${TOKEN}`, TOKEN.replaceAll(/.{40}/g, "$&\r\n")])
     deepEqual(jwtTicket(text), jwtTicket(TOKEN));

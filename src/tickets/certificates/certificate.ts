@@ -35,8 +35,16 @@ export function readPemCertificates(text: string): readonly ParsedCertificate[] 
 
 /** Explains why `readPemCertificates` returned undefined, as the predicate of a sentence about the text. */
 export function whyNoCertificates(text: string): string {
-  const flaw = flawOfKeyText(text);
+  const flaw = unreadBlockOf(text) ?? flawOfKeyText(text);
   return `contains no PEM certificate, or a damaged one${flaw === undefined ? "" : `: it ${flaw}`}`;
+}
+
+/** Names a block of certificates that `readPemCertificates` skips, as the predicate of a sentence about the text. */
+export function unreadBlockOf(text: string): string | undefined {
+  // The trust settings in such a block may forbid its use, so it cannot be read as a plain certificate.
+  const commands = { "TRUSTED CERTIFICATE": "x509", "X509 CERTIFICATE": "x509", PKCS7: "pkcs7 -print_certs" };
+  const [label, command] = Object.entries(commands).find(([name]) => countPemBlocks(text, name) > 0) ?? [];
+  return label && `has a ${label} block, which is not supported; convert it with \`openssl ${command}\``;
 }
 
 /** True if `certificate` names `issuer` as its issuer and is signed by it. Does not check that `issuer` is a CA. */

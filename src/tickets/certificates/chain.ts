@@ -54,7 +54,8 @@ export function flawOfLeaf(leaf: ParsedCertificate, nowMs: number): string | und
 
 /** Returns why a certificate can never issue others, as the predicate of a sentence about the certificate. */
 export function flawOfAuthority(authority: ParsedCertificate): string | undefined {
-  return authority.isAuthority ? flawOfContent(authority) : "is not allowed to issue certificates";
+  if (authority.isAuthority) return flawOfContent(authority);
+  return "is not allowed to issue certificates: it lacks basicConstraints CA:TRUE, as X.509 v1 does, or the key usage keyCertSign";
 }
 
 /** The leaf has already been checked. A root is trusted as is, so its signature is not verified. */

@@ -3,7 +3,7 @@ import { badOption } from "../../env/index.ts";
 import { isPem, savedText } from "../../identity/index.ts";
 import { readSmallFile } from "../host/files.ts";
 import { checkOptionalTexts } from "../values.ts";
-import { type ParsedCertificate, readPemCertificates, whyNoCertificates } from "./certificate.ts";
+import { type ParsedCertificate, readPemCertificates, unreadBlockOf, whyNoCertificates } from "./certificate.ts";
 import { flawOfAuthority } from "./chain.ts";
 
 /** The roots that can be read now. */
@@ -11,10 +11,12 @@ export interface TrustedRoots {
   readonly roots: readonly ParsedCertificate[];
   /** Why some roots are missing. The objection is undecided, because a missing root may have signed a ticket. */
   readonly failure: TicketObjection | undefined;
+  /** The result of `unreadBlockOf`. It is no failure, because the other roots still work. */
+  readonly unread?: string | undefined;
 }
 
 /** Roots, or what is wrong with their text. */
-type Parsed = readonly ParsedCertificate[] | string;
+type Parsed = TrustedRoots | string;
 
 /**
  * Validates the `roots` option, and returns a function that reads the roots.
@@ -33,6 +35,7 @@ export function rootReader(option: unknown): () => TrustedRoots {
     return {
       roots: results.flatMap(({ roots }) => roots),
       failure: results.find(({ failure }) => failure !== undefined)?.failure,
+      unread: results.find(({ unread }) => unread !== undefined)?.unread,
     };
   };
 }
@@ -40,7 +43,7 @@ export function rootReader(option: unknown): () => TrustedRoots {
 function givenRoots(text: string): () => TrustedRoots {
   const roots = parseRoots(text);
   if (typeof roots === "string") throw badOption("roots", roots);
-  return () => ({ roots, failure: undefined });
+  return () => roots;
 }
 
 function rootFile(path: string): () => TrustedRoots {
@@ -50,7 +53,7 @@ function rootFile(path: string): () => TrustedRoots {
       const text = readSmallFile(path);
       if (last?.text !== text) last = { text, roots: parseRoots(text) };
       if (typeof last.roots === "string") throw new TicketObjection(`${path} ${last.roots}`, { isUndecided: true });
-      return { roots: last.roots, failure: undefined };
+      return last.roots;
     } catch (cause) {
       if (TicketObjection.is(cause)) return { roots: [], failure: cause };
       throw cause;
@@ -63,5 +66,6 @@ function parseRoots(text: string): Parsed {
   const roots = readPemCertificates(text);
   if (roots === undefined) return whyNoCertificates(text);
   const flaws = roots.map(flawOfAuthority);
-  return flaws.includes(undefined) ? roots : `has no usable root: its first certificate ${flaws[0]}`;
+  if (flaws.includes(undefined)) return { roots, failure: undefined, unread: unreadBlockOf(text) };
+  return `has no usable root: its first certificate ${flaws[0]}`;
 }

@@ -20,7 +20,7 @@ const TICKET_MS_MAX = 3_600_000;
  * @throws `bad-option`
  */
 export function certificateTicket(files: {
-  /** The path of a PEM file: the certificate and its intermediates, in any order. */
+  /** The path of a PEM file: the certificate and its intermediates, in any order. If the key has several valid certificates, the first is used. */
   readonly certificate: string;
   /** The path of a PEM file with the unencrypted key: RSA of at least 2048 bits, P-256, P-384, P-521 or Ed25519. */
   readonly key: string;

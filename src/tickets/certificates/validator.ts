@@ -70,10 +70,12 @@ function validate(
   if (nowMs >= proof.untilMs + CLOCK_TOLERANCE_MS) throw new TicketObjection("its certificate ticket has expired");
   if (leaf.key === undefined || !isProofFor(leaf.key, peer, proof))
     throw new TicketObjection("its certificate ticket is for another peer");
-  const { roots, failure } = readRoots();
+  const { roots, failure, unread } = readRoots();
   const endMs = endOfChain(chain, roots, nowMs);
-  if (typeof endMs !== "number")
-    throw failure ?? new TicketObjection(endMs ?? "its certificate is not from a trusted CA, or lacks an intermediate");
+  if (typeof endMs !== "number") {
+    const reason = endMs ?? "its certificate is not from a trusted CA, or lacks an intermediate";
+    throw failure ?? new TicketObjection(unread === undefined ? reason : `${reason}; \`roots\` ${unread}`);
+  }
   return new Date(Math.min(endMs, proof.untilMs) + CLOCK_TOLERANCE_MS);
 }
 

@@ -1,5 +1,5 @@
 import { Buffer } from "node:buffer";
-import { createPrivateKey, createPublicKey, KeyObject } from "node:crypto";
+import { createPrivateKey, createPublicKey, KeyObject, X509Certificate } from "node:crypto";
 import { types } from "node:util";
 import { asList } from "../../discovery/index.ts";
 import { badOption, kindOf, LIMITS } from "../../env/index.ts";
@@ -17,6 +17,9 @@ export type JwtKey = string | object | Uint8Array;
 type KeyUse = "sign" | "verify";
 
 type KeyEntry = SignatureKey | SkippedKey;
+
+/** The object id of PKCS #7 `signedData`, which marks a `.p7b` file of certificates. */
+const PKCS7_BUNDLE = Buffer.from("06092a864886f70d010702", "hex");
 
 /** Reads the keys of a validator. @throws `bad-option` */
 export function checkVerifyingKeys(value: unknown): KeySet {
@@ -128,10 +131,26 @@ function isKeyFile(bytes: Buffer): boolean {
   )
     return true;
   // DER starts with a sequence tag.
-  const ders = [bytes, Buffer.from(text, "base64")].filter((der) => der[0] === 0x30);
-  const types = ["spki", "pkcs1"] as const;
-  return ders.some((key) =>
-    types.some((type) => "key" in pairKey(() => createPublicKey({ key, format: "der", type }))),
+  const forms = [bytes, Buffer.from(text, "base64"), Buffer.from(text.replaceAll(/^0x|[\s:]/g, ""), "hex")];
+  return forms.some((der) => der[0] === 0x30 && hasPublicKey(der));
+}
+
+function hasPublicKey(der: Buffer): boolean {
+  const readers = [
+    () => createPublicKey({ key: der, format: "der", type: "spki" }),
+    () => createPublicKey({ key: der, format: "der", type: "pkcs1" }),
+    () => new X509Certificate(der),
+  ];
+  return (
+    der.includes(PKCS7_BUNDLE) ||
+    readers.some((read) => {
+      try {
+        read();
+        return true;
+      } catch {
+        return false;
+      }
+    })
   );
 }
 
