@@ -9,5 +9,5 @@ export { hash, hashBytes, ID_BYTES, type PeerId, UniqueId } from "./ids.ts";
 export { Identity, SIGNATURE_BYTES, verifySignature } from "./keys.ts";
 export { countPemBlocks, flawOfKeyText, isPem, pemBlocks } from "./pem.ts";
 export { flawOfTokenText, parseKeyJson, savedText, savedToken, unquotedText } from "./saved-text.ts";
-export { Secret, secretsOf } from "./secret.ts";
+export { flawOfSecret, plainSecret, Secret, secretsOf } from "./secret.ts";
 export { HeldProofs, SecretProofs } from "./secret-proofs.ts";

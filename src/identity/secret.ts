@@ -22,7 +22,8 @@ export class Secret {
   readonly #keys: readonly Uint8Array[];
 
   constructor(text: string) {
-    const lines = [text.replace(/\r?\n$/, ""), ...plainText(text)];
+    const plain = plainSecret(text);
+    const lines = [text.replace(/\r?\n$/, ""), ...(isLongEnough(plain) ? [plain] : [])];
     this.#keys = [...new Set([text, ...lines.flatMap((line) => [line, `${line}\n`, `${line}\r\n`])])].map((form) =>
       blake3(utf8ToBytes(form), { context: utf8ToBytes("mosaik 2026 shared secret") }),
     );
@@ -70,17 +71,38 @@ export class Secret {
   }
 }
 
-/** The secret without what saving it may have added. Empty if the rest is too short to be a secret. */
-function plainText(text: string): readonly string[] {
+/** The secret without what saving it may have added. */
+export function plainSecret(text: string): string {
   // Windows PowerShell writes UTF-16. Read as UTF-8, it starts with two invalid bytes, and has a null byte next to each ASCII character.
   const decoded = /^\ufffd{2}[^\ufffd]*$/.test(text) ? text.slice(2).replaceAll("\0", "") : text;
   // `trim` also removes a byte order mark.
-  const plain = decoded
+  return decoded
     .trim()
     .replace(/^(["'])(.*)\1$/s, "$2")
     .trim()
     .replaceAll("\r\n", "\n");
-  return [...plain].length >= LIMITS.secretCharactersMin ? [plain] : [];
+}
+
+function isLongEnough(text: string): boolean {
+  return [...text].length >= LIMITS.secretCharactersMin;
+}
+
+/** Returns why a secret may be guessable or mistyped, as the predicate of a sentence. 0.2.0 accepts such secrets, so this is only for warnings. */
+export function flawOfSecret(text: string): string | undefined {
+  const plain = plainSecret(text);
+  const replace = "replace it on all nodes with the output of `mosaik secret`";
+  if (/^(\$\{.*\}|\$\(.*\)|\{\{.*\}\}|\$[A-Z_]+|%[A-Z_]+%)$/.test(plain))
+    return "looks like a placeholder that was not expanded, so it is easy to guess; pass the value";
+  // A base64 secret may also start with a slash.
+  if (/^[.~]{0,2}(\/[a-z\d_.-]+){2,}$|^\/(run|etc|var|mnt)\/|^[A-Z]:\\/.test(plain))
+    return "looks like a path, so it is easy to guess; pass the file's content";
+  if (!isLongEnough(plain))
+    return `has fewer than ${LIMITS.secretCharactersMin} characters apart from white space, quotes and encoding; ${replace}`;
+  if (plain.includes("\ufffd"))
+    return `is not UTF-8 text, and all invalid bytes count as the same character; ${replace}`;
+  return plain.endsWith("\\n")
+    ? "ends in `\\n` as text, which counts as part of the secret; if peers reject it, remove that"
+    : undefined;
 }
 
 /** Validates the `secret` option. @throws `bad-option` */

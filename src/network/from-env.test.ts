@@ -66,9 +66,36 @@ test("suspicious values are reported, without the secret", async () => {
   }
 });
 
+test("empty access settings and guessable or ambiguous secrets cause a warning", async (t) => {
+  const rows = [
+    [{ MOSAIK_SECRET_FILE: "" }, /^MOSAIK_SECRET_FILE is empty, so this node has no secret/],
+    [{ MOSAIK_REQUIRE_ROOTS_FILE: "" }, /^MOSAIK_REQUIRE_ROOTS_FILE is empty/],
+    [{ MOSAIK_REQUIRE_KEYS_FILE: "", MOSAIK_REQUIRE_ISSUER: " " }, /_KEYS_FILE is empty.*_ISSUER is empty/],
+    [{ MOSAIK_REQUIRE_NAMES: "" }, /^MOSAIK_REQUIRE_NAMES is empty/],
+    [{ MOSAIK_SECRET: `\${MOSAIK_SECRET}` }, /placeholder/],
+    [{ MOSAIK_SECRET: "$(cat /run/secrets/mosaik)" }, /placeholder/],
+    [{ MOSAIK_SECRET: "/run/secrets/mosaik" }, /looks like a path/],
+    [{ MOSAIK_SECRET: " ".repeat(20) }, /fewer than 16 characters/],
+    [{ MOSAIK_SECRET_FILE: saved(Buffer.from("\ufeffabcde\r\n", "utf16le"), "short") }, /fewer than 16 characters/],
+    [{ MOSAIK_SECRET_FILE: saved(Buffer.alloc(32, 0x81), "binary") }, /is not UTF-8/],
+    [{ MOSAIK_SECRET: `${SECRET}\\n` }, /ends in `\\n` as text/],
+    [{ MOSAIK_SECRET_FILE: saved(SECRET, "both"), MOSAIK_SECRET: `${SECRET}0` }, /MOSAIK_SECRET is ignored/],
+    [{ MOSAIK_SECRET_FILE: `${saved(`${SECRET}\n`, "same")}\r`, MOSAIK_SECRET: SECRET }, /^$/],
+    [{ MOSAIK_SECRET_FILE: "", MOSAIK_SECRET: `/aB3/${SECRET}` }, /^$/],
+  ] as const;
+  for (const [at, [variables, expected]] of rows.entries()) {
+    await t.test(`${at}: ${expected}`, async () => {
+      const text = (await optionsFromEnv({}, variables)).warnings.join();
+      match(text, expected);
+      ok(!text.includes(SECRET));
+    });
+  }
+});
+
 test("a wrong variable is named, unless its option is overridden", async () => {
   const rows = [
     [{ MOSAIK_SECRET_FILE: join(folder, "missing") }, /cannot read MOSAIK_SECRET_FILE \(ENOENT\)/],
+    [{ MOSAIK_SECRET_FILE: " " }, /cannot read MOSAIK_SECRET_FILE/],
     [{ MOSAIK_SECRET_FILE: saved("\n") }, /MOSAIK_SECRET_FILE names an empty file/],
     [{ MOSAIK_TICKET_PROGRAM: "get-token" }, /admit peers that have none/],
     [{ MOSAIK_REQUIRE_ISSUER: "https://issuer.invalid" }, /would admit any peer/],

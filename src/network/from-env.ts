@@ -39,8 +39,10 @@ export async function optionsFromEnv(
   const warnings = [...settings.warnings];
   if (options.dataDir === undefined && settings.isEmpty("MOSAIK_DATA_DIR"))
     warnings.push("MOSAIK_DATA_DIR is empty, so this node keeps its data in memory");
-  if (options.secret === undefined && settings.isEmpty("MOSAIK_SECRET"))
-    warnings.push("MOSAIK_SECRET is empty, so this node has no secret");
+  for (const name of ["MOSAIK_SECRET_FILE", "MOSAIK_SECRET"]) {
+    if (options.secret === undefined && settings.isEmpty(name))
+      warnings.push(`${name} is empty, so this node has no secret`);
+  }
   return { options, warnings };
 }
 

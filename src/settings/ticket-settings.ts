@@ -78,6 +78,11 @@ export async function ticketValidators(
   settings: NodeSettings,
   prefix: "MOSAIK_REQUIRE" | "MOSAIK_GROUP_REQUIRE" = "MOSAIK_REQUIRE",
 ): Promise<readonly TicketValidator[]> {
+  for (const part of ["ROOTS_FILE", "NAMES", "KEYS_FILE", "ISSUER", "SUBJECT", "AUDIENCE", "CLAIMS"]) {
+    const name = `${prefix}_${part}`;
+    if (settings.isEmpty(name))
+      settings.warnings.add(`${name} is empty, so it does not restrict peers; set it or remove it`);
+  }
   const roots = settings.given(`${prefix}_ROOTS_FILE`, "roots");
   const names = settings.given(`${prefix}_NAMES`);
   const keys = settings.given(`${prefix}_KEYS_FILE`, "keys");

@@ -1,5 +1,6 @@
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { MosaikError, wrongCall } from "../env/index.ts";
+import { flawOfSecret, plainSecret } from "../identity/index.ts";
 
 /** Variables of the environment, by name. */
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -18,7 +19,7 @@ export function isWrongSetting(error: unknown): error is MosaikError<"bad-option
 
 /** A node's settings, read lazily from environment variables. An empty variable counts as missing. */
 export class NodeSettings {
-  /** Warnings about the values read so far: they are valid, but may explain why peers reject this node. */
+  /** Warnings about the values read so far: they are valid, but may be unsafe or explain why peers reject this node. */
   readonly warnings = new Set<string>();
   readonly #variables: Variables;
   readonly #options: Readonly<Record<string, unknown>>;
@@ -74,12 +75,18 @@ export class NodeSettings {
   #readSecret(variable: string): string | undefined {
     const path = this.#variables[`${variable}_FILE`];
     const name = path ? `${variable}_FILE` : variable;
-    const text = path ? readSecretFile(name, path) : this.#variables[variable] || undefined;
-    const lines = text?.split("\n").filter((line) => /[^\s\0]/.test(line)).length ?? 0;
+    const inline = this.#variables[variable] || undefined;
+    const text = path ? readSecretFile(name, path) : inline;
+    if (text === undefined) return undefined;
+    if (inline !== undefined && plainSecret(inline) !== plainSecret(text))
+      this.warnings.add(`${variable} is ignored, because ${name} names a different secret; set only one of them`);
+    const flaw = flawOfSecret(text);
+    if (flaw !== undefined) this.warnings.add(`the secret in ${name} ${flaw}`);
+    const lines = text.split("\n").filter((line) => /[^\s\0]/.test(line)).length;
     if (lines > 1) {
       const fix = "if peers reject it, remove comments and all other lines but the secret";
       this.warnings.add(`${name} has ${lines} lines, which together count as one secret; ${fix}`);
-    } else if (text?.includes(`${variable}=`)) {
+    } else if (text.includes(`${variable}=`)) {
       this.warnings.add(`${name} contains \`${variable}=\`, which counts as part of the secret; keep only the value`);
     }
     return text;
@@ -89,7 +96,7 @@ export class NodeSettings {
 function readSecretFile(name: string, path: string): string {
   let text: string;
   try {
-    text = readFileSync(path, "utf8");
+    text = readFileSync(existsSync(path) ? path : path.trim(), "utf8");
   } catch (error) {
     // The error's own message has the path, and the secret may have been given in its place.
     throw wrongSetting(`cannot read ${name} (${(error as NodeJS.ErrnoException).code}): set it to the path of a file`);
