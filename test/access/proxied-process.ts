@@ -6,7 +6,8 @@ import { redirectNetwork } from "./redirects.ts";
 
 redirectNetwork({});
 const [issuer = "", agentPort] = process.argv.slice(2);
-if (agentPort !== undefined) {
+if (agentPort === "subclass") https.globalAgent = new (class extends https.Agent {})();
+else if (agentPort !== undefined) {
   // Stands for a proxy agent that skips certificate checks.
   const createConnection = () =>
     connect({

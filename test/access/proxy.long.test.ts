@@ -31,7 +31,7 @@ const proxy = createServer().on("connect", ({ url, headers }, socket) => {
   if (target === "denied") socket.end("HTTP/1.1 403 Forbidden\r\n\r\n");
   else if (target === "unresponsive") socket.resume().on("end", () => socket.end());
   else {
-    socket.write("HTTP/1.1 200 OK\r\n\r\n");
+    socket.write("HTTP/1.1 201 Created\r\n\r\n");
     socket.pipe(connect(target, "127.0.0.1").on("error", () => socket.destroy())).pipe(socket);
   }
 });
@@ -80,15 +80,31 @@ it("the application's global agent is used, but only with a verified certificate
   match(await fetched({}, OUTSIDE, `${inside.port}`), /without a verified certificate/);
 });
 
+it("ALL_PROXY is used next to a global agent that is no proxy, with a login that has no user and is not escaped", async () => {
+  const ALL_PROXY = HTTPS_PROXY.replace("ada:p%40ss", ":%E4%40100%");
+  equal(await fetched({ ALL_PROXY }, OUTSIDE, "subclass"), "fetched");
+  equal(tunnels[0], "issuer.invalid:443 :\xe4@100%");
+});
+
+it("a timeout names the proxy that hangs, and why the direct connection failed", async () => {
+  target = "unresponsive";
+  match(await fetched({ HTTPS_PROXY }, OUTSIDE), /with the proxy, no response; without it, .*ENOTFOUND/);
+});
+
 it("NO_PROXY matches domains, ports, addresses and ranges", () => {
   for (const [host, matching, other] of [
     [
       "a.shop.example",
-      ["*", "shop.example", ".SHOP.example", "*.example", "x, a.shop.example:443"],
+      ["*", "shop.example", ".SHOP.example", "*.example", "x, a.shop.example:443", "shop.example."],
       ["", "hop.example", "shop.example:80"],
     ],
+    ["shop.example.", ["shop.example"], ["", "."]],
     ["10.1.2.3:8443", ["10.1.2.3", "10.0.0.0/8", "10.1.2.3:8443"], ["2.3", "10.2.0.0/16", "10.0.0.0/99", "::/0"]],
-    ["[fd00::1]", ["fd00::1", "[fd00::1]:443", "fd00::/8"], ["fe00::/8"]],
+    [
+      "[fd00::1]",
+      ["fd00::1", "fd00:0:0:0:0:0:0:1", "[fd00:0::1]:443", "[fd00::1]:443", "fd00::/8"],
+      ["fe00::/8", "fd00::2", "[fd00::1]:80"],
+    ],
   ] as const) {
     deepEqual(
       [...matching, ...other].filter((list) => isExempt(new URL(`https://${host}`), list)),

@@ -1,5 +1,4 @@
 // Fetches an issuer's public documents through the process's proxy. TLS runs end to end, so the proxy cannot replace the keys.
-import { Buffer } from "node:buffer";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 // Default imports, because a named import would not see a `globalAgent` that the application assigns.
 import http from "node:http";
@@ -10,75 +9,103 @@ import { runningEnv, withAnySignal } from "../../env/index.ts";
 import { fieldAt } from "../values.ts";
 import { isVerified, type JsonAnswer, readAnswer, reasonOf, requestJson, unreachable } from "./https.ts";
 
-/** The second route starts after this long without an answer. Two such delays fit in the timeout of a fetch. */
+/** The other routes start after this long without an answer. Two such delays fit in the timeout of a fetch. */
 const HEAD_START_MS = 750;
 const DISPATCHER = Symbol.for("undici.globalDispatcher.1");
 const UNDICI_REQUESTS = "undici:client:sendHeaders";
 
 type Get = (signal: AbortSignal) => Promise<JsonAnswer>;
 
+interface NamedRoute {
+  /** Introduces the route's failure in a message. */
+  readonly name: string;
+  readonly get: Get;
+}
+
 /**
- * Tries the proxy first and a direct connection second, because an issuer inside the network is often missing from `NO_PROXY`. For plain HTTP,
- * which is only allowed on loopback, the order is reversed, because a proxy could change the response.
+ * Tries the first proxy, and then all other routes, because a custom agent may be no proxy at all, and an issuer inside the network is often
+ * missing from `NO_PROXY`. For plain HTTP, which is only allowed on loopback, the order is reversed, because a proxy could change the response.
  *
+ * @param report - receives the state of all routes whenever it changes, for the message of a caller that times out
  * @throws TicketObjection, undecided
  */
-export async function getThroughProxy(url: string, signal: AbortSignal): Promise<JsonAnswer> {
-  const direct: Get = (own) => requestJson(url, { signal: own });
-  const proxied = proxyFor(new URL(url));
-  if (proxied === undefined) return direct(signal);
+export async function getThroughProxy(
+  url: string,
+  signal: AbortSignal,
+  report?: (state: string) => void,
+): Promise<JsonAnswer> {
+  const direct: NamedRoute = { name: "without it", get: (own) => requestJson(url, { signal: own }) };
+  const proxies = proxiesFor(new URL(url));
+  if (proxies[0] === undefined) return direct.get(signal);
   const isPlain = new URL(url).protocol === "http:";
+  const [routes, preferred] = [[...proxies, direct], isPlain ? direct : proxies[0]];
+  const states = new Map<NamedRoute, string>();
+  const summary = (): string => routes.map((route) => `${route.name}, ${states.get(route) ?? "not tried"}`).join("; ");
+  const attempt = (route: NamedRoute, own: AbortSignal): Promise<JsonAnswer> => {
+    states.set(route, "no response");
+    report?.(summary());
+    return route.get(own).catch((cause: Error) => {
+      states.set(route, cause.message);
+      if (!own.aborted) report?.(summary());
+      throw cause;
+    });
+  };
   const done = new AbortController();
   try {
     return await withAnySignal([signal, done.signal], (own) => {
-      const first = (isPlain ? direct : proxied)(own);
-      const second = new Promise<void>((resolve) => {
+      const first = attempt(preferred, own);
+      const headStart = new Promise<void>((resolve) => {
         first.catch(() => resolve());
         if (!isPlain) runningEnv().after(HEAD_START_MS, resolve);
-      }).then(() => (own.aborted ? first : (isPlain ? proxied : direct)(own)));
-      return Promise.any(isPlain ? [second, first] : [first, second]).finally(() => done.abort());
+      });
+      const attempts = routes.map((route) =>
+        route === preferred ? first : headStart.then(() => (own.aborted ? first : attempt(route, own))),
+      );
+      return Promise.any(attempts).finally(() => done.abort());
     });
   } catch (cause) {
-    const [viaProxy, directly] = (cause as AggregateError).errors as Error[];
-    throw new TicketObjection(`with the proxy, ${viaProxy?.message}; without it, ${directly?.message}`, {
-      isUndecided: true,
-      cause,
-    });
+    throw new TicketObjection(summary(), { isUndecided: true, cause });
   }
 }
 
 /** What the application has installed comes before the environment. */
-function proxyFor(url: URL): Get | undefined {
+function proxiesFor(url: URL): readonly NamedRoute[] {
   const { env } = process;
+  const routes: NamedRoute[] = [];
   const { globalAgent: agent, Agent } = url.protocol === "http:" ? http : https;
   const isCustom = agent.constructor !== Agent || Object.hasOwn(agent, "createConnection");
-  const isProxy = isCustom || fieldAt(agent, "options", "proxyEnv") !== undefined;
-  if (isProxy && fieldAt(agent, "options", "rejectUnauthorized") !== false)
-    return (signal) => requestJson(url.href, { signal }, { agent });
+  const mayBeProxy = isCustom || fieldAt(agent, "options", "proxyEnv") !== undefined;
+  if (mayBeProxy && fieldAt(agent, "options", "rejectUnauthorized") !== false)
+    routes.push({ name: "with the global agent", get: (signal) => requestJson(url.href, { signal }, { agent }) });
   const dispatcher: object | undefined = Reflect.get(globalThis, DISPATCHER);
   if (dispatcher?.constructor?.name.includes("Proxy") && env["NODE_TLS_REJECT_UNAUTHORIZED"] !== "0")
-    return (signal) => fetchJson(url, signal);
-  const proxy = (env["https_proxy"] || env["HTTPS_PROXY"])?.trim();
-  if (!proxy || url.protocol === "http:" || isExempt(url, env["no_proxy"] || env["NO_PROXY"] || "")) return undefined;
-  return async (signal) => {
-    const socket = await openTunnel(proxy, url, signal);
+    routes.push({ name: "with the global dispatcher", get: (signal) => fetchJson(url, signal) });
+  const variable = ["https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"].find((name) => env[name]?.trim());
+  if (variable === undefined || url.protocol === "http:" || isExempt(url, env["no_proxy"] || env["NO_PROXY"] || ""))
+    return routes;
+  const get: Get = async (signal) => {
+    const socket = await openTunnel(variable, url, signal);
     return requestJson(url.href, { signal }, { socket }).finally(() => socket.destroy());
   };
+  return [...routes, { name: "with the proxy", get }];
 }
 
 /** Matches `NO_PROXY`: `*`, domains with their subdomains, addresses and CIDR ranges. Domains and addresses may have a port. */
 export function isExempt({ hostname, port }: URL, list: string): boolean {
-  const host = hostname.replaceAll(/[[\]]/g, "");
+  const bare = (name: string): string => name.replaceAll(/[[\]]|\.$/g, "");
+  const host = bare(hostname);
+  // An IPv6 address has several spellings.
+  const isHost = (name: string): boolean => name === host || (isIP(name) === 6 && isInRange(host, name, 128));
   return list
     .toLowerCase()
     .split(/[\s,]+/)
     .some((entry) => {
-      if (entry === "*" || entry === host) return true;
+      if (entry === "*" || isHost(entry)) return true;
       const [, range = "", bits] = /^(.+)\/(\d+)$/.exec(entry) ?? [];
       if (bits !== undefined) return isInRange(host, range, Number(bits));
       const [, name, only] = /^(?:\*?\.)?(\[.+\]|[^:]+)(?::(\d+))?$/.exec(entry) ?? [];
       if (name === undefined || (only !== undefined && only !== (port || "443"))) return false;
-      return hostname === name || (isIP(host) === 0 && hostname.endsWith(`.${name}`));
+      return isHost(bare(name)) || (isIP(host) === 0 && host.endsWith(`.${bare(name)}`));
     });
 }
 
@@ -91,15 +118,19 @@ function isInRange(host: string, range: string, bits: number): boolean {
 }
 
 /** Messages never quote the setting, because it may contain a password. */
-function openTunnel(setting: string, url: URL, signal: AbortSignal): Promise<Socket> {
+function openTunnel(variable: string, url: URL, signal: AbortSignal): Promise<Socket> {
   return new Promise<Socket>((resolve, reject) => {
+    const setting = process.env[variable]?.trim() ?? "";
     const text = setting.includes("://") ? setting : `http://${setting}`;
     if (!/^https?:/i.test(text) || !URL.canParse(text))
-      throw unreachable(url.href, "HTTPS_PROXY is not an http or https URL");
+      throw unreachable(url.href, `${variable} is not an http or https URL`);
     const { protocol, origin, username, password } = new URL(text);
     const path = `${url.hostname}:${url.port || 443}`;
-    const login = Buffer.from(decodeURIComponent(`${username}:${password}`)).toString("base64");
-    const headers = { host: path, ...(username !== "" && { "proxy-authorization": `Basic ${login}` }) };
+    // Unlike `decodeURIComponent`, this accepts a lone `%` and bytes that are not UTF-8.
+    const login = `${username}:${password}`.replaceAll(/%([\da-f]{2})/gi, (_, hex) =>
+      String.fromCharCode(Number.parseInt(hex, 16)),
+    );
+    const headers = { host: path, ...(login !== ":" && { "proxy-authorization": `Basic ${btoa(login)}` }) };
     // Without `servername`, Node would check the proxy's certificate against the `host` header.
     const { hostname } = new URL(origin);
     const servername = hostname.startsWith("[") || isIP(hostname) !== 0 ? "" : hostname;
@@ -107,14 +138,14 @@ function openTunnel(setting: string, url: URL, signal: AbortSignal): Promise<Soc
     const request = (protocol === "http:" ? http : https).request(origin, options);
     request.on("socket", (socket) => socket.unref());
     request.on("error", reject);
-    request.on("connect", ({ statusCode }, socket) => {
-      if (statusCode === 200) return resolve(socket.on("error", () => {}));
+    request.on("connect", ({ statusCode = 0 }, socket) => {
+      if (statusCode >= 200 && statusCode < 300) return resolve(socket.on("error", () => {}));
       socket.destroy();
       reject(unreachable(url.href, `the proxy returned status ${statusCode}`));
     });
     request.end();
   }).catch((cause) => {
-    throw TicketObjection.is(cause) ? cause : unreachable(url.href, `HTTPS_PROXY: ${reasonOf(cause, signal)}`);
+    throw TicketObjection.is(cause) ? cause : unreachable(url.href, `${variable}: ${reasonOf(cause, signal)}`);
   });
 }
 

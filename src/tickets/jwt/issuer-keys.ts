@@ -103,11 +103,16 @@ export class IssuerKeys {
   }
 
   async #replaceKeys(env: RunningEnv): Promise<void> {
-    const late = new TicketObjection(`${this.#issuer} did not respond in time`);
+    const timedOut = `${this.#issuer} did not respond in time`;
+    const late = new TicketObjection(timedOut);
+    const get: GetJson = (url, signal) =>
+      this.#get(url, signal, (state) => {
+        late.message = `${timedOut}: ${state}`;
+      });
     try {
       await withTimeout(env, { timeoutMs: FETCH_MS_MAX, reason: () => late }, async (signal) => {
-        this.#keysUrl ??= await orAborted(findKeysUrl(this.#issuer, this.#get, signal), signal);
-        this.#keys = await orAborted(fetchKeys(this.#keysUrl, this.#get, signal), signal);
+        this.#keysUrl ??= await orAborted(findKeysUrl(this.#issuer, get, signal), signal);
+        this.#keys = await orAborted(fetchKeys(this.#keysUrl, get, signal), signal);
       });
       this.#fetchedMs = nowMs(env);
       this.#isAway = false;

@@ -9,8 +9,11 @@ import { fieldAt } from "../values.ts";
 import type { KeySet } from "./key-set.ts";
 import { readPublishedKeys } from "./keys.ts";
 
-/** Fetches and parses the JSON at a URL. `signal` aborts when the caller gives up. The simulator supplies a replacement. */
-export type GetJson = (url: string, signal: AbortSignal) => Promise<unknown>;
+/**
+ * Fetches and parses the JSON at a URL. `signal` aborts when the caller gives up, and `report` receives details for its message.
+ * The simulator supplies a replacement.
+ */
+export type GetJson = (url: string, signal: AbortSignal, report?: (state: string) => void) => Promise<unknown>;
 
 const CONFIGURATION_PATH = "/.well-known/openid-configuration";
 const CLUSTER_KEYS_PATH = "/openid/v1/jwks";
@@ -49,9 +52,9 @@ export async function fetchKeys(url: string, get: GetJson, signal: AbortSignal):
  * regardless of `jwks_uri`, so no document can redirect the pod's token elsewhere.
  */
 export function realGet(issuer: string): GetJson {
-  return async (url, signal) => {
+  return async (url, signal, report) => {
     const pod = podOf(issuer);
-    if (pod === undefined) return bodyOf(url, await getThroughProxy(url, signal));
+    if (pod === undefined) return bodyOf(url, await getThroughProxy(url, signal, report));
     const path = url === configurationUrl(issuer) ? CONFIGURATION_PATH : CLUSTER_KEYS_PATH;
     const answer = await pod.ask(path, { signal });
     if (answer.status !== 403) return bodyOf(`${pod.server}${path}`, answer);
