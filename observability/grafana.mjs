@@ -29,11 +29,13 @@ const ROWS = [
     height: 4,
     panels: [
       number("Unavailable groups", "Groups that have no leader and cannot accept commands.", "short", {
-        query: `count(${ofGroup("mosaik_group_online")} == 0) or vector(0)`,
+        query: `sum(${ofGroup("mosaik_group_online")} == bool 0)`,
+        isInstant: true,
         colors: { red: 1 },
       }),
       number("Voters missing", "A group stays available while a majority of its voters is up.", "short", {
         query: `sum(${ofGroup("mosaik_group_voters")} - ${ofGroup("mosaik_group_voters_connected")})`,
+        isInstant: true,
         colors: { yellow: 1 },
       }),
       number("Commands per second", "Total for all groups.", "ops", {
@@ -125,11 +127,14 @@ const ROWS = [
 // ── Panels ──
 
 /** A single number, whose colour changes at the given thresholds. */
-function number(title, description, unit, { query, colors = {} }) {
+function number(title, description, unit, { query, colors = {}, isInstant = false }) {
   const base = Object.keys(colors).length > 0 ? "green" : "text";
   const steps = [{ color: base, value: null }, ...Object.entries(colors).map(([color, value]) => ({ color, value }))];
+  const stat = panel("stat", title, description, query);
+  // A range query would keep showing the last healthy value after all nodes have stopped reporting.
+  if (isInstant) stat.targets[0].instant = true;
   return {
-    ...panel("stat", title, description, query),
+    ...stat,
     fieldConfig: fields({ unit, noValue: "–", thresholds: { mode: "absolute", steps } }),
     options: {
       colorMode: "value",

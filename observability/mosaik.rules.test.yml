@@ -32,7 +32,7 @@ tests:
           - exp_labels: { network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "orders is not accepting commands"
-              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them. No data is lost."
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
       - { eval_time: 27m, alertname: MosaikGroupStopped, exp_alerts: [] }
 
   - name: three nodes are restarted one by one, a minute each, and no alert fires
@@ -88,7 +88,7 @@ tests:
           - exp_labels: { network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "orders is not accepting commands"
-              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them. No data is lost."
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
 
   - name: leaders that change all the time
     interval: 1m
@@ -212,7 +212,7 @@ tests:
           - exp_labels: { job: production, network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "orders is not accepting commands"
-              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them. No data is lost."
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
 
   - name: a healthy staging does not hide a stopped production if only `namespace` differs
     interval: 15s
@@ -232,7 +232,7 @@ tests:
           - exp_labels: { job: shop, namespace: production, network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "orders is not accepting commands"
-              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them. No data is lost."
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
 
   - name: a healthy staging does not hide a stopped production if only `cluster` differs
     interval: 15s
@@ -253,7 +253,7 @@ tests:
               { cluster: production, namespace: shop, job: shop, network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "orders is not accepting commands"
-              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them. No data is lost."
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
 
   - name: a healthy staging does not hide a stopped production if only staging has these labels
     interval: 15s
@@ -270,7 +270,7 @@ tests:
           - exp_labels: { network: shop, group: orders, severity: critical }
             exp_annotations:
               summary: "orders is not accepting commands"
-              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them. No data is lost."
+              description: "No member of orders in shop has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
 
   - name: staging neither hides a missing voter of production nor lags behind it
     interval: 1m

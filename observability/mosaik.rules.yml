@@ -11,7 +11,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.group }} is not accepting commands"
-          description: "No member of {{ $labels.group }} in {{ $labels.network }} has a leader. This usually means that at least half of the voters are down: restart them. No data is lost."
+          description: "No member of {{ $labels.group }} in {{ $labels.network }} has a leader. This usually means that at least half of the voters are down: restart them with their disks. A group without disks may lose data."
       - alert: MosaikVoterMissing
         # Long enough for a rolling restart, during which Prometheus may never see all voters up at the same time.
         expr: max by (cluster, namespace, job, network, group) (mosaik_group_voters) - max by (cluster, namespace, job, network, group) (mosaik_group_voters_connected) > 0

@@ -17,6 +17,8 @@ kind: Pod
 metadata:
   name: orders-restore
 spec:
+  # As PID 1, `sleep` ignores SIGTERM.
+  terminationGracePeriodSeconds: 1
   # Keep this equal to the StatefulSet's, because the files must belong to the service's user.
   securityContext:
     runAsNonRoot: true

@@ -148,6 +148,7 @@ describe("the manifests fit together", () => {
     deepEqual(at(claim, "metadata.labels"), at(set, "spec.selector.matchLabels"));
     const pod = objects.get("Pod orders-restore");
     equal(at(pod, "metadata.labels"), undefined);
+    equal(at(pod, "spec.terminationGracePeriodSeconds"), "1");
     equal(at(pod, "spec.volumes.0.persistentVolumeClaim.claimName"), at(claim, "metadata.name"));
     equal(at(pod, "spec.containers.0.image"), at(set, `${CONTAINER}.image`));
     deepEqual(at(pod, "spec.containers.0.volumeMounts"), at(set, `${CONTAINER}.volumeMounts`));

@@ -49,6 +49,13 @@ describe("alerts and dashboard", () => {
     ]);
   });
 
+  it("show no count of unavailable groups while no node reports", () => {
+    const [{ expr, instant }] = dashboard().panels.find(
+      ({ title }: { title: string }) => title === "Unavailable groups",
+    ).targets;
+    ok(instant && !expr.includes("vector("));
+  });
+
   it("keep deployments apart in every grouping and every match", () => {
     const lists = [...`${read(RULES)}${dashboardText()}`.matchAll(/\b(?:by|on) \(([^)]*)\)/g)].map(
       ([, list = ""]) => list,
