@@ -6,6 +6,7 @@ import type { Server } from "socket.io";
 import { Server as OldServer } from "socket.io-4.6";
 import { ClusterAdapterWithHeartbeat } from "socket.io-adapter";
 import { socketAdapter } from "../../src/adapters/index.ts";
+import { internalsOf } from "../../src/network/index.ts";
 import { Pair } from "./pair.ts";
 import { heard, type Served, Servers } from "./socket-io-servers.ts";
 
@@ -147,6 +148,28 @@ describe("socket.io", () => {
     b.io.on("who", () => b.io.close());
     deepEqual(await a.io.serverSideEmitWithAck("who"), []);
     equal(await a.io.sockets.adapter.serverCount(), 1);
+  });
+
+  it("finishes the requests of `disconnect` listeners before it closes", async () => {
+    await using servers = new Servers(pair);
+    const [a, b] = await servers.two();
+    b.io.on("who", (answer) => answer("b"));
+    const announced = new Promise((resolve) => a.socket.on("disconnect", () => resolve(announce())));
+    const announce = async () => {
+      const sockets = await a.io.fetchSockets();
+      a.io.emit("left", idsOf(sockets), await a.io.serverSideEmitWithAck("who"));
+    };
+    const [event] = await Promise.all([heard(b.client, "left"), announced, a.io.close()]);
+    deepEqual(event, [[b.socket.id], ["b"]]);
+  });
+
+  it("warns about a broadcast after it has closed", async (t) => {
+    await using servers = new Servers(pair);
+    const warn = t.mock.method(internalsOf(pair.first.network).logger, "warn");
+    const { io } = await servers.add(pair.first);
+    await io.close();
+    io.emit("late");
+    ok(warn.mock.calls.some((call) => String(call.arguments[1]).includes("did not reach the other servers")));
   });
 
   describe("connection state recovery", () => {

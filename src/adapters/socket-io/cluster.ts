@@ -5,7 +5,7 @@ import { internalsOf, type Network, type NodeInternals } from "../../network/ind
 import { type ClusterMessage, type Data, type SocketEnvelope, TYPE } from "./protocol.ts";
 import { type RecoveryOptions, SessionRecovery } from "./recovery.ts";
 import { monotonicMs, throttledWarn, type Warn } from "./reporter.ts";
-import { Requests, type ServerRequest } from "./requests.ts";
+import { Requests, type ServerRequest, TIMEOUT_MS } from "./requests.ts";
 import { Roster } from "./roster.ts";
 import { packEnvelope, SocketTransport } from "./transport.ts";
 
@@ -53,6 +53,8 @@ export class Cluster {
   #updatedMs: number;
   /** See `Links.activeMs`. */
   #activeMs = 0;
+  /** Defined while `close` waits for the replies to pending requests. */
+  #draining: Readonly<{ untilMs: number; done: () => void }> | undefined;
   #isStopped = false;
   #closing: Promise<void> | undefined;
 
@@ -101,7 +103,7 @@ export class Cluster {
     this.send(namespace, TYPE.namespaceClosed);
   }
 
-  /** Resolves once the last message has been sent, and the sessions of disconnected clients are stored. */
+  /** Resolves once pending requests have ended, the last message has been sent, and the sessions of disconnected clients are stored. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -162,7 +164,7 @@ export class Cluster {
         sent();
       });
     }
-    if (!this.isClosed) this.#transport.send(envelope);
+    this.#transport.send(envelope);
     sent();
   }
 
@@ -244,6 +246,7 @@ export class Cluster {
       this.#node.hasBootstrap && this.#onStarted !== undefined && this.#activeMs < BOOTSTRAP_WITHIN_MS;
     const isSettled = this.#roster.isSettled && !(mayFindPeers && this.#network.discovery.peers().length === 0);
     if (isSettled) this.#release();
+    if (this.#draining && (!this.#requests.awaitsServers || nowMs >= this.#draining.untilMs)) this.#draining.done();
     this.#checkWithin(isSettled && this.#requests.isEmpty ? CHECK_IDLE_MS : CHECK_BUSY_MS);
   }
 
@@ -268,6 +271,11 @@ export class Cluster {
   }
 
   async #close(): Promise<void> {
+    // socket.io has just run the `disconnect` listeners, which often ask the other servers who is still online.
+    if (this.#requests.awaitsServers) {
+      const untilMs = monotonicMs(this.#node.env) + TIMEOUT_MS;
+      await new Promise<void>((done) => (this.#draining = { untilMs, done }));
+    }
     this.#release();
     for (const namespace of this.#receivers.keys()) this.#signal(namespace, TYPE.namespaceClosed);
     // No namespace has an empty name, so 0.2.0 skips this message.
@@ -282,5 +290,6 @@ export class Cluster {
     this.#timer?.cancel();
     this.#release();
     this.#requests.close();
+    this.#draining?.done();
   }
 }

@@ -2,7 +2,7 @@ import { type Env, LIMITS, mosaikError, type Timer } from "../../env/index.ts";
 import { type ClusterMessage, type Data, TYPE } from "./protocol.ts";
 
 /** The same as in socket.io's own cluster adapter. */
-const TIMEOUT_MS = 5_000;
+export const TIMEOUT_MS = 5_000;
 
 export interface ServerRequest {
   readonly namespace: string;
@@ -40,6 +40,11 @@ export class Requests {
 
   get isEmpty(): boolean {
     return this.#pending.size === 0;
+  }
+
+  /** Whether a server has yet to reply. Acknowledgements of clients do not count. */
+  get awaitsServers(): boolean {
+    return [...this.#pending.values()].some(({ isDone }) => !isDone);
   }
 
   /** Returns the id of the request. @throws `overloaded` */
