@@ -60,7 +60,11 @@ class FastifyLimitStore implements FastifyLimitStorage {
   }
 
   incr(key: string, done: Done, windowMs: number, max: number): void {
-    answer(this.#hit(this.#prefix + key, windowMs, max), done);
+    const { timeWindow, max: fixedMax } = this.#settings;
+    // Before version 10, the plugin passes `max` and `ban` instead, and its window is always a number.
+    const isOld = typeof timeWindow === "number" && timeWindow !== windowMs;
+    const limit = typeof fixedMax === "number" ? fixedMax : isOld ? windowMs : max;
+    answer(this.#hit(this.#prefix + key, isOld ? timeWindow : windowMs, limit), done);
   }
 
   read(key: string, done: Done): void {

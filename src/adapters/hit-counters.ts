@@ -1,11 +1,5 @@
-import {
-  type CollectionGroup,
-  defineMap,
-  type LeaseOptions,
-  type Lifetime,
-  type ReplicatedMap,
-} from "../collections/index.ts";
-import { MosaikError } from "../env/index.ts";
+import { type CollectionGroup, defineMap, type Lifetime, type ReplicatedMap } from "../collections/index.ts";
+import { writeUntil } from "./expiry.ts";
 import { storedKey } from "./keys.ts";
 import { readFrom, readIfReady, type StoreOptions } from "./options.ts";
 import { OwnWrites } from "./own-writes.ts";
@@ -58,7 +52,7 @@ export class HitCounters {
   /** Moves the end of the current window. */
   async extend(key: string, leftMs: number): Promise<void> {
     const touch = (lifetime: Lifetime) => this.#counts.touch(storedKey(key), lifetime);
-    await this.#write([key], () => this.#until(Date.now() + leftMs, touch));
+    await this.#write([key], () => writeUntil(Date.now() + leftMs, this.#options.timeoutMs, touch));
   }
 
   async reset(key: string): Promise<void> {
@@ -81,18 +75,8 @@ export class HitCounters {
   }
 
   async #add(key: string, by: number, endMs: number): Promise<number> {
-    return (await this.#until(endMs, (lifetime) => this.#counts.increment(storedKey(key), by, lifetime))).result;
-  }
-
-  async #until<T>(expiresAt: number, write: (lifetime: Lifetime & LeaseOptions) => Promise<T>): Promise<T> {
-    const { timeoutMs } = this.#options;
-    try {
-      return await write({ expiresAt, timeoutMs });
-    } catch (error) {
-      // The group is still being upgraded.
-      if (!MosaikError.is(error, "command-unsupported")) throw error;
-      return write({ ttlMs: Math.max(1, expiresAt - Date.now()), timeoutMs });
-    }
+    const add = (lifetime: Lifetime) => this.#counts.increment(storedKey(key), by, lifetime);
+    return (await writeUntil(endMs, this.#options.timeoutMs, add)).result;
   }
 
   #write<T>(keys: readonly string[] | undefined, send: () => Promise<T>): Promise<T> {

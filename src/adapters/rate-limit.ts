@@ -44,29 +44,34 @@ class RateLimitStore implements LimitStorage {
   }
 
   init({ windowMs }: { readonly windowMs: number }): void {
-    this.#windowMs = windowMs;
+    this.#windowMs = Number(windowMs);
   }
 
   async get(key: string): Promise<Hits | undefined> {
-    const window = await this.#counters.read(key);
+    const window = await this.#counters.read(keyOf(key));
     return window && hitsOf(window);
   }
 
   async increment(key: string): Promise<Hits> {
-    return hitsOf(await this.#counters.hit(key, this.#windowMs));
+    return hitsOf(await this.#counters.hit(keyOf(key), this.#windowMs));
   }
 
   decrement(key: string): Promise<void> {
-    return this.#counters.refund(key);
+    return this.#counters.refund(keyOf(key));
   }
 
   resetKey(key: string): Promise<void> {
-    return this.#counters.reset(key);
+    return this.#counters.reset(keyOf(key));
   }
 
   resetAll(): Promise<void> {
     return this.#counters.resetAll();
   }
+}
+
+/** A `keyGenerator` may return anything, such as a missing header. Integers stay as they are, because 0.2.0 counts them under a numeric key. */
+function keyOf(key: string): string {
+  return Number.isSafeInteger(key) ? key : String(key);
 }
 
 function hitsOf({ hits, leftMs }: HitWindow): Hits {

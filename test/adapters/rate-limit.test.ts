@@ -3,8 +3,9 @@ import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import express, { type NextFunction, type Request, type Response } from "express";
 import { type Options, rateLimit } from "express-rate-limit";
-import { rateLimitStore, type StoreOptions } from "../../src/adapters/index.ts";
+import { fastifyRateLimitStore, rateLimitStore, type StoreOptions } from "../../src/adapters/index.ts";
 import { Pair, type PairNode } from "./pair.ts";
+import { single } from "./single.ts";
 
 function service({ group }: PairNode, limits: Partial<Options>, options: StoreOptions = {}) {
   const app = express();
@@ -69,6 +70,35 @@ describe("a rate limit", () => {
     equal((await store.increment("ada")).totalHits, 1);
     await store.resetKey("ada");
     equal(await store.get("ada"), undefined);
+  });
+
+  it("accepts keys that are not strings, and a window given as text", async () => {
+    await using node = await single();
+    const store = rateLimitStore(node.group);
+    store.init({ windowMs: "60000" as never });
+    for (const key of [undefined, null, Number.NaN, { toString: () => "id" }] as never[]) {
+      await Promise.all([store.increment(key), store.increment(key)]);
+      await store.decrement(key);
+      const { totalHits, resetTime } = (await store.get(String(key))) ?? {};
+      deepEqual([totalHits, Math.round((Number(resetTime) - Date.now()) / 60_000)], [1, 1]);
+      await store.resetKey(key);
+      equal(await store.get(key), undefined);
+    }
+  });
+
+  it("uses the right window with @fastify/rate-limit 9, which passes `max` and `ban`", async () => {
+    await using node = await single();
+    const store = new (fastifyRateLimitStore(node.group))({
+      timeWindow: 60_000,
+      max: () => 5,
+      exponentialBackoff: true,
+    });
+    for (const hits of [1, 2]) {
+      const result = await new Promise<{ current: number; ttl: number } | undefined>((resolve) =>
+        store.incr("ada", (_, counted) => resolve(counted), 5, -1),
+      );
+      deepEqual([result?.current, Math.round(Number(result?.ttl) / 60_000)], [hits, 1]);
+    }
   });
 
   it("without a majority a request fails, or passes if the service says so", async () => {
