@@ -6,7 +6,8 @@ import {
   type MapEntry,
   type ReplicatedMap,
 } from "../collections/index.ts";
-import { MosaikError, type Options } from "../env/index.ts";
+import type { Options } from "../env/index.ts";
+import { type ExpiringWrite, ttlUntil, writeUntil } from "./expiry.ts";
 import { storedKey } from "./keys.ts";
 import { checkStoreOptions, readFrom, readIfReady, type StoreOptions } from "./options.ts";
 import { OwnWrites } from "./own-writes.ts";
@@ -20,15 +21,16 @@ export type SessionOptions = StoreOptions &
 
 type Cookie = Readonly<{ expires?: Date | string | null | undefined; originalMaxAge?: number | null | undefined }>;
 /** The part of a session that the store reads. */
-type Session = Readonly<{ cookie?: Cookie | undefined; [LONG_ID]?: string }>;
+type Session = Readonly<{ cookie?: Cookie | undefined; [LONG_ID]?: string; [LOADED]?: unknown }>;
 /** express-session links a session to its request, and Express links that to the response. */
 type Served = Readonly<{ req?: { res?: { cork?(): void; uncork(): void; readonly writableEnded: boolean } } }>;
+type Incoming = Readonly<{ sessionID: string; session?: unknown; res?: unknown; cookies?: object }>;
 type Done<T = void> = (error?: unknown, result?: T) => void;
 
 /** The part of express-session's `Store` that is extended here. */
 interface StoreBase {
   /** Builds a request's session from the stored data. */
-  createSession(request: unknown, stored: Session): Session;
+  createSession(request: Incoming, stored: Session): Session;
 }
 
 /** A write that may be sent again with `ttlMs`. */
@@ -46,10 +48,32 @@ const DAY_MS = 86_400_000;
 const DATE_MS_MAX = 8.64e15;
 /** The stored field that keeps an id whose key is a hash. */
 const LONG_ID = "\0id";
-/** @fastify/session has no `createSession`, but copies all fields of the stored data. This one marks a loaded session. It is undefined, so JSON omits it. */
+/** @fastify/session has no `createSession`, but copies all fields of the stored data. This one holds the `SeenCookie` of a loaded session. */
 const LOADED = "mosaikLoaded";
 /** express-session recomputes `originalMaxAge` from the clock, and `expires` is recomputed here, so both can be slightly off. */
 const DRIFT_MS = 20;
+/** A session with less time left is renewed when a request starts, so that it does not expire before the request saves it. */
+const RENEW_WITHIN_MS = 60_000;
+
+/** A cookie as a request loaded or last saved it. It tells the request's own changes from those of other requests. */
+class SeenCookie {
+  readonly #cookie: Cookie;
+  readonly #endMs: number;
+
+  constructor({ cookie }: Session) {
+    const { expires, originalMaxAge } = cookie ?? {};
+    this.#cookie = { expires, originalMaxAge };
+    this.#endMs = Math.min(new Date(expires ?? 0).getTime(), Date.now() + (originalMaxAge ?? DATE_MS_MAX));
+  }
+
+  /** Whether the request has at most renewed the cookie. */
+  isKeptBy({ cookie }: Session): boolean {
+    return hasSameAge(this.#cookie, cookie) && new Date(cookie?.expires ?? 0).getTime() >= this.#endMs - DRIFT_MS;
+  }
+
+  /** Keeps it out of the stored data. */
+  toJSON(): undefined {}
+}
 
 /**
  * Creates a store for express-session or @fastify/session: `session({ store: sessionStore(session.Store, group), secret })`.
@@ -70,13 +94,19 @@ export function sessionStore<Store extends object>(
 ): Store {
   checkStoreOptions(options, ["ttlMs"]);
   const sessions = new Sessions(group, options);
-  /** Sessions that were loaded from the store rather than created by this request. */
-  const stored = new WeakSet<Session>();
+  /** Has the sessions that were loaded from the store, or already saved by their request. */
+  const seen = new WeakMap<Session, SeenCookie>();
+  const keepsCookie = (session: Session): boolean => {
+    const cookie = seen.get(session) ?? session[LOADED];
+    return cookie instanceof SeenCookie && cookie.isKeptBy(session);
+  };
 
   class SessionStore extends (Store as unknown as new () => StoreBase) {
-    override createSession(request: unknown, data: Session): Session {
+    override createSession(request: Incoming, data: Session): Session {
+      const isStarting = request.res !== undefined && request.session === undefined;
       const session = super.createSession(request, data);
-      stored.add(session);
+      seen.set(session, new SeenCookie(session));
+      if (isStarting) sessions.renewIfEnding(request.sessionID, session);
       return session;
     }
     get(id: string, done: Done<Session | null>): void {
@@ -84,15 +114,15 @@ export function sessionStore<Store extends object>(
       settle(sessions.get(id), "generate" in this ? done : markingLoaded(done));
     }
     set(id: string, session: Session, done?: Done): void {
-      const isLoaded = stored.has(session) || LOADED in session;
+      const isLoaded = seen.has(session) || LOADED in session || isReloaded(id, session);
+      const cookie = new SeenCookie(session);
+      const written = isLoaded ? sessions.replace(id, session, keepsCookie(session)) : sessions.put(id, session);
       // A request may save its new session twice, and another request may destroy it in between.
-      const saved = isLoaded
-        ? sessions.replace(id, session, "generate" in this)
-        : sessions.put(id, session).then(() => void stored.add(session));
+      const saved = written.then(() => void seen.set(session, cookie));
       settle(holdingResponse(session as Served, saved), done);
     }
     touch(id: string, session: Session, done?: Done): void {
-      settle(sessions.touch(id, session, stored.has(session)), done);
+      settle(sessions.touch(id, session, keepsCookie(session)), done);
     }
     destroy(id: string, done?: Done): void {
       settle(sessions.delete(id), done);
@@ -120,10 +150,20 @@ function settle<T>(work: Promise<T>, done: Done<T> = () => {}): void {
 function markingLoaded(done: Done<Session | null>): Done<Session | null> {
   return (error, session) => {
     if (!session) return done(error, session);
-    Reflect.set(session, LOADED, undefined);
+    Reflect.set(session, LOADED, new SeenCookie(session));
     done(error, session);
     Reflect.deleteProperty(session, LOADED);
   };
+}
+
+/**
+ * If `reload` of @fastify/session finds nothing, it builds an empty session with the old id. Only the request's cookie
+ * shows that the id is not new, and the session keeps its request under a private symbol.
+ */
+function isReloaded(id: string, session: Session): boolean {
+  const fields = Object.getOwnPropertySymbols(session).map((key) => Reflect.get(session, key) as Incoming | undefined);
+  const cookies = fields.find((field) => field?.session === session)?.cookies ?? {};
+  return Object.values(cookies).some((signed) => String(signed).includes(`${id}.`));
 }
 
 /** express-session sends the headers while it saves, so a client could follow a redirect to another node before the session is there. */
@@ -180,28 +220,36 @@ class Sessions {
     await this.#supersede(id, this.#pending(id), () => this.#write(id, endMs, set, true));
   }
 
-  /** Does nothing if another request has destroyed the session meanwhile. @param mayBeStale - other requests may have renewed the cookie */
-  async replace(id: string, session: Session, mayBeStale: boolean): Promise<void> {
-    const endMs = Math.max(this.#endOf(session), (mayBeStale && this.#renewedEndOf(id, session)) || 0);
-    if (endMs <= Date.now()) return this.delete(id);
+  /**
+   * Does nothing if the session is gone, because another request may have destroyed it.
+   *
+   * @param keepsCookie - the request has not changed the cookie, so what other requests did to it meanwhile stands
+   */
+  async replace(id: string, session: Session, keepsCookie: boolean): Promise<void> {
+    const endMs = keepsCookie ? this.#sharedEndOf(id, session) : this.#endOf(session);
+    if (endMs <= Date.now()) return keepsCookie ? undefined : this.delete(id);
     const [key, data] = [storedKey(id), dataOf(id, session)];
+    const next = (now: Session | undefined): Session | undefined =>
+      keepsCookie && now?.cookie && !hasSameAge(now.cookie, data.cookie)
+        ? { ...data, cookie: now.cookie }
+        : now && data;
     const pending = this.#pending(id);
     for (const one of pending.filter(({ isNew }) => isNew)) {
-      one.retry = () => this.#sessions.set(key, data, this.#ttlUntil(endMs));
+      one.retry = () => this.#sessions.set(key, data, ttlUntil(endMs, this.#options.timeoutMs));
     }
     await this.#supersede(
       id,
       pending.filter(({ isNew }) => !isNew),
-      () => this.#write(id, endMs, (lifetime) => this.#sessions.update(key, (now) => now && data, lifetime)),
+      () => this.#write(id, endMs, (lifetime) => this.#sessions.update(key, next, lifetime)),
     );
   }
 
-  async touch(id: string, session: Session, mayBeStale: boolean): Promise<void> {
-    const renewedEndMs = this.#renewedEndOf(id, session);
-    const endMs = Math.max(this.#endOf(session), (mayBeStale && renewedEndMs) || 0);
-    if (endMs <= Date.now()) return this.delete(id);
+  async touch(id: string, session: Session, keepsCookie: boolean): Promise<void> {
+    const endMs = keepsCookie ? this.#sharedEndOf(id, session) : this.#endOf(session);
+    if (endMs <= Date.now()) return keepsCookie ? undefined : this.delete(id);
     const key = storedKey(id);
-    if (renewedEndMs !== undefined) {
+    const stored = this.#local(id);
+    if (keepsCookie || (stored !== undefined && hasSameAge(stored.value.cookie, session.cookie))) {
       await this.#write(id, endMs, (lifetime) => this.#sessions.touch(key, lifetime));
       return;
     }
@@ -209,6 +257,15 @@ class Sessions {
     const cookie = dataOf(key, { cookie: session.cookie });
     const update = (lifetime: Lifetime) => this.#sessions.update(key, (now) => now && { ...now, ...cookie }, lifetime);
     await this.#supersede(id, [], () => this.#write(id, endMs, update));
+  }
+
+  /** express-session touches a session only when the request ends. That write also reports a failure, so this one does not. */
+  renewIfEnding(id: string, session: Session): void {
+    const originalMaxAge = session.cookie?.originalMaxAge;
+    if (!originalMaxAge || this.#endOf(session) - Date.now() > Math.min(RENEW_WITHIN_MS, originalMaxAge / 2)) return;
+    this.touch(id, { cookie: { originalMaxAge, expires: new Date(Date.now() + originalMaxAge) } }, true).catch(
+      () => {},
+    );
   }
 
   async delete(id: string): Promise<void> {
@@ -237,27 +294,15 @@ class Sessions {
   }
 
   /** A session expires by the wall clock, because express-session accepts any session that the store returns. */
-  async #write(
-    id: string,
-    endMs: number,
-    write: (lifetime: Lifetime & LeaseOptions) => Promise<unknown>,
-    isNew = false,
-  ): Promise<unknown> {
+  async #write(id: string, endMs: number, write: ExpiringWrite<unknown>, isNew = false): Promise<unknown> {
     const call: Repeatable = { id, isNew };
     this.#repeatable.add(call);
     try {
-      return await write({ expiresAt: new Date(endMs), timeoutMs: this.#options.timeoutMs });
-    } catch (error) {
-      // The group is still being upgraded.
-      if (!MosaikError.is(error, "command-unsupported")) throw error;
-      return call.supersededBy ?? call.retry?.() ?? write(this.#ttlUntil(endMs));
+      const retry: typeof write = (ttl) => call.supersededBy ?? call.retry?.() ?? write(ttl);
+      return await writeUntil(new Date(endMs), this.#options.timeoutMs, write, retry);
     } finally {
       this.#repeatable.delete(call);
     }
-  }
-
-  #ttlUntil(endMs: number): Lifetime & LeaseOptions {
-    return { ttlMs: Math.max(1, endMs - Date.now()), timeoutMs: this.#options.timeoutMs };
   }
 
   #endOf({ cookie }: Session): number {
@@ -265,15 +310,22 @@ class Sessions {
     return Math.min(Date.now() + (this.#options.ttlMs ?? DAY_MS), DATE_MS_MAX);
   }
 
-  /** When the stored session ends, as far as this node knows. Undefined if its cookie has a different `maxAge`. */
-  #renewedEndOf(id: string, { cookie }: Session): number | undefined {
-    const entry = readIfReady(() => this.#sessions.entry(storedKey(id)));
-    if (entry === undefined) return undefined;
-    const stored = entry.value.cookie;
-    const driftMs = Math.abs((stored?.originalMaxAge ?? 0) - (cookie?.originalMaxAge ?? 0));
-    if (driftMs > DRIFT_MS || !stored?.expires !== !cookie?.expires) return undefined;
-    return Date.now() + (entry.expiresInMs ?? 0);
+  /** When a session ends, given that other requests may have renewed it or changed its `maxAge`, as far as this node knows. */
+  #sharedEndOf(id: string, session: Session): number {
+    const entry = this.#local(id);
+    if (entry?.expiresInMs === undefined) return this.#endOf(session);
+    const storedEndMs = Date.now() + entry.expiresInMs;
+    return hasSameAge(entry.value.cookie, session.cookie) ? Math.max(storedEndMs, this.#endOf(session)) : storedEndMs;
   }
+
+  #local(id: string): MapEntry<Session> | undefined {
+    return readIfReady(() => this.#sessions.entry(storedKey(id)));
+  }
+}
+
+function hasSameAge(one: Cookie | undefined, other: Cookie | undefined): boolean {
+  const driftMs = Math.abs((one?.originalMaxAge ?? 0) - (other?.originalMaxAge ?? 0));
+  return driftMs <= DRIFT_MS && !one?.expires === !other?.expires;
 }
 
 /** The stored session, with the expiry that its last `touch` gave it. */
@@ -287,6 +339,9 @@ function sessionOf({ value: { [LONG_ID]: _, ...session }, expiresInMs }: MapEntr
 
 /** A session consists of class instances, whose `toJSON` methods define what is stored. */
 function dataOf(id: string, session: Session): Session {
-  const data = JSON.parse(JSON.stringify(session)) as Session;
+  const text = JSON.stringify(session);
+  // A client can send `__proto__` keys, which collections reject.
+  const withoutProto = (key: string, value: unknown): unknown => (key === "__proto__" ? undefined : value);
+  const data = JSON.parse(text, text.includes('"__proto__"') ? withoutProto : undefined) as Session;
   return storedKey(id) === id ? data : { ...data, [LONG_ID]: id.toWellFormed() };
 }

@@ -9,7 +9,7 @@ import fastifyCookie from "@fastify/cookie";
 import fastifySession from "@fastify/session";
 import express from "express";
 import session from "express-session";
-import fastify from "fastify";
+import fastify, { type FastifyRequest } from "fastify";
 import { type SessionOptions, sessionStore } from "../../src/adapters/index.ts";
 import { type CollectionGroup, defineMap } from "../../src/index.ts";
 import { type OpenGroup, single, upgrading } from "./single.ts";
@@ -112,6 +112,40 @@ describe("a session store", () => {
     deepEqual([cookie.originalMaxAge, user], [24 * HOUR_MS, "ada"]);
   });
 
+  for (const [before, changed] of [
+    [1, 24],
+    [24, 1],
+  ] as const) {
+    it(`does not let a slow request undo a change of maxAge from ${before} to ${changed} hours`, async () => {
+      const { calls, map, store } = open();
+      const slow = store.createSession({} as never, lasting(before * HOUR_MS, before * HOUR_MS) as never);
+      await calls.set("a", lasting(changed * HOUR_MS, changed * HOUR_MS));
+      for (const write of [calls.touch, calls.set]) {
+        await write("a", slow);
+        const times = [map.get("a")?.cookie.originalMaxAge, map.entry("a")?.expiresInMs];
+        deepEqual(
+          times.map((ms) => Math.round(Number(ms) / HOUR_MS)),
+          [changed, changed],
+        );
+      }
+    });
+  }
+
+  it("renews a session that is about to expire when a request starts, unless it was destroyed", async () => {
+    const { calls, map, store } = open();
+    await calls.set("a", lasting(30_000));
+    for (const sessionID of ["a", "destroyed"])
+      store.createSession({ sessionID, res: {} } as never, lasting(30_000) as never);
+    await calls.set("later", lasting(HOUR_MS));
+    deepEqual([Math.round(Number(map.entry("a")?.expiresInMs) / HOUR_MS), map.has("destroyed")], [1, false]);
+  });
+
+  it("leaves out `__proto__` keys and stores the rest", async () => {
+    const { calls } = open();
+    await calls.set("a", JSON.parse('{"user":"ada","form":{"__proto__":{"admin":true},"age":7}}'));
+    deepEqual(await calls.get("a"), { user: "ada", form: { age: 7 } });
+  });
+
   it("holds back a redirect until the new session is stored", async (t) => {
     const sessions = node.group.collection(defineMap("slow-sessions"));
     const set = (...input: Parameters<typeof sessions.set>) => sleep(100).then(() => sessions.set(...input));
@@ -126,6 +160,39 @@ describe("a session store", () => {
 });
 
 describe("@fastify/session", () => {
+  /** Logs in, and sends a second request that runs `during`. Returns the session that is stored afterwards. */
+  async function afterRequest(during: (request: FastifyRequest, other: Calls) => Promise<unknown>) {
+    const name = `sessions-${stores++}`;
+    const { calls } = open({ name });
+    const store = sessionStore(fastifySession.MemoryStore, node.group, { name });
+    const app = fastify()
+      .register(fastifyCookie)
+      .register(fastifySession, { store, secret: "s".repeat(32), cookie: { secure: false, maxAge: HOUR_MS } })
+      .get("/login", async (request) => request.session.sessionId)
+      .get("/", (request) => during(request, calls).then(() => "done"));
+    const { body: id, cookies } = await app.inject("/login");
+    equal((await app.inject({ url: "/", cookies: { sessionId: cookies[0]?.value ?? "" } })).body, "done");
+    return calls.get(id);
+  }
+
+  it("does not revive a destroyed session that a request reloads", async () => {
+    const found = await afterRequest(async (request, other) => {
+      await other.destroy(request.session.sessionId);
+      await request.session.reload();
+      Object.assign(request.session, { user: "ada" });
+    });
+    equal(found, null);
+  });
+
+  it("does not let a slow request shorten a session that others have renewed", async () => {
+    const { cookie } = await afterRequest(({ session }, other) => other.set(session.sessionId, lasting(2 * HOUR_MS)));
+    equal(Math.round((Date.parse(cookie.expires ?? "") - Date.now()) / HOUR_MS), 2);
+  });
+
+  it("lets a request end its session by setting `expires`", async () => {
+    equal(await afterRequest(async ({ session }) => (session.cookie.expires = new Date(1))), null);
+  });
+
   for (const Store of [fastifySession.MemoryStore, session.Store]) {
     it(`shares sessions, and a slow request does not undo a logout, with ${Store === session.Store ? "express-session's" : "its own"} base class`, async () => {
       const name = `sessions-${stores++}`;

@@ -151,7 +151,9 @@ describe("sessions", () => {
         saved = next(saved);
       };
       const set = (id: string, data: typeof saved, lifetime: Lifetime) => update(id, () => data, lifetime);
-      const store = sessionStore(session.Store, { collection: () => ({ set, update }) } as never);
+      const store = sessionStore(session.Store, {
+        collection: () => ({ set, update, entry: () => undefined }),
+      } as never);
       const save = (data: object) => promisify(store.set.bind(store))("id", data as never);
       const loaded = store.createSession({} as never, { step: 2, cookie: { expires } } as never);
       await Promise.all([save({ step: 1, cookie: { expires: new Date(Date.now() + 60_000) } }), save(loaded)]);
