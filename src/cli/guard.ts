@@ -8,9 +8,10 @@ import {
   sharedFamily,
   sharesTerminal,
   signalFamily,
+  signalOutsiders,
 } from "./process-family.ts";
 import { BROADCAST_MS, SignalWitness } from "./signal-witness.ts";
-import { exitCodeOfSignal, PASSED_SIGNALS } from "./signals.ts";
+import { END_SIGNALS, exitCodeOfSignal, PASSED_SIGNALS } from "./signals.ts";
 
 /** A message from the lease holder to its guard, or from a guard to its backup. */
 export interface GuardOrder {
@@ -71,7 +72,10 @@ export function runGuard(program: readonly string[]): void {
 
 class Guard {
   readonly #program: readonly string[];
+  /** Sees the signals for all processes. */
   readonly #witness: SignalWitness | undefined;
+  /** At a terminal, also sees the signals for the shell's job. */
+  readonly #jobWitness: SignalWitness | undefined;
   /** At a terminal this guard is part of the shell's job, which `kill -STOP %1` suspends as a whole. Its backup runs outside the job. */
   readonly #backup: ChildProcess | undefined;
   #family: Family | undefined;
@@ -87,11 +91,14 @@ class Guard {
     this.#mayStart = program.length > 0;
     setInterval(() => this.#checkDeadline(), SUSPENDED_LOOK_MS);
     if (!this.#mayStart) return;
-    this.#witness = new SignalWitness((name) => {
+    const onSignal = (name: string): void => {
       this.#hasGotSigterm ||= name === "SIGTERM";
-    });
-    if (sharesTerminal())
-      this.#backup = spawnGuard([], { stdio: ["ignore", "ignore", "ignore", "ipc"], detached: true });
+    };
+    const isInJob = sharesTerminal();
+    this.#witness = new SignalWitness(isInJob, onSignal);
+    if (!isInJob) return;
+    this.#jobWitness = new SignalWitness(false, onSignal);
+    this.#backup = spawnGuard([], { stdio: ["ignore", "ignore", "ignore", "ipc"], detached: true });
   }
 
   obey({ allowedMs, signal, isForwarded, family }: GuardOrder): void {
@@ -99,14 +106,24 @@ class Guard {
     if (allowedMs !== undefined) this.#allow(allowedMs);
     if (signal === undefined) return;
     if (this.#family === undefined) {
-      if (this.#mayStart && signal !== "SIGWINCH") this.#finish(exitCodeOfSignal(signal));
-    } else if (isForwarded) void this.#witness?.wasBroadcast(signal).then((was) => was || this.#signal(signal));
+      if (this.#mayStart && END_SIGNALS.includes(signal)) this.#finish(exitCodeOfSignal(signal));
+    } else if (isForwarded) void this.#forward(signal);
     else this.#signal(signal);
   }
 
   abandon(): void {
     this.#mayStart = false;
     void killFamily(this.#family).then(() => process.exit());
+  }
+
+  /** Passes a signal on to the processes that have not received it. */
+  async #forward(signal: NodeJS.Signals): Promise<void> {
+    const [wasForAll, wasForJob] = await Promise.all(
+      [this.#witness, this.#jobWitness].map((one) => one?.wasBroadcast(signal)),
+    );
+    if (wasForAll) return;
+    if (wasForJob) signalOutsiders(this.#family, signal);
+    else this.#signal(signal);
   }
 
   #allow(allowedMs: number): void {

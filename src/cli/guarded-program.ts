@@ -1,4 +1,5 @@
 import type { ChildProcess } from "node:child_process";
+import { realEnv, type Timer } from "../env/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { type GuardOrder, type GuardReport, type ProgramEnd, sendOrder, spawnGuard } from "./guard.ts";
 import { type Family, killFamily, sharesTerminal } from "./process-family.ts";
@@ -27,7 +28,7 @@ const BEAT_MS = 300;
 export async function runGuarded(
   { program, signals, output }: Pick<CliCall, "program" | "signals" | "output">,
   { startAfterMs = 0, lost, killAfterMs, leftMs, variables }: Permission,
-): Promise<ProgramEnd> {
+): Promise<ProgramEnd & { readonly wasAskedToStop: boolean }> {
   // From here on signals go to the program.
   signals.asked.throwIfAborted();
   const guard = spawnGuard(program, {
@@ -41,26 +42,33 @@ export async function runGuarded(
     const ms = leftMs();
     if (ms > 0) order({ allowedMs: ms + killAfterMs });
   };
-  let beat = setTimeout(() => {
+  const env = realEnv();
+  let beat: NodeJS.Timeout | undefined;
+  const start = env.after(startAfterMs, () => {
     allow();
     beat = setInterval(allow, BEAT_MS);
-  }, startAfterMs);
-  let kill: NodeJS.Timeout | undefined;
+  });
+  let kill: Timer | undefined;
   const onLost = (): void => {
     order({ signal: "SIGTERM" });
-    kill = setTimeout(() => order({ signal: "SIGKILL" }), killAfterMs);
+    kill = env.after(killAfterMs, () => order({ signal: "SIGKILL" }));
   };
   if (lost.aborted) onLost();
   else lost.addEventListener("abort", onLost, { once: true });
-  const endPassing = signals.passTo((signal) => order({ signal, isForwarded: true }));
+  let wasAskedToStop = false;
+  const endPassing = signals.passTo((signal) => {
+    wasAskedToStop ||= signal === "SIGTERM" || signal === "SIGINT";
+    order({ signal, isForwarded: true });
+  });
   try {
     const { exitCode, isCutShort } = await endOf(guard);
-    return { exitCode, isCutShort: isCutShort || lost.aborted };
+    return { exitCode, isCutShort: isCutShort || lost.aborted, wasAskedToStop };
   } finally {
     endPassing();
     lost.removeEventListener("abort", onLost);
-    clearTimeout(beat);
-    clearTimeout(kill);
+    start.cancel();
+    clearInterval(beat);
+    kill?.cancel();
   }
 }
 

@@ -42,7 +42,10 @@ export function markedEnvironment(mark: string): NodeJS.ProcessEnv {
 
 /** The family of a child that was just started with `markedEnvironment`, in this process's group. */
 export function sharedFamily(pid: number, mark: string): Family {
-  const { group, session, startTicks } = (infoOf(pid) ?? infoOf(process.pid)) as ProcessInfo;
+  // The child may have left the group already.
+  const own = infoOf(process.pid) as ProcessInfo;
+  const { group, session } = own;
+  const { startTicks } = infoOf(pid) ?? own;
   return { pid, shared: { group, session, startTicks, mark } };
 }
 
@@ -50,6 +53,13 @@ export function signalFamily(family: Family | undefined, signal: NodeJS.Signals)
   if (family === undefined) return;
   if (family.shared === undefined) return void signalGroup(family.pid, signal);
   for (const pid of membersOf(family.pid, family.shared)) send(pid, signal);
+}
+
+/** Signals the members that a signal for the shared group has missed, such as `timeout`, which creates its own group. */
+export function signalOutsiders(family: Family | undefined, signal: NodeJS.Signals): void {
+  if (family?.shared === undefined) return;
+  for (const pid of membersOf(family.pid, family.shared))
+    if (infoOf(pid)?.group !== family.shared.group) send(pid, signal);
 }
 
 /** Sends SIGKILL immediately, and resolves when the family is gone. */
@@ -78,10 +88,14 @@ function hasLiving({ pid, shared }: Family): boolean {
 }
 
 function membersOf(program: number, { group, session, startTicks, mark }: SharedGroup): ReadonlySet<number> {
-  const inSession = livingProcesses().filter((one) => one.session === session);
-  const candidates = inSession.filter((one) => one.startTicks >= startTicks && one.pid !== process.pid);
+  const living = livingProcesses();
+  const inSession = living.filter((one) => one.session === session);
+  const candidates = living.filter((one) => one.startTicks >= startTicks && one.pid !== process.pid);
   const isMember = (one: ProcessInfo): boolean => {
     if (one.pid === program && one.startTicks === startTicks) return true;
+    // The program may have created a group or a session, which then has its id.
+    if (one.group === program || one.session === program) return true;
+    if (one.session !== session) return false;
     const marks = marksOf(one.pid);
     if (marks !== undefined) return marks.includes(mark);
     // An orphan without marks may be a descendant that cleared its environment, and must not outlive the lock.

@@ -12,7 +12,7 @@ const LATE_MS = 1_000;
 const SCRIPT = `for name; do trap "echo SIG$name; caught=1" $name; done; caught=1; while [ "$caught" ]; do caught=; read line; done`;
 
 /**
- * Detects signals that were sent to all processes, as systemd and Ctrl-C do. The program has received those, so they must not be forwarded.
+ * Detects signals that were sent to all processes, as systemd does, or to a whole job, as Ctrl-C does. Those must not be delivered twice.
  *
  * Node does not expose a signal's sender, so an idle shell serves as the witness. The guard itself would not do, because `killall node`
  * reaches it but not the program. Without a shell, every signal is forwarded.
@@ -20,9 +20,14 @@ const SCRIPT = `for name; do trap "echo SIG$name; caught=1" $name; done; caught=
 export class SignalWitness {
   #seen: { readonly name: string; readonly atMs: number }[] = [];
 
-  constructor(onSignal: (name: string) => void) {
+  /** @param detached - the witness gets its own process group, so it misses signals for this one */
+  constructor(detached: boolean, onSignal: (name: string) => void) {
     const names = PASSED_SIGNALS.map((name) => name.slice("SIG".length));
-    const shell = spawn("/bin/sh", ["-c", SCRIPT, "sh", ...names], { stdio: ["pipe", "pipe", "ignore"], env: {} });
+    const shell = spawn("/bin/sh", ["-c", SCRIPT, "sh", ...names], {
+      stdio: ["pipe", "pipe", "ignore"],
+      env: {},
+      detached,
+    });
     shell.on("error", () => {});
     createInterface({ input: shell.stdout }).on("line", (name) => {
       this.#seen = [...this.#recent(), { name, atMs: performance.now() }];
@@ -30,7 +35,7 @@ export class SignalWitness {
     });
   }
 
-  /** Whether a signal that `mosaik` has just received was sent to all processes. */
+  /** Whether a signal that `mosaik` has just received has reached the witness too. */
   async wasBroadcast(name: NodeJS.Signals): Promise<boolean> {
     await sleep(BROADCAST_MS);
     this.#seen = this.#recent();

@@ -1,7 +1,7 @@
 import { constants } from "node:os";
 import { EXIT } from "./cli-command.ts";
 
-const END_SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"];
+export const END_SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"];
 /** Signals that `mosaik` itself does not use. */
 const OTHER_SIGNALS: readonly NodeJS.Signals[] = ["SIGUSR1", "SIGUSR2", "SIGWINCH"];
 /** Signals that `mosaik` forwards to a program that it runs. */
@@ -19,6 +19,8 @@ export class EndSignals {
 
   constructor() {
     for (const name of END_SIGNALS) process.on(name, () => this.#take(name));
+    // Without a handler, SIGUSR1 would open Node's debugger and SIGUSR2 would kill a process that is still waiting to run its program.
+    for (const name of OTHER_SIGNALS) process.on(name, () => this.#receiver?.(name));
   }
 
   /** Aborts with the first signal. */
@@ -41,10 +43,8 @@ export class EndSignals {
   /** Forwards all signals to `receiver` until the returned function is called. */
   passTo(receiver: (name: NodeJS.Signals) => void): () => void {
     this.#receiver = receiver;
-    for (const name of OTHER_SIGNALS) process.on(name, receiver);
     return () => {
       this.#receiver = undefined;
-      for (const name of OTHER_SIGNALS) process.off(name, receiver);
     };
   }
 

@@ -1,10 +1,11 @@
 // `mosaik lock` and `mosaik leader` with real processes. The standard output of a command ends when it and all its children are gone, since each of them
 // has it open.
-import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, match, ok, throws } from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { after, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { defineLocks, Network } from "../../src/index.ts";
 import { Children, endOf } from "../children.ts";
 import { mosaik, startMosaik } from "./mosaik.ts";
@@ -153,6 +154,7 @@ describe("mosaik lock", () => {
 });
 
 describe("mosaik leader", () => {
+  const USER_SIGNALS = ["SIGUSR1", "SIGUSR2"] as const;
   const lead = (command: readonly string[]): ChildProcess =>
     start(["leader", "reports", "--expect", "3", "--", ...command], env);
 
@@ -167,21 +169,36 @@ describe("mosaik leader", () => {
     await next();
     const [first] = events;
     const leader = nodes[Number(first?.[0])]!;
+    for (const node of nodes) if (node !== leader) for (const name of USER_SIGNALS) node.kill(name);
     const successor = next();
     leader.kill("SIGKILL");
-    await successor;
+    await Promise.race([successor, ...nodes.filter((node) => node !== leader).map((node) => once(node, "exit"))]);
     deepEqual(events.slice(0, 2), [first, first?.replace("runs", "has ended")]);
     equal(events.length, 3);
 
     // Of three voters one is left then, which must not lead.
     const second = nodes[Number(events[2]?.[0])]!;
     const third = nodes.find((node) => node !== leader && node !== second)!;
-    // It also names each voter that it misses.
-    const told = new Promise<void>((resolve) => {
-      second.stderr!.on("data", (text) => String(text).includes("lost leadership") && resolve());
-    });
+    // It was asked to stop, so it does not wait to be elected again.
+    const ended = endOf(second);
+    second.kill("SIGTERM");
     third.kill("SIGKILL");
-    await told;
+    const { exitCode, stderr } = await ended;
+    equal(exitCode, 137);
+    match(stderr, /lost leadership/);
+    doesNotMatch(stderr, /Debugger|inspector/);
+  });
+
+  it("waits out a long `--grace`, and ignores signals meant for the command until then", async () => {
+    const child = start(["leader", "patient", "--expect", "1", "--grace", "30d", "--", "echo", "ran"], env);
+    const ended = endOf(child);
+    // The guard is ready once it has a child, which is its signal witness.
+    while (child.exitCode === null && treeOf(child.pid!, 2).length < 3) await sleep(20);
+    for (const name of USER_SIGNALS) child.kill(name);
+    await sleep(100);
+    child.kill("SIGTERM");
+    const { exitCode, stdout, stderr } = await ended;
+    deepEqual([exitCode, stdout, stderr], [143, "", ""]);
   });
 
   it("ends with its command, and gives its exit code", async () => {

@@ -1,5 +1,5 @@
 // Commands under `mosaik leader` at a real pseudo-terminal, which script(1) provides. `mosaik lock` uses the same guard.
-import { doesNotMatch, equal, ok } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, ok } from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { describe, it, type TestContext } from "node:test";
@@ -53,7 +53,10 @@ const isAlive = (pid: string): boolean => !["X", "Z"].includes(statOf(pid)[0] ??
 const SCATTER = `trap '' TERM HUP INT; a=$(env -i sleep 100 >/dev/null & echo $!); b=$(timeout 100 sleep 100 >/dev/null & echo $!)
   env -i sleep 100 & sleep 0.5; echo "guard $PPID family $$ $a $b $! ."`;
 
-describe("a command at a terminal", () => {
+/** Runs the rest in a new session, once the guard has seen it in the old one. */
+const IN_NEW_SESSION = ["sh", "-c", 'sleep 0.2; exec setsid "$@"', "sh"];
+
+describe("a command at a terminal", { concurrency: 5 }, () => {
   it("prompts on /dev/tty, learns of a new window size, and gets each signal once", async (t) => {
     const counter = `for (const name of ["SIGINT", "SIGWINCH", "SIGTERM"]) process.on(name, () => console.log("got", name));
       process.on("SIGTERM", () => process.exit(7)); console.log("guard " + process.ppid + " ."); setInterval(() => {}, 1000)`;
@@ -82,6 +85,23 @@ describe("a command at a terminal", () => {
     );
   });
 
+  it("gets Ctrl-C, and a signal for all processes, once each in a process group of its own", async (t) => {
+    const counter = `for (const name of ["SIGINT", "SIGHUP", "SIGTERM"]) process.on(name, () => console.log("got", name));
+      process.on("SIGTERM", () => process.exit(7)); console.log("guard " + process.ppid + " ."); setTimeout(() => {}, 100_000)`;
+    const command = underLeader(...IN_NEW_SESSION, process.execPath, "-e", counter);
+    const terminal = atTerminal(t, `trap : INT; ${command}; echo "exit $?"`);
+    const [guard = ""] = await terminal.shows(/guard (\d+) \./);
+    const mosaik = Number(statOf(guard)[1]);
+    terminal.type("\x03");
+    await terminal.shows(/got SIGINT/);
+    const children = readFileSync(`/proc/${guard}/task/${guard}/children`, "utf8").trim().split(" ");
+    for (const pid of [mosaik, guard, ...children]) process.kill(Number(pid), "SIGHUP");
+    await terminal.shows(/got SIGHUP/);
+    process.kill(mosaik, "SIGTERM");
+    await terminal.shows(/exit 7/);
+    deepEqual(terminal.screen().match(/SIG[A-Z]+/g), ["SIGINT", "SIGHUP", "SIGTERM"]);
+  });
+
   it("leaves no descendant behind, and spares the other processes of its script", async (t) => {
     const neighbour = `until [ "$line" ]; do read line; done; echo "$line"; sleep 100 & echo "neighbour $! ."; cat; echo closed; wait`;
     const command = underLeader("sh", "-c", `${SCATTER}; read line </dev/tty`);
@@ -97,13 +117,14 @@ describe("a command at a terminal", () => {
 
   for (const blow of [
     "kill -9 of mosaik",
+    "setsid and kill -9 of mosaik",
     "kill -9 of the guard",
     "kill -9 of the job",
     "kill -STOP of the job",
     "Ctrl-Z",
   ]) {
     it(`dies with all its descendants after ${blow}`, async (t) => {
-      const command = underLeader("sh", "-c", `${SCATTER}; wait`);
+      const command = underLeader(...(blow.startsWith("setsid") ? IN_NEW_SESSION : []), "sh", "-c", `${SCATTER}; wait`);
       const terminal = atTerminal(t, `set -m; ${command}; read line; echo "shell is" "alive"`);
       const [guard = "", family = ""] = await terminal.shows(/guard (\d+) family ([\d ]+) \./);
       const mosaik = Number(statOf(guard)[1]);

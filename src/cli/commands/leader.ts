@@ -67,7 +67,7 @@ async function lead(
         variables: { MOSAIK_TERM: String(term) },
       });
       if (end.isCutShort) call.output.note("mosaik: this node lost leadership, so the command was stopped");
-      else {
+      if (!end.isCutShort || end.wasAskedToStop) {
         result = { term, end };
         done.abort();
       }
