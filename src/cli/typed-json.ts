@@ -44,7 +44,7 @@ export function needsTags(value: unknown): boolean {
 export function parseValue(what: string, text: string, isTyped: boolean): unknown {
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = JSON.parse(text.replace(/^\ufeff/, ""));
   } catch {
     throw wrongUsage(`${what} is not valid JSON: write a string as '"text"', and an object as '{"key": 1}'`);
   }
@@ -105,7 +105,9 @@ function fromTag(tag: string, content: unknown, read: (inner: unknown) => unknow
   if (tag === "$number") return /^(NaN|-?Infinity|-?\d+(\.\d+)?(e[+-]?\d+)?)$/i.test(content) ? +content : undefined;
   if (tag === "$date") {
     // A time without a zone would depend on this host.
-    const isDate = /T.*(Z|[+-]\d\d:\d\d)$/.test(content) && !Number.isNaN(Date.parse(content));
+    const [, day] = /^(.+T).*(?:Z|[+-]\d\d:\d\d)$/.exec(content) ?? [];
+    // `Date` turns 31 February into 3 March.
+    const isDate = new Date(`${day}00:00Z`).toJSON()?.startsWith(`${day}`) && !Number.isNaN(Date.parse(content));
     return isDate ? new Date(content) : undefined;
   }
   const bytes = bytesOf(content);

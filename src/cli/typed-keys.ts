@@ -25,26 +25,35 @@ export function unclearKey(reason: string, keys: readonly Key[]): CliFailure {
   return wrongUsage(`the type of KEY is unclear, because ${reason}: pass ${flags}`);
 }
 
+interface Keys {
+  has(key: Key): boolean;
+  keys(): Iterable<Key>;
+}
+
+/** The key that `--key-type` selects, or else the one that exists. @throws `CliFailure` if several exist */
+export function knownKey(map: Keys, text: string, type: string | undefined): Key | undefined {
+  const possible = possibleKeys(text, type);
+  if (type !== undefined) return possible[0];
+  // `007` may mean 7, but only `--key-type` makes it so.
+  const present = possible.filter((key) => String(key) === text && map.has(key));
+  if (present.length > 1) throw unclearKey("the map has this key in several types", present);
+  return present[0];
+}
+
 /**
  * The key that the service would use: the one that exists, or else the one with the type of all other keys.
  *
  * @param mayBeUsed - false if no node has opened the map
  * @throws `CliFailure` if the map does not settle it
  */
-export function keyIn(
-  map: { has(key: Key): boolean; keys(): Iterable<Key> },
-  text: string,
-  possible: readonly Key[],
-  mayBeUsed: boolean,
-): Key {
-  if (possible.length === 1) return possible[0] ?? text;
-  // `007` may mean 7, but only `--key-type` makes it so.
+export function keyIn(map: Keys, text: string, type: string | undefined, mayBeUsed: boolean): Key {
+  const known = knownKey(map, text, type);
+  if (known !== undefined) return known;
+  const possible = possibleKeys(text, type);
   const literal = possible.filter((key) => String(key) === text);
-  const present = literal.filter((key) => map.has(key));
-  if (present.length > 1) throw unclearKey("the map has this key in several types", present);
-  if (present[0] !== undefined) return present[0];
   const types = new Set<string>();
   for (const key of map.keys()) types.add(typeof key);
+  if (possible.length === 1 && types.has("string")) return text;
   if (types.size === 0 && (!mayBeUsed || literal.length === 1)) return text;
   if (types.size === 0) throw unclearKey("the map is empty", possible);
   const matching = literal.find((key) => types.has(typeof key));

@@ -44,6 +44,19 @@ export async function writeWholeFile<T>(
   }
 }
 
+/** The file that writing to `path` would reach, even if it does not exist yet. */
+export async function followLinks(path: string): Promise<string> {
+  try {
+    // Unlike `realpath`, this fails for a link that the system forbids following, such as another user's in `/tmp`.
+    await files.stat(path);
+    return await files.realpath(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") return path;
+    const target = await files.readlink(path).catch(() => undefined);
+    return target === undefined ? path : followLinks(resolve(await files.realpath(dirname(path)), target));
+  }
+}
+
 /** Writes all pieces, one after the other. */
 export async function writeAll<T>(
   pieces: AsyncGenerator<Uint8Array, T, void>,

@@ -71,10 +71,20 @@ describe("mosaik send", () => {
   it("takes a value from each line of standard input", async () => {
     const consumer = service.streams.consume(defineStream<unknown>("lines"));
     const child = startMosaik(["send", "lines"], { env, stdio: "pipe" });
-    child.stdin?.end('1\n\n{"a":2}\n');
+    child.stdin?.end('\ufeff1\r\n\n{"a":2}\n');
     const { exitCode, stdout } = await endOf(child);
     deepEqual([exitCode, stdout], [0, `sent to ${address}\n`]);
     deepEqual([await consumer.receive(), await consumer.receive()], [1, { a: 2 }]);
+  });
+
+  it("delivers the values before an invalid line, and says how many", async () => {
+    const consumer = service.streams.consume(defineStream<unknown>("partial"));
+    const child = startMosaik(["send", "partial"], { env, stdio: "pipe" });
+    child.stdin?.end("1\n\n2\noops\n3\n");
+    const { exitCode, stderr } = await endOf(child);
+    equal(exitCode, 2);
+    match(stderr, /line 4 is not valid JSON.*\n2 values were sent before that line/);
+    deepEqual([await consumer.receive(), await consumer.receive()], [1, 2]);
   });
 
   it("exits with 1 if there is no consumer, and with 2 for invalid JSON", async () => {

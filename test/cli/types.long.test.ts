@@ -21,6 +21,7 @@ async function rejected(line: string, reason: RegExp): Promise<void> {
 
 it("set keeps the types of keys and values, and get shows them", async () => {
   const users = group.collection(defineMap<Key, unknown>("users"));
+  equal((await run("delete shop/users 42")).exitCode, 1);
   await users.set(42, 1n);
   await rejected("set shop/users 42 2", /--typed/);
   equal((await run('set shop/users 42 {"$bigint":"9007199254740993"} --typed')).exitCode, 0);

@@ -36,11 +36,18 @@ describe("a value", () => {
     for (const text of ['{"$bigint":5}', '{"$bytes":"?"}', '{"$bgint":"5"}', '{"$date":"2020-01-01T10:00"}'])
       throws(() => parseValue("the value", text, true), /type tag/, text);
   });
+
+  it("is rejected if it names a day that does not exist", () => {
+    const read = (date: string): unknown => parseValue("the value", `{"$date":"${date}"}`, true);
+    for (const day of ["2030-02-29", "2030-02-31", "2030-04-31"])
+      throws(() => read(`${day}T00:00:00Z`), /type tag/, day);
+    for (const date of ["2028-02-29T23:00:00-05:00", "+010000-01-31T00:00:00Z"]) deepEqual(read(date), new Date(date));
+  });
 });
 
 describe("a key", () => {
   const choose = (text: string, keys: readonly Key[], type?: string, mayBeUsed = true): Key =>
-    keyIn(new Set(keys), text, possibleKeys(text, type), mayBeUsed);
+    keyIn(new Set(keys), text, type, mayBeUsed);
 
   it("gets the type that the map uses", () => {
     deepEqual(
@@ -51,6 +58,7 @@ describe("a key", () => {
       [choose("42", [], undefined, false), choose("true", []), choose("1e3", [], "number")],
       ["42", "true", 1_000],
     );
+    deepEqual([choose("a", [1], "string"), choose("a", [1, "b"])], ["a", "a"]);
   });
 
   it("is rejected if the map does not settle its type", () => {
@@ -59,6 +67,8 @@ describe("a key", () => {
       ["42", [42, "42"]],
       ["42", [1, "a"]],
       ["007", [7]],
+      ["42\r", [1]],
+      ["a", [1n]],
       ["-0", [0]],
       ["9007199254740993", [1]],
     ];

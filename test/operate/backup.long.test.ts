@@ -1,7 +1,16 @@
 // `mosaik backup` of a running service.
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { createReadStream, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import {
+  createReadStream,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { defineMachine, Network } from "../../src/index.ts";
@@ -28,9 +37,11 @@ describe("mosaik backup", () => {
 
   const backup = (args: readonly string[]) => mosaik(["backup", ...args, "--data-dir", ada.dataDir]);
 
-  it("writes a file that a new group can begin with", async () => {
+  it("writes a file that a new group can begin with, also through a symbolic link", async () => {
     const path = join(services.folder, "orders.backup");
-    const { exitCode, stdout, stderr } = await backup(["orders", path, "--json"]);
+    const link = join(services.folder, "latest");
+    symlinkSync("orders.backup", link);
+    const { exitCode, stdout, stderr } = await backup(["orders", link, "--json"]);
     equal(stderr, "");
     equal(exitCode, 0);
     deepEqual(JSON.parse(stdout), {
@@ -38,7 +49,7 @@ describe("mosaik backup", () => {
       group: "orders",
       position: 2,
       bytes: statSync(path).size,
-      file: path,
+      file: link,
     });
     equal(statSync(path).mode & 0o777, 0o600);
     ok(!existsSync(`${path}.part`));

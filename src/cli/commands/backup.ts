@@ -5,7 +5,7 @@ import { operateNode } from "../operate-node.ts";
 import { isPipe, isStandardOutput, openToWrite } from "../pipes.ts";
 import { withProgress } from "../progress.ts";
 import { DATA_DIR_OPTION } from "../settings.ts";
-import { type WrittenBytes, writeAll, writeWholeFile } from "../whole-file.ts";
+import { followLinks, type WrittenBytes, writeAll, writeWholeFile } from "../whole-file.ts";
 
 export const backup = defineCommand({
   name: "backup",
@@ -31,7 +31,7 @@ It also works without a quorum. The backup is not encrypted.`,
     const pieces = withProgress(output, "backing up", operateNode(call, { task: "backup", group }));
     const written = isPipe(path)
       ? await writeToPipe(call, path, pieces)
-      : await writeWholeFile(path, (write) => writeAll(pieces, write));
+      : await writeWholeFile(await followLinks(path), (write) => writeAll(pieces, write));
     if (written === undefined) return EXIT.no;
     const { bytes, result } = written;
     const { position, entriesLeftOut } = result as { readonly position?: unknown; readonly entriesLeftOut?: number };

@@ -31,7 +31,8 @@ Exit code 1: the stream has no consumers.`,
     const waitMs = durationMs("wait", call.values.wait) ?? WAIT_MS;
     if (isStandardInput(text) && process.stdin.isTTY)
       throw wrongUsage("pass a VALUE, or pipe values into this command");
-    const values = isStandardInput(text) ? linesOf(process.stdin, typed) : [parseValue("the value", text, typed)];
+    const read: LinesRead = { values: 0 };
+    const values = isStandardInput(text) ? linesOf(process.stdin, typed, read) : [parseValue("the value", text, typed)];
     return asPeer(call, {}, async (network) => {
       const { defineStream } = await import("../../index.ts");
       const producer = network.streams.produce(defineStream<unknown>(name), { lagging: "wait" });
@@ -40,17 +41,34 @@ Exit code 1: the stream has no consumers.`,
         throw new CliFailure(EXIT.no, "no-consumer", "this stream has no consumers");
       }
       await producer.sendMany(values, { signal: call.signals.asked });
-      return report(await received(producer, network, call), call);
+      const receivers = await received(producer, network, call);
+      if (read.invalid === undefined) return report(receivers, call);
+      const sent = read.values === 1 ? "1 value was" : `${read.values} values were`;
+      throw wrongUsage(`${read.invalid}\n${sent} sent before that line, and none after it`);
     });
   },
 });
 
-/** Values from standard input. Each one is sent before the next line is read. */
-async function* linesOf(input: NodeJS.ReadableStream, isTyped: boolean): AsyncGenerator<unknown> {
+interface LinesRead {
+  values: number;
+  /** What is wrong with the line after those values. */
+  invalid?: string;
+}
+
+/** Values from standard input, up to the first invalid line. Each one is sent before the next line is read. */
+async function* linesOf(input: NodeJS.ReadableStream, isTyped: boolean, read: LinesRead): AsyncGenerator<unknown> {
   let number = 0;
   for await (const line of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY })) {
     number++;
-    if (line.trim() !== "") yield parseValue(`line ${number}`, line, isTyped);
+    if (line.trim() === "") continue;
+    try {
+      yield parseValue(`line ${number}`, line, isTyped);
+      read.values++;
+    } catch (error) {
+      if (read.values === 0 || !(error instanceof CliFailure)) throw error;
+      read.invalid = error.message;
+      return;
+    }
   }
 }
 

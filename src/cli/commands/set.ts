@@ -5,7 +5,7 @@ import { asPeer } from "../join-network.ts";
 import { type CollectionUse, checkUse, openCollections } from "../open-collections.ts";
 import { durationMs } from "../settings.ts";
 import { bytesOf, needsTags, parseValue, TYPED_OPTION } from "../typed-json.ts";
-import { KEY_TYPE_OPTION, keyIn, possibleKeys } from "../typed-keys.ts";
+import { KEY_TYPE_OPTION, keyIn, knownKey, possibleKeys } from "../typed-keys.ts";
 
 const IF_POSITION = {
   type: "string",
@@ -33,12 +33,13 @@ unknown.`,
     bytes: { type: "boolean", help: "VALUE is the stored bytes in base64" },
   },
   async run(call) {
-    const [, , text = ""] = call.arguments;
+    const [, keyText = "", text = ""] = call.arguments;
     const { typed, bytes } = call.values;
     const value = bytes ? storedBytes(text) : parseValue("the value", text, typed);
     const ttlMs = durationMs("ttl", call.values.ttl);
     const ifPosition = positionOf(call.values["if-position"]);
-    return write(call, (map, key, { hasCodec }) => {
+    return write(call, (map, { hasCodec, mayBeUsed }) => {
+      const key = keyIn(map, keyText, call.values["key-type"], mayBeUsed);
       if (!bytes && hasCodec) throw wrongUsage(CUSTOM_CODEC);
       if (!bytes && !typed) checkPlain(map, key);
       return map.set(key, value, { ttlMs, ifPosition });
@@ -61,7 +62,9 @@ sent but its outcome is unknown.`,
   options: { "if-position": IF_POSITION, "key-type": KEY_TYPE_OPTION },
   async run(call) {
     const ifPosition = positionOf(call.values["if-position"]);
-    return write(call, (map, key) => map.delete(key, { ifPosition }));
+    const [, text = ""] = call.arguments;
+    // A key that exists in no type is simply not found.
+    return write(call, (map) => map.delete(knownKey(map, text, call.values["key-type"]) ?? text, { ifPosition }));
   },
 });
 
@@ -71,18 +74,19 @@ async function write(
   call: Pick<CliCall, "arguments" | "settings" | "signals" | "output"> & {
     readonly values: { readonly "key-type": string | undefined; readonly bytes?: boolean };
   },
-  change: (map: AnyMap, key: Key, use: CollectionUse) => ReturnType<AnyMap["delete"]>,
+  change: (map: AnyMap, use: CollectionUse) => ReturnType<AnyMap["delete"]>,
 ): Promise<number> {
   const [name = "", text = ""] = call.arguments;
   if (!/^[^/]+\/./.test(name)) throw wrongUsage("expected GROUP/MAP, such as `shop/flags`");
-  const keys = possibleKeys(text, call.values["key-type"]);
+  // Rejects an invalid key before joining.
+  possibleKeys(text, call.values["key-type"]);
   return asPeer(call, {}, async (network) => {
     const { defineMap } = await import("../../index.ts");
     const { group, collection = "" } = await openCollections(network, call);
     const use = await checkUse(call, { group: group.name, collection, kind: "map" });
     await group.sync({ signal: call.signals.asked });
     const map = group.collection(defineMap<Key, unknown>(collection, call.values.bytes ? { codec: AS_IS } : {}));
-    const { result, position } = await change(map, keyIn(map, text, keys, use.mayBeUsed), use);
+    const { result, position } = await change(map, use);
     if (!result)
       throw new CliFailure(
         EXIT.no,
