@@ -56,6 +56,32 @@ const SCATTER = `trap '' TERM HUP INT; a=$(env -i sleep 100 >/dev/null & echo $!
 /** Runs the rest in a new session, once the guard has seen it in the old one. */
 const IN_NEW_SESSION = ["sh", "-c", 'sleep 0.2; exec setsid "$@"', "sh"];
 
+const BLOWS = [
+  "kill -9 of mosaik",
+  "setsid and kill -9 of mosaik",
+  "kill -9 of the guard",
+  "kill -9 of the job",
+  "kill -STOP of the job",
+  "Ctrl-Z",
+];
+
+async function diesAfter(t: TestContext, blow: string): Promise<void> {
+  const command = underLeader(...(blow.startsWith("setsid") ? IN_NEW_SESSION : []), "sh", "-c", `${SCATTER}; wait`);
+  const terminal = atTerminal(t, `set -m; ${command}; read line; echo "shell is" "alive"`);
+  const [guard = "", family = ""] = await terminal.shows(/guard (\d+) family ([\d ]+) \./);
+  const mosaik = Number(statOf(guard)[1]);
+  const isSuspension = !blow.includes("-9");
+  if (isSuspension) t.after(() => isAlive(`${mosaik}`) && process.kill(-mosaik, "SIGKILL"));
+  if (blow === "Ctrl-Z") terminal.type("\x1a");
+  else if (blow.endsWith("job")) process.kill(-mosaik, isSuspension ? "SIGSTOP" : "SIGKILL");
+  else process.kill(blow.endsWith("guard") ? Number(guard) : mosaik, "SIGKILL");
+  const living = (): string => family.split(" ").filter(isAlive).join();
+  await until(() => living() === "", living);
+  doesNotMatch(terminal.screen(), /Error/);
+  terminal.type("\n");
+  await terminal.shows(/shell is alive/);
+}
+
 describe("a command at a terminal", { concurrency: 5 }, () => {
   it("prompts on /dev/tty, learns of a new window size, and gets each signal once", async (t) => {
     const counter = `for (const name of ["SIGINT", "SIGWINCH", "SIGTERM"]) process.on(name, () => console.log("got", name));
@@ -115,29 +141,5 @@ describe("a command at a terminal", { concurrency: 5 }, () => {
     process.kill(Number(other));
   });
 
-  for (const blow of [
-    "kill -9 of mosaik",
-    "setsid and kill -9 of mosaik",
-    "kill -9 of the guard",
-    "kill -9 of the job",
-    "kill -STOP of the job",
-    "Ctrl-Z",
-  ]) {
-    it(`dies with all its descendants after ${blow}`, async (t) => {
-      const command = underLeader(...(blow.startsWith("setsid") ? IN_NEW_SESSION : []), "sh", "-c", `${SCATTER}; wait`);
-      const terminal = atTerminal(t, `set -m; ${command}; read line; echo "shell is" "alive"`);
-      const [guard = "", family = ""] = await terminal.shows(/guard (\d+) family ([\d ]+) \./);
-      const mosaik = Number(statOf(guard)[1]);
-      const isSuspension = !blow.includes("-9");
-      if (isSuspension) t.after(() => isAlive(`${mosaik}`) && process.kill(-mosaik, "SIGKILL"));
-      if (blow === "Ctrl-Z") terminal.type("\x1a");
-      else if (blow.endsWith("job")) process.kill(-mosaik, isSuspension ? "SIGSTOP" : "SIGKILL");
-      else process.kill(blow.endsWith("guard") ? Number(guard) : mosaik, "SIGKILL");
-      const living = (): string => family.split(" ").filter(isAlive).join();
-      await until(() => living() === "", living);
-      doesNotMatch(terminal.screen(), /Error/);
-      terminal.type("\n");
-      await terminal.shows(/shell is alive/);
-    });
-  }
+  for (const blow of BLOWS) it(`dies with all its descendants after ${blow}`, (t) => diesAfter(t, blow));
 });
