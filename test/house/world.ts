@@ -25,7 +25,7 @@ const MODULES: Readonly<Record<string, ReadonlySet<string> | undefined>> = {
   "node:events": undefined,
   "node:diagnostics_channel": undefined,
   "node:crypto": names(
-    "createHash createHmac createPublicKey createPrivateKey sign verify timingSafeEqual hkdfSync KeyObject",
+    "createHash createHmac createPublicKey createPrivateKey sign verify timingSafeEqual hkdfSync KeyObject X509Certificate",
   ),
   "node:net": names("isIP isIPv4 isIPv6"),
   "node:zlib": names("deflateRawSync inflateRawSync crc32 constants"),
