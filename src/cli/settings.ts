@@ -22,6 +22,8 @@ const TIMEOUT_MS = 5_000;
 /** A command's settings, read lazily from its options and from the same environment variables that the service uses. */
 export class Settings extends NodeSettings {
   readonly timeoutMs: number;
+  /** False if `timeoutMs` is the default. */
+  readonly hasTimeout: boolean;
   readonly #given: Readonly<Record<string, unknown>>;
   readonly #variables: Variables;
 
@@ -31,6 +33,7 @@ export class Settings extends NodeSettings {
     this.#given = given;
     this.#variables = variables;
     this.timeoutMs = durationMs("timeout", given["timeout"]) ?? TIMEOUT_MS;
+    this.hasTimeout = given["timeout"] !== undefined;
   }
 
   /** @throws `CliFailure` if no network is named */

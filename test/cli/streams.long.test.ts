@@ -87,6 +87,15 @@ describe("mosaik send", () => {
     deepEqual([await consumer.receive(), await consumer.receive()], [1, 2]);
   });
 
+  it("gives up after an explicit `--timeout` if a consumer stops reading", async () => {
+    await using _unread = service.streams.consume(defineStream<unknown>("unread"));
+    const child = startMosaik(["send", "unread", "--timeout", "1s"], { env, stdio: "pipe" });
+    child.stdin?.on("error", () => {}).end(`"${"x".repeat(500_000)}"\n`.repeat(200));
+    const { exitCode, stderr } = await endOf(child);
+    equal(exitCode, 4);
+    match(stderr, /a consumer stopped reading after at most \d+ values/);
+  });
+
   it("exits with 1 if there is no consumer, and with 2 for invalid JSON", async () => {
     equal((await mosaik(["send", "unheard", "1", "--wait", "10ms"], env)).exitCode, 1);
     const { exitCode, stderr } = await mosaik(["send", "unheard", "hunter2"], env);

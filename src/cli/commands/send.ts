@@ -1,4 +1,5 @@
 import { createInterface } from "node:readline";
+import { realEnv, withTimeout } from "../../env/index.ts";
 import type { Network, Producer } from "../../index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
@@ -17,6 +18,7 @@ export const send = defineCommand({
 VALUE is JSON. Without it, or with \`-\`, each line of standard input is a value.
 Consumers need time to discover a new producer, so the command first waits a second.
 It ignores their criteria, and prints which ones received the value.
+It waits for a slow consumer: without a limit, or up to \`--timeout\` if you pass it.
 
 Exit code 1: the stream has no consumers.`,
   example: `mosaik send prices '{"symbol": "ACME", "cents": 1200}'`,
@@ -40,7 +42,7 @@ Exit code 1: the stream has no consumers.`,
       if (producer.consumers.length === 0) {
         throw new CliFailure(EXIT.no, "no-consumer", "this stream has no consumers");
       }
-      await producer.sendMany(values, { signal: call.signals.asked });
+      await sendAll(producer, values, call);
       const receivers = await received(producer, network, call);
       if (read.invalid === undefined) return report(receivers, call);
       const sent = read.values === 1 ? "1 value was" : `${read.values} values were`;
@@ -72,6 +74,29 @@ async function* linesOf(input: NodeJS.ReadableStream, isTyped: boolean, read: Li
   }
 }
 
+/** A slow consumer holds the command back, as in a pipe. Only an explicit `--timeout` limits that wait. */
+async function sendAll(
+  producer: Producer<unknown>,
+  values: Iterable<unknown> | AsyncIterable<unknown>,
+  { settings, signals }: Pick<CliCall, "settings" | "signals">,
+): Promise<void> {
+  if (!settings.hasTimeout) return producer.sendMany(values, { signal: signals.asked });
+  const env = realEnv();
+  let count = 0;
+  const limit = { timeoutMs: settings.timeoutMs, signal: signals.asked, reason: () => stalled(count) };
+  for await (const value of values) {
+    signals.asked.throwIfAborted();
+    if (producer.trySend(value) !== "queued")
+      await withTimeout(env, limit, (signal) => producer.send(value, { signal }));
+    count++;
+  }
+}
+
+function stalled(count: number): CliFailure {
+  const message = `a consumer stopped reading after at most ${count} values: raise \`--timeout\``;
+  return new CliFailure(EXIT.unknown, "timeout", message);
+}
+
 interface Receiver {
   readonly peer: string;
   readonly address: string | undefined;
@@ -88,6 +113,8 @@ async function received(
   while (producer.consumers.some(({ items, queued }) => items === 0 || queued > 0) && network.clock.nowMs() < endMs) {
     await network.clock.sleep(5, { signal: signals.asked });
   }
+  const slow = producer.consumers.find(({ queued }) => queued > 0);
+  if (slow !== undefined) throw stalled(slow.items + slow.queued);
   return producer.consumers
     .map(({ peer, items }) => ({ peer: peer.id, address: peer.addresses[0], values: items }))
     .filter(({ values }) => values > 0);
