@@ -7,13 +7,10 @@ import {
   defineMap,
   type ReplicatedMap,
 } from "../collections/index.ts";
-import { LIMITS, MosaikError } from "../env/index.ts";
+import { LIMITS } from "../env/index.ts";
 import { storedKey } from "./keys.ts";
 import { readFrom, type StoreOptions } from "./options.ts";
 import { OwnWrites } from "./own-writes.ts";
-
-/** How much a bulk call sends before it waits. It is a quarter of the proposer's window, which leaves room for other writes. */
-const WAVE = { count: LIMITS.windowEntriesMax / 4, bytes: LIMITS.windowBytesMax / 4 } as const;
 
 type Outcome = PromiseSettledResult<boolean>;
 
@@ -54,20 +51,21 @@ export class KeyvEntries {
       // The iterator needs the original of a hashed key. JSON escapes lone surrogates, which values cannot hold.
       return { key, value: key === original ? value : [JSON.stringify(original), value], ttlMs };
     });
-    return this.#write(stored, (wave) => this.#writer.put(wave, { timeoutMs }));
+    return this.#write(
+      stored.map(({ key }) => key),
+      () => this.#writer.put(stored, timeoutMs),
+    );
   }
 
   delete(keys: readonly string[]): Promise<Outcome[]> {
     const { timeoutMs } = this.#options;
-    return this.#write(
-      keys.map((key) => ({ key: storedKey(key) })),
-      (wave) => wave.map(async ({ key }) => (await this.#map.delete(key, { timeoutMs })).result),
-    );
+    const stored = keys.map(storedKey);
+    return this.#write(stored, () => this.#writer.delete(stored, timeoutMs));
   }
 
   async clear(): Promise<void> {
     const { timeoutMs } = this.#options;
-    await OwnWrites.run(this.#group, this.#name, { keys: undefined }, () => this.#map.clear({ timeoutMs }));
+    await OwnWrites.run(this.#group, this.#name, { keys: undefined }, () => this.#writer.clear(timeoutMs));
   }
 
   #find(key: string): [string, unknown] | undefined {
@@ -92,46 +90,9 @@ export class KeyvEntries {
     return readFrom(group, this.#options, read);
   }
 
-  #write<T extends Sized>(items: readonly T[], send: (wave: readonly T[]) => Promise<boolean>[]): Promise<Outcome[]> {
-    const waves = wavesOf(items);
-    const scope = { keys: items.map(({ key }) => key), isLong: waves.length > 1 };
-    return OwnWrites.run(this.#group, this.#name, scope, async () => {
-      const outcomes: Outcome[] = [];
-      let failure: Outcome | undefined;
-      for (const wave of waves) {
-        const settled = failure === undefined ? await Promise.allSettled(send(wave)) : Array(wave.length).fill(failure);
-        failure ??= settled.find(affectsAll);
-        outcomes.push(...settled);
-      }
-      return outcomes;
-    });
+  #write(keys: readonly string[], send: () => Promise<Outcome[]>): Promise<Outcome[]> {
+    return OwnWrites.run(this.#group, this.#name, { keys }, send);
   }
-}
-
-interface Sized {
-  readonly key: string;
-  readonly value?: unknown;
-}
-
-function wavesOf<T extends Sized>(items: readonly T[]): T[][] {
-  const waves: T[][] = [];
-  let bytes = 0;
-  for (const item of items) {
-    const wave = waves.at(-1);
-    const text = Array.isArray(item.value) ? item.value[1] : item.value;
-    const size = typeof text === "string" ? Buffer.byteLength(text) : 0;
-    const hasRoom = wave !== undefined && wave.length < WAVE.count && bytes + size <= WAVE.bytes;
-    if (hasRoom) wave.push(item);
-    else waves.push([item]);
-    bytes = hasRoom ? bytes + size : size;
-  }
-  return waves;
-}
-
-/** True for a failure that later waves would repeat, each after its own timeout. */
-function affectsAll(outcome: Outcome): boolean {
-  if (outcome.status === "fulfilled") return false;
-  return !MosaikError.is(outcome.reason, "group-full", "too-large", "not-encodable", "bad-option");
 }
 
 /**

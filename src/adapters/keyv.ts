@@ -111,7 +111,8 @@ class KeyvStore implements KeyvStorage {
   }
 
   async set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
-    if (ttlMs === undefined || !(ttlMs <= 0)) return (await this.setMany([{ key, value, ttl: ttlMs }])).every(Boolean);
+    if (typeof ttlMs !== "number" || !(ttlMs <= 0))
+      return (await this.setMany([{ key, value, ttl: ttlMs }])).every(Boolean);
     // The value has expired already, but it still replaces the previous one.
     this.#results(await this.#entries.delete([key]));
     return true;
@@ -157,6 +158,7 @@ class KeyvStore implements KeyvStorage {
 }
 
 function itemOf({ key, value, ttl }: KeyvItem): CacheItem {
-  const isPermanent = typeof ttl !== "number" || ttl >= Number.MAX_SAFE_INTEGER;
-  return { key, value, ttlMs: isPermanent ? undefined : Math.max(1, ttl) };
+  // The writer rejects a TTL of any other type.
+  if (typeof ttl !== "number") return { key, value, ttlMs: ttl ?? undefined };
+  return { key, value, ttlMs: ttl >= Number.MAX_SAFE_INTEGER ? undefined : Math.max(1, ttl) };
 }

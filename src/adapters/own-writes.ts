@@ -4,44 +4,33 @@ const OF_GROUP = new WeakMap<CollectionGroup, Map<string, OwnWrites>>();
 
 /** This process's unfinished writes to one collection. Later calls wait for them where they could otherwise overtake them. */
 export class OwnWrites {
-  /** The last write of each key. `undefined` stands for all keys. These promises never reject. */
+  /** For each key, resolves once all its writes so far have ended. `undefined` stands for all keys. These promises never reject. */
   readonly #latest = new Map<string | undefined, Promise<void>>();
-  /** The last write that is sent in several steps. */
-  #long: Promise<void> | undefined;
 
   /** Undefined if there are none. */
   static of(group: CollectionGroup, name: string): OwnWrites | undefined {
     return OF_GROUP.get(group)?.get(name);
   }
 
-  /**
-   * Runs a write, after any earlier one that has not sent all its commands yet.
-   *
-   * @param keys - undefined if it changes all keys
-   * @param isLong - whether `send` waits between its commands
-   */
+  /** Runs a write. @param keys - undefined if it changes all keys */
   static run<T>(
     group: CollectionGroup,
     name: string,
-    { keys, isLong = false }: { readonly keys: readonly string[] | undefined; readonly isLong?: boolean },
+    { keys }: { readonly keys: readonly string[] | undefined },
     send: () => Promise<T>,
   ): Promise<T> {
     const byName = OF_GROUP.get(group) ?? new Map<string, OwnWrites>();
     const own = byName.get(name) ?? new OwnWrites();
     OF_GROUP.set(group, byName.set(name, own));
-    const result = own.#long === undefined ? send() : own.#long.then(send);
+    const result = send();
+    // A write that fails can end before an earlier one.
+    const earlier = new Set((keys ?? [undefined]).flatMap((key) => own.#latest.get(key) ?? []));
     const finish = (): void => {
       for (const key of keys ?? [undefined]) if (own.#latest.get(key) === done) own.#latest.delete(key);
       if (own.#latest.size === 0 && byName.get(name) === own) byName.delete(name);
     };
-    const done = result.then(finish, finish);
+    const done = (earlier.size === 0 ? result : Promise.allSettled([result, ...earlier])).then(finish, finish);
     for (const key of keys ?? [undefined]) own.#latest.set(key, done);
-    if (isLong) {
-      own.#long = done;
-      void done.then(() => {
-        if (own.#long === done) own.#long = undefined;
-      });
-    }
     return result;
   }
 

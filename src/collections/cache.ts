@@ -1,15 +1,24 @@
-import { LIMITS, mosaikError } from "../env/index.ts";
-import type { Deadline } from "../groups/index.ts";
+import { LIMITS, MosaikError, mosaikError } from "../env/index.ts";
+import { CacheQueue, type ItemOutcome } from "./cache-queue.ts";
 import { type CollectionDefinition, defineCollection } from "./definition.ts";
 import { checkKey } from "./keys.ts";
 import type { Access, Request } from "./member/access.ts";
 import type { Reservation } from "./member/headroom.ts";
 import { lifetimeOf } from "./options.ts";
 import { writeMethods } from "./read-only.ts";
-import { BATCH_BYTES_MAX } from "./send-many.ts";
-import { type CachePut, entryBytes, KIND, LIFETIME_MS_MAX, type Put, putKey } from "./state/index.ts";
+import {
+  type CachePut,
+  clearKeys,
+  deleteKey,
+  entryBytes,
+  KIND,
+  LIFETIME_MS_MAX,
+  type Operation,
+  type Put,
+  putKey,
+} from "./state/index.ts";
 import { Values } from "./values.ts";
-import { encodedBytesMax } from "./writes.ts";
+import { asBoolean, ENVELOPE_BYTES, encodedBytesMax } from "./writes.ts";
 
 export interface CacheItem {
   readonly key: string;
@@ -17,14 +26,12 @@ export interface CacheItem {
   readonly ttlMs: number | undefined;
 }
 
-/** Writes to a map, and leaves a quarter of the group's memory free. Read and delete through `defineMap`. */
+/** Writes to a map, in the order of the calls, and leaves a quarter of the group's memory free. Read through `defineMap`. */
 export interface CacheWriter {
-  /**
-   * Sends all items immediately, in as few commands as possible. Lifetimes follow the wall clock once the group supports `expiresAt`.
-   *
-   * @returns a promise for each item, which resolves with `true` once it is stored
-   */
-  put(items: readonly CacheItem[], options: Deadline): Promise<true>[];
+  /** Lifetimes follow the wall clock once the group supports `expiresAt`. With a budget, an item that has no room removes its key's old value. */
+  put(items: readonly CacheItem[], timeoutMs: number | undefined): Promise<ItemOutcome[]>;
+  delete(keys: readonly string[], timeoutMs: number | undefined): Promise<ItemOutcome[]>;
+  clear(timeoutMs: number | undefined): Promise<void>;
 }
 
 /** For the Keyv adapter. @param budgetBytes - see `CachePut` */
@@ -36,51 +43,81 @@ export function cacheWriterOf(name: string, budgetBytes: number): CollectionDefi
   });
 }
 
-interface Batch {
-  readonly puts: Put[];
-  bytes: number;
-}
+/** One for each member. */
+const QUEUES = new WeakMap<object, CacheQueue>();
+/** The memory of an entry exceeds its encoded size by less than this. */
+const OVERHEAD_BYTES = 210;
 
 class Writer implements CacheWriter {
   readonly #access: Access;
   readonly #name: string;
   readonly #budgetBytes: number;
   readonly #values: Values<unknown, unknown>;
+  readonly #queue: CacheQueue;
 
   constructor(access: Access, name: string, budgetBytes: number) {
     this.#access = access;
     this.#name = name;
     this.#budgetBytes = budgetBytes;
     this.#values = new Values(name, undefined, undefined);
+    const { owner, env, headroom } = access;
+    this.#queue = QUEUES.get(owner) ?? new CacheQueue(env, () => headroom.inFlightBytesMax);
+    QUEUES.set(owner, this.#queue);
   }
 
-  put(items: readonly CacheItem[], options: Deadline): Promise<true>[] {
-    let batch: Batch | undefined;
-    const places = items.map((item): Batch | { readonly error: unknown } => {
+  async put(items: readonly CacheItem[], timeoutMs: number | undefined): Promise<ItemOutcome[]> {
+    const wallMs = this.#access.env.clock.wallMs();
+    const puts: Put[] = [];
+    const tooLarge = new Set<string>();
+    const failures = items.map((item): ItemOutcome | undefined => {
       try {
-        const put = this.#encode(item);
-        const bytes = encodedBytesMax(put);
-        if (batch === undefined || batch.bytes + bytes > BATCH_BYTES_MAX) batch = { puts: [], bytes: 0 };
-        batch.puts.push(put);
-        batch.bytes += bytes;
-        return batch;
-      } catch (error) {
-        return { error };
+        puts.push(this.#encode(item));
+        tooLarge.delete(item.key);
+        return undefined;
+      } catch (reason) {
+        if (this.#budgetBytes > 0 && MosaikError.is(reason, "too-large")) tooLarge.add(item.key);
+        return { status: "rejected", reason };
       }
     });
-    const sent = new Map<Batch, Promise<true>>();
-    return places.map((place) => {
-      if ("error" in place) return Promise.reject(place.error);
-      const written = sent.get(place) ?? this.#send(place.puts, options);
-      sent.set(place, written);
-      return written;
+    const [outcomes] = await Promise.all([
+      this.#queue.add(puts.map(sizeOf), timeoutMs ?? this.#access.timeoutMs, async (from, to, leftMs) => {
+        const [outcome] = await Promise.allSettled([this.#send(puts.slice(from, to), wallMs, leftMs)]);
+        return Array(to - from).fill(outcome);
+      }),
+      tooLarge.size > 0 && this.delete([...tooLarge], timeoutMs).catch(() => {}),
+    ]);
+    let at = 0;
+    return failures.map((failure) => failure ?? (outcomes[at++] as ItemOutcome));
+  }
+
+  async delete(keys: readonly string[], timeoutMs: number | undefined): Promise<ItemOutcome[]> {
+    return this.#sendEach(
+      keys.map((key) => deleteKey(KIND.map, this.#name, checkKey(key))),
+      timeoutMs,
+    );
+  }
+
+  async clear(timeoutMs: number | undefined): Promise<void> {
+    const [outcome] = await this.#sendEach([clearKeys(KIND.map, this.#name)], timeoutMs);
+    if (outcome?.status === "rejected") throw outcome.reason;
+  }
+
+  /** One command for each, because a command has only one answer. */
+  #sendEach(operations: readonly Operation[], timeoutMs: number | undefined): Promise<ItemOutcome[]> {
+    return this.#queue.add(operations.map(encodedBytesMax), timeoutMs ?? this.#access.timeoutMs, (from, to, leftMs) => {
+      const send = async (one: Operation): Promise<boolean> =>
+        (await this.#access.write(() => ({ operations: [one], resultOf: asBoolean }), { timeoutMs: leftMs })).result;
+      return Promise.allSettled(operations.slice(from, to).map(send));
     });
   }
 
   #encode({ key, value, ttlMs }: CacheItem): Put {
     const put = putKey(KIND.map, this.#name, checkKey(key), this.#values.encode(value), lifetimeOf({ ttlMs }));
     const bytesMax = Math.min(this.#budgetBytes || Number.POSITIVE_INFINITY, LIMITS.commandBytesMax);
-    const bytes = this.#budgetBytes === bytesMax ? entryBytes(put, 2) : put.value.length;
+    let bytes = this.#budgetBytes === bytesMax ? entryBytes(put, 2) : put.value.length;
+    // A cache must find out here that the command is too large, so that `put` removes the old value.
+    const commandBytes = this.#budgetBytes > 0 ? encodedBytesMax(put) + ENVELOPE_BYTES : 0;
+    if (commandBytes > LIMITS.commandBytesMax) bytes = commandBytes;
     if (bytes <= bytesMax) return put;
     const text = `an entry of \`${this.#name}\` may take at most ${bytesMax} bytes, got ${bytes}: store a smaller value`;
     throw mosaikError("too-large", text, {
@@ -90,9 +127,8 @@ class Writer implements CacheWriter {
     });
   }
 
-  async #send(puts: readonly Put[], options: Deadline): Promise<true> {
-    const { headroom, env } = this.#access;
-    const wallMs = env.clock.wallMs();
+  async #send(puts: readonly Put[], wallMs: number, timeoutMs: number | undefined): Promise<true> {
+    const { headroom } = this.#access;
     let reservation: Reservation | undefined;
     const request = (): Request<true> => {
       reservation?.release();
@@ -102,7 +138,12 @@ class Writer implements CacheWriter {
       return { operations, resultOf: () => true, needsVersion: true };
     };
     try {
-      return (await this.#access.write(request, options)).result;
+      await this.#access.write(request, { timeoutMs });
+      if (reservation?.refusal !== undefined) throw reservation.refusal;
+      return true;
+    } catch (error) {
+      if (MosaikError.is(error, "group-full")) headroom.noteRefusal();
+      throw error;
     } finally {
       reservation?.release();
     }
@@ -113,4 +154,8 @@ class Writer implements CacheWriter {
     const lifetime = hasTtl ? { expiresAt: Math.min(Math.ceil(wallMs + given.ttlMs), LIFETIME_MS_MAX) } : given;
     return { code: 6, kind, collection, key, value, lifetime, budgetBytes: this.#budgetBytes };
   }
+}
+
+function sizeOf(put: Put): number {
+  return encodedBytesMax(put) + OVERHEAD_BYTES;
 }

@@ -266,6 +266,9 @@ export const LIMITS = {
   linePlacesMax: 10_000,
   /** Writes of one process that wait until their group's version is known. */
   heldWritesMax: 10_000,
+  /** Entries that the Keyv stores of one process have queued for a group, and their bytes. Beyond this, further calls are rejected. */
+  cacheQueuedMax: 65_536,
+  cacheQueuedBytesMax: 64 * MiB,
   /** Lock waiters per group. This can never change either. */
   lockWaitersMax: 10_000,
   /** Concurrent holders of one lock. */

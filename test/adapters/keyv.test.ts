@@ -1,10 +1,11 @@
 // Keyv over a group of two nodes.
 import { deepEqual, equal, match } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { inspect } from "node:util";
 import { createCache } from "cache-manager";
 import { Keyv } from "keyv";
 import { keyvStore } from "../../src/adapters/index.ts";
-import { defineMap } from "../../src/index.ts";
+import { defineMap, Network } from "../../src/index.ts";
 import { Pair } from "./pair.ts";
 
 describe("keyv", () => {
@@ -36,6 +37,15 @@ describe("keyv", () => {
     deepEqual([await short.get("b:key"), await long.get("key")], [1, 2]);
     await short.clear();
     deepEqual([await short.get("b:key"), await long.get("key")], [undefined, 2]);
+  });
+
+  it("reports group-full in the status once writes are rejected", async () => {
+    await using network = await Network.create("keyv-full", { listen: "127.0.0.1:0" });
+    const group = network.collections.join("web", { expect: 1, maxBytes: 40_000 });
+    const cache = new Keyv({ store: keyvStore(group) });
+    for (let at = 0; await cache.set(`k${at}`, "x".repeat(1_000)); at++);
+    await group.collection(defineMap("sessions")).set("ada", 1);
+    match(inspect(await network.status(), { depth: 9 }), /leave a quarter/);
   });
 
   it("serves cache-manager", async () => {

@@ -46,6 +46,8 @@ export interface Access {
   /** The member that this access belongs to. */
   readonly owner: object;
   readonly env: Env;
+  /** The timeout of a call that gives none. */
+  readonly timeoutMs: number;
   /** Writes go to a transaction's draft. */
   readonly isDraft?: true;
   /** Logs once that a method ignores an option. */

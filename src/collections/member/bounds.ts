@@ -1,7 +1,15 @@
 import type { Env, GroupProblems, MosaikError } from "../../env/index.ts";
 import { type JoinedMember, peerOf } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { CollectionsState, hasRoom, noRoom, type Operation, type Room, setBound } from "../state/index.ts";
+import {
+  CollectionsState,
+  cacheBytesMax,
+  hasRoom,
+  noRoom,
+  type Operation,
+  type Room,
+  setBound,
+} from "../state/index.ts";
 
 /** A voter may be replaced briefly, as in a deploy, so its limit still applies for this long after it loses its vote. */
 const FORGET_AFTER_MS = 60_000;
@@ -100,15 +108,19 @@ export class Bounds {
     if (gone.length > 0) this.#send(gone.map((peer) => setBound(peer, undefined)));
   }
 
-  #tellFull({ bounds, bytes, bytesMax }: CollectionsState): void {
+  #tellFull(state: CollectionsState): void {
+    const { bounds, bytes, bytesMax, hasRefusedCache } = state;
     const { problems, group, describe } = this.#o;
-    const isFull = bytes >= bytesMax * (this.#isFull ? NEARLY_FULL.until : NEARLY_FULL.from);
+    const limitBytes = hasRefusedCache ? cacheBytesMax(bytesMax) : bytesMax;
+    const isFull = bytes >= limitBytes * (this.#isFull ? NEARLY_FULL.until : NEARLY_FULL.from);
+    if (!isFull) state.hasRefusedCache = false;
     if (!isFull && !this.#isFull) return;
     this.#isFull = isFull;
     if (!isFull) return problems.end("group-full", "");
     const [peer] = [...bounds].find(([, bound]) => bound === bytesMax) as [PeerId, number];
     const text = `the collections of group \`${group}\` use nearly all of the ${bytesMax} bytes that ${describe(peer)} allows`;
-    problems.begin("group-full", "", `${text}: delete some data, or raise \`maxBytes\` on that node`);
+    const quarter = hasRefusedCache ? ", of which Keyv stores leave a quarter free" : "";
+    problems.begin("group-full", "", `${text}${quarter}: delete some data, or raise \`maxBytes\` on that node`);
   }
 
   #send(operations: readonly Operation[]): void {

@@ -244,6 +244,7 @@ export class CollectionsMember {
     const member = this;
     return {
       owner: this,
+      timeoutMs,
       env: this.#o.env,
       logIgnored: this.#logIgnored,
       onOpened: (name, { kind, hasCodec = false }) => {

@@ -20,6 +20,9 @@ export class DraftAccess implements Access {
   get env(): Access["env"] {
     return this.#access.env;
   }
+  get timeoutMs(): number {
+    return this.#access.timeoutMs;
+  }
   get history(): AbortSignal {
     return this.#access.history;
   }

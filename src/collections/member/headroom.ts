@@ -1,4 +1,4 @@
-import { LIMITS } from "../../env/index.ts";
+import { type MosaikError, mosaikError } from "../../env/index.ts";
 import {
   type CollectionsState,
   cacheBytesMax,
@@ -10,7 +10,6 @@ import {
   type Put,
   type StoredEntry,
 } from "../state/index.ts";
-import { ENVELOPE_BYTES, encodedBytesMax } from "../writes.ts";
 import { refusalError } from "./refusals.ts";
 
 export interface HeadroomOptions {
@@ -24,21 +23,20 @@ export interface HeadroomOptions {
 /** A command of a cache. Its bytes stay reserved until `release`. */
 export interface Reservation {
   readonly operations: readonly Operation[];
+  /** Set if the write has no room. The operations then only remove the old values. */
+  readonly refusal?: MosaikError;
   release(): void;
 }
 
-/**
- * Does in this process what `CachePut` does in the group, for a group at version 1, which lacks that operation.
- *
- * It knows the replica and this process's writes in flight. Those of other processes can exceed the limits until they arrive here.
- */
+/** Other processes cannot see what this one has in flight. At this share of the group's limit, it takes 16 of them to fill the free quarter. */
+const IN_FLIGHT_SHARE = 1 / 64;
+
+/** Rejects the writes of caches that exceed their limits while the group is at version 1, which lacks `CachePut`. It evicts nothing. */
 export class Headroom {
   readonly #o: HeadroomOptions;
   /** What the writes in flight add to the group, and to each cache. */
   #groupBytes = 0;
   readonly #cacheBytes = new Map<string, number>();
-  /** The entries that they evict. */
-  readonly #evicted = new Set<StoredEntry>();
 
   constructor(options: HeadroomOptions) {
     this.#o = options;
@@ -47,6 +45,17 @@ export class Headroom {
   /** False once the group enforces the limits. */
   get isNeeded(): boolean {
     return this.#o.version() < 2;
+  }
+
+  /** How much the caches of this process may send before they wait for a result. */
+  get inFlightBytesMax(): number {
+    if (!this.isNeeded) return Number.POSITIVE_INFINITY;
+    return IN_FLIGHT_SHARE * Math.min(this.#o.state()?.bytesMax ?? 0, this.#o.bytesMax);
+  }
+
+  noteRefusal(): void {
+    const state = this.#o.state();
+    if (state !== undefined) state.hasRefusedCache = true;
   }
 
   /** @param budgetBytes - see `CachePut` @throws `group-full` */
@@ -62,46 +71,32 @@ export class Headroom {
     const groupFree = limitBytes - state.bytes - upgradeBytes - this.#groupBytes;
     const growth = new Growth();
     for (const put of puts) growth.add(put, 1).add(map?.entries.get(put.key), -1);
-    const evicted: StoredEntry[] = [];
-    if (budgetBytes > 0 && map !== undefined) {
-      const cacheFree = budgetBytes - map.evictionOrder.bytes - (this.#cacheBytes.get(name) ?? 0);
-      for (const entry of this.#evictable(map, puts)) {
-        if (growth.cacheBytes <= cacheFree && growth.groupBytes <= groupFree) break;
-        evicted.push(entry);
-        growth.add(entry, -1);
-      }
+    let refusal: MosaikError | undefined;
+    if (growth.groupBytes > Math.max(0, groupFree))
+      refusal = refusalError({ reason: "reserved", data: limitBytes }, name);
+    else if (budgetBytes > 0) {
+      const cacheFree = budgetBytes - (map?.evictionOrder.bytes ?? 0) - (this.#cacheBytes.get(name) ?? 0);
+      if (growth.cacheBytes > Math.max(0, cacheFree)) refusal = overBudget(name, budgetBytes);
     }
-    if (growth.groupBytes > Math.max(0, groupFree)) throw refusalError({ reason: "reserved", data: limitBytes }, name);
+    if (refusal !== undefined) {
+      if (budgetBytes === 0) throw refusal;
+      return { operations: puts.map(({ key }) => deleteKey(KIND.map, name, key)), refusal, release() {} };
+    }
     this.#count(name, growth, 1);
-    for (const entry of evicted) this.#evicted.add(entry);
-    return {
-      operations: [...puts, ...evicted.map(({ key }) => deleteKey(KIND.map, name, key))],
-      release: () => {
-        this.#count(name, growth, -1);
-        for (const entry of evicted) this.#evicted.delete(entry);
-      },
-    };
-  }
-
-  /** The entries that may be evicted, in order, as far as their deletes fit into one command with the puts. */
-  *#evictable({ name, size, evictionOrder }: KeyedCollection, puts: readonly Put[]): Generator<StoredEntry> {
-    const written = new Set(puts.map(({ key }) => key));
-    let bytes = puts.reduce((sum, put) => sum + encodedBytesMax(put), ENVELOPE_BYTES);
-    for (let at = 0; at < size; at++) {
-      const entry = evictionOrder.at(at) as StoredEntry;
-      if (this.#evicted.has(entry) || written.has(entry.key)) continue;
-      bytes += encodedBytesMax(deleteKey(KIND.map, name, entry.key));
-      if (bytes > LIMITS.commandBytesMax) return;
-      yield entry;
-    }
+    return { operations: puts, release: () => this.#count(name, growth, -1) };
   }
 
   #count(name: string, growth: Growth, sign: 1 | -1): void {
     this.#groupBytes += sign * Math.max(0, growth.groupBytes);
-    const cacheBytes = (this.#cacheBytes.get(name) ?? 0) + sign * growth.cacheBytes;
+    const cacheBytes = (this.#cacheBytes.get(name) ?? 0) + sign * Math.max(0, growth.cacheBytes);
     if (cacheBytes === 0) this.#cacheBytes.delete(name);
     else this.#cacheBytes.set(name, cacheBytes);
   }
+}
+
+function overBudget(name: string, bytesMax: number): MosaikError {
+  const text = `a write would take \`${name}\` beyond its \`evictAboveBytes\` of ${bytesMax} bytes, and a group at version 1 evicts nothing: delete some entries, or upgrade all members to mosaik 0.3.0 and wait ten minutes`;
+  return mosaikError("group-full", text, { outcome: "not-applied", details: { bytesMax }, hidden: { rejected: [] } });
 }
 
 const EMPTY = { key: "", value: "", lifetime: undefined };

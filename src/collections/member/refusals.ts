@@ -22,7 +22,7 @@ export function refusalError({ reason, data }: Refused, name: string, rejected: 
       return mosaikError("group-full", text, { ...init, details: { bytesMax: data as number } });
     }
     case "reserved": {
-      const text = `a write to \`${name}\` would fill the group beyond ${data} bytes, and Keyv stores leave a quarter of \`maxBytes\` free: delete some data, set \`evictAboveBytes\` if this is a cache, or raise \`maxBytes\` on all members`;
+      const text = `a write to \`${name}\` would fill the group beyond ${data} bytes, and Keyv stores leave a quarter of \`maxBytes\` free: delete some data, limit all caches with \`evictAboveBytes\` so that together they stay below that, or raise \`maxBytes\` on all members`;
       return mosaikError("group-full", text, { ...init, details: { bytesMax: data as number } });
     }
     case "kind": {

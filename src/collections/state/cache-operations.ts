@@ -1,4 +1,3 @@
-import type { Key } from "../keys.ts";
 import type { Operation } from "./command.ts";
 import type { KeyedCollection } from "./keyed.ts";
 import { type Put, put, removeEntry } from "./keyed-operations.ts";
@@ -62,11 +61,33 @@ export function fitsAfterEviction(store: Store, puts: readonly [CachePut, ...Cac
   return puts.every((one) => entryBytes(one, 2) <= freeBytes);
 }
 
-/** Removes entries until the map is within its budget and the group within `limitBytes`. The entry at `kept` stays. */
-export function evict(store: Store, name: string, kept: Key, budgetBytes: number, limitBytes: number): void {
-  const map = store.find(name) as KeyedCollection;
+/**
+ * The most entries that one command evicts. They take more memory than a cache's largest command adds, so a map above its limits shrinks with each write.
+ * All members must agree, so it changes only with the version of the state machine.
+ */
+export const EVICTIONS_MAX = 8_192;
+
+/** Removes entries until the map is within its budget and the group within `limitBytes`. The written entry stays. @returns how many it removed */
+export function evict(
+  store: Store,
+  { collection, key: kept, budgetBytes }: Pick<CachePut, "collection" | "key" | "budgetBytes">,
+  limitBytes: number,
+  countMax: number,
+): number {
+  const map = store.find(collection) as KeyedCollection;
   const order = map.evictionOrder;
-  while (map.size > 1 && (order.bytes > budgetBytes || store.bytes > limitBytes)) {
+  let count = 0;
+  for (; count < countMax && map.size > 1 && (order.bytes > budgetBytes || store.bytes > limitBytes); count++) {
     removeEntry(store, map, order.at(order.at(0)?.key === kept ? 1 : 0) as StoredEntry, false);
+  }
+  return count;
+}
+
+/** Removes the values that rejected writes would have replaced, because they are out of date. */
+export function evictReplaced(store: Store, puts: readonly CachePut[]): void {
+  for (const { collection, key } of puts) {
+    const map = store.find(collection) as KeyedCollection | undefined;
+    const entry = map?.entries.get(key);
+    if (map !== undefined && entry !== undefined) removeEntry(store, map, entry, false);
   }
 }

@@ -2,7 +2,15 @@ import { type ApplyContext, Rejection } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
 import { keptOutcome } from "./answers.ts";
-import { type CachePut, cacheBytesMax, evict, fitsAfterEviction, isCacheWrite } from "./cache-operations.ts";
+import {
+  type CachePut,
+  cacheBytesMax,
+  EVICTIONS_MAX,
+  evict,
+  evictReplaced,
+  fitsAfterEviction,
+  isCacheWrite,
+} from "./cache-operations.ts";
 import { type Client, Clients } from "./clients.ts";
 import type { Collection } from "./collection.ts";
 import type { Note, Operation, Write, WriteAnswer } from "./command.ts";
@@ -37,6 +45,10 @@ export class CollectionsState extends Store {
   /** The entries with `expiresAt`, by the wall clock. */
   readonly deadlines = new Schedule((item) => this.#dueOf(item));
   readonly #bounds = new Map<PeerId, number>();
+  /** A write of this process's caches had no room. A hint for the status, not part of the replicated state. */
+  hasRefusedCache = false;
+  /** How many more entries the current command may evict. */
+  #evictionsLeft = 0;
   #bytesMax = Number.POSITIVE_INFINITY;
   /** Changes that the node has not read yet. Undefined while there are no watchers. */
   changes: ItemChange[] | undefined;
@@ -119,11 +131,14 @@ export class CollectionsState extends Store {
       puts[0].budgetBytes > 0
         ? fitsAfterEviction(this, puts, limitBytes)
         : fits(this, this.#types, puts, limitBytes - this.bytes);
-    if (!isAdmitted) refuse("reserved", limitBytes);
+    this.#evictionsLeft = EVICTIONS_MAX;
+    if (isAdmitted) return;
+    if (puts[0].budgetBytes > 0) evictReplaced(this, puts);
+    refuse("reserved", limitBytes);
   }
 
-  override evictFor({ collection, key, budgetBytes }: Parameters<Store["evictFor"]>[0]): void {
-    evict(this, collection, key, budgetBytes, cacheBytesMax(this.#bytesMax));
+  override evictFor(put: Parameters<Store["evictFor"]>[0]): void {
+    this.#evictionsLeft -= evict(this, put, cacheBytesMax(this.#bytesMax), this.#evictionsLeft);
   }
 
   /**

@@ -91,12 +91,17 @@ function run(steps: readonly Step[]): void {
     replicas.state.changes = [];
     const answer = replicas.write(operationsOf(replicas, one));
     const expected = predict(entries, one, replicas.position);
-    if (typeof expected === "string") equal(answer, expected);
-    else entries = expected.entries;
+    let dropped: string[] = [];
+    if (typeof expected === "string") {
+      equal(answer, expected);
+      const written = one.type === "cache" && one.budgetBytes > 0 ? one.items.map(({ key }) => key) : [];
+      dropped = [...new Set(written)].filter((key) => entries.some((old) => old.map === one.map && old.key === key));
+      entries = entries.filter(({ map, key }) => map !== one.map || !dropped.includes(key));
+    } else entries = expected.entries;
     if (one.type === "cache") {
       const removed = replicas.state.changes.filter(({ after }) => after === undefined);
       const keys = removed.map(({ before }) => (before as StoredEntry).key);
-      deepEqual(keys, typeof expected === "string" ? [] : expected.evicted);
+      deepEqual(keys, typeof expected === "string" ? dropped : expected.evicted);
     }
     deepEqual(
       ["x", "y"].flatMap((map) => replicas.entries(map).map(([key, , at]) => `${map} ${key} ${at}`)).sort(),
