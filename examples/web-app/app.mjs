@@ -11,6 +11,12 @@ import { handler } from "mosaik/http";
 import { Server } from "socket.io";
 import { ClusterAdapterWithHeartbeat } from "socket.io-adapter";
 
+// pm2 only logs a failed start, and would show this worker as online. Exit, so that it starts another.
+process.on("unhandledRejection", (error) => {
+  console.error(error);
+  process.exit(1);
+});
+
 const network = await Network.fromEnv("web-app");
 const web = network.collections.join("web", { expect: Number(process.env.MOSAIK_EXPECT ?? 1) });
 const notes = web.collection(defineMap("notes"));

@@ -58,15 +58,22 @@ import { NetworkMetrics } from "./metrics.ts";
 import { type CheckedOptions, checkNetworkOptions, type NetworkOptions, type NetworkUpdate } from "./options.ts";
 import { RememberedVoters, type SmallFile } from "./remembered-voters.ts";
 import { checkRuntime } from "./runtime.ts";
+import { checkSharedPort } from "./shared-port.ts";
 import { takeOver } from "./takeover.ts";
 import { NetworkUpdates } from "./updates.ts";
-import { closeBeforeExit, slotsOf } from "./worker-slots.ts";
+import { closeBeforeExit, waitForSuccessor, warnOfPm2Settings } from "./worker-process.ts";
+import { markInUse, slotsOf } from "./worker-slots.ts";
 
 /** The environment of a node: clock, network, storage and identity. The simulator provides its own. */
 export interface World {
   readonly env: Env;
   readonly identity: Identity;
-  readonly transport: (options: { env: Env; identity: Identity; listen: string }) => Transport;
+  readonly transport: (options: {
+    env: Env;
+    identity: Identity;
+    listen: string;
+    onSharedError?: ((error: MosaikError) => void) | undefined;
+  }) => Transport;
   readonly storage: StorageFactory;
   /** Whether the node keeps its identity across restarts. Default: true if `storage` is durable. */
   readonly hasLastingIdentity?: boolean;
@@ -126,7 +133,9 @@ async function realWorld(env: Env, { dataDir, identity: seed, slot }: CheckedOpt
 /** Starts a node on the real clock, network and disk. */
 export async function openNode(env: Env, name: string, options: CheckedOptions): Promise<Node> {
   checkRuntime(options.dataDir);
-  const node = await takeOver(env, options, slotsOf(options), async (slot, mayBeTaken) => {
+  warnOfPm2Settings(options);
+  const slots = () => slotsOf(options);
+  const node = await takeOver(env, options, slots, async (slot, mayBeTaken) => {
     const world = await realWorld(env, slot);
     // Starting a node may call a ticket issuer, which should not happen for each attempt.
     if (mayBeTaken) await checkPort(world, slot.listen);
@@ -185,6 +194,7 @@ export class Node {
   readonly #rememberedVoters: RememberedVoters;
   readonly #operatorDesk: OperatorDesk | undefined;
   readonly #world: World;
+  readonly #options: CheckedOptions;
   /** What adapters have to finish before the node is ready. */
   readonly #startups = new Set<Promise<void>>();
   #resolveClosed: (cause: MosaikError | undefined) => void = () => {};
@@ -198,6 +208,7 @@ export class Node {
       this.#resolveClosed = resolve;
     });
     this.#world = world;
+    this.#options = options;
     this.#rememberedVoters = new RememberedVoters(world.notes);
     this.id = UniqueId.from(name);
     this.peerId = identity.peerId;
@@ -210,7 +221,7 @@ export class Node {
     this.#endpoint = createEndpoint({
       ...common,
       selfId: identity.peerId,
-      transport: world.transport({ env, identity, listen: options.listen }),
+      transport: world.transport({ env, identity, listen: options.listen, onSharedError: this.#checkSharedPort() }),
       network: this.id,
       secrets: options.secrets,
       ...(options.advertise === undefined ? {} : { advertise: options.advertise }),
@@ -250,6 +261,11 @@ export class Node {
     if (options.inspection) this.#offerInspection(options);
     for (const part of [this, this.#streams, this.#groups, this.#collections]) bindMethods(part);
     showAs(this, () => ({ id: this.id, peerId: this.peerId, ...this.status() }));
+  }
+
+  #checkSharedPort(): ((error: MosaikError) => void) | undefined {
+    const { slot, logger } = this.#options;
+    return slot && checkSharedPort(async () => this.discovery.dial(slot.localSharedAddress), logger);
   }
 
   #makeDiscovery(options: CheckedOptions, tickets: readonly Ticket[]): DiscoveryService {
@@ -357,6 +373,8 @@ export class Node {
       await this.#scope.close(mosaikError("closed", "the network could not start"));
       throw error;
     }
+    const { slot, dataDir } = this.#options;
+    if (slot !== undefined && dataDir !== undefined) await markInUse(this.#scope, dataDir, this.clock.nowMs);
     this.#discovery.start();
     this.#scope.every(1_000, () => this.#problems.sweep());
     this.#rememberedVoters.start(this.#scope, this.#discovery.discovery);
@@ -468,7 +486,19 @@ export class Node {
     this.#closing ??= this.#close(error);
   }
 
+  /** True if this node is a voter, and alone in all its groups. Otherwise a delay could keep it from leaving one before it is killed. */
+  #isLastMember(): boolean {
+    const joined = this.#groups.members.filter(({ member }) => member.raftNode?.role === "voter");
+    const hasHeir = joined.some(({ member: { bonds, raftNode } }) =>
+      bonds.all.some(({ status }) => status.incarnation === raftNode?.incarnation && !status.isLeaving),
+    );
+    return joined.length > 0 && !hasHeir;
+  }
+
   async #close(cause: MosaikError | undefined): Promise<void> {
+    const { slot, dataDir } = this.#options;
+    if (slot !== undefined && dataDir === undefined && cause === undefined)
+      await waitForSuccessor(this.#world.env, slot.siblings, () => this.#isLastMember());
     this.#operatorDesk?.close();
     await Promise.all([this.#streams.close(), this.#collections.close().then(() => this.#groups.close())]);
     await Promise.all([this.#updates.close(), this.#discovery.close()]);

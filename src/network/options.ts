@@ -105,7 +105,7 @@ export type NetworkOptions = Options<{
   workers: number;
   /**
    * How long `create` waits for another process to release the port or the `dataDir`, as the previous process does during a reload. 0 fails
-   * immediately. Default: 10,000.
+   * immediately. A worker under pm2 also waits for pm2's `listen_timeout` and `kill_timeout`. Default: 10,000.
    */
   takeoverTimeoutMs: number;
 }>;
@@ -133,7 +133,12 @@ export interface CheckedOptions {
   readonly workers: number | undefined;
   readonly takeoverTimeoutMs: number;
   /** Set once a worker has chosen its slot. `sharedAddress` is the original `listen`. */
-  readonly slot?: { readonly number: number; readonly sharedAddress: string; readonly siblings: readonly string[] };
+  readonly slot?: {
+    readonly number: number;
+    readonly sharedAddress: string;
+    readonly localSharedAddress: string;
+    readonly siblings: readonly string[];
+  };
 }
 
 /** Options of other calls and of other products, each with a hint about what to use here. */

@@ -4,44 +4,119 @@
  * A worker takes the first free *slot*: slot n has the port of `listen` plus 1 + n, and the directory `worker-n`. Any one worker also answers on the
  * port of `listen` itself, so other hosts and the CLI need not know which slots are taken.
  *
- * A reload starts a new worker before it stops the old one. On disk, the new worker must wait for the old one's directory, or the voters would move to
- * slots that the next cold start does not open. In memory there are spare slots, so that the new worker can copy the state while the old one still runs.
+ * A reload starts a new worker before it stops the old one. On disk, the new worker must wait for the old one's directory, because the vote is stored
+ * there. In memory there are spare slots, so that the new worker can copy the state while the old one still runs.
  */
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { badOption } from "../env/index.ts";
+import { badOption, type Scope } from "../env/index.ts";
 import { formatAddress, parseAddress } from "../transport/index.ts";
 import type { CheckedOptions, CheckedUpdate } from "./options.ts";
+import { type Pm2Worker, pm2Worker } from "./worker-process.ts";
 
-const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 const PORT_MAX = 65_535;
+/** `pm2 scale` adds workers without changing `workers`, so under pm2 the search for a free slot goes on up to here. */
+const SLOTS_MAX = 256;
+/** A file in a worker's folder. It contains pm2's id of the worker, and its modification time says when the folder was last in use. */
+const LAST_USED = "last-used";
+const TOUCH_EVERY_MS = 1_000;
+/** pm2 reuses ids, so the id in a folder that was last used this much earlier than another one means nothing. */
+const STALE_MS = 30_000;
 
-/** The options of each slot that this process may take, in order of preference. @throws `bad-option` */
-export function slotsOf(options: CheckedOptions): readonly CheckedOptions[] {
+interface Folder {
+  readonly number: number;
+  readonly usedMs: number;
+  readonly pm2Id: string;
+}
+
+/** The options of each slot that this process may take now, in order of preference. @throws `bad-option` */
+export function* slotsOf(options: CheckedOptions): Generator<CheckedOptions> {
   const { workers, dataDir, listen } = options;
-  if (workers === undefined) return [options];
-  if (dataDir !== undefined && existsSync(join(dataDir, "identity"))) {
-    const fix = `stop that node, and move the contents into ${join(dataDir, "worker-0")}`;
-    throw badOption(
-      "workers",
-      `needs a \`dataDir\` with one folder per worker, but ${dataDir} belongs to a single node: ${fix}`,
-    );
-  }
-  const instance = pm2Instance();
-  // `pm2 scale` adds workers without changing their settings.
-  const count = Math.max(workers, (instance ?? 0) + 1) * (dataDir === undefined ? 2 : 1);
-  const numbers = Array.from({ length: count }, (_, number) => number);
+  const folders = dataDir === undefined ? [] : foldersIn(dataDir);
+  if (dataDir !== undefined) checkLayout(dataDir, workers, folders);
+  if (workers === undefined) return yield options;
+  const pm2 = pm2Worker();
+  const usual = dataDir === undefined ? 2 * workers : workers;
   const local = listen.replace(/^(0\.0\.0\.0|\[::\]):/, "127.0.0.1:");
-  const siblings = [local, ...numbers.map((number) => addressOfSlot("listen", local, number))];
-  // pm2 gives a successor the number of its predecessor, so it cannot take a directory that another successor is waiting for.
-  return (dataDir === undefined || instance === undefined ? numbers : [instance]).map((number) => {
-    const slot = { number, sharedAddress: listen, siblings };
-    return {
+  for (const number of slotNumbers(folders, usual, pm2)) {
+    const known = new Set([...upTo(Math.max(usual, number + 1)), ...folders.map((folder) => folder.number)]);
+    known.delete(number);
+    const siblings = [...known].map((other) => addressOfSlot("listen", local, other));
+    const slot = { number, sharedAddress: listen, localSharedAddress: local, siblings };
+    yield {
       ...inSlot(slot, options),
       slot,
       listen: addressOfSlot("listen", listen, number),
       dataDir: dataDir && join(dataDir, `worker-${number}`),
     };
+  }
+}
+
+/** Prefers the folders that were in use last, because older ones may have lost their votes. */
+function slotNumbers(folders: readonly Folder[], usual: number, pm2: Pm2Worker | undefined): readonly number[] {
+  const numbers = [...new Set([...folders.map(({ number }) => number), ...upTo(SLOTS_MAX)])];
+  if (pm2 === undefined) return numbers.slice(0, usual).sort((a, b) => a - b);
+  const staleMs = (folders[0]?.usedMs ?? 0) - STALE_MS;
+  const predecessor = folders.find(({ pm2Id, usedMs }) => pm2Id === pm2.id && usedMs > staleMs);
+  return pm2.isSuccessor && predecessor !== undefined ? [predecessor.number] : numbers;
+}
+
+function upTo(count: number): readonly number[] {
+  return Array.from({ length: count }, (_, number) => number);
+}
+
+/** The workers' folders, the last used first. Opening the directory reports any errors. */
+function foldersIn(dataDir: string): readonly Folder[] {
+  return orElse(() => readdirSync(dataDir), [])
+    .filter((name) => /^worker-(0|[1-9]\d{0,2})$/.test(name))
+    .map((name) => ({
+      number: Number(name.slice("worker-".length)),
+      usedMs: orElse(() => statSync(join(dataDir, name, LAST_USED)).mtimeMs, 0),
+      pm2Id: orElse(() => readFileSync(join(dataDir, name, LAST_USED), "utf8"), ""),
+    }))
+    .sort((a, b) => b.usedMs - a.usedMs || a.number - b.number);
+}
+
+function orElse<T>(read: () => T, fallback: T): T {
+  try {
+    return read();
+  } catch {
+    return fallback;
+  }
+}
+
+/** Keeps a node from starting empty next to the real data. @throws `bad-option` */
+function checkLayout(dataDir: string, workers: number | undefined, folders: readonly Folder[]): void {
+  const isSingle = existsSync(join(dataDir, "identity"));
+  const used = folders
+    .map(({ number }) => join(dataDir, `worker-${number}`))
+    .find((folder) => existsSync(join(folder, "identity")));
+  if (workers === undefined && !isSingle && used !== undefined)
+    throw badOption("dataDir", `${dataDir} has one folder per worker: set \`workers\`, or use one, such as ${used}`);
+  if (workers === undefined || !isSingle) return;
+  const fix =
+    used === undefined
+      ? `stop that node, and move the contents into ${join(dataDir, "worker-0")}`
+      : `${used} has data too, so stop that node, and move everything except the worker-N folders elsewhere`;
+  throw badOption(
+    "workers",
+    `needs a \`dataDir\` with one folder per worker, but ${dataDir} belongs to a single node: ${fix}`,
+  );
+}
+
+/** Records that this worker uses its folder, until the scope closes. The stores report disk errors. */
+export async function markInUse(scope: Scope, folder: string, wallMs: () => number): Promise<void> {
+  const path = join(folder, LAST_USED);
+  await writeFile(path, pm2Worker()?.id ?? "", { mode: 0o600 }).catch(() => undefined);
+  let isTouching = false;
+  scope.every(TOUCH_EVERY_MS, () => {
+    if (isTouching) return;
+    isTouching = true;
+    const done = (): void => {
+      isTouching = false;
+    };
+    void utimes(path, wallMs() / 1_000, wallMs() / 1_000).then(done, done);
   });
 }
 
@@ -52,7 +127,7 @@ export function inSlot<T extends CheckedUpdate>(slot: CheckedOptions["slot"], op
     ...options,
     advertise: options.advertise?.map((address) => addressOfSlot("advertise", address, slot.number)),
     // The addresses of a function count as one source, so vacant slots are not reported as unreachable.
-    bootstrap: options.bootstrap && [...options.bootstrap, () => slot.siblings],
+    bootstrap: options.bootstrap && [...options.bootstrap, () => [slot.localSharedAddress, ...slot.siblings]],
   };
 }
 
@@ -60,32 +135,4 @@ function addressOfSlot(option: string, address: string, number: number): string 
   const { host = "", port = 0 } = parseAddress(address) ?? {};
   if (port + 1 + number > PORT_MAX) throw badOption(option, `must leave a higher port for each worker, got ${address}`);
   return formatAddress(host, port + 1 + number);
-}
-
-/** This worker's number in pm2's cluster mode. In fork mode the process may fork workers, which all inherit one number. */
-function pm2Instance(): number | undefined {
-  const { exec_mode: mode, NODE_APP_INSTANCE: instance = "" } = process.env;
-  return mode === "cluster_mode" && /^\d{1,3}$/.test(instance) ? Number(instance) : undefined;
-}
-
-/** The workers in this process that are open. */
-const open = new Set<{ close(): Promise<void> }>();
-
-/**
- * Closes the node before a signal that the application does not handle ends the process. pm2 stops two workers at a time, and an in-memory group of three
- * survives that only if they give up their votes first.
- */
-export function closeBeforeExit(node: { close(): Promise<void>; readonly closed: Promise<unknown> }): void {
-  if (open.size === 0) for (const signal of SIGNALS) process.prependOnceListener(signal, onSignal);
-  open.add(node);
-  void node.closed.then(() => {
-    open.delete(node);
-    if (open.size === 0) for (const signal of SIGNALS) process.off(signal, onSignal);
-  });
-}
-
-/** Runs first and is already removed, so listeners that act only when they are the last one, like `signal-exit`, still do. */
-function onSignal(signal: NodeJS.Signals): void {
-  if (process.listenerCount(signal) > 0) return;
-  void Promise.allSettled([...open].map((node) => node.close())).then(() => process.kill(process.pid, signal));
 }

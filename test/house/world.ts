@@ -98,8 +98,9 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/tickets\/host\/pod\.ts$/, names: names("process") },
   // The `MOSAIK_*` variables, the files that they name, and the program that prints a ticket.
   { path: /^src\/settings\//, names: names("process node:fs node:child_process") },
-  // The number that pm2 gives a worker, the signals that stop it, and its directory.
-  { path: /^src\/network\/worker-slots\.ts$/, names: names("process node:fs node:path") },
+  // A worker's pm2 settings, the signals that stop it, its siblings' ports, and its directory.
+  { path: /^src\/network\/worker-process\.ts$/, names: names("process globalThis node:net") },
+  { path: /^src\/network\/worker-slots\.ts$/, names: names("node:fs node:fs/promises node:path") },
   // A command line is not part of the library that it runs.
   {
     path: /^(src\/cli\/.*|test\/random\/(main|processes))\.ts$/,

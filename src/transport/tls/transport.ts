@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
 import type { SecureContext } from "node:tls";
-import { assert, badOption, type Env, mosaikError, OpenWaits, type Timer } from "../../env/index.ts";
+import { assert, badOption, type Env, type MosaikError, mosaikError, OpenWaits, type Timer } from "../../env/index.ts";
 import type { Identity } from "../../identity/index.ts";
 import { formatAddress, type HostAndPort, parseAddress, serviceNameOf } from "../address.ts";
 import { type TransportLimits, transportLimits } from "../admission.ts";
@@ -29,6 +29,8 @@ export interface TlsTransportOptions {
   readonly listen: Address | undefined;
   /** A second address that the workers of a host share. The transport listens there too whenever no other process does. */
   readonly shared?: Address | undefined;
+  /** Called each time the transport fails to listen on `shared`. */
+  readonly onSharedError?: ((error: MosaikError) => void) | undefined;
   /** Replaces `LIMITS` in tests. */
   readonly limits?: Partial<TransportLimits>;
 }
@@ -62,6 +64,7 @@ class TlsTransport implements Transport {
   #isListening = false;
   #acceptor: Acceptor | undefined;
   readonly #shared: HostAndPort | undefined;
+  readonly #onSharedError: TlsTransportOptions["onSharedError"];
   #sharedAcceptor: Acceptor | undefined;
   #sharedRetry: Timer | undefined;
   /** The bound port. Undefined while the transport does not listen. */
@@ -74,11 +77,12 @@ class TlsTransport implements Transport {
   #localAddresses: readonly Address[] = [];
   #closing: Promise<void> | undefined;
 
-  constructor({ env, identity, listen = "127.0.0.1:0", shared, limits }: TlsTransportOptions) {
+  constructor({ env, identity, listen = "127.0.0.1:0", shared, onSharedError, limits }: TlsTransportOptions) {
     const parsed = parseAddress(listen);
     if (parsed === undefined) throw badOption("listen", `must be \`host:port\`, got ${listen}`);
     this.#listen = parsed;
     this.#shared = shared === undefined ? undefined : parseAddress(shared);
+    this.#onSharedError = onSharedError;
     this.#env = env;
     this.#identity = identity;
     this.#limits = transportLimits(limits);
@@ -115,8 +119,9 @@ class TlsTransport implements Transport {
   async #listenShared(address: HostAndPort, options: AcceptorOptions): Promise<void> {
     if (this.#closing !== undefined) return;
     this.#sharedAcceptor = new Acceptor(options);
-    await this.#sharedAcceptor.listen(address).catch(() => {
+    await this.#sharedAcceptor.listen(address).catch((error: MosaikError) => {
       if (this.#closing !== undefined) return;
+      this.#onSharedError?.(error);
       this.#sharedRetry = this.#env.after(SHARED_RETRY_MS, () => void this.#listenShared(address, options));
     });
   }
