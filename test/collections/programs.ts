@@ -60,6 +60,7 @@ export class RunningProgram {
 
 /** How to run a program. */
 export interface ProgramOptions {
+  readonly env?: Readonly<Record<string, string>>;
   /** The name of its folder, which a later process may have again. */
   readonly folder: string;
   /** What the program names, such as hosts and folders, and what stands for it here. */
@@ -79,7 +80,7 @@ export class RunningPrograms implements AsyncDisposable {
     return join(this.#folder, name);
   }
 
-  async start(name: string, { folder, places = {}, args = [], page }: ProgramOptions): Promise<RunningProgram> {
+  async start(name: string, { folder, places = {}, args = [], page, env }: ProgramOptions): Promise<RunningProgram> {
     const cwd = this.folderOf(folder);
     mkdirSync(cwd, { recursive: true });
     const outfile = join(cwd, "program.mjs");
@@ -99,7 +100,7 @@ export class RunningPrograms implements AsyncDisposable {
     });
     const child = spawn(process.execPath, [outfile, ...args], {
       cwd,
-      env: { ...process.env, MOSAIK_SECRET: this.secret, CHAT_SECRET: this.secret },
+      env: { ...process.env, MOSAIK_SECRET: this.secret, CHAT_SECRET: this.secret, ...env },
       stdio: ["pipe", "pipe", "pipe"],
     });
     const program = new RunningProgram(child);
