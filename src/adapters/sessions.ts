@@ -24,7 +24,7 @@ type Cookie = Readonly<{ expires?: Date | string | null | undefined; originalMax
 type Session = Readonly<{ cookie?: Cookie | undefined; [LONG_ID]?: string; [LOADED]?: unknown }>;
 /** express-session links a session to its request, and Express links that to the response. */
 type Served = Readonly<{ req?: { res?: { cork?(): void; uncork(): void; readonly writableEnded: boolean } } }>;
-type Incoming = Readonly<{ sessionID: string; session?: unknown; res?: unknown; cookies?: object }>;
+type Incoming = Readonly<{ sessionID: string }>;
 type Done<T = void> = (error?: unknown, result?: T) => void;
 
 /** The part of express-session's `Store` that is extended here. */
@@ -52,18 +52,23 @@ const LONG_ID = "\0id";
 const LOADED = "mosaikLoaded";
 /** express-session recomputes `originalMaxAge` from the clock, and `expires` is recomputed here, so both can be slightly off. */
 const DRIFT_MS = 20;
-/** A session with less time left is renewed when a request starts, so that it does not expire before the request saves it. */
-const RENEW_WITHIN_MS = 60_000;
 
 /** A cookie as a request loaded or last saved it. It tells the request's own changes from those of other requests. */
 class SeenCookie {
+  /** The id of the session. Its fields may be copied to a new one, which has not been seen. */
+  readonly #id: string;
   readonly #cookie: Cookie;
   readonly #endMs: number;
 
-  constructor({ cookie }: Session) {
+  constructor(id: string, { cookie }: Session) {
     const { expires, originalMaxAge } = cookie ?? {};
+    this.#id = id;
     this.#cookie = { expires, originalMaxAge };
     this.#endMs = Math.min(new Date(expires ?? 0).getTime(), Date.now() + (originalMaxAge ?? DATE_MS_MAX));
+  }
+
+  isFor(id: string): boolean {
+    return id === this.#id;
   }
 
   /** Whether the request has at most renewed the cookie. */
@@ -96,33 +101,31 @@ export function sessionStore<Store extends object>(
   const sessions = new Sessions(group, options);
   /** Has the sessions that were loaded from the store, or already saved by their request. */
   const seen = new WeakMap<Session, SeenCookie>();
-  const keepsCookie = (session: Session): boolean => {
+  const seenAs = (id: string, session: Session): SeenCookie | undefined => {
     const cookie = seen.get(session) ?? session[LOADED];
-    return cookie instanceof SeenCookie && cookie.isKeptBy(session);
+    return cookie instanceof SeenCookie && cookie.isFor(id) ? cookie : undefined;
   };
 
   class SessionStore extends (Store as unknown as new () => StoreBase) {
     override createSession(request: Incoming, data: Session): Session {
-      const isStarting = request.res !== undefined && request.session === undefined;
       const session = super.createSession(request, data);
-      seen.set(session, new SeenCookie(session));
-      if (isStarting) sessions.renewIfEnding(request.sessionID, session);
+      seen.set(session, new SeenCookie(request.sessionID, session));
       return session;
     }
     get(id: string, done: Done<Session | null>): void {
       // express-session adds `generate` to its store.
-      settle(sessions.get(id), "generate" in this ? done : markingLoaded(done));
+      settle(sessions.get(id), "generate" in this ? done : markingLoaded(id, done));
     }
     set(id: string, session: Session, done?: Done): void {
-      const isLoaded = seen.has(session) || LOADED in session || isReloaded(id, session);
-      const cookie = new SeenCookie(session);
-      const written = isLoaded ? sessions.replace(id, session, keepsCookie(session)) : sessions.put(id, session);
+      const before = seenAs(id, session);
+      const cookie = new SeenCookie(id, session);
+      const written = before ? sessions.replace(id, session, before.isKeptBy(session)) : sessions.put(id, session);
       // A request may save its new session twice, and another request may destroy it in between.
       const saved = written.then(() => void seen.set(session, cookie));
       settle(holdingResponse(session as Served, saved), done);
     }
     touch(id: string, session: Session, done?: Done): void {
-      settle(sessions.touch(id, session, keepsCookie(session)), done);
+      settle(sessions.touch(id, session, seenAs(id, session)?.isKeptBy(session) ?? false), done);
     }
     destroy(id: string, done?: Done): void {
       settle(sessions.delete(id), done);
@@ -147,23 +150,13 @@ function settle<T>(work: Promise<T>, done: Done<T> = () => {}): void {
   );
 }
 
-function markingLoaded(done: Done<Session | null>): Done<Session | null> {
+function markingLoaded(id: string, done: Done<Session | null>): Done<Session | null> {
   return (error, session) => {
     if (!session) return done(error, session);
-    Reflect.set(session, LOADED, new SeenCookie(session));
+    Reflect.set(session, LOADED, new SeenCookie(id, session));
     done(error, session);
     Reflect.deleteProperty(session, LOADED);
   };
-}
-
-/**
- * If `reload` of @fastify/session finds nothing, it builds an empty session with the old id. Only the request's cookie
- * shows that the id is not new, and the session keeps its request under a private symbol.
- */
-function isReloaded(id: string, session: Session): boolean {
-  const fields = Object.getOwnPropertySymbols(session).map((key) => Reflect.get(session, key) as Incoming | undefined);
-  const cookies = fields.find((field) => field?.session === session)?.cookies ?? {};
-  return Object.values(cookies).some((signed) => String(signed).includes(`${id}.`));
 }
 
 /** express-session sends the headers while it saves, so a client could follow a redirect to another node before the session is there. */
@@ -257,15 +250,6 @@ class Sessions {
     const cookie = dataOf(key, { cookie: session.cookie });
     const update = (lifetime: Lifetime) => this.#sessions.update(key, (now) => now && { ...now, ...cookie }, lifetime);
     await this.#supersede(id, [], () => this.#write(id, endMs, update));
-  }
-
-  /** express-session touches a session only when the request ends. That write also reports a failure, so this one does not. */
-  renewIfEnding(id: string, session: Session): void {
-    const originalMaxAge = session.cookie?.originalMaxAge;
-    if (!originalMaxAge || this.#endOf(session) - Date.now() > Math.min(RENEW_WITHIN_MS, originalMaxAge / 2)) return;
-    this.touch(id, { cookie: { originalMaxAge, expires: new Date(Date.now() + originalMaxAge) } }, true).catch(
-      () => {},
-    );
   }
 
   async delete(id: string): Promise<void> {

@@ -81,7 +81,7 @@ describe("a session store", () => {
   it("keeps a session that 0.2.0 has touched, whose stored cookie is out of date", async () => {
     const { calls, map, store } = open();
     await map.set("a", lasting(-HOUR_MS), { ttlMs: HOUR_MS });
-    await calls.set("a", store.createSession({} as never, (await calls.get("a")) as never));
+    await calls.set("a", store.createSession({ sessionID: "a" } as never, (await calls.get("a")) as never));
     equal((await calls.get("a")).user, "ada");
   });
 
@@ -96,7 +96,7 @@ describe("a session store", () => {
     const { calls, map, store } = open();
     const url = await serve(t, store, async (request, response) => {
       await calls.set(request.sessionID, lasting(HOUR_MS));
-      const slow = store.createSession({} as never, lasting(-1) as never);
+      const slow = store.createSession({ sessionID: request.sessionID } as never, lasting(-1) as never);
       await calls.set(request.sessionID, slow);
       await calls.touch(request.sessionID, slow);
       response.json(Math.round(Number(map.entry(request.sessionID)?.expiresInMs) / HOUR_MS));
@@ -118,7 +118,10 @@ describe("a session store", () => {
   ] as const) {
     it(`does not let a slow request undo a change of maxAge from ${before} to ${changed} hours`, async () => {
       const { calls, map, store } = open();
-      const slow = store.createSession({} as never, lasting(before * HOUR_MS, before * HOUR_MS) as never);
+      const slow = store.createSession(
+        { sessionID: "a" } as never,
+        lasting(before * HOUR_MS, before * HOUR_MS) as never,
+      );
       await calls.set("a", lasting(changed * HOUR_MS, changed * HOUR_MS));
       for (const write of [calls.touch, calls.set]) {
         await write("a", slow);
@@ -131,13 +134,19 @@ describe("a session store", () => {
     });
   }
 
-  it("renews a session that is about to expire when a request starts, unless it was destroyed", async () => {
+  it("does not renew a session just because a request loads it", async () => {
     const { calls, map, store } = open();
     await calls.set("a", lasting(30_000));
-    for (const sessionID of ["a", "destroyed"])
-      store.createSession({ sessionID, res: {} } as never, lasting(30_000) as never);
+    store.createSession({ sessionID: "a", res: {} } as never, lasting(30_000) as never);
     await calls.set("later", lasting(HOUR_MS));
-    deepEqual([Math.round(Number(map.entry("a")?.expiresInMs) / HOUR_MS), map.has("destroyed")], [1, false]);
+    ok(Number(map.entry("a")?.expiresInMs) < 60_000);
+  });
+
+  it("stores a saved session under a second id", async () => {
+    const { calls } = open();
+    const data = lasting(HOUR_MS);
+    for (const id of ["a", "b"]) await calls.set(id, data);
+    deepEqual(Object.keys(await calls.all()), ["a", "b"]);
   });
 
   it("leaves out `__proto__` keys and stores the rest", async () => {
@@ -160,7 +169,7 @@ describe("a session store", () => {
 });
 
 describe("@fastify/session", () => {
-  /** Logs in, and sends a second request that runs `during`. Returns the session that is stored afterwards. */
+  /** Logs in, and sends a second request that runs `during`. Returns what is stored for its session afterwards. */
   async function afterRequest(during: (request: FastifyRequest, other: Calls) => Promise<unknown>) {
     const name = `sessions-${stores++}`;
     const { calls } = open({ name });
@@ -168,20 +177,38 @@ describe("@fastify/session", () => {
     const app = fastify()
       .register(fastifyCookie)
       .register(fastifySession, { store, secret: "s".repeat(32), cookie: { secure: false, maxAge: HOUR_MS } })
-      .get("/login", async (request) => request.session.sessionId)
-      .get("/", (request) => during(request, calls).then(() => "done"));
-    const { body: id, cookies } = await app.inject("/login");
-    equal((await app.inject({ url: "/", cookies: { sessionId: cookies[0]?.value ?? "" } })).body, "done");
+      .get("/login", async () => "welcome")
+      .get("/", (request) => during(request, calls).then(() => request.session.sessionId));
+    const { cookies } = await app.inject("/login");
+    const { body: id, statusCode } = await app.inject({ url: "/", cookies: { sessionId: cookies[0]?.value ?? "" } });
+    equal(statusCode, 200);
     return calls.get(id);
   }
 
-  it("does not revive a destroyed session that a request reloads", async () => {
-    const found = await afterRequest(async (request, other) => {
-      await other.destroy(request.session.sessionId);
-      await request.session.reload();
+  it("stores a login that regenerates the session with all its fields", async () => {
+    const found = await afterRequest(async (request) => {
+      await request.session.regenerate(Object.keys(request.session));
       Object.assign(request.session, { user: "ada" });
     });
-    equal(found, null);
+    equal(found?.user, "ada");
+  });
+
+  it("stores a login after a logout if the id repeats", async () => {
+    const { calls } = open({ name: "devices" });
+    const store = sessionStore(fastifySession.MemoryStore, node.group, { name: "devices" });
+    const app = fastify()
+      .register(fastifyCookie)
+      .register(fastifySession, {
+        store,
+        secret: "s".repeat(32),
+        cookie: { secure: false },
+        idGenerator: () => "device",
+      })
+      .get("/", async (request) => Object.assign(request.session, { user: "ada" }).user);
+    const { cookies } = await app.inject("/");
+    await calls.destroy("device");
+    await app.inject({ url: "/", cookies: { sessionId: cookies[0]?.value ?? "" } });
+    equal((await calls.get("device"))?.user, "ada");
   });
 
   it("does not let a slow request shorten a session that others have renewed", async () => {

@@ -155,7 +155,7 @@ describe("sessions", () => {
         collection: () => ({ set, update, entry: () => undefined }),
       } as never);
       const save = (data: object) => promisify(store.set.bind(store))("id", data as never);
-      const loaded = store.createSession({} as never, { step: 2, cookie: { expires } } as never);
+      const loaded = store.createSession({ sessionID: "id" } as never, { step: 2, cookie: { expires } } as never);
       await Promise.all([save({ step: 1, cookie: { expires: new Date(Date.now() + 60_000) } }), save(loaded)]);
       equal(saved?.step, 2);
     }
