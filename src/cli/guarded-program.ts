@@ -2,7 +2,7 @@ import type { ChildProcess } from "node:child_process";
 import { realEnv, type Timer } from "../env/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { type GuardOrder, type GuardReport, type ProgramEnd, sendOrder, spawnGuard } from "./guard.ts";
-import { type Family, killFamily, sharesTerminal } from "./process-family.ts";
+import { canShareTerminal, type Family, killFamily } from "./process-family.ts";
 import { exitCodeOfSignal } from "./signals.ts";
 
 /** What allows a program to run. */
@@ -34,7 +34,7 @@ export async function runGuarded(
   const guard = spawnGuard(program, {
     // With `--json` standard output is for the document.
     stdio: ["inherit", output.isJson ? 2 : "inherit", "inherit", "ipc"],
-    detached: !sharesTerminal(),
+    detached: !canShareTerminal(),
     env: { ...process.env, ...variables },
   });
   const order = (given: GuardOrder): void => sendOrder(guard, given);
@@ -57,7 +57,7 @@ export async function runGuarded(
   else lost.addEventListener("abort", onLost, { once: true });
   let wasAskedToStop = false;
   const endPassing = signals.passTo((signal) => {
-    wasAskedToStop ||= signal === "SIGTERM" || signal === "SIGINT";
+    wasAskedToStop ||= signal === "SIGTERM" || signal === "SIGINT" || signal === "SIGQUIT";
     order({ signal, isForwarded: true });
   });
   try {

@@ -1,9 +1,12 @@
 import { readdirSync, readFileSync } from "node:fs";
 
-/** Identifies a program and its descendants. Plain JSON, because several processes need it. */
+/**
+ * Identifies a program and its descendants, except those that start a new session, as daemons do. Without a usable `/proc`, only the
+ * program's process group can be found. Plain JSON, because several processes need it.
+ */
 export interface Family {
   readonly pid: number;
-  /** Undefined if the program has a dedicated process group, whose members are the family. */
+  /** Undefined if the program has a dedicated session, whose members are the family. */
   readonly shared?: SharedGroup | undefined;
 }
 
@@ -27,13 +30,22 @@ const MARKS = "MOSAIK_GUARDS";
 /** Only a process blocked on a broken disk survives SIGKILL for longer. */
 const KILLED_MS = 500;
 const POLL_MS = 20;
+const HAS_PROC = hasOwnProc();
 
 /**
  * Whether programs stay in this process's group. Node can only create a process group together with a session, which has no terminal.
- * The descendants must then be found through `/proc`, so this is always false on other systems than Linux.
+ * The descendants must then be found through `/proc`, so this is always false without it.
  */
 export function sharesTerminal(): boolean {
   return infoOf(process.pid)?.hasTerminal === true;
+}
+
+/**
+ * Whether a guard may stay in this process's group. If PID 1 is a script in that group, as in `docker run -t`, its own children cannot be told
+ * apart from the program's orphans.
+ */
+export function canShareTerminal(): boolean {
+  return sharesTerminal() && (process.pid === 1 || infoOf(1)?.group !== infoOf(process.pid)?.group);
 }
 
 export function markedEnvironment(mark: string): NodeJS.ProcessEnv {
@@ -51,15 +63,16 @@ export function sharedFamily(pid: number, mark: string): Family {
 
 export function signalFamily(family: Family | undefined, signal: NodeJS.Signals): void {
   if (family === undefined) return;
-  if (family.shared === undefined) return void signalGroup(family.pid, signal);
-  for (const pid of membersOf(family.pid, family.shared)) send(pid, signal);
+  // A signal for a group also reaches children that are just being started.
+  const group = family.shared === undefined ? family.pid : undefined;
+  if (group !== undefined) signalGroup(group, signal);
+  for (const one of membersOf(family)) if (one.group !== group) send(one.pid, signal);
 }
 
 /** Signals the members that a signal for the shared group has missed, such as `timeout`, which creates its own group. */
 export function signalOutsiders(family: Family | undefined, signal: NodeJS.Signals): void {
   if (family?.shared === undefined) return;
-  for (const pid of membersOf(family.pid, family.shared))
-    if (infoOf(pid)?.group !== family.shared.group) send(pid, signal);
+  for (const { pid, group } of membersOf(family)) if (group !== family.shared.group) send(pid, signal);
 }
 
 /** Sends SIGKILL immediately, and resolves when the family is gone. */
@@ -81,14 +94,14 @@ export async function isGoneWithin(family: Family | undefined, ms: number): Prom
 }
 
 /** Zombies do not count, because a container without an init process never reaps them. */
-function hasLiving({ pid, shared }: Family): boolean {
-  if (shared !== undefined) return membersOf(pid, shared).size > 0;
-  if (!signalGroup(pid, 0)) return false;
-  return process.platform !== "linux" || livingProcesses().some(({ group }) => group === pid);
+function hasLiving(family: Family): boolean {
+  return HAS_PROC ? membersOf(family).length > 0 : signalGroup(family.pid, 0);
 }
 
-function membersOf(program: number, { group, session, startTicks, mark }: SharedGroup): ReadonlySet<number> {
+function membersOf({ pid: program, shared }: Family): readonly ProcessInfo[] {
   const living = livingProcesses();
+  if (shared === undefined) return living.filter((one) => one.session === program);
+  const { group, session, startTicks, mark } = shared;
   const inSession = living.filter((one) => one.session === session);
   const candidates = living.filter((one) => one.startTicks >= startTicks && one.pid !== process.pid);
   const isMember = (one: ProcessInfo): boolean => {
@@ -101,10 +114,11 @@ function membersOf(program: number, { group, session, startTicks, mark }: Shared
     // An orphan without marks may be a descendant that cleared its environment, and must not outlive the lock.
     return one.group === group && (one.parent === 1 || !inSession.some(({ pid }) => pid === one.parent));
   };
-  const members = new Set(candidates.filter(isMember).map(({ pid }) => pid));
+  const members = new Set(candidates.filter(isMember));
   // The loop also visits the members that it adds.
-  for (const member of members) for (const { pid, parent } of candidates) if (parent === member) members.add(pid);
-  return members;
+  for (const { pid } of members)
+    for (const one of candidates) if (one.parent === pid && one.session === session) members.add(one);
+  return [...members];
 }
 
 function marksOf(pid: number): readonly string[] | undefined {
@@ -114,6 +128,7 @@ function marksOf(pid: number): readonly string[] | undefined {
 }
 
 function livingProcesses(): readonly ProcessInfo[] {
+  if (!HAS_PROC) return [];
   const pids = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
   return pids.flatMap((pid) => infoOf(Number(pid)) ?? []).filter(({ isAlive }) => isAlive);
 }
@@ -130,9 +145,22 @@ function infoOf(pid: number): ProcessInfo | undefined {
   return { ...ids, hasTerminal: terminal !== "0", startTicks: Number(fields[19]), isAlive };
 }
 
-/** Undefined if the process has exited or belongs to a different user, or if this is not Linux. */
+/** False on other systems than Linux, and if `/proc` belongs to a different PID namespace, where the same ids mean other processes. */
+function hasOwnProc(): boolean {
+  if (process.platform !== "linux") return false;
+  try {
+    const status = readFileSync("/proc/self/status", "utf8");
+    // `NSpid` lists one id per namespace, starting with that of `/proc`. Some sandboxes omit it.
+    const ids = /^NSpid:(.*)/m.exec(status) ?? /^Pid:(.*)/m.exec(status);
+    return ids?.[1]?.trim() === String(process.pid);
+  } catch {
+    return false;
+  }
+}
+
+/** Undefined if the process has exited or belongs to a different user, or without a usable `/proc`. */
 function readProc(pid: number, file: string): string | undefined {
-  if (process.platform !== "linux") return undefined;
+  if (!HAS_PROC) return undefined;
   try {
     return readFileSync(`/proc/${pid}/${file}`, "utf8");
   } catch {

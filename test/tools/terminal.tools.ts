@@ -143,3 +143,39 @@ describe("a command at a terminal", { concurrency: 5 }, () => {
 
   for (const blow of BLOWS) it(`dies with all its descendants after ${blow}`, (t) => diesAfter(t, blow));
 });
+
+describe("the processes that belong to a command", { concurrency: 2 }, () => {
+  const inNamespace = (options: string, script: string): string =>
+    `unshare -rpf --kill-child ${options} sh -c ${quoted(script)}`;
+
+  for (const [where, prefix] of [
+    ["at a terminal", ""],
+    ["without a terminal", "setsid -w"],
+  ]) {
+    it(`include a child in its own group, but no daemon, ${where}`, async (t) => {
+      const script = `setsid sleep 100 & a=$!; timeout 100 sleep 100 & sleep 0.3; echo "guard $PPID daemon $a child $! ."; wait`;
+      const terminal = atTerminal(t, `${prefix} ${underLeader("sh", "-c", script)}; echo "exit $?"; read line`);
+      const [guard = "", daemon = "", child = ""] = await terminal.shows(/guard (\d+) daemon (\d+) child (\d+) \./);
+      t.after(() => {
+        for (const pid of [daemon, child].filter(isAlive)) process.kill(Number(pid));
+      });
+      process.kill(Number(statOf(guard)[1]), "SIGTERM");
+      await terminal.shows(/exit 143/);
+      deepEqual([isAlive(daemon), isAlive(child)], [true, false]);
+    });
+  }
+
+  it("include an orphan, but not the other children of a script that is PID 1", async (t) => {
+    const command = underLeader("sh", "-c", "env -i sleep 100 & kill -USR1 1; sleep 0.5");
+    const script = `trap 'sleep 100 & server=$!' USR1; { ${command} | cat; } & job=$!; wait $job; wait $job
+      kill -KILL $server; wait $server; echo "server $? ."`;
+    deepEqual(await atTerminal(t, inNamespace("--mount-proc", script)).shows(/server (\d+) \./), ["137"]);
+  });
+
+  it("are found if /proc belongs to a different PID namespace", async (t) => {
+    const command = underLeader("sh", "-c", "(sleep 5; echo survived) &");
+    const terminal = atTerminal(t, inNamespace("", `setsid -w ${command} | cat; echo "exit $?"`));
+    await terminal.shows(/exit 0/);
+    doesNotMatch(terminal.screen(), /survived/);
+  });
+});
