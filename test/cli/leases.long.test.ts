@@ -40,7 +40,7 @@ function treeOf(pid: number, depth: number): readonly number[] {
 }
 
 /** Prints its process id, and goes on whatever signal it gets. */
-const STUBBORN = ["sh", "-c", "trap '' TERM INT; echo $$; while :; do sleep 0.1; done"];
+const STUBBORN = ["sh", "-c", "trap '' TERM INT QUIT; echo $$; while :; do sleep 0.1; done"];
 /** Leaves all work to a child. */
 const PARENT = ["sh", "-c", "sleep 1000 & echo on; wait"];
 
@@ -87,6 +87,14 @@ describe("mosaik lock", () => {
     await once(child.stdout!, "data");
     const [exit] = await Promise.all([once(child, "exit"), once(child.stdout!, "end"), child.kill("SIGTERM")]);
     deepEqual(exit, [143, null]);
+  });
+
+  it("dies of the SIGINT that ended its command, so that a calling script stops", async () => {
+    const child = start(["lock", "shop", "b", "--", "sh", "-c", "echo on; exec sleep 100"], env);
+    await once(child.stdout!, "data");
+    child.kill("SIGINT");
+    deepEqual(await once(child, "exit"), [null, "SIGINT"]);
+    await (await group.collection(defineLocks("locks")).tryAcquire("b"))!.release();
   });
 
   for (const [sender, depth] of [
@@ -181,7 +189,7 @@ describe("mosaik leader", () => {
     const third = nodes.find((node) => node !== leader && node !== second)!;
     // It was asked to stop, so it does not wait to be elected again.
     const ended = endOf(second);
-    second.kill("SIGTERM");
+    second.kill("SIGQUIT");
     third.kill("SIGKILL");
     const { exitCode, stderr } = await ended;
     equal(exitCode, 137);
