@@ -28,6 +28,8 @@ export async function asPeer<R>(
 ): Promise<R> {
   const bootstrap = needsPeers ? settings.knownBootstrap : settings.bootstrap;
   const access = await accessOf(settings, { isBeacon });
+  // Such a command runs until it is stopped, so its warnings cannot wait for a failure.
+  if (!needsPeers) printWarnings(settings, output);
   const { Network } = await import("../index.ts");
   let isLogging = !needsPeers;
   const warn = (_fields: object, message: string): void => {
@@ -50,6 +52,15 @@ export async function asPeer<R>(
   } finally {
     await network.close();
   }
+}
+
+function printWarnings(settings: Settings, output: CliCall["output"]): void {
+  for (const name of ["MOSAIK_SECRET_FILE", "MOSAIK_SECRET"]) {
+    if (settings.secret === undefined && settings.isEmpty(name))
+      settings.warnings.add(`${name} is empty, so this node has no secret`);
+  }
+  for (const warning of settings.warnings) output.note(`mosaik: ${warning}`);
+  settings.warnings.clear();
 }
 
 /**

@@ -96,6 +96,15 @@ describe("mosaik send", () => {
     match(stderr, /a consumer stopped reading after at most \d+ values/);
   });
 
+  it("exits with 4 if a consumer has not taken the last values from its connection", async () => {
+    await using _unread = service.streams.consume(defineStream<unknown>("tail"), { maxQueued: 1 });
+    const child = startMosaik(["send", "tail"], { env, stdio: "pipe" });
+    child.stdin?.end(`"${"x".repeat(1_000)}"\n`.repeat(400));
+    const { exitCode, stdout, stderr } = await endOf(child);
+    deepEqual([exitCode, stdout], [4, ""]);
+    match(stderr, /may miss the last values/);
+  });
+
   it("exits with 1 if there is no consumer, and with 2 for invalid JSON", async () => {
     equal((await mosaik(["send", "unheard", "1", "--wait", "10ms"], env)).exitCode, 1);
     const { exitCode, stderr } = await mosaik(["send", "unheard", "hunter2"], env);
@@ -132,6 +141,15 @@ describe("a network that cannot be asked", () => {
 });
 
 describe("mosaik beacon", () => {
+  it("warns about its settings when it starts", async () => {
+    const empty = { MOSAIK_SECRET: "", MOSAIK_REQUIRE_ROOTS_FILE: "" };
+    const child = startMosaik(["beacon", "--listen", "127.0.0.1:0"], { env: { MOSAIK_NETWORK: "open", ...empty } });
+    const ended = endOf(child);
+    await once(child.stdout!, "data");
+    child.kill("SIGKILL");
+    match((await ended).stderr, /MOSAIK_REQUIRE_ROOTS_FILE is empty.*MOSAIK_SECRET is empty/s);
+  });
+
   it("lets nodes find each other, and ends in order", async () => {
     const child = startMosaik(["beacon", "--json"], {
       env: { ...env, MOSAIK_BOOTSTRAP: "", MOSAIK_LISTEN: "127.0.0.1:0" },

@@ -1,5 +1,5 @@
 import { createInterface } from "node:readline";
-import { realEnv, withTimeout } from "../../env/index.ts";
+import { LIMITS, realEnv, withTimeout } from "../../env/index.ts";
 import type { Network, Producer } from "../../index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
@@ -9,6 +9,8 @@ import { durationMs } from "../settings.ts";
 import { parseValue, TYPED_OPTION } from "../typed-json.ts";
 
 const WAIT_MS = 1_000;
+/** A timer may fire slightly early by the clock. */
+const TIMER_SLACK_MS = 50;
 
 export const send = defineCommand({
   name: "send",
@@ -19,8 +21,9 @@ VALUE is JSON. Without it, or with \`-\`, each line of standard input is a value
 Consumers need time to discover a new producer, so the command first waits a second.
 It ignores their criteria, and prints which ones received the value.
 It waits for a slow consumer: without a limit, or up to \`--timeout\` if you pass it.
+After the last value, consumers have 5 seconds to take what is still in transit.
 
-Exit code 1: the stream has no consumers.`,
+Exit code 1: the stream has no consumers. 4: a slow consumer may miss values.`,
   example: `mosaik send prices '{"symbol": "ACME", "cents": 1200}'`,
   usesNetwork: true,
   options: {
@@ -44,6 +47,7 @@ Exit code 1: the stream has no consumers.`,
       }
       await sendAll(producer, values, call);
       const receivers = await received(producer, network, call);
+      await closeOrFail(producer, call.signals.asked);
       if (read.invalid === undefined) return report(receivers, call);
       const sent = read.values === 1 ? "1 value was" : `${read.values} values were`;
       throw wrongUsage(`${read.invalid}\n${sent} sent before that line, and none after it`);
@@ -103,21 +107,33 @@ interface Receiver {
   readonly values: number;
 }
 
-/** Waits up to `--timeout` for each link to accept its values. */
+/** Waits for each link to accept its values. Only an explicit `--timeout` limits the wait for a slow one. */
 async function received(
   producer: Producer<unknown>,
   network: Network,
   { settings, signals }: Pick<CliCall, "settings" | "signals">,
 ): Promise<readonly Receiver[]> {
   const endMs = network.clock.nowMs() + settings.timeoutMs;
-  while (producer.consumers.some(({ items, queued }) => items === 0 || queued > 0) && network.clock.nowMs() < endMs) {
-    await network.clock.sleep(5, { signal: signals.asked });
-  }
+  const isPending = ({ items, queued }: Producer<unknown>["consumers"][number]): boolean =>
+    network.clock.nowMs() < endMs ? items === 0 || queued > 0 : queued > 0 && !settings.hasTimeout;
+  while (producer.consumers.some(isPending)) await network.clock.sleep(5, { signal: signals.asked });
   const slow = producer.consumers.find(({ queued }) => queued > 0);
   if (slow !== undefined) throw stalled(slow.items + slow.queued);
   return producer.consumers
     .map(({ peer, items }) => ({ peer: peer.id, address: peer.addresses[0], values: items }))
     .filter(({ values }) => values > 0);
+}
+
+/**
+ * Streams have no acknowledgements, but a consumer ends its link only after it has taken every value from it. Closing waits for that, and drops
+ * what is still in transit when its time is up. So a close that takes less time has lost nothing.
+ */
+async function closeOrFail(producer: Producer<unknown>, signal: AbortSignal): Promise<void> {
+  const startMs = performance.now();
+  await producer.close({ signal });
+  if (performance.now() - startMs < LIMITS.streamDrainTimeoutMs - TIMER_SLACK_MS) return;
+  const problem = "a consumer reads too slowly and may miss the last values";
+  throw new CliFailure(EXIT.unknown, "timeout", `${problem}: send more slowly, or raise its \`maxQueued\``);
 }
 
 function report(receivers: readonly Receiver[], { output }: Pick<CliCall, "output">): number {
