@@ -16,7 +16,7 @@ import type { CheckedOptions, CheckedUpdate } from "./options.ts";
 import { type Pm2Worker, pm2Worker } from "./worker-process.ts";
 
 const PORT_MAX = 65_535;
-/** `pm2 scale` adds workers without changing `workers`, so under pm2 the search for a free slot goes on up to here. */
+/** `pm2 scale` adds workers without changing `workers`, so in memory the search for a free slot goes on up to here. */
 const SLOTS_MAX = 256;
 /** A file in a worker's folder. It contains pm2's id of the worker, and its modification time says when the folder was last in use. */
 const LAST_USED = "last-used";
@@ -39,7 +39,9 @@ export function* slotsOf(options: CheckedOptions): Generator<CheckedOptions> {
   const pm2 = pm2Worker();
   const usual = dataDir === undefined ? 2 * workers : workers;
   const local = listen.replace(/^(0\.0\.0\.0|\[::\]):/, "127.0.0.1:");
-  for (const number of slotNumbers(folders, usual, pm2)) {
+  // On disk, a further slot would be a new, empty member that keeps its vote.
+  const count = pm2 !== undefined && dataDir === undefined ? SLOTS_MAX : usual;
+  for (const number of slotNumbers(folders, count, pm2)) {
     const known = new Set([...upTo(Math.max(usual, number + 1)), ...folders.map((folder) => folder.number)]);
     known.delete(number);
     const siblings = [...known].map((other) => addressOfSlot("listen", local, other));
@@ -54,9 +56,9 @@ export function* slotsOf(options: CheckedOptions): Generator<CheckedOptions> {
 }
 
 /** Prefers the folders that were in use last, because older ones may have lost their votes. */
-function slotNumbers(folders: readonly Folder[], usual: number, pm2: Pm2Worker | undefined): readonly number[] {
-  const numbers = [...new Set([...folders.map(({ number }) => number), ...upTo(SLOTS_MAX)])];
-  if (pm2 === undefined) return numbers.slice(0, usual).sort((a, b) => a - b);
+function slotNumbers(folders: readonly Folder[], count: number, pm2: Pm2Worker | undefined): readonly number[] {
+  const numbers = [...new Set([...folders.map(({ number }) => number), ...upTo(count)])].slice(0, count);
+  if (pm2 === undefined) return numbers.sort((a, b) => a - b);
   const staleMs = (folders[0]?.usedMs ?? 0) - STALE_MS;
   const predecessor = folders.find(({ pm2Id, usedMs }) => pm2Id === pm2.id && usedMs > staleMs);
   return pm2.isSuccessor && predecessor !== undefined ? [predecessor.number] : numbers;
@@ -90,6 +92,7 @@ function orElse<T>(read: () => T, fallback: T): T {
 function checkLayout(dataDir: string, workers: number | undefined, folders: readonly Folder[]): void {
   const isSingle = existsSync(join(dataDir, "identity"));
   const used = folders
+    .filter(({ usedMs }) => usedMs > 0)
     .map(({ number }) => join(dataDir, `worker-${number}`))
     .find((folder) => existsSync(join(folder, "identity")));
   if (workers === undefined && !isSingle && used !== undefined)

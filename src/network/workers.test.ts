@@ -28,7 +28,7 @@ function underPm2(id: number, options: NetworkOptions, more: Record<string, stri
 }
 
 test("a pm2 successor waits for its predecessor's folder for as long as pm2 may keep that one running", async () => {
-  const options = { listen: await listenOn(4), dataDir: join(folder, "reload"), workers: 1 };
+  const options = { listen: await listenOn(4), dataDir: join(folder, "reload"), workers: 2 };
   await using _first = await underPm2(7, options);
   await using scaled = await underPm2(8, options);
   const info = (_: object, message: string) => /^waiting/.test(message) && setTimeout(() => void scaled.close(), 150);
@@ -39,15 +39,23 @@ test("a pm2 successor waits for its predecessor's folder for as long as pm2 may 
 });
 
 test("a cold start opens the folder that was in use last", async () => {
-  const options = { listen: await listenOn(4), dataDir: join(folder, "cold"), workers: 1 };
+  const options = { listen: await listenOn(4), dataDir: join(folder, "cold"), workers: 2 };
   await using removed = await underPm2(0, options);
   await using kept = await underPm2(1, options, { NODE_APP_INSTANCE: "1" });
   await Promise.all([removed.close(), kept.close()]);
   utimesSync(join(options.dataDir, "worker-0", "last-used"), 1, 1);
   for (const more of [{ restart_time: "1" }, {}, { exec_mode: "fork_mode" }]) {
-    await using next = await underPm2(0, options, more);
+    await using next = await underPm2(0, { ...options, workers: 1 }, more);
     equal(next.peerId, kept.peerId);
   }
+});
+
+test("a pm2 worker whose folder or port is taken does not start empty in a new folder", async () => {
+  const options = { listen: await listenOn(4), dataDir: join(folder, "taken"), workers: 1 };
+  await using _running = await underPm2(0, options);
+  await rejects(underPm2(1, options), { code: /address-in-use|data-dir-locked/ });
+  await rejects(underPm2(1, { ...options, dataDir: join(folder, "other") }), { code: "address-in-use" });
+  deepEqual(readdirSync(options.dataDir), ["worker-0"]);
 });
 
 test("in-memory workers that pm2 added beyond `workers` find a port and the others", async () => {
@@ -109,6 +117,10 @@ test("a `dataDir` of workers is not opened as a single node's", async () => {
   mkdirSync(join(dataDir, "worker-0"), { recursive: true });
   writeFileSync(join(dataDir, "worker-0", "identity"), "");
   const open = async (options: NetworkOptions) => (await create(options)).close();
+  // Single nodes may have such folders too.
+  await open({ dataDir });
+  rmSync(join(dataDir, "identity"));
+  writeFileSync(join(dataDir, "worker-0", "last-used"), "");
   await rejects(open({ dataDir }), /has one folder per worker: set `workers`/);
   writeFileSync(join(dataDir, "identity"), "");
   await rejects(open({ dataDir, listen, workers: 1 }), /worker-0 has data too/);

@@ -43,8 +43,10 @@ async function onHost(given: Given, isOnDisk: boolean, extra: NodeJS.ProcessEnv,
     ...{ PORT: `${port}`, RATE_LIMIT: "1000000", MOSAIK_LISTEN: listen, ...extra },
     ...(isOnDisk ? { MOSAIK_DATA_DIR: join(home, "data") } : {}),
   };
+  // On disk, `workers` must be raised before `pm2 scale`.
+  const raised = { ...env, MOSAIK_WORKERS: "5" };
   const pm2 = async (...args: readonly string[]): Promise<string> =>
-    (await run(project, process.execPath, [PM2_BIN, ...args], env)).stdout;
+    (await run(project, process.execPath, [PM2_BIN, ...args], args.includes("--update-env") ? raised : env)).stdout;
   // An interrupted run starts no more programs, and the daemon would outlive it.
   const stopDaemon = (): void =>
     void spawnSync(process.execPath, [PM2_BIN, "kill"], { cwd: project, env: { ...process.env, ...env } });
@@ -123,6 +125,7 @@ async function reloadsAndKills(host: Host, isOnDisk: boolean): Promise<void> {
   await checkBroadcast(host);
   const steps: readonly (readonly [workers: number, ...command: string[]])[] = [
     [3, "restart", "web-app"],
+    ...(isOnDisk ? [[3, "reload", "web-app", "--update-env"] as const] : []),
     [5, "scale", "web-app", "5"],
     [5, "reload", "web-app"],
     [3, "scale", "web-app", "3"],
