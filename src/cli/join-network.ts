@@ -55,10 +55,6 @@ export async function asPeer<R>(
 }
 
 function printWarnings(settings: Settings, output: CliCall["output"]): void {
-  for (const name of ["MOSAIK_SECRET_FILE", "MOSAIK_SECRET"]) {
-    if (settings.secret === undefined && settings.isEmpty(name))
-      settings.warnings.add(`${name} is empty, so this node has no secret`);
-  }
   for (const warning of settings.warnings) output.note(`mosaik: ${warning}`);
   settings.warnings.clear();
 }

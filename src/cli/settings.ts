@@ -64,7 +64,7 @@ export class Settings extends NodeSettings {
 
   /** The data directory of the node to operate. @throws `CliFailure` if none is named */
   get dataDir(): string {
-    const path = this.optionalDataDir;
+    const path = this.given("MOSAIK_DATA_DIR", "data-dir")?.text;
     if (path !== undefined) return path;
     const need =
       "no data directory specified: pass `--data-dir DIR`, or set MOSAIK_DATA_DIR to the `dataDir` of the service";

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { Identity, Secret } from "../identity/index.ts";
+import { NodeSettings } from "../settings/index.ts";
 import { optionsFromEnv } from "./from-env.ts";
 import { Network } from "./network.ts";
 
@@ -69,6 +70,7 @@ test("suspicious values are reported, without the secret", async () => {
 test("empty access settings and guessable or ambiguous secrets cause a warning", async (t) => {
   const rows = [
     [{ MOSAIK_SECRET_FILE: "" }, /^MOSAIK_SECRET_FILE is empty, so this node has no secret/],
+    [{ MOSAIK_DATA_DIR: "" }, /^MOSAIK_DATA_DIR is empty, so this node keeps its data in memory$/],
     [{ MOSAIK_REQUIRE_ROOTS_FILE: "" }, /^MOSAIK_REQUIRE_ROOTS_FILE is empty/],
     [{ MOSAIK_REQUIRE_KEYS_FILE: "", MOSAIK_REQUIRE_ISSUER: " " }, /_KEYS_FILE is empty.*_ISSUER is empty/],
     [{ MOSAIK_REQUIRE_NAMES: "" }, /^MOSAIK_REQUIRE_NAMES is empty/],
@@ -90,6 +92,13 @@ test("empty access settings and guessable or ambiguous secrets cause a warning",
       ok(!text.includes(SECRET));
     });
   }
+});
+
+test("a secret file is read only once, because it may be a pipe", () => {
+  const settings = new NodeSettings({ MOSAIK_SECRET_FILE: saved(SECRET, "pipe") });
+  equal(settings.secret, SECRET);
+  saved("", "pipe");
+  equal(settings.secret, SECRET);
 });
 
 test("a wrong variable is named, unless its option is overridden", async () => {

@@ -36,14 +36,7 @@ export async function optionsFromEnv(
     const danger = "this node would join with a ticket but admit peers that have none";
     throw wrongCall("require", `${danger}. Pass \`require\`, or ${HOW_TO_REQUIRE}`);
   }
-  const warnings = [...settings.warnings];
-  if (options.dataDir === undefined && settings.isEmpty("MOSAIK_DATA_DIR"))
-    warnings.push("MOSAIK_DATA_DIR is empty, so this node keeps its data in memory");
-  for (const name of ["MOSAIK_SECRET_FILE", "MOSAIK_SECRET"]) {
-    if (options.secret === undefined && settings.isEmpty(name))
-      warnings.push(`${name} is empty, so this node has no secret`);
-  }
-  return { options, warnings };
+  return { options, warnings: [...settings.warnings] };
 }
 
 async function ruleOf(settings: NodeSettings): Promise<NetworkOptions["require"]> {

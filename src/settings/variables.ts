@@ -23,6 +23,8 @@ export class NodeSettings {
   readonly warnings = new Set<string>();
   readonly #variables: Variables;
   readonly #options: Readonly<Record<string, unknown>>;
+  /** Cached, because the file may be a pipe, which can be read only once. */
+  #secret: string | undefined;
 
   /** @param options - command-line options, which take precedence */
   constructor(variables: Variables = process.env, options: Readonly<Record<string, unknown>> = {}) {
@@ -46,12 +48,20 @@ export class NodeSettings {
   }
 
   get optionalDataDir(): string | undefined {
-    return this.given("MOSAIK_DATA_DIR", "data-dir")?.text;
+    const path = this.given("MOSAIK_DATA_DIR", "data-dir")?.text;
+    if (path === undefined && this.isEmpty("MOSAIK_DATA_DIR"))
+      this.warnings.add("MOSAIK_DATA_DIR is empty, so this node keeps its data in memory");
+    return path;
   }
 
   /** The network's secret. It is never read from an argument, which other users on the host could see. */
   get secret(): string | undefined {
-    return this.#readSecret("MOSAIK_SECRET");
+    this.#secret ??= this.#readSecret("MOSAIK_SECRET");
+    for (const name of ["MOSAIK_SECRET_FILE", "MOSAIK_SECRET"]) {
+      if (this.#secret === undefined && this.isEmpty(name))
+        this.warnings.add(`${name} is empty, so this node has no secret`);
+    }
+    return this.#secret;
   }
 
   /** The group secret, if any. */

@@ -31,8 +31,6 @@ service has one. It runs until you stop it.`,
     const access = { secret: settings.groupSecret, require: ticket.length === 0 ? undefined : { ticket } };
     // It may start before the service, and must outlast the service's restarts.
     const node = { listen: settings.listen, dataDir: settings.optionalDataDir, needsPeers: false, isBeacon: false };
-    if (node.dataDir === undefined && settings.isEmpty("MOSAIK_DATA_DIR"))
-      settings.warnings.add("MOSAIK_DATA_DIR is empty, so this node keeps its data in memory");
     // With neither `listen` nor `bootstrap` it could never meet the service, so this getter throws.
     if (node.listen === undefined) void settings.knownBootstrap;
     return asPeer(call, node, async (network) => {
