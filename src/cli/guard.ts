@@ -9,6 +9,7 @@ import {
   sharesTerminal,
   signalFamily,
   signalOutsiders,
+  signalProgram,
 } from "./process-family.ts";
 import { BROADCAST_MS, SignalWitness } from "./signal-witness.ts";
 import { END_SIGNALS, exitCodeOfSignal, PASSED_SIGNALS } from "./signals.ts";
@@ -81,7 +82,8 @@ class Guard {
   #family: Family | undefined;
   #mayStart: boolean;
   #isCutShort = false;
-  #hasGotSigterm = false;
+  #hasFamilyGotSigterm = false;
+  #hasGroupGotSigterm = false;
   #limit: NodeJS.Timeout | undefined;
   /** The deadline by the wall clock, because timers may pause while the host is suspended. A clock jump past it also kills the program. */
   #limitWallMs = Number.POSITIVE_INFINITY;
@@ -91,13 +93,14 @@ class Guard {
     this.#mayStart = program.length > 0;
     setInterval(() => this.#checkDeadline(), SUSPENDED_LOOK_MS);
     if (!this.#mayStart) return;
-    const onSignal = (name: string): void => {
-      this.#hasGotSigterm ||= name === "SIGTERM";
-    };
     const isInJob = sharesTerminal();
-    this.#witness = new SignalWitness(isInJob, onSignal);
+    this.#witness = new SignalWitness(isInJob, (name) => {
+      this.#hasFamilyGotSigterm ||= name === "SIGTERM";
+    });
     if (!isInJob) return;
-    this.#jobWitness = new SignalWitness(false, onSignal);
+    this.#jobWitness = new SignalWitness(false, (name) => {
+      this.#hasGroupGotSigterm ||= name === "SIGTERM";
+    });
     this.#backup = spawnGuard([], { stdio: ["ignore", "ignore", "ignore", "ipc"], detached: true });
   }
 
@@ -116,14 +119,14 @@ class Guard {
     void killFamily(this.#family).then(() => process.exit());
   }
 
-  /** Passes a signal on to the processes that have not received it. */
+  /** Passes a signal on to the processes in the program's group that have not received it. */
   async #forward(signal: NodeJS.Signals): Promise<void> {
     const [wasForAll, wasForJob] = await Promise.all(
       [this.#witness, this.#jobWitness].map((one) => one?.wasBroadcast(signal)),
     );
     if (wasForAll) return;
-    if (wasForJob) signalOutsiders(this.#family, signal);
-    else this.#signal(signal);
+    this.#hasGroupGotSigterm ||= signal === "SIGTERM";
+    signalProgram(this.#family, signal, wasForJob);
   }
 
   #allow(allowedMs: number): void {
@@ -146,7 +149,7 @@ class Guard {
   }
 
   #signal(signal: NodeJS.Signals): void {
-    this.#hasGotSigterm ||= signal === "SIGTERM";
+    this.#hasFamilyGotSigterm ||= signal === "SIGTERM";
     if (signal === "SIGKILL") void killFamily(this.#family);
     else signalFamily(this.#family, signal);
   }
@@ -179,7 +182,10 @@ class Guard {
   async #endChildren(): Promise<void> {
     // The SIGTERM that ended the program may have reached them too, and many programs treat a second one as an order to abort.
     if (await isGoneWithin(this.#family, BROADCAST_MS)) return;
-    if (!this.#hasGotSigterm) this.#signal("SIGTERM");
+    if (!this.#hasFamilyGotSigterm) {
+      if (this.#hasGroupGotSigterm) signalOutsiders(this.#family, "SIGTERM");
+      else this.#signal("SIGTERM");
+    }
     if (!(await isGoneWithin(this.#family, CHILDREN_MS))) await killFamily(this.#family);
   }
 

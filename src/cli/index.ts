@@ -17,7 +17,6 @@ else runCommand();
 
 function runCommand(): void {
   const signals = new EndSignals();
-  process.on("exit", (exitCode) => signals.dieIfInterrupted(exitCode));
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     // Exit quietly when the pipe is closed, as in `mosaik listen prices | head -1`.
     if (error.code === "EPIPE") return signals.endQuietly();

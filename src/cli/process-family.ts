@@ -69,10 +69,28 @@ export function signalFamily(family: Family | undefined, signal: NodeJS.Signals)
   for (const one of membersOf(family)) if (one.group !== group) send(one.pid, signal);
 }
 
-/** Signals the members that a signal for the shared group has missed, such as `timeout`, which creates its own group. */
+/**
+ * Signals only the program's process group. A supervisor puts its workers into other groups so that it decides which signals they get.
+ *
+ * @param wasForJob - the shared group has received the signal, which missed a program that created its own group, as `timeout` does
+ */
+export function signalProgram(family: Family | undefined, signal: NodeJS.Signals, wasForJob = false): void {
+  if (family === undefined) return;
+  if (family.shared === undefined) return void signalGroup(family.pid, signal);
+  for (const one of membersOf(family)) {
+    const hasReceived = wasForJob && one.group === family.shared.group;
+    if (isWithProgram(family, one) && !hasReceived) send(one.pid, signal);
+  }
+}
+
+/** Signals the members that `signalProgram` leaves out. */
 export function signalOutsiders(family: Family | undefined, signal: NodeJS.Signals): void {
-  if (family?.shared === undefined) return;
-  for (const { pid, group } of membersOf(family)) if (group !== family.shared.group) send(pid, signal);
+  if (family === undefined) return;
+  for (const one of membersOf(family)) if (!isWithProgram(family, one)) send(one.pid, signal);
+}
+
+function isWithProgram({ pid, shared }: Family, one: ProcessInfo): boolean {
+  return one.pid === pid || one.group === pid || one.group === shared?.group;
 }
 
 /** Sends SIGKILL immediately, and resolves when the family is gone. */

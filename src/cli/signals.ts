@@ -16,7 +16,6 @@ export function exitCodeOfSignal(name: NodeJS.Signals): number {
 export class EndSignals {
   readonly #asked = new AbortController();
   #receiver: ((name: NodeJS.Signals) => void) | undefined;
-  #wasInterrupted = false;
 
   constructor() {
     for (const name of END_SIGNALS) process.on(name, () => this.#take(name));
@@ -49,15 +48,7 @@ export class EndSignals {
     };
   }
 
-  /** Call this at exit. A shell stops its script after Ctrl-C only if the command died of SIGINT; the exit code 130 is not enough. */
-  dieIfInterrupted(exitCode: number): void {
-    if (!this.#wasInterrupted || exitCode !== exitCodeOfSignal("SIGINT") || process.platform === "win32") return;
-    process.removeAllListeners("SIGINT");
-    process.kill(process.pid, "SIGINT");
-  }
-
   #take(name: NodeJS.Signals): void {
-    this.#wasInterrupted ||= name === "SIGINT";
     if (this.#receiver !== undefined) this.#receiver(name);
     else if (this.#asked.signal.aborted) process.exit(exitCodeOfSignal(name));
     else this.#asked.abort(name);

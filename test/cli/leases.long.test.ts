@@ -89,12 +89,26 @@ describe("mosaik lock", () => {
     deepEqual(exit, [143, null]);
   });
 
-  it("dies of the SIGINT that ended its command, so that a calling script stops", async () => {
+  it("exits with 130 and releases the lock after SIGINT ended its command", async () => {
     const child = start(["lock", "shop", "b", "--", "sh", "-c", "echo on; exec sleep 100"], env);
     await once(child.stdout!, "data");
     child.kill("SIGINT");
-    deepEqual(await once(child, "exit"), [null, "SIGINT"]);
+    deepEqual(await once(child, "exit"), [130, null]);
     await (await group.collection(defineLocks("locks")).tryAcquire("b"))!.release();
+  });
+
+  it("forwards signals only to the command's process group, and ends the other children afterwards", async () => {
+    const worker = 'trap "echo hup" HUP; trap "echo term; exit" TERM; echo on; for i in $(seq 100); do sleep 0.1; done';
+    const supervisor = `trap 'sleep 0.3; echo stop; exit 7' TERM; trap 'echo reload' HUP; set -m; sh -c "$0" & set +m; wait; wait`;
+    const command = ["bash", "-c", supervisor, worker];
+    const child = start(["lock", "shop", "b", "--", ...command], env);
+    await once(child.stdout!, "data");
+    child.kill("SIGHUP");
+    deepEqual(await once(child.stdout!, "data"), ["reload\n"]);
+    const ended = endOf(child);
+    child.kill("SIGTERM");
+    const { exitCode, stdout } = await ended;
+    deepEqual([exitCode, stdout], [7, "stop\nterm\n"]);
   });
 
   for (const [sender, depth] of [
