@@ -77,8 +77,11 @@ await once(server.listen(Number(process.env.PORT ?? 8080), process.env.HOST ?? "
 process.send?.("ready"); // pm2 may now stop the worker that this one replaces
 
 process.once("SIGINT", async () => {
-  void io.close(); // disconnects this worker's sockets, and closes the server once its requests are finished
+  server.close();
+  io.engine.close(); // this worker's clients reconnect to another
   await once(server, "close", { signal: AbortSignal.timeout(4_000) }).catch(() => {});
+  server.closeAllConnections();
+  await io.close(); // only now, because the last requests may still emit events
   await network.close();
   process.exit();
 });
