@@ -24,7 +24,7 @@ export const PARTS = [
   part("package-projects", 3, "test-package", ["TypeScript", "Jest", "Vitest"]),
   part("package-runtimes", 2, "test-package", ["runtime"]),
   part("frameworks", 4, "test-package", ["frameworks"]),
-  part("pm2", 6, "test-package", ["pm2"]),
+  part("pm2", 13, "test-package", ["pm2"]),
   part("keyv", 2, "test-package", ["Keyv"]),
   part("fuzz", 3, "fuzz", []),
   part("torture", 4, "torture", ["--minutes", "3"]),

@@ -45,7 +45,8 @@ const given = await prepare().catch((error: Error) => {
   console.error(error.message);
   process.exit(3);
 });
-await Promise.all(Array.from({ length: AT_ONCE }, runTrials));
+const atOnce = waiting.some(({ needsAllCores }) => needsAllCores) ? 1 : AT_ONCE;
+await Promise.all(Array.from({ length: atOnce }, runTrials));
 if (leftOut.length > 0 && process.argv.length > 2) process.exitCode ??= 2;
 console.log(leftOut.length === 0 ? "left out: nothing" : `left out: ${leftOut.join("; ")}`);
 

@@ -142,6 +142,8 @@ async function reloadsAndKills(host: Host, isOnDisk: boolean): Promise<void> {
   }
   await load.checkNotes();
   await load.checkSessions();
+  const logs = await host.pm2("logs", "--nostream", "--err", "--lines", "1000");
+  ok(!logs.includes("did not reach the other servers"), "a worker that was shutting down dropped a socket.io event");
   console.log(`pm2, ${isOnDisk ? "on disk" : "in memory"}: ${load}`);
 }
 
@@ -182,14 +184,17 @@ export const PM2: readonly Trial[] = [true, false].flatMap((isOnDisk): Trial[] =
   return [
     {
       name: `pm2 reloads and kills, ${where}`,
+      needsAllCores: true,
       run: (given) => onHost(given, isOnDisk, {}, (host) => reloadsAndKills(host, isOnDisk)),
     },
     {
       name: `pm2 without settings, ${where}`,
+      needsAllCores: true,
       run: (given) => onHost(given, isOnDisk, { MOSAIK_WORKERS: "3" }, withoutSettings),
     },
     {
       name: `pm2 on two hosts, ${where}`,
+      needsAllCores: true,
       run: (given) =>
         onHost(given, isOnDisk, {}, (first) =>
           onHost(given, isOnDisk, { MOSAIK_BOOTSTRAP: first.listen }, (second) => twoHosts(first, second)),

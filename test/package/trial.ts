@@ -1,4 +1,6 @@
 export interface Trial {
+  /** It sends a fixed rate of requests, which two cores cannot serve next to another trial. */
+  readonly needsAllCores?: boolean;
   readonly name: string;
   /** @throws MissingPeer if it needs a program that cannot be had here */
   readonly run: (given: Given) => Promise<void>;
