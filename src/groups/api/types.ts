@@ -66,7 +66,7 @@ export type GroupTuning = Options<{
   heartbeatIntervalMs: number;
   /** A voter starts an election after one to two times this long without contact with a leader. Must be at least 4 heartbeat intervals. Default 1,000. */
   electionTimeoutMs: number;
-  /** How long a learner must be connected to the leader before it can be promoted to voter. Default 1,000. */
+  /** How long a learner must be connected to the leader before it can be promoted to voter, unless a voter leaves meanwhile. Default 1,000. */
   promoteAfterMs: number;
   /** A voter that is unreachable for this long is considered dead and is replaced. Default 30,000. */
   removeDeadAfterMs: number;

@@ -85,6 +85,8 @@ export class VoterManager {
   #oddCount: number | undefined;
   /** Members that asked to leave. Their removal does not delay their peer's next promotion. */
   #leaving: ReadonlySet<MemberId> = new Set();
+  /** Learners that had caught up when a voter left. They skip the waiting time, because a group of three survives no failure until one is promoted. */
+  #successors = new Set<MemberId>();
 
   /** @param removals - how often each peer was removed. It outlives this term of leadership */
   constructor(timing: VoterManagerTiming, removals: Map<PeerId, number>) {
@@ -156,10 +158,14 @@ export class VoterManager {
   /** A learner did not answer, so its waiting time restarts, as for a new member. */
   onSilent(member: MemberId): void {
     this.#inSightTicks.set(member, 0);
+    this.#successors.delete(member);
   }
 
   onRemoved(member: MemberId): void {
-    if (this.#leaving.has(member)) return;
+    if (this.#leaving.has(member)) {
+      this.#successors = new Set(this.#inSightTicks.keys());
+      return;
+    }
     const peer = peerOf(member);
     this.#removals.set(peer, (this.#removals.get(peer) ?? 0) + 1);
     if (this.#removals.size > LIMITS.bondsMax) this.#removals.delete(this.#removals.keys().next().value as PeerId);
@@ -279,6 +285,7 @@ export class VoterManager {
   #count(count: number, readers: readonly MemberId[]): void {
     for (const member of [...this.#inSightTicks.keys()])
       if (!readers.includes(member)) this.#inSightTicks.delete(member);
+    for (const member of this.#successors) if (!readers.includes(member)) this.#successors.delete(member);
     for (const member of readers) this.#inSightTicks.set(member, (this.#inSightTicks.get(member) ?? 0) + count);
   }
 
@@ -290,6 +297,7 @@ export class VoterManager {
 
   #isReady(member: MemberId): boolean {
     const penalty = 2 ** Math.min(this.#removals.get(peerOf(member)) ?? 0, 10);
+    if (penalty === 1 && this.#successors.has(member)) return true;
     return (this.#inSightTicks.get(member) ?? 0) >= this.#timing.promoteAfterTicks * penalty;
   }
 
