@@ -95,10 +95,11 @@ test("empty access settings and guessable or ambiguous secrets cause a warning",
 });
 
 test("a secret file is read only once, because it may be a pipe", () => {
-  const settings = new NodeSettings({ MOSAIK_SECRET_FILE: saved(SECRET, "pipe") });
-  equal(settings.secret, SECRET);
+  const path = saved(SECRET, "pipe");
+  const settings = new NodeSettings({ MOSAIK_SECRET_FILE: path, MOSAIK_GROUP_SECRET_FILE: path });
+  deepEqual([settings.secret, settings.groupSecret], [SECRET, SECRET]);
   saved("", "pipe");
-  equal(settings.secret, SECRET);
+  deepEqual([settings.secret, settings.groupSecret], [SECRET, SECRET]);
 });
 
 test("a wrong variable is named, unless its option is overridden", async () => {

@@ -23,8 +23,9 @@ export class NodeSettings {
   readonly warnings = new Set<string>();
   readonly #variables: Variables;
   readonly #options: Readonly<Record<string, unknown>>;
-  /** Cached, because the file may be a pipe, which can be read only once. */
+  /** Cached, because a file may be a pipe, which can be read only once. */
   #secret: string | undefined;
+  #groupSecret: string | undefined;
 
   /** @param options - command-line options, which take precedence */
   constructor(variables: Variables = process.env, options: Readonly<Record<string, unknown>> = {}) {
@@ -66,7 +67,8 @@ export class NodeSettings {
 
   /** The group secret, if any. */
   get groupSecret(): string | undefined {
-    return this.#readSecret("MOSAIK_GROUP_SECRET");
+    this.#groupSecret ??= this.#readSecret("MOSAIK_GROUP_SECRET");
+    return this.#groupSecret;
   }
 
   /** A command-line option, or else a variable, with the name under which it was given. Undefined if both are empty. */
