@@ -69,6 +69,21 @@ describe("a leader looks after its voters", () => {
     equal(firstChange(new VoterManager(TIMING, new Map()), view({ others: others.slice(0, 3) })), undefined);
   });
 
+  it("promotes a learner immediately after a voter left, unless it missed a roll call", () => {
+    for (const [isSilent, ticks] of [
+      [false, 1],
+      [true, 4],
+    ] as const) {
+      const voterManager = new VoterManager(TIMING, new Map());
+      const staying = [seen("bob", { role: "voter" }), seen("dan")];
+      voterManager.tick(1, view({ others: [...staying, seen("cyd", { role: "voter", isLeaving: true })] }));
+      if (isSilent) voterManager.onSilent(dan);
+      voterManager.onRemoved(cyd);
+      const after = view({ voters: [ada, bob].sort(), progress: [follower(bob)], others: staying });
+      deepEqual(firstChange(voterManager, after), [ticks, `add ${short(dan)}`]);
+    }
+  });
+
   it("prefers spares that may lead", () => {
     const [first, second] = ["dan", "eve"].sort((a, b) => (member(a) < member(b) ? -1 : 1)) as [string, string];
     const others = [...view({}).others, seen(first, { neverLeads: true }), seen(second)];

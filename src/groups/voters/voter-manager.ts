@@ -87,6 +87,8 @@ export class VoterManager {
   #leaving: ReadonlySet<MemberId> = new Set();
   /** Learners that had caught up when a voter left. They skip the waiting time, because a group of three survives no failure until one is promoted. */
   #successors = new Set<MemberId>();
+  /** Learners that missed a roll call. They never skip the waiting time, or they would delay those that answer. */
+  readonly #silent = new Set<MemberId>();
 
   /** @param removals - how often each peer was removed. It outlives this term of leadership */
   constructor(timing: VoterManagerTiming, removals: Map<PeerId, number>) {
@@ -159,11 +161,12 @@ export class VoterManager {
   onSilent(member: MemberId): void {
     this.#inSightTicks.set(member, 0);
     this.#successors.delete(member);
+    this.#silent.add(member);
   }
 
   onRemoved(member: MemberId): void {
     if (this.#leaving.has(member)) {
-      this.#successors = new Set(this.#inSightTicks.keys());
+      this.#successors = new Set([...this.#inSightTicks.keys()].filter((one) => !this.#silent.has(one)));
       return;
     }
     const peer = peerOf(member);
@@ -285,7 +288,8 @@ export class VoterManager {
   #count(count: number, readers: readonly MemberId[]): void {
     for (const member of [...this.#inSightTicks.keys()])
       if (!readers.includes(member)) this.#inSightTicks.delete(member);
-    for (const member of this.#successors) if (!readers.includes(member)) this.#successors.delete(member);
+    for (const set of [this.#successors, this.#silent])
+      for (const member of set) if (!readers.includes(member)) set.delete(member);
     for (const member of readers) this.#inSightTicks.set(member, (this.#inSightTicks.get(member) ?? 0) + count);
   }
 
