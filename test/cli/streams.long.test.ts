@@ -147,7 +147,7 @@ describe("mosaik beacon", () => {
     const ended = endOf(child);
     await once(child.stdout!, "data");
     child.kill("SIGKILL");
-    match((await ended).stderr, /MOSAIK_REQUIRE_ROOTS_FILE is empty.*MOSAIK_SECRET is empty/s);
+    match((await ended).stderr, /MOSAIK_SECRET is empty.*MOSAIK_REQUIRE_ROOTS_FILE is empty/s);
   });
 
   it("lets nodes find each other, and ends in order", async () => {
