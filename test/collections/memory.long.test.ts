@@ -43,7 +43,7 @@ const lock = (collection: string, key: string, number: number) =>
     mayWait: true,
   }) as Operation;
 
-type Shape = (i: number) => Operation | Operation[];
+type Shape = (i: number, count: number) => Operation | Operation[];
 
 const SHAPES: Record<string, Shape> = {
   "one map": (i) => put("map", `user-${i}`),
@@ -57,8 +57,8 @@ const SHAPES: Record<string, Shape> = {
   "leased keys": (i) => put("map", `user-${i}`, LEASE),
   "long keys that are overwritten": (i) => [put("map", LONG + i), put("map", LONG + i)],
   "lifetimes that are refreshed": (i) => [i, i >> 1, i >> 2].map((key) => put("map", `user-${key}`, TTL)),
-  "entries after others with lifetimes": (i) =>
-    i <= COUNT / 2
+  "entries after others with lifetimes": (i, count) =>
+    i <= count / 2
       ? [0, 1].map((at) => put("old", `${at}-${i}`, TTL))
       : [put("old", 0, { code: 3 }), put("map", `user-${i}`)],
   "a map per user": (i) => put(`user-${i}`, "k"),
@@ -89,7 +89,7 @@ function filled(operationOf: Shape, count: number): CollectionsState {
   (machine.query("state") as CollectionsState).ownKeys = new OwnKeys(CLIENT);
   const writer = new ByteWriter();
   for (let call = 1; call <= count; call++) {
-    const operations = [operationOf(call)].flat();
+    const operations = [operationOf(call, count)].flat();
     const common = { client: CLIENT, call, settled: call - 1, first: call, isRepeated: false };
     runtime.writeCommand(writer, { ...common, doubtful: [], notes: [], operations });
     const bytes = writer.finish();
@@ -102,15 +102,16 @@ function filled(operationOf: Shape, count: number): CollectionsState {
 test("the memory that counts toward maxBytes is within a factor of 1.5 of the heap, for any shape of data", () => {
   // The first state warms up the code. A state stays reachable until its shape has been measured.
   const states = [filled(SHAPES["one map"] as Shape, COUNT)];
-  const measure = (operationOf: Shape): number => {
+  const measure = (operationOf: Shape, count: number): number => {
     const before = heapBytes();
-    const state = filled(operationOf, COUNT);
+    const state = filled(operationOf, count);
     states.push(state);
     return (heapBytes() - before) / state.bytes;
   };
-  // The heap occasionally varies by about 400 KB for unrelated reasons, so take the median of three.
+  // The heap occasionally varies by about 400 KB for unrelated reasons, so take the median of three, and make small states larger.
   const ratios = Object.entries(SHAPES).map(([shape, operationOf]) => {
-    const [, ratio = 0] = [1, 2, 3].map(() => measure(operationOf)).sort((a, b) => a - b);
+    const count = filled(operationOf, COUNT).bytes < 1_500_000 ? 4 * COUNT : COUNT;
+    const [, ratio = 0] = [1, 2, 3].map(() => measure(operationOf, count)).sort((a, b) => a - b);
     states.length = 0;
     return { shape, ratio };
   });

@@ -6,7 +6,7 @@ import type { Operation } from "./command.ts";
 // measured on Node 20, and test/collections/memory.long.test.ts compares them with the heap.
 
 /** An entry costs the same with and without a lifetime, so that `touch` never needs room. */
-export const ENTRY_BYTES = 180;
+export const ENTRY_BYTES = 170;
 const ITEM_BYTES = 60;
 const RANKED_BYTES = 160;
 export const CLAIM_BYTES = 300;

@@ -59,7 +59,7 @@ function predict(before: readonly Entry[], { type, map, budgetBytes, items }: St
     else entries = entries.filter((one) => (type === "clear" ? one.map !== map : one !== old));
     if (type !== "cache" && type !== "set") continue;
     const candidates = own().sort(evictionOrder);
-    entries = [...entries, { map, key, bytes: 181 + encoded("v".repeat(length)).length, expiresAt, position }];
+    entries = [...entries, { map, key, bytes: 171 + encoded("v".repeat(length)).length, expiresAt, position }];
     while (isEvicting && (sum(own()) > budgetBytes || groupBytes(entries) > LIMIT_BYTES)) {
       const victim = candidates.shift();
       if (victim === undefined) return "refused: reserved";
