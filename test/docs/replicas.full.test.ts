@@ -18,6 +18,8 @@ const TESTED_ELSEWHERE = [
   "mosaik/tickets",
   // It runs on one node, after the others are lost: see `test/groups/recover.test.ts`.
   ".recover(",
+  // NestJS is not installed here: see the `frameworks` part of `npm run test:full`.
+  "@nestjs/",
 ];
 /** Reports to the test once the node has met both others and is ready. It also stands in for the registry of the discovery guide. */
 const WATCHER = `
@@ -79,6 +81,7 @@ for (const [at, { place, program }] of replicatedExamples().entries()) {
       mkdirSync(cwd);
       const env = {
         ...{ MOSAIK_LISTEN: address, MOSAIK_BOOTSTRAP: addresses.join(), MOSAIK_SECRET: "a secret of this test only" },
+        ...{ PORT: "0", HOST: "127.0.0.1" },
         ...{ MOSAIK_LOG: "error", NODE_IDENTITY: String(copy + 1).repeat(64) },
       };
       return spawn(process.execPath, [main], { cwd, env, stdio: ["ignore", "ignore", "inherit", "ipc"] });
