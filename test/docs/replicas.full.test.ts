@@ -50,6 +50,7 @@ function onThisHost(program: string): string {
     .replace(/`\$\{host\}:7000`/, "host")
     .replace(/\.listen\(\d+\)/, '.listen(0, "127.0.0.1")')
     .replace(/\.listen\(\{ port: \d+.*?\}\)/, '.listen({ port: 0, host: "127.0.0.1" })')
+    .replace("break; // closes the consumer", "") // A producer is ready only while it has a consumer.
     .replaceAll('"/var/lib/shop"', '"."');
 }
 
