@@ -16,7 +16,7 @@ import type { CheckedOptions, CheckedUpdate } from "./options.ts";
 import { type Pm2Worker, pm2Worker } from "./worker-process.ts";
 
 const PORT_MAX = 65_535;
-/** `pm2 scale` adds workers without changing `workers`, so in memory the search for a free slot goes on up to here. */
+/** `pm2 scale` adds workers without changing `workers`, so in memory the search for a free slot continues up to this limit. */
 const SLOTS_MAX = 256;
 /** A file in a worker's folder. It contains pm2's id of the worker, and its modification time says when the folder was last in use. */
 const LAST_USED = "last-used";
