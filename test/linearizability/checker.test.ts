@@ -165,14 +165,14 @@ test("beyond its budget it does not decide", () => {
  * Simulates a real register and a real list. An operation takes effect at a moment between its call and its return. An unknown one may take effect
  * later or never.
  */
-function simulateHistory(seed: number, count: number): Operation[] {
+function simulateHistory(seed: number, count: number, unknownOf8 = 1, appliedOf8 = 4): Operation[] {
   const random = new SeededRandom(seed, "history");
   const values = new Map<string, unknown>();
   const drafts = Array.from({ length: count }, (_, i) => {
     const key = random.pick(["r", "l"]);
     const call = random.below(count * 4);
     const op = key === "l" ? random.pick(["append", "read"] as const) : random.pick(["read", "write", "cas"] as const);
-    const outcome = random.chance(1, 8) ? ("unknown" as const) : ("ok" as const);
+    const outcome = random.chance(unknownOf8, 8) ? ("unknown" as const) : ("ok" as const);
     const effect = call + random.below(outcome === "ok" ? 10 : 60);
     return {
       client: i,
@@ -183,7 +183,7 @@ function simulateHistory(seed: number, count: number): Operation[] {
       effect,
       end: effect + random.below(10),
       i,
-      happens: outcome === "ok" || random.chance(1, 2),
+      happens: outcome === "ok" || random.chance(appliedOf8, 8),
     };
   });
   const operations: Operation[] = [];
@@ -210,6 +210,16 @@ test("every history of a real register and list passes", () => {
   );
 });
 
+test("decides histories of a long outage, in which half of the outcomes are unknown", () => {
+  for (let seed = 1; seed <= 10; seed++) {
+    const history = simulateHistory(seed, 1_000, 4, 1).filter(({ key }) => key === "r");
+    equal(checkLinearizability(history).verdict, "ok", `seed ${seed}`);
+    const reads = history.filter(({ op, outcome, output }) => op === "read" && outcome === "ok" && output !== null);
+    const staleRead = { ...(reads[0] as Operation), call: 1e6, return: 1e6 };
+    equal(checkLinearizability([...history, staleRead]).verdict, "violation", `seed ${seed}`);
+  }
+});
+
 /** Tries all orders. This is slow, but too simple to be wrong. */
 function bruteForce(operations: readonly Operation[], value: unknown = null): boolean {
   const open = operations.filter(({ outcome }) => outcome === "ok");
@@ -231,7 +241,8 @@ test("agrees with a brute-force search on small histories, right and wrong ones"
   const verdicts = { ok: 0, violation: 0 };
   const operation = fc.record({
     op: fc.constantFrom("read" as const, "write" as const, "cas" as const),
-    value: fc.integer({ min: 0, max: 2 }),
+    // No client reads or expects 3 or 4.
+    value: fc.integer({ min: 0, max: 4 }),
     expected: fc.constantFrom(null, 0, 1, 2),
     won: fc.boolean(),
     call: fc.integer({ min: 0, max: 12 }),
@@ -239,9 +250,9 @@ test("agrees with a brute-force search on small histories, right and wrong ones"
     isUnknown: fc.boolean(),
   });
   fc.assert(
-    fc.property(fc.array(operation, { minLength: 1, maxLength: 6 }), (drafts) => {
+    fc.property(fc.array(operation, { minLength: 1, maxLength: 7, size: "max" }), (drafts) => {
       const operations = drafts.map(({ op, value, expected, won, call, took, isUnknown }, client): Operation => {
-        const outcome = isUnknown && client % 2 === 0 ? "unknown" : "ok";
+        const outcome = isUnknown && client !== 1 ? "unknown" : "ok";
         const input = op === "cas" ? { expected, new: value } : op === "write" ? value : null;
         const output = op === "read" ? expected : op === "cas" ? won : null;
         return { client, op, key: "k", input, output, call, return: outcome === "ok" ? call + took : null, outcome };

@@ -21,7 +21,8 @@ export type CheckResult =
 export function checkLinearizability(operations: readonly Operation[], options: CheckOptions = {}): CheckResult {
   const stepsMax = options.stepsMax ?? 5_000_000;
   let steps = 0;
-  for (const [key, ofKey] of byKey(operations)) {
+  const keys = [...groupBy(operations, ({ key }) => key)].sort(([a], [b]) => (a < b ? -1 : 1));
+  for (const [key, ofKey] of keys) {
     const prepared = prepare(ofKey);
     if ("impossible" in prepared) return { verdict: "violation", key, reason: prepared.impossible, steps };
     const search = new Search(prepared.model, prepared.operations);
@@ -33,166 +34,150 @@ export function checkLinearizability(operations: readonly Operation[], options: 
   return { verdict: "ok", steps };
 }
 
-function byKey(operations: readonly Operation[]): readonly (readonly [string, readonly Operation[]])[] {
-  const groups = new Map<string, Operation[]>();
-  for (const operation of operations) {
-    const group = groups.get(operation.key);
-    if (group === undefined) groups.set(operation.key, [operation]);
-    else group.push(operation);
+function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, T[]> {
+  const groups = new Map<string, T[]>();
+  for (const item of items) {
+    const group = groups.get(keyOf(item));
+    if (group === undefined) groups.set(keyOf(item), [item]);
+    else group.push(item);
   }
-  return [...groups].sort(([a], [b]) => (a < b ? -1 : 1));
+  return groups;
 }
 
-/** A call or a return. Marks form a linked list in order of time. The search takes operations out of the list, and puts them back. */
-interface Mark {
-  readonly operation: number;
-  readonly at: number;
-  /** The mark of the return. Undefined if this mark is a return itself, or if the operation never returned. */
-  readonly returned: Mark | undefined;
-  readonly isReturn: boolean;
-  previous: Mark;
-  next: Mark | undefined;
+/** An operation, with its bit in the sets of a `Point`. */
+interface Item {
+  readonly operation: Operation;
+  readonly bit: bigint;
 }
 
+/** A point of the search: the operations that were taken so far, and the state after them. */
+interface Point {
+  readonly state: string;
+  /** The sets of taken operations: those that returned, and those with an unknown outcome. */
+  readonly returned: bigint;
+  readonly unknown: bigint;
+  /** The index of the first returned operation that is not taken. */
+  readonly first: number;
+  /** The number of returned operations that are taken. */
+  readonly depth: number;
+  readonly last: { readonly operation: Operation; readonly before: Point } | undefined;
+}
+
+/**
+ * An operation with an unknown outcome may take effect at any later time, or never, so trying every subset would cost exponential time. Four rules
+ * avoid that without missing an order:
+ *
+ * - Operations that returned are tried first.
+ * - An unknown operation is taken only if the next one depends on it. Otherwise it can be postponed or left out.
+ * - Of equal unknown operations, only the earliest is tried.
+ * - A point is skipped if it was reached before with a subset of its unknown operations.
+ */
 class Search {
   steps = 0;
   readonly #model: Model;
-  readonly #operations: readonly Operation[];
-  readonly #head: Mark;
-  readonly #taken: Uint32Array;
-  readonly #tried = new Set<string>();
-  readonly #path: { readonly mark: Mark; readonly before: string }[] = [];
-  #best: readonly number[] = [];
-  #stuckAt: Operation | undefined;
-  #mustReturn = 0;
+  /** In the order of their calls. */
+  readonly #returned: readonly Item[];
+  /** Groups of equal operations, each in the order of their calls. */
+  readonly #unknown: readonly (readonly Item[])[];
+  readonly #reached = new Map<string, bigint[]>();
+  #best: Point;
 
   constructor(model: Model, operations: readonly Operation[]) {
+    const sorted = operations.toSorted((a, b) => a.call - b.call);
+    const itemOf = (operation: Operation, i: number): Item => ({ operation, bit: 1n << BigInt(i) });
+    const unknown = sorted.filter((operation) => !hasReturned(operation)).map(itemOf);
     this.#model = model;
-    this.#operations = operations;
-    this.#taken = new Uint32Array(Math.ceil(operations.length / 32));
-    this.#head = this.#link();
+    this.#returned = sorted.filter(hasReturned).map(itemOf);
+    this.#unknown = [...groupBy(unknown, ({ operation }) => JSON.stringify([operation.op, operation.input])).values()];
+    this.#best = { state: model.initial, returned: 0n, unknown: 0n, first: 0, depth: 0, last: undefined };
   }
 
   run(stepsMax: number): "ok" | "violation" | "undecided" {
-    let state = this.#model.initial;
-    let mark = this.#head.next;
-    while (this.#mustReturn > 0) {
-      if (mark !== undefined && !mark.isReturn) {
-        if (++this.steps > stepsMax) return "undecided";
-        const next = this.#try(mark, state);
-        if (next === undefined) {
-          mark = mark.next;
-          continue;
-        }
-        this.#path.push({ mark, before: state });
-        state = next;
-        this.#take(mark);
-        mark = this.#head.next;
-      } else {
-        this.#note(mark);
-        const last = this.#path.pop();
-        if (last === undefined) return "violation";
-        this.#putBack(last.mark);
-        state = last.before;
-        mark = last.mark.next;
+    const path = [this.#pointsAfter(this.#best)];
+    while (this.#best.depth < this.#returned.length) {
+      const next = path.at(-1)?.next();
+      if (next === undefined) return "violation";
+      if (this.steps > stepsMax) return "undecided";
+      if (next.done) {
+        path.pop();
+        continue;
       }
+      if (next.value.depth > this.#best.depth) this.#best = next.value;
+      path.push(this.#pointsAfter(next.value));
     }
     return "ok";
   }
 
   /** Describes the longest order that was found, its end, and the operation that fits nowhere after it. */
   explain(): string {
-    const tail = this.#best.slice(-3).map((i) => describe(this.#operations[i] as Operation));
-    const stuck = this.#stuckAt === undefined ? "an operation" : describe(this.#stuckAt);
-    return `${stuck} fits nowhere; ${this.#best.length} operations before it do, the last: ${tail.join("; ")}`;
+    const order: Operation[] = [];
+    for (let last = this.#best.last; last !== undefined; last = last.before.last) order.unshift(last.operation);
+    const { returnsFirst } = this.#concurrentAt(this.#best);
+    const tail = order.slice(-3).map(describe).join("; ");
+    return `${describe(returnsFirst)} fits nowhere; ${order.length} operations before it do, the last: ${tail}`;
   }
 
-  #try(mark: Mark, state: string): string | undefined {
-    const next = this.#model.step(state, this.#operations[mark.operation] as Operation);
-    if (next === undefined) return undefined;
-    this.#flip(mark.operation);
-    const key = `${this.#taken.join(",")}|${next}`;
-    this.#flip(mark.operation);
-    if (this.#tried.has(key)) return undefined;
-    this.#tried.add(key);
-    return next;
-  }
-
-  #note(mark: Mark | undefined): void {
-    if (this.#path.length < this.#best.length || (this.#path.length === 0 && this.#stuckAt !== undefined)) return;
-    this.#best = this.#path.map((step) => step.mark.operation);
-    this.#stuckAt = mark === undefined ? undefined : this.#operations[mark.operation];
-  }
-
-  #take(mark: Mark): void {
-    this.#flip(mark.operation);
-    unlink(mark);
-    if (mark.returned === undefined) return;
-    unlink(mark.returned);
-    this.#mustReturn--;
-  }
-
-  #putBack(mark: Mark): void {
-    this.#flip(mark.operation);
-    if (mark.returned !== undefined) {
-      relink(mark.returned);
-      this.#mustReturn++;
+  *#pointsAfter(point: Point): Generator<Point, void> {
+    const { items, returnsFirst } = this.#concurrentAt(point);
+    for (const { operation, bit } of items) {
+      const state = this.#step(point, operation);
+      if (state === undefined) continue;
+      const returned = point.returned | bit;
+      let { first } = point;
+      while (returned & (this.#returned[first]?.bit ?? 0n)) first++;
+      const next = { ...point, state, returned, first, depth: point.depth + 1, last: { operation, before: point } };
+      if (this.#isNew(next)) yield next;
     }
-    relink(mark);
-  }
-
-  #flip(operation: number): void {
-    const word = operation >>> 5;
-    this.#taken[word] = (this.#taken[word] as number) ^ (1 << (operation & 31));
-  }
-
-  #link(): Mark {
-    const marks: Mark[] = [];
-    const nobody = undefined as unknown as Mark;
-    this.#operations.forEach((operation, i) => {
-      let returned: Mark | undefined;
-      if (operation.outcome === "ok" && operation.return !== null) {
-        returned = {
-          operation: i,
-          at: operation.return,
-          returned: undefined,
-          isReturn: true,
-          previous: nobody,
-          next: undefined,
-        };
-        marks.push(returned);
-        this.#mustReturn++;
-      }
-      marks.push({ operation: i, at: operation.call, returned, isReturn: false, previous: nobody, next: undefined });
-    });
-    // At the same moment calls come before returns, since operations that touch are concurrent.
-    marks.sort((a, b) => a.at - b.at || Number(a.isReturn) - Number(b.isReturn));
-    const head: Mark = {
-      operation: -1,
-      at: -1,
-      returned: undefined,
-      isReturn: false,
-      previous: nobody,
-      next: undefined,
-    };
-    let last = head;
-    for (const mark of marks) {
-      last.next = mark;
-      mark.previous = last;
-      last = mark;
+    for (const equals of this.#unknown) {
+      const item = equals.find(({ bit }) => !(point.unknown & bit));
+      if (item === undefined || item.operation.call > endOf(returnsFirst)) continue;
+      const { operation, bit } = item;
+      const state = this.#step(point, operation);
+      if (state !== undefined)
+        yield { ...point, state, unknown: point.unknown | bit, last: { operation, before: point } };
     }
-    return head;
+  }
+
+  /** The returned operations that may come next. Operations that touch are concurrent. */
+  #concurrentAt({ returned, first }: Point): { readonly items: readonly Item[]; readonly returnsFirst: Operation } {
+    const items: Item[] = [];
+    let returnsFirst = (this.#returned[first] as Item).operation;
+    for (let i = first; i < this.#returned.length; i++) {
+      const item = this.#returned[i] as Item;
+      if (item.operation.call > endOf(returnsFirst)) break;
+      if (returned & item.bit) continue;
+      items.push(item);
+      if (endOf(item.operation) < endOf(returnsFirst)) returnsFirst = item.operation;
+    }
+    return { items, returnsFirst };
+  }
+
+  /** The state after the operation. Undefined if it is impossible, or if it follows an unknown operation that it does not depend on. */
+  #step({ state, last }: Point, operation: Operation): string | undefined {
+    this.steps++;
+    const next = this.#model.step(state, operation);
+    if (next === undefined || last === undefined || hasReturned(last.operation)) return next;
+    const without = this.#model.step(last.before.state, operation);
+    if (without === undefined) return next;
+    const canPostpone = hasReturned(operation) && this.#model.step(without, last.operation) === next;
+    return without === next || canPostpone ? undefined : next;
+  }
+
+  #isNew({ returned, unknown, state }: Point): boolean {
+    const key = `${returned.toString(32)}|${state}`;
+    const known = this.#reached.get(key) ?? [];
+    if (known.some((set) => (set & unknown) === set)) return false;
+    this.#reached.set(key, [...known.filter((set) => (set & unknown) !== unknown), unknown]);
+    return true;
   }
 }
 
-function unlink(mark: Mark): void {
-  mark.previous.next = mark.next;
-  if (mark.next !== undefined) mark.next.previous = mark.previous;
+function hasReturned(operation: Operation): boolean {
+  return operation.outcome === "ok" && operation.return !== null;
 }
 
-function relink(mark: Mark): void {
-  mark.previous.next = mark;
-  if (mark.next !== undefined) mark.next.previous = mark;
+function endOf(operation: Operation): number {
+  return operation.return ?? Number.POSITIVE_INFINITY;
 }
 
 function describe({ client, op, input, output, call, return: end, outcome }: Operation): string {

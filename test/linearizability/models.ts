@@ -16,7 +16,13 @@ export type Prepared =
 export function prepare(operations: readonly Operation[]): Prepared {
   const sure = operations.filter(({ outcome, op }) => outcome === "ok" || (outcome === "unknown" && op !== "read"));
   const isList = sure.some(({ op, output }) => op === "append" || (op === "read" && Array.isArray(output)));
-  return isList ? prepareList(sure) : { model: REGISTER, operations: withoutInvisibleWrites(sure) };
+  return isList ? prepareList(sure) : { model: REGISTER, operations: mergeUnseenWrites(sure) };
+}
+
+/** The input of a `cas`. */
+interface Swap {
+  readonly expected: unknown;
+  readonly new: unknown;
 }
 
 const text = (value: unknown): string => JSON.stringify(value ?? null);
@@ -27,7 +33,7 @@ const REGISTER: Model = {
     if (op === "read") return text(output) === state ? state : undefined;
     if (op === "write") return text(input);
     if (op !== "cas") return undefined;
-    const { expected, new: next } = input as { readonly expected: unknown; readonly new: unknown };
+    const { expected, new: next } = input as Swap;
     const matches = text(expected) === state;
     // An unknown `cas` matters only if it succeeds. A failed one is as if it never happened.
     if (outcome === "unknown") return matches ? text(next) : undefined;
@@ -35,19 +41,27 @@ const REGISTER: Model = {
   },
 };
 
+const UNSEEN = "a value that no client saw";
+
 /**
- * Leaves out unknown writes whose value no client saw, since trying them costs exponential time. A valid order stays valid without such a write,
- * unless a failed `cas` needs just that value.
+ * Simplifies the unknown writes whose value no client read or expected. Such a write can only explain a failed `cas`, so it is left out if there is
+ * none that it could affect. The others all get the same value, which lets the search treat them as interchangeable.
  */
-function withoutInvisibleWrites(operations: readonly Operation[]): readonly Operation[] {
-  if (operations.some(({ op, output, outcome }) => op === "cas" && outcome === "ok" && output === false))
-    return operations;
+function mergeUnseenWrites(operations: readonly Operation[]): readonly Operation[] {
   const seen = new Set<string>();
+  const missed = new Set<string>();
   for (const { op, input, output, outcome } of operations) {
-    if (op === "read" && outcome === "ok") seen.add(text(output));
-    if (op === "cas") seen.add(text((input as { readonly expected: unknown }).expected));
+    if (op === "read") seen.add(text(output));
+    if (op === "cas") seen.add(text((input as Swap).expected));
+    if (op === "cas" && outcome === "ok" && output === false) missed.add(text((input as Swap).expected));
   }
-  return operations.filter(({ op, input, outcome }) => outcome === "ok" || op === "cas" || seen.has(text(input)));
+  return operations.flatMap((operation): readonly Operation[] => {
+    const { op, input, outcome } = operation;
+    if (outcome === "ok" || seen.has(text(op === "cas" ? (input as Swap).new : input))) return [operation];
+    if (op !== "cas") return missed.size > 0 ? [{ ...operation, input: UNSEEN }] : [];
+    const { expected } = input as Swap;
+    return missed.has(text(expected)) ? [{ ...operation, input: { expected, new: UNSEEN } }] : [];
+  });
 }
 
 /**
