@@ -147,16 +147,17 @@ async function diskFull(arena: Arena): Promise<boolean> {
       await sleep(50);
     }
   };
+  let padding: readonly Promise<void>[] = [];
   try {
     folders.forEach(fillDisk);
-    const ending = watchFull(full, random.between(2_000, 4_000), told).finally(() => {
-      isOver = true;
-    });
-    const padding = cluster.members.filter(({ isUp, isFrozen }) => isUp && !isFrozen).map(pad);
-    await Promise.all([ending, ...padding]);
+    padding = cluster.members.filter(({ isUp, isFrozen }) => isUp && !isFrozen).map(pad);
+    await watchFull(full, random.between(2_000, 4_000), told);
   } finally {
+    isOver = true;
     folders.forEach(freeDisk);
   }
+  // If the quorum needs a full disk, these commands commit only after it is freed.
+  await Promise.all(padding);
   return told.size > 0;
 }
 
