@@ -13,6 +13,7 @@ import {
   waitForClose,
   whenAborted,
 } from "../env/index.ts";
+import { type SendTrace, type Span, sendTracer } from "../tracing/index.ts";
 import type { LocalConsumer } from "./consumer.ts";
 import type { OnlineState } from "./online-state.ts";
 import { COUNT_FIELDS } from "./options.ts";
@@ -142,25 +143,67 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   }
 
   send(value: In, options?: Wait): Promise<void> {
+    return sendTracer.isActive ? this.#traceSend(value, options) : this.#sendOne(value, options);
+  }
+
+  sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Wait): Promise<void> {
+    return this.call(options, (signal) =>
+      sendTracer.isActive ? this.#traceSendMany(values, signal) : this.#sendMany(values, signal),
+    );
+  }
+
+  trySend(value: In): "queued" | "full" | "offline" {
+    return sendTracer.isActive ? this.#traceTrySend(value) : this.#trySend(value);
+  }
+
+  #traceSend(value: In, options: Wait | undefined): Promise<void> {
+    return sendTracer.trace({ stream: this.#node.name, count: 0 }, (span) => this.#sendOne(value, options, span));
+  }
+
+  #traceSendMany(values: Iterable<In> | AsyncIterable<In>, signal: AbortSignal | undefined): Promise<void> {
+    return sendTracer.trace({ stream: this.#node.name, count: 0 }, (span) => {
+      const sending = this.#sendMany(values, signal, span);
+      sending.then(span.succeed, span.fail);
+      return sending;
+    });
+  }
+
+  #traceTrySend(value: In): "queued" | "full" | "offline" {
+    return sendTracer.trace({ stream: this.#node.name, count: 0 }, (span) => {
+      const outcome = this.#trySend(value, span);
+      span.succeed();
+      return outcome;
+    });
+  }
+
+  #sendOne(value: In, options: Wait | undefined, span?: Span<SendTrace>): Promise<void> {
     try {
-      const waiting = this.#send(value, signalOf(options), this.#functions.keep);
+      const waiting = this.#send(value, signalOf(options), this.#functions.keep, span);
+      if (waiting !== undefined) {
+        if (span !== undefined) waiting.then(span.succeed, span.fail);
+        return allowUnhandled(waiting, options?.signal);
+      }
       // Most values are queued immediately, and need no wait that can be aborted.
-      return waiting === undefined ? Promise.resolve() : allowUnhandled(waiting, options?.signal);
+      span?.succeed();
+      return Promise.resolve();
     } catch (cause) {
+      span?.fail(cause);
       return allowUnhandled(Promise.reject(cause), options?.signal);
     }
   }
 
-  sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Wait): Promise<void> {
-    return this.call(options, (signal) => this.#sendMany(values, signal));
-  }
-
-  trySend(value: In): "queued" | "full" | "offline" {
+  #trySend(value: In, span?: Span<SendTrace>): "queued" | "full" | "offline" {
     this.#assertOpen();
-    return this.#node.trySend(value, this.#functions);
+    const outcome = this.#node.trySend(value, this.#functions);
+    if (span !== undefined && outcome === "queued") span.message.count++;
+    return outcome;
   }
 
-  async #sendMany(values: Iterable<In> | AsyncIterable<In>, signal: AbortSignal | undefined): Promise<void> {
+  async #sendMany(
+    values: Iterable<In> | AsyncIterable<In>,
+    signal: AbortSignal | undefined,
+    span?: Span<SendTrace>,
+  ): Promise<void> {
     const kinds = Object(values) as object;
     // The next value is requested only after this one is queued, so the caller has no reason to change this one before.
     // No copy is needed.
@@ -168,14 +211,14 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
     if (Symbol.asyncIterator in kinds) {
       return this.waits.run(signal, async (either) => {
         for await (const value of untilAborted(values as AsyncIterable<In>, either))
-          await this.#send(value, either, borrow);
+          await this.#send(value, either, borrow, span);
       });
     }
     if (!(Symbol.iterator in kinds))
       throw badOption("values", "must be an iterable, such as an array; use `send` for a single value");
     // Most values are queued immediately, so the loop awaits only when the tick's budget is spent or a queue is full.
     for (const value of values as Iterable<In>) {
-      const waiting = this.#send(value, signal, borrow);
+      const waiting = this.#send(value, signal, borrow, span);
       if (waiting !== undefined) await waiting;
     }
   }
@@ -189,11 +232,19 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   }
 
   /** Returns undefined if the value was queued immediately. */
-  #send(value: In, signal: AbortSignal | undefined, hold: ProducerCallbacks["keep"]): Promise<void> | undefined {
+  #send(
+    value: In,
+    signal: AbortSignal | undefined,
+    hold: ProducerCallbacks["keep"],
+    span: Span<SendTrace> | undefined,
+  ): Promise<void> | undefined {
     signal?.throwIfAborted();
     // Only a value that waits has to be notified when the handle is closed.
-    if (this.trySend(value) === "queued") return undefined;
-    return this.waits.run(signal, (either) => this.#node.sendLater(value, hold, either));
+    if (this.#trySend(value, span) === "queued") return undefined;
+    const waiting = this.waits.run(signal, (either) => this.#node.sendLater(value, hold, either));
+    // The caller handles a rejection.
+    if (span !== undefined) waiting.then(() => span.message.count++).catch(() => {});
+    return waiting;
   }
 
   #assertOpen(): void {

@@ -132,6 +132,10 @@ export class LocalProducer {
     });
   }
 
+  get name(): string {
+    return this.#o.runtime.name;
+  }
+
   get channels(): readonly Channel[] {
     return [...this.#served()].map(({ peer, subscriber: { queue: outlet }, sinceUs }) => ({
       peer,

@@ -10,6 +10,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   identity: 0.1,
   wire: 0.2,
   metrics: 0.2,
+  tracing: 0.2,
   raft: 1,
   transport: 1,
   storage: 2,

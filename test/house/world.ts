@@ -24,6 +24,7 @@ const MODULES: Readonly<Record<string, ReadonlySet<string> | undefined>> = {
   "node:util": undefined,
   "node:events": undefined,
   "node:diagnostics_channel": undefined,
+  "node:async_hooks": names("AsyncResource"),
   "node:crypto": names(
     "createHash createHmac createPublicKey createPrivateKey sign verify timingSafeEqual hkdfSync KeyObject X509Certificate",
   ),

@@ -8,6 +8,7 @@ import {
   withAnySignal,
 } from "../../env/index.ts";
 import { type Deadline, type Group, mayStayUnhandledIn, type Positioned, writeRefused } from "../../groups/index.ts";
+import { commandTracer } from "../../tracing/index.ts";
 import {
   type CallOutcome,
   type CollectionsMachine,
@@ -218,13 +219,13 @@ export class Sender {
       failed === undefined ? (endUs - beganUs) * (1 - WAIT_PART) : Number.POSITIVE_INFINITY,
     );
     let conflicts = 0;
-    const again = async (): Promise<WriteOutcome> => {
+    const again = commandTracer.keepContext(async (): Promise<WriteOutcome> => {
       // Without its notes the failure is final. The command still frees the call's place in the line.
       if (attempt.failure !== undefined && this.open.isOvertaken(now)) attempt = { ...now, notes: NO_NOTES };
       else if (attempt.isComputed === true) attempt = request();
       beganUs = this.#nowUs;
       return this.#send(attempt, first, conflicts > 0, this.#left(endUs, signal), (waitEndUs - beganUs) / 1_000);
-    };
+    });
     // With less time left than an attempt takes, another one would end without an answer.
     const inTurn = (isHeld: boolean): Promise<WriteOutcome> =>
       this.#turns.wait({ first, request: attempt, isHeld, waitEndUs, lastUs: endUs - attemptUs, signal }, again);

@@ -6,6 +6,7 @@ import {
   noLeaderBeforeDeadline,
   type Positioned,
 } from "../../groups/index.ts";
+import { commandTracer } from "../../tracing/index.ts";
 import { KEYED_KINDS, KIND, type Put } from "../state/index.ts";
 import { encodedBytesMax } from "../writes.ts";
 import type { Access, Request } from "./access.ts";
@@ -115,11 +116,11 @@ export class VersionGate {
         stopListening?.();
       };
       const held: Held = {
-        send: () => {
+        send: commandTracer.keepContext(() => {
           end();
           const leftMs = Math.max(1, timeoutMs - (env.clock.monotonicUs() - beganUs) / 1_000);
           send(request, { signal }, leftMs).then(resolve, reject);
-        },
+        }),
         fail: (error) => {
           end();
           reject(error);

@@ -44,6 +44,10 @@ export function releaseLock(collection: string, key: Key, number: number): Relea
 
 const KINDS = [KIND.locks];
 
+export function isLockOperation({ code }: Operation): boolean {
+  return code === acquire.code || code === release.code;
+}
+
 const acquire = operationType<Acquire>({
   code: 30,
   command: "write",

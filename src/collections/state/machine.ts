@@ -8,6 +8,7 @@ import {
 import type { Write, WriteAnswer } from "./command.ts";
 import { DUTIES } from "./duties.ts";
 import { KINDS } from "./kinds.ts";
+import { isLockOperation } from "./lock-operations.ts";
 import type { OperationType } from "./operation.ts";
 import type { Room } from "./room.ts";
 import { captureState, dropClaims, hasDeadlines, restoreState, StateBuilder } from "./snapshot.ts";
@@ -47,10 +48,17 @@ export function collectionsMachine(types: OperationTypes = OPERATION_TYPES, room
     intake: () => new StateBuilder(types, room),
     prepare: (value) => value as Write,
     nameOf: (write) => types.commandOf(write),
+    traceName: (write) => tracedCollection(types, write as Write),
     inputOf: (write) => write,
   });
   const definition = { name: NAME, commands: {}, queries: {}, state: create, "~stateMachine": { create } };
   return attachRuntime(definition, runtime);
+}
+
+/** The collection that the application writes to. Housekeeping has none, because its timers run in the async context of an unrelated call. */
+function tracedCollection(types: OperationTypes, { operations, notes }: Write): string | undefined {
+  if (operations.length === 0) return notes[0]?.collection;
+  return operations.findLast((one) => isLockOperation(one) || types.of(one).isDuty !== true)?.collection;
 }
 
 class Machine implements StateMachine<Write, StateQuery, WriteAnswer, CollectionsState | undefined> {

@@ -22,9 +22,9 @@ let cryptoJobs: { readonly type: string; readonly resource: object }[] = [];
 
 /**
  * Async resources that touch nothing outside of the thread. Newer versions of Node create `STREAM_END_OF_STREAM` for
- * each caller that waits for the end of a stream; it only binds a callback to its context.
+ * each caller that waits for the end of a stream; it only binds a callback to its context, as our own `mosaik` does.
  */
-const HARMLESS = new Set(["PROMISE", "TickObject", "Microtask", "STREAM_END_OF_STREAM"]);
+const HARMLESS = new Set(["PROMISE", "TickObject", "Microtask", "STREAM_END_OF_STREAM", "mosaik"]);
 /** `node:crypto` also creates these for synchronous calls, whose results depend only on their arguments. */
 const CRYPTO_JOBS = new Set(["SIGNREQUEST", "HASHREQUEST", "DERIVEBITSREQUEST"]);
 

@@ -12,7 +12,8 @@ import {
   withTimeout,
 } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { type EncodedBatch, encodeBatch, valueFormOf } from "../entries/index.ts";
+import { type CommandTrace, commandTracer, type Span } from "../../tracing/index.ts";
+import { bytesOf, type EncodedBatch, encodeBatch, valueFormOf } from "../entries/index.ts";
 import { copyOf, type MachineRuntime, type Positioned } from "../machine/index.ts";
 import type { GroupMember } from "../member/index.ts";
 import type { RaftNode } from "../node/index.ts";
@@ -36,6 +37,7 @@ import type { Consistency, Deadline } from "./types.ts";
 /** Turns the application's calls into commands and reads, and their outcomes into results and errors. */
 export class ClientCalls {
   readonly #env: Env;
+  readonly #name: string;
   readonly #member: GroupMember;
   readonly #runtime: MachineRuntime;
   readonly #timeoutMs: number;
@@ -46,6 +48,7 @@ export class ClientCalls {
   /** @param options - `assertOpen` throws if the handle is closed. `mayStayUnhandled` is true for errors that may go unhandled */
   constructor(options: {
     env: Env;
+    name: string;
     member: GroupMember;
     runtime: MachineRuntime;
     timeoutMs: number;
@@ -54,6 +57,7 @@ export class ClientCalls {
     mayStayUnhandled: MayStayUnhandled;
   }) {
     this.#env = options.env;
+    this.#name = options.name;
     this.#selfId = options.selfId;
     this.#member = options.member;
     this.#runtime = options.runtime;
@@ -68,6 +72,22 @@ export class ClientCalls {
    * @param toResult - builds the result from their outcomes
    */
   submit<R>(values: readonly unknown[], options: Deadline, toResult: ResultOf<R>): Promise<Positioned<R>> {
+    return commandTracer.isActive ? this.#trace(values, options, toResult) : this.#submit(values, options, toResult);
+  }
+
+  #trace<R>(values: readonly unknown[], options: Deadline, toResult: ResultOf<R>): Promise<Positioned<R>> {
+    const name = values.length > 0 ? traceNameOf(this.#runtime, values[0]) : undefined;
+    if (name === undefined) return this.#submit(values, options, toResult);
+    const message = { group: this.#name, name, count: values.length };
+    return commandTracer.trace(message, (span) => this.#submit(values, options, toResult, span));
+  }
+
+  #submit<R>(
+    values: readonly unknown[],
+    options: Deadline,
+    toResult: ResultOf<R>,
+    span?: Span<CommandTrace>,
+  ): Promise<Positioned<R>> {
     const { signal } = options;
     try {
       signal?.throwIfAborted();
@@ -78,12 +98,13 @@ export class ClientCalls {
       if (!proposer.hasRoomFor(values, 0)) throw overloaded(values);
       const permission = this.#member.roles.bits === 0 ? undefined : this.#permissionOf(values);
       const batch = this.#encode(values);
+      if (span !== undefined) span.message.bytes = bytesOf(batch);
       // Form 2 has values that older members cannot read. `support` reports whether all members can apply the commands.
       const agreement = batch.form === 1 ? this.#supportOf(values) : this.#supportOfForm2(values);
       const support = permission === undefined ? agreement : both(permission, agreement);
       const beginUs = this.#env.clock.monotonicUs();
       const deadlineUs = beginUs + this.#timeoutOf(options.timeoutMs) * 1_000;
-      const parts = { batch, values, beginUs, deadlineUs, support, figures: this.#member.figures };
+      const parts = { batch, values, beginUs, deadlineUs, support, figures: this.#member.figures, span };
       const call = new PendingCall(parts, toResult, this.#mayStayUnhandled, signal);
       const operation = proposer.enqueue(call);
       if (signal !== undefined) call.listen((cause) => proposer.abandon(operation, cause));
@@ -91,6 +112,7 @@ export class ClientCalls {
       return call.promise;
     } catch (cause) {
       this.#member.figures.onFailed(cause);
+      span?.fail(cause);
       return allowUnhandled(Promise.reject(cause), signal, this.#mayStayUnhandled);
     }
   }
@@ -351,6 +373,13 @@ function isNamedBy(names: ReadonlySet<string>, value: unknown): boolean {
   if (typeof value !== "object" || value === null) return false;
   for (const name of Object.keys(value)) if (!names.has(name)) return false;
   return true;
+}
+
+/** Returns only names that the state machine declares, because the rest of a value may be secret. Does not run the command's schema. */
+function traceNameOf({ traceName, commandNames }: MachineRuntime, value: unknown): string | undefined {
+  if (traceName !== undefined) return traceName(value);
+  const isObject = typeof value === "object" && value !== null;
+  return commandNames.find((name) => (isObject ? Object.hasOwn(value, name) : value === name)) ?? "apply";
 }
 
 type Final = Exclude<BatchOutcome, { readonly type: "pending" }>;

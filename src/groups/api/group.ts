@@ -60,7 +60,16 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     const { env, runtime, selfId } = options;
     const mayStayUnhandled = mayStayUnhandledIn(this);
     const assertOpen = (): void => this.#assertOpen();
-    this.#calls = new ClientCalls({ env, member, runtime, timeoutMs, selfId, assertOpen, mayStayUnhandled });
+    this.#calls = new ClientCalls({
+      env,
+      name: this.name,
+      member,
+      runtime,
+      timeoutMs,
+      selfId,
+      assertOpen,
+      mayStayUnhandled,
+    });
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
     });

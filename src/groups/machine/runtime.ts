@@ -123,6 +123,7 @@ export interface RuntimeParts<C> {
   /** Undefined if queries have no names. @throws `bad-option` for an unknown query */
   readonly checkQuery?: (query: unknown) => void;
   readonly nameOf: (command: C) => string;
+  readonly traceName?: MachineRuntime["traceName"];
   readonly inputOf: (command: C) => unknown;
 }
 
@@ -150,6 +151,8 @@ export interface MachineRuntime {
   readonly checkQuery?: ((query: unknown) => void) | undefined;
   /** The name of the command in a value that `writeCommand` takes. */
   commandName(value: unknown): string;
+  /** Replaces the command's name in tracing messages. Returns undefined for housekeeping, which is not traced. */
+  readonly traceName?: ((value: unknown) => string | undefined) | undefined;
   /**
    * Decodes a command. Its bytes may come from a hostile peer, so a leader decodes each command before appending it,
    * which prevents one member from halting the others with garbage.
@@ -185,6 +188,7 @@ export function makeRuntime<C>(parts: RuntimeParts<C>): MachineRuntime {
     codecName: parts.codec.name,
     writeCommand: (writer, value) => writeCommand(parts, writer, value),
     checkQuery: parts.checkQuery,
+    traceName: parts.traceName,
     commandName: (value) => parts.nameOf(parts.prepare(value)),
     readCommand: (reader, bytes) => {
       const value = parts.codec.read(reader, bytes);

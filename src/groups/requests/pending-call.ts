@@ -1,4 +1,5 @@
 import { type MosaikError, mosaikError, whenAborted } from "../../env/index.ts";
+import type { CommandTrace, Span } from "../../tracing/index.ts";
 import type { CommandBatch } from "../entries/index.ts";
 import type { Positioned } from "../machine/index.ts";
 import type { AppliedBatch, CommandEffect } from "../replica/index.ts";
@@ -26,6 +27,7 @@ export class PendingCall<R> implements Submission {
   readonly ignoresResults: boolean;
   readonly #beginUs: number;
   readonly #figures: MemberFigures;
+  readonly #span: Span<CommandTrace> | undefined;
   readonly #resultOf: ResultOf<R>;
   readonly #mayStayUnhandled: MayStayUnhandled;
   readonly #signal: AbortSignal | undefined;
@@ -41,10 +43,12 @@ export class PendingCall<R> implements Submission {
       deadlineUs,
       support,
       figures,
+      span,
     }: Pick<Submission, "batch" | "values" | "deadlineUs" | "support"> & {
       /** When the application made the call. */
       readonly beginUs: number;
       readonly figures: MemberFigures;
+      readonly span?: Span<CommandTrace> | undefined;
     },
     resultOf: ResultOf<R>,
     mayStayUnhandled: MayStayUnhandled,
@@ -56,6 +60,7 @@ export class PendingCall<R> implements Submission {
     this.support = support;
     this.#beginUs = beginUs;
     this.#figures = figures;
+    this.#span = span;
     this.ignoresResults = (resultOf as unknown) === noResult;
     this.#resultOf = resultOf;
     this.#mayStayUnhandled = mayStayUnhandled;
@@ -74,8 +79,11 @@ export class PendingCall<R> implements Submission {
   onApplied(batch: AppliedBatch): void {
     this.#endListening();
     this.#figures.onApplied(this.#beginUs);
+    if (this.#span !== undefined) this.#span.message.position = batch.position;
     try {
-      this.#resolve({ position: batch.position, result: this.#resultOf(batch, this.values) });
+      const result = this.#resultOf(batch, this.values);
+      this.#span?.succeed();
+      this.#resolve({ position: batch.position, result });
     } catch (cause) {
       this.#fail(cause);
     }
@@ -90,6 +98,7 @@ export class PendingCall<R> implements Submission {
 
   #fail(cause: unknown): void {
     this.#figures.onFailed(cause);
+    this.#span?.fail(cause);
     // The application may not await the call, and an unhandled rejection would terminate the process.
     if (this.#mayStayUnhandled(cause, this.#signal)) this.promise.catch(ignore);
     this.#reject(cause);

@@ -1,0 +1,18 @@
+import { AsyncResource } from "node:async_hooks";
+
+/** The simulator's tripwire accepts async resources of this type. */
+const TYPE = "mosaik";
+
+/** The async context of the code that creates this object, which includes the store of every `AsyncLocalStorage`. */
+export class CapturedContext {
+  readonly #resource = new AsyncResource(TYPE);
+
+  run<A extends unknown[], R>(work: (...args: A) => R, ...args: A): R {
+    // Before Node 24, `enterWith` modifies the current resource. Each run gets a new one, so it cannot affect later runs.
+    return this.#resource.runInAsyncScope(newResource).runInAsyncScope(work, undefined, ...args);
+  }
+}
+
+function newResource(): AsyncResource {
+  return new AsyncResource(TYPE);
+}

@@ -1,0 +1,59 @@
+import type { PeerId } from "../identity/index.ts";
+
+/** What all messages on mosaik's tracing channels have. All events of one operation get the same object. */
+export interface Trace {
+  /** Why the operation failed. It is set before the `error` event. */
+  readonly error?: unknown;
+}
+
+/** The W3C trace context of a call, in the format of the HTTP headers with the same names. */
+export interface TraceContext {
+  traceparent?: string | undefined;
+  tracestate?: string | undefined;
+}
+
+/** The message of the tracing channel `mosaik.call`: a call to a service, on the caller's node. */
+export interface CallTrace extends Trace {
+  readonly service: string;
+  /** Fill this in `start` to send it with the call. Invalid values are not sent. */
+  readonly traceContext: TraceContext;
+  /** The size of the encoded request. It is set before `end`, unless the call fails earlier. */
+  readonly requestBytes?: number | undefined;
+  /** The last server that the call was sent to. It is set before `asyncEnd`, unless the call was never sent. */
+  readonly server?: PeerId | undefined;
+}
+
+/** The message of the tracing channel `mosaik.handler`: one run of a service's handler, on the server's node. */
+export interface HandlerTrace extends Trace {
+  readonly service: string;
+  readonly caller: PeerId;
+  /** What the caller sent. It is empty if the caller sent nothing valid. */
+  readonly traceContext: Readonly<TraceContext>;
+  /** The size of the encoded request. */
+  readonly requestBytes: number;
+  /**
+   * Set this in `start` to run the handler in a context, if your tracer does not expose an `AsyncLocalStorage` for `bindStore`. It must call
+   * `handler` before it returns.
+   */
+  runInContext?: ((handler: () => void) => void) | undefined;
+}
+
+/** The message of the tracing channel `mosaik.command`: one `execute`, `executeMany`, `feed` or `feedMany`, or one attempt at a collection write. */
+export interface CommandTrace extends Trace {
+  readonly group: string;
+  /** The name of the first command, or `apply` if it has none. For a collection write, the name of the collection. */
+  readonly name: string;
+  /** The number of commands. */
+  readonly count: number;
+  /** The size of the encoded commands. It is set before `end`, unless the call fails earlier. */
+  readonly bytes?: number | undefined;
+  /** The group's position after the commands. It is set before `asyncEnd` if they were committed. */
+  readonly position?: number | undefined;
+}
+
+/** The message of the tracing channel `mosaik.send`: one `send`, `sendMany` or `trySend` of a producer. */
+export interface SendTrace extends Trace {
+  readonly stream: string;
+  /** The number of values that were queued for consumers. It is final in `asyncEnd`. */
+  readonly count: number;
+}
