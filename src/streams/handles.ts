@@ -54,9 +54,15 @@ abstract class HandleBase {
     const { when } = whole.onlineState;
     this.when = requireCalls({
       online: (options) => this.call(options, (signal) => this.#until(signal, when.online)),
-      offline: (options) => this.call(options, (signal) => this.#untilOffline(signal)),
+      offline: (options) => this.call(options, (signal) => this.#untilOrClosed(signal, when.offline)),
       subscribed: (rule) =>
         this.call(rule, (signal) => this.#until(signal, (wait) => when.subscribed({ ...rule, ...wait })), COUNT_FIELDS),
+      unsubscribed: (rule) =>
+        this.call(
+          rule,
+          (signal) => this.#untilOrClosed(signal, (wait) => when.unsubscribed({ ...rule, ...wait })),
+          COUNT_FIELDS,
+        ),
     });
     this.closed = new Promise((resolve) => {
       this.#resolve = resolve;
@@ -109,10 +115,10 @@ abstract class HandleBase {
     return this.waits.run(signal, (either) => wait({ signal: either }));
   }
 
-  /** A closed handle is offline, so the end of the handle resolves this wait. */
-  async #untilOffline(signal: AbortSignal | undefined): Promise<void> {
+  /** A closed handle is offline and has no peers, so the end of the handle resolves this wait. */
+  async #untilOrClosed(signal: AbortSignal | undefined, wait: (wait: Wait) => Promise<void>): Promise<void> {
     try {
-      await this.#until(signal, this.#onlineState.when.offline);
+      await this.#until(signal, wait);
     } catch (cause) {
       if (cause !== this.waits.reason) throw cause;
     }
@@ -276,6 +282,11 @@ export class ConsumerHandle<Out> extends HandleBase implements Consumer<Out> {
       if (message === undefined) throw this.closedError();
       return message.value as Out;
     });
+  }
+
+  tryReceive(): Message<Out> | undefined {
+    if (this.isClosed || this.#node.onlineState.isClosed) throw this.closedError();
+    return this.#node.inbox.take() as Message<Out> | undefined;
   }
 
   messages(options: Wait & { readonly keepOpen?: boolean | undefined } = {}): AsyncIterable<Message<Out>> {

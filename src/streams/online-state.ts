@@ -52,16 +52,19 @@ export class OnlineState {
   readonly when: StreamWhen = {
     online: (wait = {}) => this.#until(() => this.#isOnline, wait),
     offline: (wait = {}) => this.#until(() => !this.#isOnline, wait),
-    subscribed: async ({ signal, ...count } = {}) => {
-      const rule = checkPeerCount(count, {}, "rule");
-      const endMeasuring = this.#measure(rule);
-      try {
-        await this.#until(() => !this.#isClosed && this.#has(rule), { signal });
-      } finally {
-        endMeasuring();
-      }
-    },
+    subscribed: (options = {}) => this.#untilPeers(options, (rule) => !this.#isClosed && this.#has(rule)),
+    unsubscribed: (options = {}) => this.#untilPeers(options, (rule) => this.#isClosed || !this.#has(rule, mayFit)),
   };
+
+  async #untilPeers({ signal, ...count }: PeerCount & Wait, holds: (rule: PeerCount) => boolean): Promise<void> {
+    const rule = checkPeerCount(count, {}, "rule");
+    const endMeasuring = this.#measure(rule);
+    try {
+      await this.#until(() => holds(rule), { signal });
+    } finally {
+      endMeasuring();
+    }
+  }
 
   /** Round trips are measured only while a rule asks for them. */
   #measure(rule: PeerCount): () => void {
@@ -89,13 +92,18 @@ export class OnlineState {
     }
   }
 
-  #has(rule: PeerCount): boolean {
+  #has(rule: PeerCount, matches: typeof fits = fits): boolean {
     const { minimumOf = 1 } = rule;
     let count = 0;
     for (const { peer } of this.#o.connected()) {
       if (count >= minimumOf) break;
-      if (fits(peer, rule)) count++;
+      if (matches(peer, rule)) count++;
     }
     return count >= minimumOf;
   }
+}
+
+/** Like `fits`, but an unknown round trip passes. Otherwise `unsubscribed` would resolve just because measuring has only started. */
+function mayFit(peer: Peer, rule: PeerCount): boolean {
+  return fits(peer, peer.rttMs === undefined ? { ...rule, maxRttMs: undefined } : rule);
 }

@@ -111,6 +111,11 @@ export type Channel = Readonly<{
 export type StreamWhen = Conditions<"online" | "offline"> & {
   /** Resolves once `minimumOf` connected peers (default: one) match the rule. @throws `closed` */
   subscribed(rule?: PeerCount & Wait): Promise<void>;
+  /**
+   * The opposite of `subscribed`: resolves once no connected peer matches the rule, or fewer than `minimumOf` do. Like `offline`, it also resolves when
+   * the handle closes. A peer satisfies `maxRttMs` until it has been measured.
+   */
+  unsubscribed(rule?: PeerCount & Wait): Promise<void>;
 };
 
 /**
@@ -160,6 +165,13 @@ export interface Consumer<Out> extends Handle, AsyncIterable<Out> {
    * @throws `closed`, or the reason of the signal
    */
   receive(options?: Wait): Promise<Out>;
+  /**
+   * Takes the next message without waiting, or returns `undefined` if none has arrived. Waiting `receive` calls and loops are served first. Values arrive
+   * only between event-loop ticks, so polling in a synchronous loop never sees a new one.
+   *
+   * @throws `closed`
+   */
+  tryReceive(): Message<Out> | undefined;
   /**
    * Iterates over the values, each with its producer and the number of values that were missed before it. An abort
    * rejects with the reason of the signal, and leaves the consumer open. With `keepOpen`, `break` leaves it open too.
