@@ -1,6 +1,9 @@
 // `mosaik listen`, `send` and `beacon` beside a program that uses the library.
-import { deepEqual, equal, match } from "node:assert/strict";
+import { deepEqual, equal, match, notEqual } from "node:assert/strict";
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { defineStream, Network } from "../../src/index.ts";
 import { endOf } from "../children.ts";
@@ -148,6 +151,27 @@ describe("mosaik beacon", () => {
     await once(child.stdout!, "data");
     child.kill("SIGKILL");
     match((await ended).stderr, /MOSAIK_SECRET is empty.*MOSAIK_REQUIRE_ROOTS_FILE is empty/s);
+  });
+
+  it("keeps its id in `--data-dir`, and ignores MOSAIK_DATA_DIR", async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "mosaik-beacon-"));
+    t.after(() => rmSync(folder, { recursive: true, force: true }));
+    /** Starts a beacon, bootstraps a node from the line that it prints, and returns the beacon's id. */
+    const idOf = async (...options: string[]): Promise<string | undefined> => {
+      const variables = { ...env, MOSAIK_BOOTSTRAP: "", MOSAIK_DATA_DIR: folder };
+      const child = startMosaik(["beacon", "--listen", "127.0.0.1:0", ...options], { env: variables });
+      const bootstrap = String(await once(child.stdout!, "data")).trim();
+      const node = await Network.create("shop", { secret: SECRET, listen: "127.0.0.1:0", bootstrap, logger: false });
+      const [beacon] = await node.discovery.when.found();
+      await node.close();
+      child.kill("SIGTERM");
+      await once(child, "exit");
+      equal(bootstrap.startsWith(`${beacon?.id}@`), options.length > 0);
+      return beacon?.id;
+    };
+    const id = await idOf("--data-dir", folder);
+    equal(await idOf("--data-dir", folder), id);
+    notEqual(await idOf(), id);
   });
 
   it("lets nodes find each other, and ends in order", async () => {

@@ -7,18 +7,25 @@ export const beacon = defineCommand({
   parameters: "",
   summary: "runs a bootstrap node for other nodes to connect to",
   details: `
-The node joins no group and stores nothing: it only helps nodes discover each
-other. Start it at a stable address, and set MOSAIK_BOOTSTRAP to that address on
-all other nodes. It runs until you stop it.`,
+The node joins no group: it only helps nodes discover each other. Start it at a
+stable address, and set MOSAIK_BOOTSTRAP to that address on all other nodes. It
+runs until you stop it.
+
+With --data-dir, it keeps its peer id across restarts, and prints its addresses
+as ID@HOST:PORT. Nodes that use this form accept no other peer at that address.
+It ignores MOSAIK_DATA_DIR, which may belong to a service on the same host.`,
   example: "mosaik beacon --listen 127.0.0.1:7000",
   usesNetwork: true,
   options: {
     listen: { type: "string", value: "HOST:PORT", help: "default: MOSAIK_LISTEN, or a free port" },
+    "data-dir": { type: "string", value: "DIR", help: "where to keep its key (default: a new id on every start)" },
   },
   async run(call) {
-    return asPeer(call, { listen: call.settings.listen, needsPeers: false }, async (network) => {
+    const dataDir = call.values["data-dir"];
+    return asPeer(call, { listen: call.settings.listen, dataDir, needsPeers: false }, async (network) => {
       const { addresses } = network.status();
-      call.output.print({ addresses, peer: network.peerId }, addresses.join("\n"));
+      const lines = dataDir === undefined ? addresses : addresses.map((address) => `${network.peerId}@${address}`);
+      call.output.print({ addresses, peer: network.peerId }, lines.join("\n"));
       const { asked } = call.signals;
       if (!asked.aborted) await once(asked, "abort");
       return EXIT.done;
