@@ -1,7 +1,7 @@
-// An order book as a replicated state machine: a plain class as the state, schema-validated commands, rejections and `watch`.
+// An order book as a replicated state machine: orders arrive on one stream, a plain class matches them, and fills leave on another.
 //
 //   node --import tsx examples/order-book.ts
-import { type Applied, command, defineMachine, MosaikError, Network, Rejection } from "mosaik";
+import { command, defineMachine, defineStream, MosaikError, Network, Rejection } from "mosaik";
 import { z } from "zod";
 
 const Order = z.object({
@@ -61,29 +61,58 @@ const OrderBook = defineMachine("order-book", {
   queries: { top: (book) => ({ bid: book.best("bid"), ask: book.best("ask") }) },
 });
 
+// Streams deliver at most once, so a crash or a lost connection can drop an order or a fill. Only the book is replicated. A client that needs an
+// acknowledgement calls `book.execute` instead.
+const Orders = defineStream("orders", { schema: Order });
+const Fills = defineStream<Fill>("fills");
+
 const network = await Network.fromEnv("exchange");
 const book = network.groups.join("eth-usdc", { machine: OrderBook, expect: 1 });
 
-const seen: Applied<typeof OrderBook>[] = [];
-const watching = (async () => {
-  for await (const entry of book.watch()) if (entry.type === "applied") seen.push(entry);
-})();
-
-await book.execute({ place: { id: 1, side: "ask", price: 101, quantity: 5 } });
-await book.execute({ place: { id: 2, side: "ask", price: 100, quantity: 5 } });
-const { result: fills, position } = await book.execute({ place: { id: 3, side: "bid", price: 101, quantity: 8 } });
-console.log(`order 3, at position ${position}: ${fills.map((fill) => `${fill.quantity} at ${fill.price}`).join(", ")}`);
-
-try {
-  await book.execute({ place: { id: 1, side: "bid", price: 1, quantity: 1 } });
-} catch (error) {
-  if (!MosaikError.is(error, "command-rejected")) throw error;
-  console.log(`order 1 again: ${error.details.reason}`);
+/** Places incoming orders in the book. Run it on one node, because every consumer of a stream gets every order. */
+async function placeOrders(): Promise<void> {
+  for await (const { value: order, missed } of network.streams.consume(Orders).messages()) {
+    if (missed > 0) console.warn(`${missed} orders were lost`);
+    try {
+      await book.execute({ place: order });
+    } catch (error) {
+      if (!MosaikError.is(error, "command-rejected")) throw error;
+      console.log(`order ${order.id} rejected: ${error.details.reason}`);
+    }
+  }
 }
 
-const { result } = await book.executeMany([{ cancel: 1 }, { place: { id: 5, side: "bid", price: 99, quantity: 10 } }]);
+/** Publishes the fills of committed orders. Matching never waits for a subscriber: fills that no consumer can take are dropped. */
+async function publishFills(): Promise<void> {
+  const producer = network.streams.produce(Fills, { onlineWhen: { minimumOf: 0 }, lagging: "drop-oldest" });
+  for await (const entry of book.watch()) {
+    if (entry.type === "reset") console.warn("some fills were not published");
+    else if (entry.name === "place") await producer.sendMany(entry.result);
+  }
+}
+
+const exchange = Promise.all([placeOrders(), publishFills()]);
+
+// A trader. It needs only the two streams, so it could run on any node of the network.
+const fills = network.streams.consume(Fills);
+await fills.when.subscribed();
+await network.streams.produce(Orders).sendMany([
+  { id: 1, side: "ask", price: 101, quantity: 5 },
+  { id: 2, side: "ask", price: 100, quantity: 5 },
+  { id: 2, side: "ask", price: 100, quantity: 5 },
+  { id: 3, side: "bid", price: 101, quantity: 8 },
+]);
+
+let unfilled = 8;
+for await (const { bid, ask, quantity, price } of fills) {
+  console.log(`order ${bid} bought ${quantity} at ${price} from order ${ask}`);
+  unfilled -= quantity;
+  if (unfilled === 0) break;
+}
+
+// Commands that are executed directly return their results.
+const { result } = await book.executeMany([{ cancel: 1 }, { place: { id: 4, side: "bid", price: 99, quantity: 10 } }]);
 console.log(`cancelled: ${result[0]}; fills: ${result[1].length}; top:`, (await book.query("top")).result);
 
 await network.close();
-await watching;
-console.log(`applied: ${seen.map((entry) => entry.name).join(", ")}`);
+await exchange;

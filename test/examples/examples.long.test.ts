@@ -6,16 +6,16 @@ import { describe, it } from "node:test";
 import { freePort, linesOf, spawnProgram } from "../children.ts";
 
 describe("the examples run as they are", () => {
-  it("order-book.ts matches orders, and ends", async () => {
+  it("order-book.ts matches a stream of orders, streams the fills, and ends", async () => {
     const child = spawnProgram("examples/order-book.ts");
     const closed = once(child, "close");
     const lines: string[] = [];
     for await (const line of linesOf(child)) lines.push(line);
     deepEqual(lines, [
-      "order 3, at position 3: 5 at 100, 3 at 101",
-      "order 1 again: duplicate-order",
+      "order 2 rejected: duplicate-order",
+      "order 3 bought 5 at 100 from order 2",
+      "order 3 bought 3 at 101 from order 1",
       "cancelled: true; fills: 0; top: { bid: 99, ask: undefined }",
-      "applied: place, place, place, cancel, place",
     ]);
     deepEqual(await closed, [0, null]);
   });
