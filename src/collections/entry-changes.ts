@@ -198,5 +198,10 @@ function entriesOf(collection: Collection | undefined): KeyedCollection["entries
 }
 
 function bytesOf({ key, before, after }: EntryChange): number {
-  return CHANGE_BYTES + keySize(key) + ((after ?? before)?.value.length ?? 0);
+  return changeBytes(key, (after ?? before)?.value ?? "");
+}
+
+/** What a queued change counts toward `LIMITS.watchBytesMax`. @param value - encoded */
+export function changeBytes(key: Key, value: string): number {
+  return CHANGE_BYTES + keySize(key) + value.length;
 }

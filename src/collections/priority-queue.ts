@@ -1,10 +1,11 @@
-import { badOption, checkFields, kindOf, type Options } from "../env/index.ts";
-import type { Deadline } from "../groups/index.ts";
+import { badOption, checkFields, kindOf, type Options, type Subscription } from "../env/index.ts";
+import type { Deadline, Reset } from "../groups/index.ts";
 import type { Schema } from "../wire/index.ts";
 import { type CollectionDefinition, defineCollection, unknownIn } from "./definition.ts";
 import { type Key, parseKey } from "./keys.ts";
 import type { Access } from "./member/access.ts";
-import type { KeyOptions, LeaseOptions, ValueOptions, WriteOptions, Written } from "./options.ts";
+import type { KeyOptions, LeaseOptions, ValueOptions, WatchOptions, WriteOptions, Written } from "./options.ts";
+import { type RankingChange, RankingChanges } from "./ranking-changes.ts";
 import { writeMethods } from "./read-only.ts";
 import {
   KIND,
@@ -19,10 +20,12 @@ import {
   type WriteAnswer,
 } from "./state/index.ts";
 import { Values } from "./values.ts";
-import { asBoolean, asNumber, CONDITIONAL, LEASED, type Method, OR_FALSE, write } from "./writes.ts";
+import { asBoolean, asNumber, CONDITIONAL, checkOptions, LEASED, type Method, OR_FALSE, write } from "./writes.ts";
 
 /** An item of a priority queue. */
 export type Ranked<K, V> = Readonly<{ key: K; value: V; priority: number }>;
+/** An item of a priority queue that was written or removed. An eviction is a `delete` that follows the `set` that caused it. */
+export type PriorityQueueChange<K, V> = Ranked<K, V> & Readonly<{ type: "set" | "delete"; position: number }>;
 /** Priorities that are at least `from`, and less than `below`. */
 export type Range = Options<{ from: number; below: number }>;
 
@@ -55,6 +58,11 @@ export interface PriorityQueue<K, V, In = V> extends Iterable<Ranked<K, V>> {
   takeMin(options?: LeaseOptions): Written<Ranked<K, V> | undefined>;
   /** Removes the item with the highest priority, which only this caller receives. The result is `undefined` if the queue is empty. */
   takeMax(options?: LeaseOptions): Written<Ranked<K, V> | undefined>;
+  /**
+   * Subscribes to changes. Applying them in order always yields the current state. A watcher that is more than 32 MiB behind, or whose node catches up from
+   * a snapshot, gets a `reset`: clear your copy, because a `set` for every item follows, lowest first.
+   */
+  watch(options?: WatchOptions<K>): Subscription<PriorityQueueChange<K, V> | Reset>;
 }
 
 /**
@@ -99,6 +107,7 @@ const METHOD = {
   deleteRange: { name: "deleteRange", takes: LEASED, spelling: CONDITIONAL },
   takeMin: { name: "takeMin", takes: LEASED, spelling: CONDITIONAL },
   takeMax: { name: "takeMax", takes: LEASED, spelling: CONDITIONAL },
+  watch: { name: "watch", takes: ["signal", "initial", "where"] },
 } satisfies Record<string, Method>;
 
 interface PriorityQueueParts<K, V, In> {
@@ -196,6 +205,17 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
 
   takeMax(options: LeaseOptions = {}): Written<Ranked<K, V> | undefined> {
     return this.#take(false, options);
+  }
+
+  watch(options: WatchOptions<K> = {}): Subscription<PriorityQueueChange<K, V> | Reset> {
+    checkOptions(this.#access, METHOD.watch, options);
+    const { initial, where = () => true, signal } = options;
+    // Also throws if this member cannot serve reads yet.
+    const now = this.#read();
+    const eventOf = ({ type, item, position }: RankingChange) => ({ type, ...this.#ranked(item), position });
+    const changes = new RankingChanges((key) => where(key as K), eventOf);
+    if (initial === true) changes.begin(now);
+    return this.#access.watch(this.#parts.name, changes, { signal });
   }
 
   #take(isLowest: boolean, options: LeaseOptions): Written<Ranked<K, V> | undefined> {

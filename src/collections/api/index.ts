@@ -17,7 +17,13 @@ export type {
   WriteOptions,
   Written,
 } from "../options.ts";
-export { definePriorityQueue, type PriorityQueue, type Range, type Ranked } from "../priority-queue.ts";
+export {
+  definePriorityQueue,
+  type PriorityQueue,
+  type PriorityQueueChange,
+  type Range,
+  type Ranked,
+} from "../priority-queue.ts";
 export type { ReadsOf } from "../read-only.ts";
 export { defineSet, type ReplicatedSet, type SetChange } from "../set.ts";
 export type { On, WritesOf } from "../transaction.ts";
