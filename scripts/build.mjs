@@ -152,7 +152,7 @@ async function sharedFiles(bundle) {
   const { output } = await bundle.generate({ format: "es" });
   const chunks = output.filter(({ type }) => type === "chunk");
   const library = modulesLoadedWith(join(ROOT, "src", "index.ts"), chunks);
-  const node = modulesLoadedWith(join(ROOT, "src", "network", "node.ts"), chunks);
+  const node = modulesLoadedWith(join(ROOT, "src", "network", "open-node.ts"), chunks);
   const visitor = await visitorModules();
   const fileOf = (path) => {
     if (library.has(path)) return "library";

@@ -137,7 +137,7 @@ async function create(name: string, options: NetworkOptions, warnings: readonly 
   warnOfOptions(options, checked);
   // Nearly all of the library is behind this import, so an application that creates no network starts faster. The
   // environment is imported above: it keeps Node's timers, which a test suite may have mocked since.
-  const { openNode } = await import("./node.ts");
+  const { openNode } = await import("./open-node.ts");
   return asNetwork(await openNode(realEnv(), name, checked));
 }
 

@@ -4,7 +4,6 @@ import {
   type Discovery,
   type DiscoveryService,
   describePeer,
-  isNodeName,
   issueTickets,
   type Ticket,
 } from "../discovery/index.ts";
@@ -17,10 +16,8 @@ import {
   type Env,
   EventLog,
   explainTimeout,
-  hostName,
   type Logger,
   MosaikError,
-  memoryBytes,
   mosaikError,
   orAborted,
   type Problem,
@@ -28,7 +25,6 @@ import {
   requireCalls,
   Scope,
   showAs,
-  stderrLogger,
   type Wait,
   waitForClose,
 } from "../env/index.ts";
@@ -40,29 +36,20 @@ import {
   type Groups,
   type PendingRestores,
 } from "../groups/index.ts";
-import { Identity, type PeerId, UniqueId } from "../identity/index.ts";
+import { type Identity, type PeerId, UniqueId } from "../identity/index.ts";
 import { offerInspection, peersWithoutFirstSecret } from "../inspection/server/index.ts";
-import { OperatorDesk, performTask, RestoreFolder } from "../operate/index.ts";
-import {
-  type DataDirectory,
-  type DiskFigures,
-  memoryStorageFactory,
-  openDataDirectory,
-  realFileSystem,
-  type StorageFactory,
-} from "../storage/index.ts";
+import { OperatorDesk, performTask } from "../operate/index.ts";
+import type { DataDirectory, DiskFigures, StorageFactory } from "../storage/index.ts";
 import { StreamRegistry, type Streams } from "../streams/index.ts";
-import { type CountingEndpoint, createEndpoint, type Transport, tlsTransport } from "../transport/index.ts";
+import { type CountingEndpoint, createEndpoint, type Transport } from "../transport/index.ts";
 import { INTERNALS, type NodeInternals } from "./internals.ts";
 import { NetworkMetrics } from "./metrics.ts";
 import { type CheckedOptions, checkNetworkOptions, type NetworkOptions, type NetworkUpdate } from "./options.ts";
 import { RememberedVoters, type SmallFile } from "./remembered-voters.ts";
-import { checkRuntime } from "./runtime.ts";
 import { checkSharedPort } from "./shared-port.ts";
-import { takeOver } from "./takeover.ts";
 import { NetworkUpdates } from "./updates.ts";
-import { closeBeforeExit, waitForSuccessor, warnOfPm2Settings } from "./worker-process.ts";
-import { markInUse, slotsOf } from "./worker-slots.ts";
+import { waitForSuccessor } from "./worker-process.ts";
+import { markInUse } from "./worker-slots.ts";
 
 /** The environment of a node: clock, network, storage and identity. The simulator provides its own. */
 export interface World {
@@ -99,71 +86,13 @@ export interface World {
   readonly close?: (() => Promise<void>) | undefined;
 }
 
-/**
- * The environment of a real process. Without a data directory the groups are in memory, and without an identity as well
- * the node is a new peer.
- */
-async function realWorld(env: Env, { dataDir, identity: seed, slot }: CheckedOptions): Promise<World> {
-  const host = hostName();
-  const common = {
-    env,
-    transport: (options: Parameters<World["transport"]>[0]) =>
-      tlsTransport({ ...options, shared: slot?.sharedAddress }),
-    hostName: isNodeName(host) ? host : undefined,
-    logger: stderrLogger(),
-    memoryBytes,
-  };
-  if (dataDir === undefined) {
-    const identity = Identity.fromSeed(seed ?? env.random.bytes(32));
-    return { ...common, identity, storage: memoryStorageFactory(env), hasLastingIdentity: seed !== undefined };
-  }
-  const directory = await openDataDirectory(env, dataDir);
-  try {
-    const identity = Identity.fromSeed(await directory.loadOrCreateSecret());
-    const { storage, disk } = directory;
-    const stored = { storage, hasLastingIdentity: true, notes: directory.notes("voters"), disk, dataDir: directory };
-    const backups = new RestoreFolder(realFileSystem(), directory.path);
-    return { ...common, ...stored, backups, identity, close: () => directory.close() };
-  } catch (error) {
-    await directory.close();
-    throw error;
-  }
-}
-
-/** Starts a node on the real clock, network and disk. */
-export async function openNode(env: Env, name: string, options: CheckedOptions): Promise<Node> {
-  checkRuntime(options.dataDir);
-  warnOfPm2Settings(options);
-  const slots = () => slotsOf(options);
-  const node = await takeOver(env, options, slots, async (slot, mayBeTaken) => {
-    const world = await realWorld(env, slot);
-    // Starting a node may call a ticket issuer, which should not happen for each attempt.
-    if (mayBeTaken) await checkPort(world, slot.listen);
-    return startNode(name, slot, world);
-  });
-  if (options.workers !== undefined) closeBeforeExit(node);
-  return node;
-}
-
-/** Releases the world if the port is taken. @throws `address-in-use`, `bad-option` */
-async function checkPort({ env, identity, close }: World, listen: string): Promise<void> {
-  const transport = tlsTransport({ env, identity, listen });
-  try {
-    await transport.listen([], (connection) => connection.destroy());
-  } catch (error) {
-    await close?.();
-    throw error;
-  } finally {
-    await transport.close();
-  }
-}
-
 /** As `openNode`, in a given environment. The environment decides where data is stored, regardless of `dataDir`. */
 export async function createNode(name: string, options: NetworkOptions, world: World): Promise<Node> {
   return startNode(name, checkNetworkOptions(name, options, world.logger), world);
 }
 
-async function startNode(name: string, options: CheckedOptions, world: World): Promise<Node> {
+/** Releases the world if the node cannot start. */
+export async function startNode(name: string, options: CheckedOptions, world: World): Promise<Node> {
   try {
     const node = new Node(name, options, await issueTickets(options.tickets, world.identity.peerId), world);
     await node.start();

@@ -1,15 +1,22 @@
 import { asList, type Peer } from "../discovery/index.ts";
 import { LIMITS, type MosaikError, mosaikError, Scope } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
+import {
+  candidateOf,
+  closeOfDial,
+  MatchingDriver,
+  OnlineState,
+  type OwnerEffect,
+  type PeerLink,
+  ProducerSelection,
+  type ProducerSelectionEffect,
+} from "../matching/index.ts";
 import { LinkRefused } from "../transport/index.ts";
 import { CLOSE, DecodeError, type LinkClose, type Validated } from "../wire/index.ts";
-import type { StreamContext, StreamLink } from "./context.ts";
+import type { StreamContext } from "./context.ts";
 import { checkArrived, type EncodedValue, readValue, type StreamRuntime } from "./define.ts";
 import { Inbox, InvalidValue, SavedProgress, StreamDecoder } from "./delivery/index.ts";
-import { ProducerSelection, type ProducerSelectionEffect } from "./matching/index.ts";
-import { candidateOf, MatchingDriver, type OwnerEffect } from "./matching-driver.ts";
 import { decodeAbilities, encodeConsumerHello, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
-import { OnlineState } from "./online-state.ts";
 import type { CheckedConsumerOptions } from "./options.ts";
 import type { Channel } from "./types.ts";
 
@@ -18,7 +25,7 @@ interface ProducerLink {
   readonly id: PeerId;
   readonly controller: AbortController;
   readonly decoder: StreamDecoder;
-  link: StreamLink | undefined;
+  link: PeerLink | undefined;
   /** When the producer admitted this consumer. */
   sinceUs: number | undefined;
 }
@@ -232,7 +239,7 @@ export class LocalConsumer {
       try {
         this.#adopt(source, await this.#dial(source));
       } catch (cause) {
-        if (this.#linked.get(id) === source) this.#onClosed(source, closeOf(cause));
+        if (this.#linked.get(id) === source) this.#onClosed(source, closeOfDial(cause));
       }
     });
   }
@@ -252,7 +259,7 @@ export class LocalConsumer {
     return checked;
   }
 
-  async #dial({ id, controller }: ProducerLink): Promise<StreamLink> {
+  async #dial({ id, controller }: ProducerLink): Promise<PeerLink> {
     const { endpoint, directory, dialLocal, connectionCap } = this.#context;
     const { stream, runtime, criteria } = this.#o;
     const opening = { stream, codec: runtime.codec.name, criteria: criteria?.bytes, criteriaForm: criteria?.form ?? 1 };
@@ -269,7 +276,7 @@ export class LocalConsumer {
   }
 
   /** A 0.1.0 producer ignores these criteria, and would send all values. */
-  #turnAway(link: StreamLink): never {
+  #turnAway(link: PeerLink): never {
     const close = { code: CLOSE.streamMismatch, reason: "the producer cannot read these criteria" };
     link.start({ onFrame: () => {}, onClose: () => {} });
     void link.close(close.code, close.reason);
@@ -279,7 +286,7 @@ export class LocalConsumer {
     throw new LinkRefused({ ...close, by: "us" });
   }
 
-  #adopt(source: ProducerLink, link: StreamLink): void {
+  #adopt(source: ProducerLink, link: PeerLink): void {
     const isWanted = this.#linked.get(source.id) === source && !this.#isClosed;
     source.link = link;
     link.start({
@@ -399,8 +406,4 @@ export class LocalConsumer {
     this.#linked.delete(id);
     if (decoder.progress !== undefined) this.#progress.keep(id, decoder.progress, this.#driver.nowMs);
   }
-}
-
-function closeOf(cause: unknown): Pick<LinkClose, "code" | "by"> {
-  return cause instanceof LinkRefused ? cause.close : { code: CLOSE.unexpectedClose, by: "none" };
 }

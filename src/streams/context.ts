@@ -1,8 +1,7 @@
 import type { PeerDirectory } from "../discovery/index.ts";
 import type { Env, Logger } from "../env/index.ts";
+import type { ConnectionCap, PeerLink } from "../matching/index.ts";
 import type { Endpoint } from "../transport/index.ts";
-import type { Link } from "../wire/index.ts";
-import type { ConnectionCap } from "./connection-cap.ts";
 import type { ConsumerHello } from "./messages.ts";
 
 /** Shared by all producers and consumers of a network on this node, except for `counters`. */
@@ -17,14 +16,8 @@ export interface StreamContext {
   /** Reports an error that neither a user function nor a peer caused. */
   readonly onBug: (cause: unknown) => void;
   /** Links to a producer on this node, as `Endpoint.dial` does for other nodes. @throws LinkRefused */
-  readonly dialLocal: (opening: ConsumerHello) => StreamLink;
+  readonly dialLocal: (opening: ConsumerHello) => PeerLink;
 }
-
-/** The part of a link that streams use. Links to other nodes and links within this node both have it. */
-export type StreamLink = Pick<
-  Link,
-  "remoteId" | "isOpen" | "sentBytes" | "queuedBytes" | "start" | "send" | "sendEncoded" | "pause" | "resume" | "close"
->;
 
 /**
  * Counters of a stream, which only grow. `itemsSent`, `bytesSent` and `itemsDropped` cover links that have ended.

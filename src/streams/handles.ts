@@ -13,10 +13,9 @@ import {
   waitForClose,
   whenAborted,
 } from "../env/index.ts";
+import { COUNT_FIELDS, type OnlineState } from "../matching/index.ts";
 import { type SendTrace, type Span, sendTracer } from "../tracing/index.ts";
 import type { LocalConsumer } from "./consumer.ts";
-import type { OnlineState } from "./online-state.ts";
-import { COUNT_FIELDS } from "./options.ts";
 import type { LocalProducer } from "./producer.ts";
 import type { ProducerCallbacks } from "./producer-callbacks.ts";
 import type { Channel, Consumer, Message, Producer, StreamWhen } from "./types.ts";

@@ -3,7 +3,7 @@
  * backpressure.
  *
  * A node that produces a stream advertises it in its catalog entry. A consumer selects producers by tags and rules,
- * dials each of them, and is admitted or rejected (`matching/`). Then the values flow (`delivery/`).
+ * dials each of them, and is admitted or rejected (`src/matching`). Then the values flow (`delivery/`).
  *
  * The path of a value, from `producer.send` to `consumer.receive`:
  *
@@ -11,12 +11,12 @@
  * 2. `LocalProducer`: checks the schema, and keeps the order of the values that wait.
  * 3. `Fanout`: finds the consumers by `matches`, and encodes the value once into the chunk of each `Lane`.
  * 4. `ConsumerQueue`: the queue of one consumer. When it is full, `lagging` decides.
- * 5. The link, or `LocalEnd` on the same node.
+ * 5. The link, or a local link on the same node.
  * 6. `LocalConsumer`: reads a link only while there is room.
  * 7. `StreamDecoder`: decodes the value, checks the schema, and counts the values that were missed.
  * 8. `Inbox`: the queue of the consuming application, which `ConsumerHandle` reads.
  *
- * `matching/` and `delivery/` are pure. `LocalProducer` and `LocalConsumer` drive them, and `StreamRegistry` opens
+ * The matching cores and `delivery/` are pure. `LocalProducer` and `LocalConsumer` drive them, and `StreamRegistry` opens
  * both. docs/internals/streams.md describes the frames, states and limits.
  */
 export { defineStream } from "./define.ts";

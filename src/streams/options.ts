@@ -1,5 +1,6 @@
 import { type AdmissionRule, checkRule, type Peer, type PeerCount } from "../discovery/index.ts";
-import { badOption, checkFields, checkSynchronous, LIMITS, parseNumber } from "../env/index.ts";
+import { badOption, checkFields, checkSynchronous, LIMITS } from "../env/index.ts";
+import { checkCount, checkPeerCount, RULE_FIELDS } from "../matching/index.ts";
 import type { ConsumerOptions, Lagging, ProducerOptions } from "./types.ts";
 
 export interface CheckedProducerOptions {
@@ -21,9 +22,6 @@ export interface CheckedConsumerOptions {
   readonly onlineWhen: PeerCount;
 }
 
-const RULE = ["tags", "maxRttMs", "where", "ticket"];
-/** The fields of a `PeerCount`. */
-export const COUNT_FIELDS = ["tags", "maxRttMs", "where", "minimumOf"];
 const LAGGING: readonly Lagging[] = ["disconnect", "drop-oldest", "drop-newest", "wait"];
 const QUEUED_MAX = 1_000_000;
 
@@ -42,7 +40,7 @@ export function checkProducerOptions<In>(options: ProducerOptions<In>): CheckedP
   if (!LAGGING.includes(lagging)) throw badOption("lagging", `must be one of ${LAGGING.join(", ")}`);
   checkFunction("undelivered", undelivered);
   return {
-    require: checkRule("require", options.require, RULE),
+    require: checkRule("require", options.require, RULE_FIELDS),
     maxConsumers: checkCount(
       "maxConsumers",
       options.maxConsumers,
@@ -76,7 +74,7 @@ export function checkConsumerOptions(options: ConsumerOptions<unknown>): Checked
     throw badOption("onInvalid", "must be `skip` or `disconnect`");
   checkFunction("prefer", prefer);
   return {
-    require: checkRule("require", options.require, RULE),
+    require: checkRule("require", options.require, RULE_FIELDS),
     maxProducers:
       options.maxProducers === undefined ? undefined : checkCount("maxProducers", options.maxProducers, 1, QUEUED_MAX),
     prefer,
@@ -86,25 +84,6 @@ export function checkConsumerOptions(options: ConsumerOptions<unknown>): Checked
   };
 }
 
-function checkCount(option: string, given: unknown, otherwise: number, max: number): number {
-  if (given === undefined) return otherwise;
-  const value = parseNumber(given);
-  if (Number.isInteger(value) && (value as number) >= 1 && (value as number) <= max) return value as number;
-  throw badOption(option, `must be a whole number from 1 to ${max}`);
-}
-
 function checkFunction(option: string, value: unknown): void {
   if (value !== undefined) checkSynchronous(option, value);
-}
-
-/** @throws `bad-option` */
-export function checkPeerCount(count: PeerCount | undefined, otherwise: PeerCount, option = "onlineWhen"): PeerCount {
-  if (count === undefined) return otherwise;
-  if (typeof count === "number") throw badOption(option, `must be an object: \`{ minimumOf: ${count} }\``);
-  const checked = checkRule(option, count as PeerCount & AdmissionRule, COUNT_FIELDS);
-  const { minimumOf } = checked as PeerCount;
-  if (minimumOf !== undefined && !(Number.isInteger(minimumOf) && minimumOf >= 0)) {
-    throw badOption(`${option}.minimumOf`, "must be a whole number");
-  }
-  return checked;
 }

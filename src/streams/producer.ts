@@ -1,12 +1,19 @@
 import { asList, type Peer } from "../discovery/index.ts";
 import { atEndOfTurn, LIMITS, type MosaikError, mosaikError, Scope, whenAborted } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
+import {
+  type AdmissionEffect,
+  ConsumerAdmission,
+  candidateOf,
+  MatchingDriver,
+  OnlineState,
+  type OwnerEffect,
+  type PeerLink,
+} from "../matching/index.ts";
 import { type AcceptDecision, CLOSE, DecodeError, decodeMessagePack } from "../wire/index.ts";
-import type { StreamContext, StreamLink } from "./context.ts";
+import type { StreamContext } from "./context.ts";
 import type { StreamRuntime } from "./define.ts";
 import { Fanout, type Subscriber, type ValueFunctions } from "./delivery/index.ts";
-import { type AdmissionEffect, ConsumerAdmission } from "./matching/index.ts";
-import { candidateOf, MatchingDriver, type OwnerEffect } from "./matching-driver.ts";
 import {
   type Abilities,
   type ConsumerHello,
@@ -15,7 +22,6 @@ import {
   OUR_SECTIONS,
   STREAM_FRAME,
 } from "./messages.ts";
-import { OnlineState } from "./online-state.ts";
 import type { CheckedProducerOptions } from "./options.ts";
 import type { ProducerCallbacks, WaitingValue } from "./producer-callbacks.ts";
 import { SendQueue } from "./send-queue.ts";
@@ -33,7 +39,7 @@ interface Criteria {
 interface ConsumerLink {
   readonly key: number;
   readonly id: PeerId;
-  readonly link: StreamLink;
+  readonly link: PeerLink;
   readonly criteria: Criteria | undefined;
   readonly abilities: Abilities;
   /** Undefined until the consumer is admitted. */
@@ -291,7 +297,7 @@ export class LocalProducer {
     return { payload: NOTHING, sections: OUR_SECTIONS };
   }
 
-  onLink(link: StreamLink, opening: ConsumerHello, abilities: Abilities): void {
+  onLink(link: PeerLink, opening: ConsumerHello, abilities: Abilities): void {
     const client: ConsumerLink = {
       key: this.#nextKey++,
       id: link.remoteId,

@@ -1,13 +1,12 @@
 import { badOption, LIMITS, type MosaikError, mosaikError, Scope } from "../env/index.ts";
 import { hash, type PeerId, UniqueId } from "../identity/index.ts";
+import { ConnectionCap, localLinks, type PeerLink } from "../matching/index.ts";
 import { LinkRefused, type ProtocolHandler } from "../transport/index.ts";
 import { CLOSE, encodeMessagePack } from "../wire/index.ts";
-import { ConnectionCap } from "./connection-cap.ts";
 import { LocalConsumer } from "./consumer.ts";
-import type { StreamContext, StreamCounters, StreamLink } from "./context.ts";
+import type { StreamContext, StreamCounters } from "./context.ts";
 import { type EncodedValue, runtimeOf, type StreamRuntime } from "./define.ts";
 import { ConsumerHandle, ProducerHandle } from "./handles.ts";
-import { localLinks } from "./local-link.ts";
 import {
   type ConsumerHello,
   decodeAbilities,
@@ -261,7 +260,7 @@ export class StreamRegistry implements Streams {
     };
   }
 
-  #dialLocal(opening: ConsumerHello): StreamLink {
+  #dialLocal(opening: ConsumerHello): PeerLink {
     const { onBug, directory } = this.#context;
     const node = this.#produced.get(opening.stream)?.node;
     const verdict = node?.accept(opening, directory.selfId) ?? {

@@ -15,6 +15,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   transport: 1,
   storage: 2,
   discovery: 2,
+  matching: 2.5,
   streams: 3,
   groups: 3,
   collections: 4,

@@ -10,7 +10,7 @@ import {
   type ProducerSelectionEffect,
   type ProducerSelectionOptions,
   type TicketVerdict,
-} from "../../src/streams/matching/index.ts";
+} from "../../src/matching/index.ts";
 
 // For tests alone: peers by name, and benches that report events as lines of text.
 

@@ -1,11 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import type { EntryVersion } from "../../src/discovery/index.ts";
 import { SeededRandom } from "../../src/env/index.ts";
-import {
-  ProducerSelection,
-  type ProducerSelectionEffect,
-  type TicketVerdict,
-} from "../../src/streams/matching/index.ts";
+import { ProducerSelection, type ProducerSelectionEffect, type TicketVerdict } from "../../src/matching/index.ts";
 import { CLOSE } from "../../src/wire/index.ts";
 import fc from "../property.ts";
 import { candidate, idOf, NAMES, type Name, nameOf, scoreOf, versionOf } from "./matching-kit.ts";

@@ -1,5 +1,5 @@
-import { type Backoff, backoffMs } from "../../env/index.ts";
-import { CLOSE } from "../../wire/index.ts";
+import { type Backoff, backoffMs } from "../env/index.ts";
+import { CLOSE } from "../wire/index.ts";
 
 /**
  * A link that is accepted and ends sooner than this continues the outage. Otherwise a producer that accepts and

@@ -5,7 +5,7 @@ import {
   type EntryVersion,
   type Peer,
   type Ticket,
-} from "../../discovery/index.ts";
+} from "../discovery/index.ts";
 
 /** The newest known state of a peer. */
 export interface Candidate {

@@ -5,10 +5,12 @@ import {
   type Standing,
   type TicketValidator,
 } from "../discovery/index.ts";
-import type { Scope, Timer } from "../env/index.ts";
+import type { Env, Logger, Scope, Timer } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
-import type { StreamContext } from "./context.ts";
-import type { Candidate, TicketVerdict } from "./matching/index.ts";
+import { LinkRefused } from "../transport/index.ts";
+import { CLOSE, type LinkClose } from "../wire/index.ts";
+import type { Candidate } from "./candidate.ts";
+import type { TicketVerdict } from "./ticket-review.ts";
 
 /** The effect that asks for a verdict on tickets. The driver answers it through `onVerdict`. */
 interface Validate {
@@ -31,13 +33,15 @@ interface MatchingCore<Effect> {
 }
 
 export interface MatchingDriverOptions<Effect> {
-  readonly context: StreamContext;
+  readonly context: { readonly env: Env; readonly logger: Logger; readonly onBug: (cause: unknown) => void };
   /** Ends the timers of the driver. */
   readonly scope: Scope;
   readonly core: MatchingCore<Effect>;
   readonly validators: readonly TicketValidator[];
-  /** Names the stream and the end in the log, if a rule throws. */
-  readonly whose: { readonly stream: string; readonly end: "producer" | "consumer" };
+  /** Names the stream or service and the end in the log, if a rule throws. */
+  readonly whose:
+    | { readonly stream: string; readonly end: "producer" | "consumer" }
+    | { readonly service: string; readonly end: "server" | "client" };
   readonly perform: (effect: OwnerEffect<Effect>) => void;
 }
 
@@ -91,18 +95,23 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
   #tellProblem(): void {
     const { context, core, whose } = this.#o;
     const problem = core.takeProblem();
-    if (problem !== undefined) context.logger.warn({ ...problem, stream: whose.stream }, `a ${whose.end}'s rule threw`);
+    if (problem === undefined) return;
+    const { end, ...name } = whose;
+    context.logger.warn({ ...problem, ...name }, `a ${end}'s rule threw`);
   }
 
   #validate({ id, candidate }: Validate): void {
-    const { context, core, validators } = this.#o;
+    const { context, core, validators, whose } = this.#o;
     const { env, logger } = context;
     // Not a task of the scope, because a scope waits for its tasks, and a user's validator may never answer.
     judgeTickets(validators, candidate, { clock: env.clock, logger })
       .then((standing) => {
         if (this.#isOver) return;
         if (standing.type !== "admitted")
-          logger.debug({ peer: UniqueId.short(id), reason: standing.reason }, "a stream rejected a peer's tickets");
+          logger.debug(
+            { peer: UniqueId.short(id), reason: standing.reason },
+            `a ${whose.end} rejected a peer's tickets`,
+          );
         core.onVerdict(id, candidate.version, this.#verdictOf(standing), this.nowMs);
         this.settle();
       })
@@ -128,4 +137,9 @@ export function candidateOf(directory: PeerDirectory, id: PeerId): Candidate | u
   return entry === undefined || peer === undefined
     ? undefined
     : { peer, version: entry.version, tickets: entry.tickets };
+}
+
+/** The close code that stands for a failed dial. */
+export function closeOfDial(cause: unknown): Pick<LinkClose, "code" | "by"> {
+  return cause instanceof LinkRefused ? cause.close : { code: CLOSE.unexpectedClose, by: "none" };
 }

@@ -1,7 +1,20 @@
 import { LIMITS, type Scope } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
-import { CLOSE, DecodeError, type Frame, type LinkClose, type LinkHandlers, splitFrame } from "../wire/index.ts";
-import type { StreamLink } from "./context.ts";
+import {
+  CLOSE,
+  DecodeError,
+  type Frame,
+  type Link,
+  type LinkClose,
+  type LinkHandlers,
+  splitFrame,
+} from "../wire/index.ts";
+
+/** The part of a link that streams and services use. Links to other nodes and links within this node both have it. */
+export type PeerLink = Pick<
+  Link,
+  "remoteId" | "isOpen" | "sentBytes" | "queuedBytes" | "start" | "send" | "sendEncoded" | "pause" | "resume" | "close"
+>;
 
 export interface LocalLinkOptions {
   /** The id of this node, which is at both ends. */
@@ -12,8 +25,8 @@ export interface LocalLinkOptions {
   readonly onBug: (cause: unknown) => void;
 }
 
-/** Links a producer and a consumer on the same node. The two ends behave like a link over the network. */
-export function localLinks(options: LocalLinkOptions): readonly [StreamLink, StreamLink] {
+/** Creates a link within this node. The two ends behave like a link over the network. */
+export function localLinks(options: LocalLinkOptions): readonly [PeerLink, PeerLink] {
   const a = new LocalEnd(options);
   const b = new LocalEnd(options);
   a.other = b;
@@ -27,7 +40,7 @@ export function localLinks(options: LocalLinkOptions): readonly [StreamLink, Str
  * 1. Frames arrive in order, each once, in a later tick than they were sent in.
  * 2. `onClose` follows the last frame, once, in a later tick. Nothing follows it.
  */
-class LocalEnd implements StreamLink {
+class LocalEnd implements PeerLink {
   other!: LocalEnd;
   readonly remoteId: PeerId;
   readonly #scope: Scope;

@@ -1,7 +1,6 @@
 import { fits, type Peer, type PeerCount } from "../discovery/index.ts";
-import { ConditionWaits, type Wait } from "../env/index.ts";
+import { type Conditions, ConditionWaits, type Wait } from "../env/index.ts";
 import { checkPeerCount } from "./options.ts";
-import type { StreamWhen } from "./types.ts";
 
 export interface OnlineStateOptions {
   /** Names the owner in messages, such as "the producer of `orders`". */
@@ -12,7 +11,7 @@ export interface OnlineStateOptions {
   readonly measure: () => () => void;
 }
 
-/** Tracks whether a producer or consumer is online, which depends on the connected peers. Calls of `when` wait here. */
+/** Tracks whether a producer, consumer or service client is online, which depends on the connected peers. Calls of `when` wait here. */
 export class OnlineState {
   readonly #o: OnlineStateOptions;
   readonly #waits: ConditionWaits;
@@ -49,7 +48,8 @@ export class OnlineState {
     this.#waits.close(undefined);
   }
 
-  readonly when: StreamWhen = {
+  readonly when: Conditions<"online" | "offline"> &
+    Record<"subscribed" | "unsubscribed", (rule?: PeerCount & Wait) => Promise<void>> = {
     online: (wait = {}) => this.#until(() => this.#isOnline, wait),
     offline: (wait = {}) => this.#until(() => !this.#isOnline, wait),
     subscribed: (options = {}) => this.#untilPeers(options, (rule) => !this.#isClosed && this.#has(rule)),

@@ -1,8 +1,8 @@
 import { deepEqual, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { candidate, type Name, SourcesBench, scoreOf } from "../../../test/streams/matching-kit.ts";
-import { SeededRandom } from "../../env/index.ts";
-import { CLOSE } from "../../wire/index.ts";
+import { candidate, type Name, SourcesBench, scoreOf } from "../../test/streams/matching-kit.ts";
+import { SeededRandom } from "../env/index.ts";
+import { CLOSE } from "../wire/index.ts";
 
 function bench(maxProducers: number, isPreferring = true): SourcesBench {
   return new SourcesBench({ maxProducers, prefer: isPreferring ? scoreOf : undefined });

@@ -1,5 +1,5 @@
-import type { PeerId } from "../../identity/index.ts";
-import { CLOSE } from "../../wire/index.ts";
+import type { PeerId } from "../identity/index.ts";
+import { CLOSE } from "../wire/index.ts";
 import { type Candidate, isSameToValidators } from "./candidate.ts";
 import { type Fit, MEASURE_MS_MAX } from "./rule.ts";
 import { TicketReview } from "./ticket-review.ts";

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "../../../test/property.ts";
-import { CLOSE } from "../../wire/index.ts";
+import fc from "../../test/property.ts";
+import { CLOSE } from "../wire/index.ts";
 import { DialBackoff, type RetryReason, retryReasonOf } from "./dial-backoff.ts";
 
 /** The shortest and the longest wait after each of `count` consecutive ends. */

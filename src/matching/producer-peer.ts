@@ -1,4 +1,4 @@
-import type { PeerId } from "../../identity/index.ts";
+import type { PeerId } from "../identity/index.ts";
 import { type Candidate, hasRestarted, isOlder, isSameToValidators } from "./candidate.ts";
 import { DialBackoff } from "./dial-backoff.ts";
 import { type Fit, MEASURE_MS_MAX } from "./rule.ts";

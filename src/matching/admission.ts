@@ -1,7 +1,7 @@
-import type { EntryVersion, Peer, PeerRule } from "../../discovery/index.ts";
-import { assert } from "../../env/index.ts";
-import type { PeerId } from "../../identity/index.ts";
-import { CLOSE } from "../../wire/index.ts";
+import type { EntryVersion, Peer, PeerRule } from "../discovery/index.ts";
+import { assert } from "../env/index.ts";
+import type { PeerId } from "../identity/index.ts";
+import { CLOSE } from "../wire/index.ts";
 import { type Candidate, isOlder } from "./candidate.ts";
 import { ConsumerPeer } from "./consumer-peer.ts";
 import { RuleCheck } from "./rule.ts";

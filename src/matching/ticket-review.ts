@@ -4,7 +4,7 @@ import {
   QUESTION_MS_MAX,
   REFUSED_AGAIN_MS,
   UNDECIDED_AGAIN_MS,
-} from "../../discovery/index.ts";
+} from "../discovery/index.ts";
 
 /** The result of `judgeTickets`, with the expiry on the monotonic clock. `validUntilMs` is undefined if the tickets never expire. */
 export type TicketVerdict = { readonly validUntilMs: number | undefined } | "refused" | "undecided";

@@ -1,8 +1,8 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "../../../test/property.ts";
-import { candidate, idOf, NAMES, SourcesBench } from "../../../test/streams/matching-kit.ts";
-import { CLOSE } from "../../wire/index.ts";
+import fc from "../../test/property.ts";
+import { candidate, idOf, NAMES, SourcesBench } from "../../test/streams/matching-kit.ts";
+import { CLOSE } from "../wire/index.ts";
 import { compareRanks, isClearlyBetter } from "./producer-selection.ts";
 
 /** After this time a refusal no longer counts as one of our previous entry. */

@@ -1,4 +1,4 @@
-import { fits, type Peer, type PeerRule } from "../../discovery/index.ts";
+import { fits, type Peer, type PeerRule } from "../discovery/index.ts";
 
 /** `unmeasured`: the peer matches, except that its round trip is not known yet. */
 export type Fit = "fits" | "unmeasured" | "unfit";

@@ -1,6 +1,6 @@
-import type { EntryVersion, Peer, PeerRule } from "../../discovery/index.ts";
-import type { PeerId } from "../../identity/index.ts";
-import { CLOSE, type LinkClose } from "../../wire/index.ts";
+import type { EntryVersion, Peer, PeerRule } from "../discovery/index.ts";
+import type { PeerId } from "../identity/index.ts";
+import { CLOSE, type LinkClose } from "../wire/index.ts";
 import { type Candidate, isOlder } from "./candidate.ts";
 import { type RetryReason, retryReasonOf } from "./dial-backoff.ts";
 import { ProducerPeer, type ProducerPeerView } from "./producer-peer.ts";

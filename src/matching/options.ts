@@ -1,0 +1,27 @@
+import { type AdmissionRule, checkRule, type PeerCount } from "../discovery/index.ts";
+import { badOption, parseNumber } from "../env/index.ts";
+
+/** The fields of an `AdmissionRule`. */
+export const RULE_FIELDS = ["tags", "maxRttMs", "where", "ticket"];
+/** The fields of a `PeerCount`. */
+export const COUNT_FIELDS = ["tags", "maxRttMs", "where", "minimumOf"];
+
+/** @throws `bad-option` */
+export function checkCount(option: string, given: unknown, otherwise: number, max: number): number {
+  if (given === undefined) return otherwise;
+  const value = parseNumber(given);
+  if (Number.isInteger(value) && (value as number) >= 1 && (value as number) <= max) return value as number;
+  throw badOption(option, `must be a whole number from 1 to ${max}`);
+}
+
+/** @throws `bad-option` */
+export function checkPeerCount(count: PeerCount | undefined, otherwise: PeerCount, option = "onlineWhen"): PeerCount {
+  if (count === undefined) return otherwise;
+  if (typeof count === "number") throw badOption(option, `must be an object: \`{ minimumOf: ${count} }\``);
+  const checked = checkRule(option, count as PeerCount & AdmissionRule, COUNT_FIELDS);
+  const { minimumOf } = checked as PeerCount;
+  if (minimumOf !== undefined && !(Number.isInteger(minimumOf) && minimumOf >= 0)) {
+    throw badOption(`${option}.minimumOf`, "must be a whole number");
+  }
+  return checked;
+}
