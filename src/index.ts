@@ -3,7 +3,8 @@
  *
  * `Network.create` starts a node in this process, and `network.discovery` finds its peers. `network.collections` has
  * replicated maps, lists and locks, and `network.groups` replicates your own state machine (`defineMachine`).
- * `network.streams` sends events between peers. `mosaik/sim` runs the same code on virtual time.
+ * `network.streams` sends events between peers, and `network.services` makes calls. `mosaik/sim` runs the same code on
+ * virtual time.
  */
 export * from "./collections/api/index.ts";
 export type {
@@ -82,6 +83,13 @@ export { type PeerId, UniqueId } from "./identity/index.ts";
 export type { NetworkOptions, NetworkUpdate } from "./network/index.ts";
 export { Network } from "./network/index.ts";
 export type { Entry, HardState, Index, LogPosition, MemberId, Term } from "./raft/index.ts";
+export {
+  type Call,
+  defineService,
+  type ServiceClient,
+  type ServiceDefinition,
+  type Services,
+} from "./services/index.ts";
 export type {
   IncarnationId,
   SetAside,

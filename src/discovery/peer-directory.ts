@@ -6,7 +6,7 @@ import type { DiscoveryDriver } from "./driver.ts";
 import { makePeer, type Peer, unmeasuredPeer } from "./options/index.ts";
 import type { RoundTrips } from "./round-trips/index.ts";
 
-/** The catalog as groups and streams use it. */
+/** The catalog as groups, streams and services use it. */
 export interface PeerDirectory {
   readonly selfId: PeerId;
   /** The newest entry of this node. */
@@ -19,6 +19,8 @@ export interface PeerDirectory {
   inGroup(group: UniqueId): readonly PeerEntry[];
   /** The other peers that advertise this stream, by id. */
   producing(stream: UniqueId): readonly PeerEntry[];
+  /** The other peers that announce this service, by id. */
+  serving(service: UniqueId): readonly PeerEntry[];
   /** Calls the listener after each change of another peer's entry or round trip, in the same tick. The reticked function unsubscribes. */
   onChange(listener: (change: DirectoryChange) => void): () => void;
   /** Calls the listener after each change of the content of this node's entry, in the same tick. The reticked function unsubscribes. */
@@ -35,6 +37,9 @@ export interface PeerDirectory {
    */
   advertiseStream(stream: UniqueId): void;
   withdrawStream(stream: UniqueId): void;
+  /** As `advertiseStream`, with `LIMITS.entryServicesMax`. */
+  advertiseService(service: UniqueId): void;
+  withdrawService(service: UniqueId): void;
   /**
    * Dials a peer that has rejected this node as unknown. Over the new discovery link it gets this node's entry first.
    *
@@ -108,6 +113,10 @@ export class Directory implements PeerDirectory {
     return this.#entries().filter((entry) => entry.streams.includes(stream));
   }
 
+  serving(service: UniqueId): readonly PeerEntry[] {
+    return this.#entries().filter((entry) => entry.services?.includes(service));
+  }
+
   onChange(listener: (change: DirectoryChange) => void): () => void {
     // A listener that is added twice is called twice, so each registration gets a separate function.
     const own = (change: DirectoryChange): void => listener(change);
@@ -139,6 +148,14 @@ export class Directory implements PeerDirectory {
 
   withdrawStream(stream: UniqueId): void {
     this.#withdraw("streams", stream);
+  }
+
+  advertiseService(service: UniqueId): void {
+    this.#advertise("services", service, LIMITS.entryServicesMax);
+  }
+
+  withdrawService(service: UniqueId): void {
+    this.#withdraw("services", service);
   }
 
   introduce(id: PeerId): void {
@@ -181,15 +198,15 @@ export class Directory implements PeerDirectory {
     return this.#driver().admission.entries();
   }
 
-  #advertise(kind: "groups" | "streams", id: UniqueId, max: number): void {
-    const ids = this.self[kind];
+  #advertise(kind: "groups" | "streams" | "services", id: UniqueId, max: number): void {
+    const ids = this.self[kind] ?? [];
     if (ids.includes(id)) return;
     if (ids.length >= max) throw mosaikError("too-large", `a node can advertise at most ${max} ${kind}`);
     this.#driver().changeLocal({ [kind]: [...ids, id] });
   }
 
-  #withdraw(kind: "groups" | "streams", id: UniqueId): void {
-    const ids = this.self[kind];
+  #withdraw(kind: "groups" | "streams" | "services", id: UniqueId): void {
+    const ids = this.self[kind] ?? [];
     if (!ids.includes(id) || this.#driver().isClosed) return;
     this.#driver().changeLocal({ [kind]: ids.filter((other) => other !== id) });
   }

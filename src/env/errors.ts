@@ -8,6 +8,9 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
  */
 export type GroupState = "joining" | "online" | "offline" | "no-quorum" | "closed";
 
+/** The `PeerId` of src/identity, which this layer cannot import. */
+type PeerId = string & { readonly "~id": true } & { readonly "~peer": true };
+
 /** Identifies a sent command, for `outcomeOf`. It is a string, so you can store it. */
 export type Receipt = string & { readonly "~receipt": true };
 
@@ -249,6 +252,34 @@ export interface ErrorDetails {
    * @outcome `not-applied`
    */
   "snapshot-refused": { readonly reason: SnapshotRefusal };
+  /**
+   * No server took the call before the deadline, so it is safe to retry. `reason` is `none` if no server is reachable,
+   * `busy` if all are at capacity, and `not-allowed` if the `require` of either side rules them out.
+   *
+   * @outcome `not-applied`
+   */
+  "no-server": { readonly reason: "none" | "busy" | "not-allowed" };
+  /**
+   * The call was sent to `peer`, and then the deadline passed, the signal aborted, the client or server closed, or the
+   * connection broke. The handler may have run.
+   *
+   * @outcome `unknown`
+   */
+  "no-reply": { readonly peer: PeerId };
+  /**
+   * The service's handler threw a `Rejection` with this `reason` and `data`. Its earlier effects are not rolled back, so
+   * validate first.
+   *
+   * @outcome `not-applied`, or `unknown` for an idempotent call that was repeated
+   */
+  "call-rejected": { readonly reason: string; readonly data: unknown };
+  /**
+   * The service's handler threw an error other than a `Rejection`, or its reply could not be sent. The cause is only in
+   * the log of `peer`.
+   *
+   * @outcome `unknown`
+   */
+  "call-failed": { readonly peer: PeerId };
   /** No peer of this network was reachable at any of the addresses. `cause` is the last failure. */
   "dial-failed": { readonly address: string };
 }

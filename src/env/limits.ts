@@ -93,6 +93,7 @@ export const LIMITS = {
   addressBytesMax: 280,
   entryGroupsMax: 256,
   entryStreamsMax: 256,
+  entryServicesMax: 256,
   ticketsMax: 16,
   ticketBytesMax: 8 * KiB,
   /** Keys of one issuer. */
@@ -318,6 +319,38 @@ export const LIMITS = {
   streamConsumersMax: 4_096,
   /** A closing producer waits this long for its consumers to take the queued values. */
   streamDrainTimeoutMs: 5_000,
+
+  // ── Services ──
+  /** One encoded request or reply. */
+  callValueBytesMax: 4 * MiB,
+  /** The metadata of one call, and its `traceparent` or `tracestate`. */
+  callMetadataBytesMax: 4 * KiB,
+  callTraceBytesMax: 512,
+  /** The default of `timeoutMs`. */
+  callTimeoutMs: 10_000,
+  /** Calls of one client that have not ended, and the size of their requests. */
+  openCallsMax: 16_384,
+  openCallsBytesMax: 128 * MiB,
+  /** The default of `concurrency`. */
+  serviceConcurrency: 1_024,
+  /** A server starts no call while the requests of its running calls have this size. */
+  runningCallsBytesMax: 128 * MiB,
+  /** Messages of the same tick share a frame, up to this size. */
+  serviceChunkBytes: 32 * KiB,
+  serviceFrameBytesMax: 4 * MiB + 64 * KiB,
+  /** No call is sent or started on a link that has this many bytes queued. */
+  serviceLinkBytes: 8 * MiB,
+  /** Replies that wait to be sent to one client, and to all slow clients of a server. Further ones fail their calls. */
+  unreadRepliesBytesMax: 60 * MiB,
+  unreadRepliesTotalBytesMax: 256 * MiB,
+  /** Clients on one node, and links of one server. */
+  serviceClientsMax: 256,
+  serviceLinksMax: 4_096,
+  /** A handler that still runs this long after its call was aborted is reported as stuck. */
+  handlerStuckAfterMs: 10_000,
+  /** A closing network waits this long for running calls. */
+  serviceDrainTimeoutMs: 5_000,
+
   // ── socket.io ──
   /** One encoded broadcast, request or reply. */
   socketMessageBytesMax: 128 * MiB,
@@ -409,3 +442,8 @@ assert(
   "one address leaves room for the bonds and links of others",
 );
 assert(LIMITS.inflightBytesMax < LIMITS.linkQueuedBytesMax, "replication alone never closes a link");
+assert(
+  LIMITS.serviceChunkBytes + LIMITS.callValueBytesMax + LIMITS.callMetadataBytesMax + KiB < LIMITS.serviceFrameBytesMax,
+  "a frame of messages may overshoot by one",
+);
+assert(LIMITS.unreadRepliesBytesMax + MiB < LIMITS.linkQueuedBytesMax, "replies alone never close a link");

@@ -23,6 +23,7 @@ export type ProblemCode =
   | "unreachable"
   | "no-bootstrap"
   | "clock"
+  | "handler-stuck"
   | "duplicate-identity";
 
 /** A node's current problem. `message` describes what is wrong and how to fix it. */

@@ -122,6 +122,11 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
       `the clock agrees with that of ${nameOf(key)}, or that node is gone`,
     ],
   },
+  "handler-stuck": {
+    severity: "problem",
+    shared: "never",
+    timeline: (key) => [`handlers of service \`${key}\` were stuck`, `no handler of service \`${key}\` is stuck`],
+  },
   "duplicate-identity": {
     severity: "problem",
     shared: "never",

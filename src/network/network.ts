@@ -11,6 +11,7 @@ import {
 } from "../env/index.ts";
 import type { GroupStatus, Groups } from "../groups/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
+import type { Services } from "../services/index.ts";
 import type { Streams } from "../streams/index.ts";
 import type { Node } from "./node.ts";
 import {
@@ -21,7 +22,7 @@ import {
   warnOfOptions,
 } from "./options.ts";
 
-/** A node: this process as a peer in a network. `close` transfers leadership, notifies the other nodes, and finishes within 10 seconds. */
+/** A node: this process as a peer in a network. `close` transfers leadership, notifies the other nodes, and finishes within 10 seconds, after up to 5 for the running calls of services. */
 export interface Network extends Handle {
   /** The id of the network, derived from its name. */
   readonly id: UniqueId;
@@ -29,6 +30,7 @@ export interface Network extends Handle {
   readonly peerId: PeerId;
   readonly discovery: Discovery;
   readonly streams: Streams;
+  readonly services: Services;
   readonly groups: Groups;
   readonly collections: Collections;
   /** This node's clock. Under `mosaik/sim` it is virtual. */
@@ -36,7 +38,7 @@ export interface Network extends Handle {
   /**
    * `ready` resolves once all groups and streams that this node has opened are online, and no group has an open voter
    * slot that this node could fill. Await it at startup, and between nodes in a rolling deploy. If another member fails
-   * later, this node stays ready.
+   * later, this node stays ready. Services never delay it: as with a consumer, a client does not wait for its servers.
    */
   readonly when: Conditions<"ready">;
   /**
@@ -60,6 +62,7 @@ export interface Network extends Handle {
     discovery: object;
     links: readonly object[];
     streams: object;
+    services: object;
     groups: readonly object[];
   }>;
   /** Returns this node's metrics in the Prometheus text format. */
@@ -150,6 +153,7 @@ function tellingOfAwait(network: Promise<Network>): Promise<Network> {
     "groups",
     "collections",
     "streams",
+    "services",
     "discovery",
     "clock",
     "when",

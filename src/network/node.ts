@@ -39,6 +39,7 @@ import {
 import { type Identity, type PeerId, UniqueId } from "../identity/index.ts";
 import { offerInspection, peersWithoutFirstSecret } from "../inspection/server/index.ts";
 import { OperatorDesk, performTask } from "../operate/index.ts";
+import { ServiceRegistry, type Services } from "../services/index.ts";
 import type { DataDirectory, DiskFigures, StorageFactory } from "../storage/index.ts";
 import { StreamRegistry, type Streams } from "../streams/index.ts";
 import { type CountingEndpoint, createEndpoint, type Transport } from "../transport/index.ts";
@@ -113,6 +114,7 @@ export class Node {
   readonly #endpoint: CountingEndpoint;
   readonly #discovery: DiscoveryService;
   readonly #streams: StreamRegistry;
+  readonly #services: ServiceRegistry;
   readonly #groups: GroupRegistry;
   readonly #collections: CollectionsRegistry;
   readonly #updates: NetworkUpdates;
@@ -160,14 +162,9 @@ export class Node {
     const parts = { endpoint: this.#endpoint, discovery: this.#discovery, selfId: identity.peerId, onFailure: onBug };
     this.#updates = new NetworkUpdates({ ...common, ...parts, options, tickets });
     world.onTickets?.(this.#discovery.changeTickets);
-    this.#streams = new StreamRegistry({
-      env,
-      networkId: this.id,
-      endpoint: this.#endpoint,
-      directory: this.#discovery.directory,
-      logger,
-      onBug,
-    });
+    const linking = { networkId: this.id, endpoint: this.#endpoint, directory: this.#discovery.directory, onBug };
+    this.#streams = new StreamRegistry({ env, logger, ...linking });
+    this.#services = new ServiceRegistry({ ...common, ...linking });
     this.#groups = new GroupRegistry({
       ...common,
       selfId: identity.peerId,
@@ -188,7 +185,7 @@ export class Node {
     this.#operatorDesk = this.#makeOperatorDesk(logger);
     this.#offerInternals(options);
     if (options.inspection) this.#offerInspection(options);
-    for (const part of [this, this.#streams, this.#groups, this.#collections]) bindMethods(part);
+    for (const part of [this, this.#streams, this.#services, this.#groups, this.#collections]) bindMethods(part);
     showAs(this, () => ({ id: this.id, peerId: this.peerId, ...this.status() }));
   }
 
@@ -316,6 +313,9 @@ export class Node {
   get streams(): Streams {
     return this.#streams;
   }
+  get services(): Services {
+    return this.#services;
+  }
   get groups(): Groups {
     return this.#groups;
   }
@@ -353,6 +353,7 @@ export class Node {
     discovery: object;
     links: readonly object[];
     streams: object;
+    services: object;
     groups: readonly object[];
   } {
     const links = [...this.#endpoint.links].map((link) => ({
@@ -369,6 +370,7 @@ export class Node {
       discovery: this.#discovery.inspect(),
       links,
       streams: this.#streams.inspect(),
+      services: this.#services.inspect(),
       groups: this.#groups.inspect(),
     };
   }
@@ -429,7 +431,13 @@ export class Node {
     if (slot !== undefined && dataDir === undefined && cause === undefined)
       await waitForSuccessor(this.#world.env, slot.siblings, () => this.#isLastMember());
     this.#operatorDesk?.close();
-    await Promise.all([this.#streams.close(), this.#collections.close().then(() => this.#groups.close())]);
+    // Servers go first, because their running handlers may use everything else.
+    if (this.#services.hasServers) await this.#services.drain();
+    await Promise.all([
+      this.#services.close(),
+      this.#streams.close(),
+      this.#collections.close().then(() => this.#groups.close()),
+    ]);
     await Promise.all([this.#updates.close(), this.#discovery.close()]);
     await this.#endpoint.close();
     await this.#scope.close(mosaikError("closed", "the network is closed"));

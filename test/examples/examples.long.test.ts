@@ -1,8 +1,10 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { once } from "node:events";
 import { Agent, type IncomingMessage, request } from "node:http";
+import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { freePort, linesOf, spawnProgram } from "../children.ts";
 
 describe("the examples run as they are", () => {
@@ -76,7 +78,39 @@ describe("the examples run as they are", () => {
       Array.from({ length: 101 }, (_, i) => `o-${i + 900}`),
     );
   });
+
+  it("quotes.ts gets a quote from a server in another process, and ends", async () => {
+    const secret = "a secret for the example";
+    const address = `127.0.0.1:${await freePort()}`;
+    const server = spawnProgram("examples/quotes.ts", ["serve"], { MOSAIK_SECRET: secret, MOSAIK_LISTEN: address });
+    const ended = once(server, "close");
+    // The example waits only two seconds for a server, which may take longer to start.
+    await untilListening(address);
+    const client = spawnProgram("examples/quotes.ts", [], { MOSAIK_SECRET: secret, MOSAIK_BOOTSTRAP: address });
+    const closed = once(client, "close");
+    const lines: string[] = [];
+    for await (const line of linesOf(client)) lines.push(line);
+    server.kill();
+    await ended;
+    deepEqual(lines, ["400"]);
+    deepEqual(await closed, [0, null]);
+  });
 });
+
+async function untilListening(address: string): Promise<void> {
+  for (let left = 600; ; left--) {
+    const socket = connect(Number(address.split(":")[1]), "127.0.0.1");
+    try {
+      await once(socket, "connect");
+      return;
+    } catch (error) {
+      if (left === 0) throw error;
+      await setTimeout(50);
+    } finally {
+      socket.destroy();
+    }
+  }
+}
 
 async function ask(url: string, agent: Agent, method: string): Promise<string> {
   const [response] = (await once(request(url, { agent, method }).end(), "response")) as [IncomingMessage];

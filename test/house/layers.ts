@@ -18,6 +18,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   matching: 2.5,
   streams: 3,
   groups: 3,
+  services: 3.5,
   collections: 4,
   inspection: 4,
   operate: 4,

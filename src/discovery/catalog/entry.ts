@@ -26,6 +26,8 @@ const DEPARTURE_DOMAIN = "mosaik/departure/1";
 const SECTIONS_MAX = 16;
 /** The section with the node's name. Later versions may append fields to the text. */
 const SECTION_NAME = 1;
+/** The section with the ids of the services that the node serves. Later versions may append fields to the list. */
+const SECTION_SERVICES = 2;
 
 /** Signs this node's own entry. */
 export function signEntry(entry: PeerEntry, identity: Identity): SignedEntry {
@@ -104,9 +106,15 @@ export function encodeEntry(entry: PeerEntry): Uint8Array {
   writeList(writer, entry.groups, (group) => writer.id(group));
   writeList(writer, entry.streams, (stream) => writer.id(stream));
   writeTickets(writer, entry.tickets);
-  if (entry.name === "") return writer.varint(0).finish();
-  const name = new ByteWriter().text(entry.name).finish();
-  return writer.varint(1).varint(SECTION_NAME).bytes(name).finish();
+  const sections: [number, ByteWriter][] = [];
+  if (entry.name !== "") sections.push([SECTION_NAME, new ByteWriter().text(entry.name)]);
+  if (entry.services !== undefined) {
+    const section = new ByteWriter();
+    writeList(section, entry.services, (service) => section.id(service));
+    sections.push([SECTION_SERVICES, section]);
+  }
+  writeList(writer, sections, ([number, section]) => writer.varint(number).bytes(section.finish()));
+  return writer.finish();
 }
 
 /** Decodes an entry whose signature is not verified. @throws DecodeError */
@@ -127,7 +135,7 @@ export function decodeEntry(bytes: Uint8Array, network: UniqueId): PeerEntry {
   };
   const sections = readSections(reader);
   reader.end();
-  return { ...entry, name: readName(sections.get(SECTION_NAME)) };
+  return { ...entry, name: readName(sections.get(SECTION_NAME)), ...readServices(sections.get(SECTION_SERVICES)) };
 }
 
 function readVersion(reader: ByteReader): EntryVersion {
@@ -205,6 +213,10 @@ function readName(section: Uint8Array | undefined): string {
   const name = new ByteReader(section).text(LIMITS.nodeNameBytesMax);
   if (!isNodeName(name)) throw new DecodeError("invalid node name");
   return name;
+}
+
+function readServices(section: Uint8Array | undefined): Pick<PeerEntry, "services"> {
+  return section === undefined ? {} : { services: readIds(new ByteReader(section), LIMITS.entryServicesMax) };
 }
 
 function writeList<T>(writer: ByteWriter, items: readonly T[], write: (item: T) => void): void {

@@ -14,6 +14,7 @@ export interface LocalContent {
   readonly attributes: Readonly<Record<string, string>>;
   readonly groups: readonly UniqueId[];
   readonly streams: readonly UniqueId[];
+  readonly services?: readonly UniqueId[];
   readonly tickets: readonly Ticket[];
 }
 
@@ -63,7 +64,12 @@ export class LocalEntry {
   change(wallMs: number, change: Partial<LocalContent>): SignedEntry {
     const { entry } = this;
     const content = canonical({ ...entry, ...change });
-    this.#signed = this.#sign({ ...entry, version: nextVersion(entry.version, wallMs), ...content });
+    this.#signed = this.#sign({
+      network: entry.network,
+      id: entry.id,
+      version: nextVersion(entry.version, wallMs),
+      ...content,
+    });
     return this.#signed;
   }
 
@@ -114,6 +120,7 @@ export function isSameContent(a: PeerEntry, b: PeerEntry): boolean {
 
 function canonical(content: LocalContent): LocalContent {
   const keys = Object.keys(content.attributes).sort();
+  const services = sortedSet(content.services ?? []);
   return {
     name: content.name,
     addresses: [...new Set(content.addresses)],
@@ -121,6 +128,7 @@ function canonical(content: LocalContent): LocalContent {
     attributes: Object.freeze(Object.fromEntries(keys.map((key) => [key, content.attributes[key] ?? ""]))),
     groups: sortedSet(content.groups),
     streams: sortedSet(content.streams),
+    ...(services.length === 0 ? {} : { services }),
     tickets: sortedTickets(content.tickets),
   };
 }

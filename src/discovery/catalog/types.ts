@@ -35,6 +35,8 @@ export interface PeerEntry {
   readonly groups: readonly UniqueId[];
   /** The streams that the peer produces, sorted. */
   readonly streams: readonly UniqueId[];
+  /** The services that the peer serves, sorted. Missing if there are none. */
+  readonly services?: readonly UniqueId[];
   /** Sorted by class, then data. */
   readonly tickets: readonly Ticket[];
 }

@@ -1,0 +1,32 @@
+import type { Clock, Scope, Timer } from "../env/index.ts";
+
+/** One timer for the deadlines of many calls. A call that ends in time costs one comparison, and no timer. */
+export class Alarm {
+  readonly #clock: Clock;
+  readonly #scope: Scope;
+  readonly #onDue: (nowMs: number) => number;
+  #atMs = Number.POSITIVE_INFINITY;
+  #timer: Timer | undefined;
+
+  /** @param onDue - handles the deadlines that have passed, and returns the earliest of the others */
+  constructor(clock: Clock, scope: Scope, onDue: (nowMs: number) => number) {
+    this.#clock = clock;
+    this.#scope = scope;
+    this.#onDue = onDue;
+  }
+
+  get nowMs(): number {
+    return this.#clock.monotonicUs() / 1_000;
+  }
+
+  /** Makes sure that `onDue` is called at this time or earlier. */
+  setBy(atMs: number): void {
+    if (atMs >= this.#atMs) return;
+    this.#atMs = atMs;
+    this.#timer?.cancel();
+    this.#timer = this.#scope.after(Math.max(1, Math.ceil(atMs - this.nowMs)), () => {
+      this.#atMs = Number.POSITIVE_INFINITY;
+      this.setBy(this.#onDue(this.nowMs));
+    });
+  }
+}

@@ -1,0 +1,58 @@
+import { describePeer } from "../discovery/index.ts";
+import { type ErrorDetails, LIMITS, type MosaikError, mosaikError } from "../env/index.ts";
+import type { PeerId } from "../identity/index.ts";
+import { DecodeError } from "../wire/index.ts";
+import type { ServiceContext } from "./context.ts";
+import { FAILURE, MESSAGE, type MessageReader } from "./messages.ts";
+import type { PendingCall } from "./pending-call.ts";
+
+type Reason = ErrorDetails["no-server"]["reason"];
+
+const NO_SERVER: Readonly<Record<Reason, string>> = {
+  none: "no server is reachable; check that a node serves it, and `bootstrap`",
+  busy: "the servers are at capacity; add servers, raise their `concurrency`, or look for handlers that never return",
+  "not-allowed": "the `require` of the servers or of this client rules them out; check tags and tickets",
+};
+
+const FAILURES: Readonly<Record<number, string>> = {
+  [FAILURE.replyTooLarge]: `the reply is larger than ${LIMITS.callValueBytesMax} bytes`,
+  [FAILURE.replyInvalid]: "the reply does not match its schema or cannot be encoded",
+  [FAILURE.repliesUnread]: "too many replies were waiting to be sent, so make fewer calls at a time",
+};
+
+export function noServer({ service }: ServiceContext, reason: Reason): MosaikError {
+  const message = `no server took the call of \`${service.name}\` before its deadline: ${NO_SERVER[reason]}`;
+  return mosaikError("no-server", message, { outcome: "not-applied", details: { reason } });
+}
+
+export function noReply(context: ServiceContext, peer: PeerId, why: string, cause?: unknown): MosaikError {
+  const message = `${describe(context, peer)} got no reply because ${why}; it may have run`;
+  return mosaikError("no-reply", message, { outcome: "unknown", details: { peer }, cause });
+}
+
+/** The error for a server's answer other than a reply. @throws DecodeError */
+export function errorOf(context: ServiceContext, peer: PeerId, call: PendingCall, message: MessageReader): MosaikError {
+  const what = describe(context, peer);
+  const outcome = call.lostAt === undefined ? "not-applied" : "unknown";
+  if (message.type === MESSAGE.aborted)
+    return noReply(context, peer, "the server aborted it, at its deadline or to shut down");
+  if (message.type === MESSAGE.failed) {
+    const text = `${what} failed: ${FAILURES[message.number] ?? "the handler threw"}; see the log of that node`;
+    return mosaikError("call-failed", text, { outcome: "unknown", details: { peer } });
+  }
+  const value = message.value();
+  if (!Array.isArray(value)) throw new DecodeError("the value of an error must be an array");
+  if (message.type === MESSAGE.invalid) {
+    if (!value.every((issue) => typeof issue?.message === "string")) throw new DecodeError("invalid schema issues");
+    const text = `${what} does not match that server's request schema`;
+    return mosaikError("schema-rejected", text, { outcome, details: { issues: value }, hidden: { rejected: [] } });
+  }
+  const [reason, data] = value as unknown[];
+  if (typeof reason !== "string") throw new DecodeError("the reason of a rejection must be a string");
+  const text = `${what} was rejected: ${JSON.stringify(reason.slice(0, 100))}`;
+  return mosaikError("call-rejected", text, { outcome, details: { reason }, hidden: { data } });
+}
+
+function describe({ service, directory }: ServiceContext, peer: PeerId): string {
+  return `the call of \`${service.name}\` to ${peer === directory.selfId ? "this node" : describePeer(peer, directory.get(peer))}`;
+}

@@ -1,0 +1,159 @@
+import { type AdmissionRule, asList, type Peer } from "../discovery/index.ts";
+import { LIMITS, type Scope } from "../env/index.ts";
+import type { PeerId } from "../identity/index.ts";
+import {
+  type AdmissionEffect,
+  ConsumerAdmission,
+  candidateOf,
+  MatchingDriver,
+  type PeerLink,
+} from "../matching/index.ts";
+import { CLOSE } from "../wire/index.ts";
+import type { ServiceContext } from "./context.ts";
+import { MESSAGE, MessageOutbox, MessageReader } from "./messages.ts";
+import type { RunningCall } from "./running-call.ts";
+
+/** A server's link to one client. */
+export interface ClientLink {
+  readonly link: PeerLink;
+  readonly outbox: MessageOutbox;
+  /** The calls whose handlers are running, by id. */
+  readonly calls: Map<number, RunningCall>;
+  /** The number of `calls` that have not been aborted. */
+  awaited: number;
+  /** Undefined until the client is admitted. */
+  peer: Peer | undefined;
+  /** Set once the link takes no more calls. It closes this way when `awaited` is 0. */
+  end: { readonly code: number; readonly reason: string } | undefined;
+}
+
+export interface ClientLinksOptions {
+  readonly context: ServiceContext;
+  readonly scope: Scope;
+  readonly require: AdmissionRule;
+  readonly concurrency: number;
+  /** @throws DecodeError */
+  readonly onMessage: (client: ClientLink, message: MessageReader) => void;
+  /** Called when a slow client has read its replies. */
+  readonly onRoom: () => void;
+  /** Called when a link stops taking calls. */
+  readonly onDraining: (client: ClientLink) => void;
+  readonly onClosed: (client: ClientLink) => void;
+}
+
+/** The links of a server. It admits the clients that match the server's rule, and drains the links of those that no longer do. */
+export class ClientLinks {
+  readonly all = new Set<ClientLink>();
+  readonly #o: ClientLinksOptions;
+  readonly #admission: ConsumerAdmission<ClientLink>;
+  readonly #driver: MatchingDriver<AdmissionEffect<ClientLink>>;
+  readonly #unsubscribe: readonly (() => void)[];
+  readonly #closing = new Set<Promise<void>>();
+
+  constructor(options: ClientLinksOptions) {
+    const { context, scope, require } = options;
+    const { directory } = context;
+    const validators = [...asList(require.ticket)];
+    const maxConsumers = LIMITS.serviceLinksMax;
+    this.#o = options;
+    this.#admission = new ConsumerAdmission({ rule: require, needsTickets: validators.length > 0, maxConsumers });
+    this.#driver = new MatchingDriver({
+      ...{ context, scope, validators },
+      core: this.#admission,
+      whose: { service: context.service.name, end: "server" },
+      perform: (effect) =>
+        effect.type === "admit" ? this.#admit(effect.key) : this.drain(effect.key, effect.code, effect.reason),
+    });
+    this.#unsubscribe = [
+      directory.onChange(({ entry }) => this.#onPeer(entry.id)),
+      directory.onSelfChange(() => this.#onPeer(directory.selfId)),
+      directory.onRejudge(() => {
+        this.#admission.rejudge(this.#driver.nowMs);
+        this.#driver.settle();
+      }),
+      // Any peer may connect, and its round trip has to be known before it is admitted.
+      ...(require.maxRttMs === undefined ? [] : [directory.measure(() => true)]),
+    ];
+  }
+
+  add(link: PeerLink): void {
+    const { context, onMessage, onRoom } = this.#o;
+    const outbox = new MessageOutbox(link);
+    const client: ClientLink = { link, outbox, calls: new Map(), awaited: 0, peer: undefined, end: undefined };
+    this.all.add(client);
+    link.start({
+      onFrame: (kind, payload) => {
+        for (const message = new MessageReader(kind, payload); message.next(); ) onMessage(client, message);
+      },
+      onDrain: onRoom,
+      onClose: () => this.#remove(client),
+    });
+    const decision = this.#admission.enter(client, candidateOf(context.directory, link.remoteId), this.#driver.nowMs);
+    if (decision.type === "refuse") this.drain(client, decision.code, decision.reason);
+    else if (decision.type === "admit") this.#admit(client);
+    this.#driver.settle();
+  }
+
+  /** Starts no more calls from this client, and closes its link once the running ones are answered. */
+  drain(client: ClientLink, code: number, reason: string): void {
+    if (client.end !== undefined) return;
+    client.end = { code, reason };
+    client.outbox.add(MESSAGE.draining);
+    this.#o.onDraining(client);
+    this.closeIfDrained(client);
+  }
+
+  /** Call it when `awaited` has decreased. */
+  closeIfDrained(client: ClientLink): void {
+    const { end, link, outbox } = client;
+    if (end === undefined || client.awaited > 0 || !link.isOpen) return;
+    // `drained` promises that unanswered calls did not start, so handlers that ignore their signal need an answer now.
+    for (const id of client.calls.keys()) outbox.add(MESSAGE.aborted, id);
+    outbox.add(MESSAGE.drained);
+    outbox.flush();
+    const timeoutMs =
+      link.queuedBytes > LIMITS.serviceChunkBytes ? LIMITS.serviceDrainTimeoutMs : LIMITS.closeTimeoutMs;
+    const closing = link.close(end.code, end.reason, timeoutMs);
+    this.#closing.add(closing);
+    void closing.then(() => this.#closing.delete(closing));
+  }
+
+  /** Drains the links of other nodes, or all links. */
+  drainAll(which: "remote" | "all"): void {
+    for (const client of [...this.all]) {
+      if (which === "all" || client.link.remoteId !== this.#o.context.directory.selfId) {
+        this.drain(client, CLOSE.gracefulShutdown, "the server is closed");
+      }
+    }
+  }
+
+  /** Call it once all links are drained. Resolves when the clients have read their replies, or the time for that is up. */
+  async close(): Promise<void> {
+    this.#driver.end();
+    for (const unsubscribe of this.#unsubscribe) unsubscribe();
+    await Promise.all(this.#closing);
+  }
+
+  #admit(client: ClientLink): void {
+    if (client.end !== undefined) return;
+    client.peer = this.#admission.peer(client.link.remoteId);
+    client.outbox.add(MESSAGE.accept, 0, this.#o.concurrency);
+  }
+
+  #remove(client: ClientLink): void {
+    this.all.delete(client);
+    this.#admission.leave(client, this.#driver.nowMs);
+    this.#driver.settle();
+    this.#o.onClosed(client);
+  }
+
+  #onPeer(id: PeerId): void {
+    const candidate = candidateOf(this.#o.context.directory, id);
+    if (candidate === undefined) this.#admission.onGone(id, this.#driver.nowMs);
+    else this.#admission.onPeer(candidate, this.#driver.nowMs);
+    this.#driver.settle();
+    const peer = this.#admission.peer(id);
+    if (peer === undefined) return;
+    for (const client of this.all) if (client.peer?.id === id) client.peer = peer;
+  }
+}

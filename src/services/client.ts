@@ -1,0 +1,201 @@
+import type { AdmissionRule, Peer, PeerCount } from "../discovery/index.ts";
+import {
+  allowUnhandled,
+  badOption,
+  bindMethods,
+  checkCallOptions,
+  checkWait,
+  isClosedOrAborted,
+  kindOf,
+  LIMITS,
+  MosaikError,
+  mosaikError,
+  requireCalls,
+  Scope,
+  showAs,
+  type Wait,
+  waitForClose,
+  whenAborted,
+} from "../env/index.ts";
+import { checkTimeout } from "../groups/index.ts";
+import type { PeerId } from "../identity/index.ts";
+import { COUNT_FIELDS, OnlineState } from "../matching/index.ts";
+import type { ServiceContext } from "./context.ts";
+import { Dispatcher } from "./dispatcher.ts";
+import { NOTHING } from "./messages.ts";
+import type { PendingCall } from "./pending-call.ts";
+import type { ServerLinks } from "./server-links.ts";
+import type { ServiceClient } from "./types.ts";
+import { encodeValue } from "./values.ts";
+
+type CallOptions = Parameters<ServiceClient<unknown, unknown>["call"]>[1];
+const CALL_OPTIONS = ["signal", "timeoutMs", "to"];
+
+export interface ClientOptions {
+  readonly require: AdmissionRule;
+  readonly timeoutMs: number;
+}
+
+/** The state of a client, as plain JSON. */
+export interface ClientReport {
+  readonly name: string;
+  /** Calls that have not ended, and those among them that wait for a server. */
+  readonly open: number;
+  readonly waiting: number;
+  /** The servers that take calls. */
+  readonly ready: readonly PeerId[];
+  readonly servers: ReturnType<ServerLinks["inspect"]>;
+}
+
+/** The result of `connect`. It validates calls and hands them to its `Dispatcher`. */
+export class Client implements ServiceClient<unknown, unknown> {
+  readonly closed: Promise<undefined>;
+  readonly when: ServiceClient<unknown, unknown>["when"];
+  readonly #context: ServiceContext;
+  readonly #timeoutMs: number;
+  readonly #scope: Scope;
+  readonly #dispatcher: Dispatcher;
+  readonly #onlineState: OnlineState;
+  #nextId = 1;
+  #closing: Promise<void> | undefined;
+  #resolveClosed: (cause: undefined) => void = () => {};
+
+  constructor(context: ServiceContext, { require, timeoutMs }: ClientOptions) {
+    this.#context = context;
+    this.#timeoutMs = timeoutMs;
+    this.#scope = new Scope(context.env, context.onBug);
+    this.#dispatcher = new Dispatcher(context, this.#scope, require, () => this.#onlineState.update());
+    this.#onlineState = new OnlineState({
+      whose: `the client of \`${context.service.name}\``,
+      onlineWhen: { minimumOf: 1 },
+      connected: () => this.servers.map((peer) => ({ peer })),
+      measure: () => this.#dispatcher.links.measure(),
+    });
+    const { subscribed, offline } = this.#onlineState.when;
+    const online = async (rule: PeerCount & Wait): Promise<void> => {
+      if (typeof rule === "number") throw badOption("rule", `must be an object: \`{ minimumOf: ${rule} }\``);
+      checkCallOptions(rule, ["signal", ...COUNT_FIELDS]);
+      await subscribed(rule);
+    };
+    this.when = requireCalls({
+      online: (rule: PeerCount & Wait = {}) => allowUnhandled(online(rule), rule?.signal),
+      offline: async (wait: Wait = {}) => {
+        checkWait(wait);
+        await offline(wait);
+      },
+    });
+    this.closed = new Promise((resolve) => {
+      this.#resolveClosed = resolve;
+    });
+    bindMethods(this);
+    showAs(this, () => Client.inspect(this));
+  }
+
+  /** Static, so that applications do not see it. */
+  static inspect(client: Client): ClientReport {
+    const { open, waiting, links } = client.#dispatcher;
+    const ready = links.ready.map(({ id }) => id);
+    return { name: client.#context.service.name, open, waiting, ready, servers: links.inspect() };
+  }
+
+  get servers(): readonly Peer[] {
+    return this.#dispatcher.links.peers;
+  }
+
+  /** Every call starts here, and ends in `end`. */
+  call(request: unknown, options?: CallOptions): Promise<unknown> {
+    const { counters } = this.#context;
+    let resolve: (reply: unknown) => void;
+    let reject: (error: unknown) => void;
+    const promise = new Promise((onReply, onError) => {
+      resolve = onReply;
+      reject = onError;
+    });
+    let stopListening: (() => void) | undefined;
+    const end = (isReply: boolean, result: unknown): void => {
+      stopListening?.();
+      counters.calls++;
+      if (isReply) return resolve(result);
+      counters.callsFailed++;
+      // As with commands, a call that the application itself ended, or that hit a limit, is no unhandled rejection.
+      const isAborted = options?.signal?.aborted === true;
+      const isEnded = isAborted || this.#scope.isClosed || isClosedOrAborted(result, undefined);
+      if (isEnded || MosaikError.is(result, "overloaded")) promise.catch(() => {});
+      reject(result);
+    };
+    try {
+      const { nowMs } = this.#dispatcher.alarm;
+      const call = this.#prepare(request, options, nowMs, end);
+      if (options?.signal !== undefined) {
+        stopListening = whenAborted(options.signal, (reason) =>
+          this.#dispatcher.abandon(call, "its signal aborted", () => reason, reason),
+        );
+      }
+      this.#dispatcher.add(call, nowMs);
+    } catch (error) {
+      end(false, error);
+    }
+    return promise;
+  }
+
+  #prepare(value: unknown, options: CallOptions, nowMs: number, end: PendingCall["end"]): PendingCall {
+    if (options !== undefined) checkOptions(options);
+    const timeoutMs = options?.timeoutMs === undefined ? this.#timeoutMs : checkTimeout(options.timeoutMs);
+    const { service } = this.#context;
+    const { open, openBytes } = this.#dispatcher;
+    if (open >= LIMITS.openCallsMax || openBytes >= LIMITS.openCallsBytesMax) {
+      const message = `${open} calls (${openBytes} bytes) of \`${service.name}\` are already open on this client; await some before making more`;
+      throw mosaikError("overloaded", message, { outcome: "not-applied", hidden: { rejected: [value] } });
+    }
+    const request = encodeValue(service, "request", value);
+    // Checked last, because a schema or a getter of the request may abort the signal or close the client.
+    if (options?.signal?.aborted === true) throw options.signal.reason;
+    if (this.#scope.isClosed) throw this.#closedError();
+    return {
+      id: this.#nextId++,
+      request,
+      metadata: NOTHING,
+      to: options?.to,
+      deadlineMs: nowMs + timeoutMs,
+      end,
+      server: undefined,
+      losses: 0,
+      lostAt: undefined,
+      previous: undefined,
+      next: undefined,
+    };
+  }
+
+  close(wait: Wait = {}): Promise<void> {
+    this.#closing ??= this.#close();
+    return allowUnhandled(waitForClose(this.#closing, wait), wait?.signal);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #close(): Promise<void> {
+    const error = this.#closedError();
+    const tasks = this.#scope.close(error);
+    for (const call of this.#dispatcher.calls) this.#dispatcher.abandon(call, "the client was closed", () => error);
+    this.#onlineState.close();
+    await Promise.all([tasks, this.#dispatcher.links.close()]);
+    this.#resolveClosed(undefined);
+  }
+
+  #closedError(): MosaikError {
+    return mosaikError("closed", `the client of \`${this.#context.service.name}\` is closed`, {
+      outcome: "not-applied",
+    });
+  }
+}
+
+/** @throws `bad-option` */
+function checkOptions(options: NonNullable<CallOptions>): void {
+  if (typeof options === "number") throw badOption("options", `must be an object: \`{ timeoutMs: ${options} }\``);
+  checkCallOptions(options, CALL_OPTIONS);
+  const to: unknown = options?.to;
+  if (to === undefined || (typeof to === "string" && /^[0-9a-f]{64}$/.test(to))) return;
+  throw badOption("to", `must be a peer id, such as \`client.servers[0].id\`, got ${kindOf(to)}`);
+}

@@ -1,0 +1,56 @@
+import { badOption, checkFields, checkName, kindOf, type Options } from "../env/index.ts";
+import type { Schema } from "../wire/index.ts";
+import type { ServiceDefinition } from "./types.ts";
+
+/** The checked content of a `ServiceDefinition`. */
+export interface ServiceRuntime {
+  readonly name: string;
+  readonly request: Schema<unknown> | undefined;
+  readonly reply: Schema<unknown> | undefined;
+  readonly idempotent: boolean;
+}
+
+// A global symbol, because a definition may come from another copy of the package, such as that of a dependency.
+const RUNTIME = Symbol.for("mosaik.service/1");
+
+/**
+ * Defines a function that other nodes can call. Peers that use the same name share the same service.
+ *
+ * @param name - at most 256 bytes
+ * @param options.request - validates a request at the caller and again at the server, whose handler receives the
+ *   schema's output. Must be synchronous
+ * @param options.reply - validates a reply at the server and again at the caller. Must be synchronous
+ * @param options.idempotent - true if a call may safely run more than once. A call whose connection breaks is then
+ *   repeated, at most twice
+ * @throws `bad-option`
+ */
+export function defineService<Request, Reply = void, In = Request>(
+  name: string,
+  options: Options<{ request: Schema<Request, In>; reply: Schema<Reply>; idempotent: boolean }> = {},
+): ServiceDefinition<Request, Reply, In> {
+  checkName("name", name);
+  if (Object(options) === options && "~standard" in options) {
+    throw badOption("options", "must be an object; pass schemas as `{ request, reply }`");
+  }
+  checkFields(options, "options", ["request", "reply", "idempotent"]);
+  const { request, reply, idempotent = false } = options;
+  for (const [option, schema] of Object.entries({ request, reply })) {
+    if (schema !== undefined && typeof schema?.["~standard"]?.validate !== "function") {
+      throw badOption(option, `must be a Standard Schema, got ${kindOf(schema)}`);
+    }
+  }
+  if (typeof idempotent !== "boolean")
+    throw badOption("idempotent", `must be true or false, got ${kindOf(idempotent)}`);
+  const runtime: ServiceRuntime = { name, request, reply, idempotent };
+  return Object.freeze(Object.defineProperty({ name }, RUNTIME, { value: runtime }));
+}
+
+/** @throws `bad-option` if `defineService` did not create the definition */
+export function runtimeOf(service: unknown): ServiceRuntime {
+  const runtime: unknown = typeof service === "object" && service !== null ? Reflect.get(service, RUNTIME) : undefined;
+  if (runtime !== undefined) return runtime as ServiceRuntime;
+  throw badOption(
+    "service",
+    `must come from \`defineService\`, such as \`defineService("quote")\`, got ${kindOf(service)}`,
+  );
+}

@@ -1,0 +1,240 @@
+import type { AdmissionRule } from "../discovery/index.ts";
+import { LIMITS, mosaikError, type Scope } from "../env/index.ts";
+import type { PeerId } from "../identity/index.ts";
+import { Alarm } from "./alarm.ts";
+import { errorOf, noReply, noServer } from "./call-errors.ts";
+import type { ServiceContext } from "./context.ts";
+import { MESSAGE, type MessageReader } from "./messages.ts";
+import { CallQueue, type PendingCall } from "./pending-call.ts";
+import { type ServerLink, ServerLinks } from "./server-links.ts";
+import { checkReceived } from "./values.ts";
+
+/** How often an idempotent call is sent again after its link broke. */
+const REPEATS_MAX = 2;
+
+/**
+ * Takes the calls of one client to servers, and ends each exactly once.
+ *
+ * A call leaves a server in only two ways. `#passOn` needs the server's word that the call did not start. `#onClosed`
+ * has no such proof, so it repeats only idempotent calls.
+ */
+export class Dispatcher {
+  readonly links: ServerLinks;
+  readonly alarm: Alarm;
+  readonly #context: ServiceContext;
+  /** The calls that wait, by `to`, so that a call for an absent server delays no others. No queue is empty. */
+  readonly #queues = new Map<PeerId | undefined, CallQueue>();
+  /** Links with open calls, or that may get some. */
+  readonly #used = new Set<ServerLink>();
+  /** The number of calls that have not ended, and the size of their requests. */
+  open = 0;
+  openBytes = 0;
+  /** The number of calls in `#queues`. */
+  waiting = 0;
+
+  constructor(context: ServiceContext, scope: Scope, require: AdmissionRule, onChange: () => void) {
+    this.#context = context;
+    this.alarm = new Alarm(context.env.clock, scope, (nowMs) => this.#onDue(nowMs));
+    this.links = new ServerLinks({
+      ...{ context, scope, require, onChange },
+      onMessage: (server, message) => this.#onMessage(server, message),
+      onRoom: () => this.#sendWaiting(),
+      onClosed: (server) => this.#onClosed(server),
+    });
+  }
+
+  add(call: PendingCall, nowMs: number): void {
+    this.open++;
+    this.openBytes += call.request.length;
+    this.alarm.setBy(call.deadlineMs);
+    this.links.use();
+    const server = this.waiting === 0 ? this.#choose(call.to) : undefined;
+    if (server !== undefined) return this.#send(call, server, nowMs);
+    this.#enqueue(call);
+    this.#sendWaiting();
+  }
+
+  /**
+   * Ends a call before its answer, and aborts its handler.
+   *
+   * @param why - completes "got no reply because"
+   * @param unsent - the error if the call provably did not start
+   */
+  abandon(call: PendingCall, why: string, unsent: () => unknown, cause?: unknown): void {
+    const { server } = call;
+    if (server === undefined) this.#dequeue(call);
+    else {
+      server.calls.set(call.id, undefined);
+      server.outbox.add(MESSAGE.cancel, call.id);
+    }
+    const peer = server?.id ?? call.lostAt;
+    this.#end(call, false, peer === undefined ? unsent() : noReply(this.#context, peer, why, cause));
+  }
+
+  /** All calls that have not ended. */
+  get calls(): readonly PendingCall[] {
+    const calls: PendingCall[] = [];
+    for (const server of this.#used) for (const call of server.calls.values()) if (call !== undefined) calls.push(call);
+    for (const { first } of this.#queues.values())
+      for (let call = first; call !== undefined; call = call.next) calls.push(call);
+    return calls;
+  }
+
+  #end(call: PendingCall, isReply: boolean, result: unknown): void {
+    this.open--;
+    this.openBytes -= call.request.length;
+    call.end(isReply, result);
+  }
+
+  // ── Sending ──
+
+  /** The server with the fewest open calls, and among those the nearest. Undefined if none has room. */
+  #choose(to: PeerId | undefined): ServerLink | undefined {
+    let best: ServerLink | undefined;
+    for (const server of this.links.ready) {
+      if ((to === undefined || to === server.id) && hasRoom(server) && (best === undefined || isBetter(server, best)))
+        best = server;
+    }
+    return best;
+  }
+
+  #send(call: PendingCall, server: ServerLink, nowMs: number): void {
+    const leftMs = Math.max(1, Math.ceil(call.deadlineMs - nowMs));
+    if (server.granted !== undefined) server.granted--;
+    if (server.lastCall === 0) this.#used.add(server);
+    server.lastCall = call.id;
+    server.calls.set(call.id, call);
+    call.server = server;
+    server.outbox.add(MESSAGE.call, call.id, Number.isSafeInteger(leftMs) ? leftMs : 0, call.request, call.metadata);
+  }
+
+  /** Sends waiting calls, oldest first, while servers have room. Then returns the reserved slots that are left. */
+  #sendWaiting(): void {
+    while (this.waiting > 0) {
+      let oldest: PendingCall | undefined;
+      let chosen: ServerLink | undefined;
+      for (const [to, { first }] of this.#queues) {
+        const server = oldest === undefined || (first as PendingCall).id < oldest.id ? this.#choose(to) : undefined;
+        if (server !== undefined) [oldest, chosen] = [first, server];
+      }
+      if (oldest === undefined || chosen === undefined) break;
+      const { nowMs } = this.alarm;
+      if (oldest.deadlineMs <= nowMs) this.#expire(oldest);
+      else {
+        this.#dequeue(oldest);
+        this.#send(oldest, chosen, nowMs);
+      }
+    }
+    for (const server of this.links.ready) {
+      if (server.granted === undefined || server.granted === 0) continue;
+      server.granted = undefined;
+      server.outbox.add(MESSAGE.idle);
+    }
+  }
+
+  #enqueue(call: PendingCall): void {
+    const queue = this.#queues.get(call.to) ?? new CallQueue();
+    this.#queues.set(call.to, queue);
+    queue.add(call);
+    call.server = undefined;
+    this.waiting++;
+  }
+
+  #dequeue(call: PendingCall): void {
+    const queue = this.#queues.get(call.to) as CallQueue;
+    queue.remove(call);
+    if (queue.first === undefined) this.#queues.delete(call.to);
+    this.waiting--;
+  }
+
+  // ── Answers ──
+
+  #onMessage(server: ServerLink, message: MessageReader): void {
+    const { type, id } = message;
+    if (type === MESSAGE.grant) {
+      // A grant that crossed our `idle` is void.
+      if (server.granted !== undefined) server.granted += message.number;
+      return;
+    }
+    if (type === MESSAGE.drained) {
+      for (const unanswered of [...server.calls.keys()]) this.#passOn(server, unanswered);
+      return;
+    }
+    const call = server.calls.get(id);
+    if (type < MESSAGE.reply || type > MESSAGE.notStarted || (call === undefined && !server.calls.has(id))) {
+      throw message.unexpected();
+    }
+    if (type === MESSAGE.notStarted) {
+      if (server.granted === undefined) server.outbox.add(MESSAGE.wait);
+      server.granted ??= 0;
+      return this.#passOn(server, id);
+    }
+    // Decoded first: if that throws, the link closes with the call still on it.
+    const isReply = type === MESSAGE.reply;
+    const result = call && (isReply ? message.value() : errorOf(this.#context, server.id, call, message));
+    server.calls.delete(id);
+    if (call === undefined) return;
+    if (isReply) this.#onReply(call, result);
+    else this.#end(call, false, result);
+  }
+
+  #onReply(call: PendingCall, value: unknown): void {
+    const { service } = this.#context;
+    const reply = checkReceived(service.reply, value);
+    if (reply.ok) return this.#end(call, true, reply.value);
+    const message = `the reply of service \`${service.name}\` does not match this node's schema`;
+    const init = { outcome: "applied", details: { issues: reply.issues }, hidden: { rejected: [value] } } as const;
+    this.#end(call, false, mosaikError("schema-rejected", message, init));
+  }
+
+  /** Queues a call again that its server did not start. */
+  #passOn(server: ServerLink, id: number): void {
+    const call = server.calls.get(id);
+    server.calls.delete(id);
+    if (call !== undefined) this.#enqueue(call);
+  }
+
+  #onClosed(server: ServerLink): void {
+    const { service, counters } = this.#context;
+    this.#used.delete(server);
+    for (const call of server.calls.values()) {
+      if (call === undefined) continue;
+      call.lostAt = server.id;
+      if (service.idempotent && ++call.losses <= REPEATS_MAX) {
+        counters.callsRepeated++;
+        this.#enqueue(call);
+      } else this.#end(call, false, noReply(this.#context, server.id, "the connection broke"));
+    }
+    server.calls.clear();
+    this.#sendWaiting();
+  }
+
+  // ── Deadlines ──
+
+  #onDue(nowMs: number): number {
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const call of this.calls) {
+      if (call.deadlineMs <= nowMs) this.#expire(call);
+      else nextMs = Math.min(nextMs, call.deadlineMs);
+    }
+    // A pass visits every open call, so with thousands of them the passes are a few milliseconds apart.
+    return Math.max(nextMs, nowMs + this.open / 1_000);
+  }
+
+  #expire(call: PendingCall): void {
+    const { links } = this;
+    this.abandon(call, call.server === undefined ? "the connection broke" : "its deadline passed", () => {
+      const isBusy = links.ready.some(({ id }) => call.to === undefined || call.to === id);
+      return noServer(this.#context, isBusy ? "busy" : links.isDenied(call.to) ? "not-allowed" : "none");
+    });
+  }
+}
+
+function hasRoom({ calls, concurrency, granted, link, outbox }: ServerLink): boolean {
+  return calls.size < Math.min(concurrency, LIMITS.openCallsMax) && granted !== 0 && link.isOpen && !outbox.isFull;
+}
+
+function isBetter(a: ServerLink, b: ServerLink): boolean {
+  if (a.calls.size !== b.calls.size) return a.calls.size < b.calls.size;
+  return a.rttMs === b.rttMs ? a.lastCall < b.lastCall : a.rttMs < b.rttMs;
+}

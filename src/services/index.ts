@@ -1,0 +1,19 @@
+/**
+ * Services answer calls directly, without a group, and store nothing.
+ *
+ * A server announces its service in its catalog entry. A client links to every server that matches its rule, and the
+ * server admits or rejects it, as with streams (`src/matching`).
+ *
+ * The path of a call:
+ *
+ * 1. `Client` validates and encodes the request, and `Dispatcher` sends it to the least busy server, or queues it.
+ * 2. `MessageOutbox` writes the messages of one event-loop tick as one frame.
+ * 3. `Server` takes a slot (`Slots`) and runs the handler, or answers that the call did not start.
+ * 4. `Dispatcher` ends the call, or passes it on if that is safe.
+ *
+ * `ServerLinks` keeps a client's links, and `ServiceRegistry` opens clients and servers. docs/internals/services.md
+ * describes the messages and why a call runs at most once.
+ */
+export { defineService } from "./define.ts";
+export { type ServiceFigures, ServiceRegistry } from "./registry.ts";
+export type { Call, ServiceClient, ServiceDefinition, Services } from "./types.ts";

@@ -1,0 +1,247 @@
+import { checkRule } from "../discovery/index.ts";
+import {
+  allowUnhandled,
+  badOption,
+  checkFields,
+  type Handle,
+  isSignal,
+  kindOf,
+  LIMITS,
+  mosaikError,
+  Scope,
+  type Wait,
+  waitForClose,
+  whenAborted,
+} from "../env/index.ts";
+import { checkTimeout } from "../groups/index.ts";
+import { hash, type PeerId, UniqueId } from "../identity/index.ts";
+import { ConnectionCap, checkCount, localLinks, type PeerLink, RULE_FIELDS } from "../matching/index.ts";
+import { type Endpoint, LinkRefused, type ProtocolHandler } from "../transport/index.ts";
+import { CLOSE } from "../wire/index.ts";
+import { Client, type ClientReport } from "./client.ts";
+import { newServiceCounters, type ServiceContext, type ServiceCounters } from "./context.ts";
+import { runtimeOf, type ServiceRuntime } from "./define.ts";
+import { decodeHello, encodeHello, NOTHING, SERVICE_PROTOCOL } from "./messages.ts";
+import { Server, type ServerOptions, type ServerReport } from "./server.ts";
+import type { ServiceClient, Services } from "./types.ts";
+
+export type ServicesOptions = Pick<ServiceContext, "env" | "logger" | "problems" | "directory" | "onBug"> & {
+  readonly networkId: UniqueId;
+  readonly endpoint: Endpoint;
+};
+
+/** One service on this node. Its counters start at 0 when its first client or server opens. */
+export interface ServiceFigures extends Readonly<ServiceCounters> {
+  /** More than one only while a previous server is closing. */
+  readonly servers: readonly ServerReport[];
+  readonly clients: readonly ClientReport[];
+}
+
+const NOT_SERVED = { code: CLOSE.streamNotFound, reason: "this node does not serve this service" };
+
+/** Opens the servers and clients of a network on this node, and passes incoming links to the servers. */
+export class ServiceRegistry implements Services {
+  readonly #o: ServicesOptions;
+  /** For links within this node. */
+  readonly #scope: Scope;
+  // Released nodes serve nothing, so their limit is never reached.
+  readonly #connectionCap = new ConnectionCap(() => {});
+  /** The servers that take new links. */
+  readonly #serving = new Map<UniqueId, Server>();
+  /** All servers that have not finished closing. */
+  readonly #servers = new Map<Server, Handle>();
+  readonly #clients = new Set<Client>();
+  readonly #counters = new Map<string, { readonly counters: ServiceCounters; users: number }>();
+  #state: "open" | "draining" | "closed" = "open";
+
+  /** Create the registry before the endpoint listens. */
+  constructor(options: ServicesOptions) {
+    this.#o = options;
+    this.#scope = new Scope(options.env, options.onBug);
+    options.endpoint.handle(SERVICE_PROTOCOL, this.#protocol());
+  }
+
+  serve(definition: unknown, handler: unknown, options: Parameters<Services["serve"]>[2] = {}): Handle {
+    const service = runtimeOf(definition);
+    if (typeof handler !== "function") throw badOption("handler", `must be a function, got ${kindOf(handler)}`);
+    checkFields(options, "options", ["require", "concurrency"]);
+    const require = checkRule("require", options.require, RULE_FIELDS);
+    const concurrency = checkCount("concurrency", options.concurrency, LIMITS.serviceConcurrency, 1_000_000);
+    if (this.#state !== "open") throw mosaikError("closed", "the network is closed");
+    const { name } = service;
+    const id = this.idOf(name);
+    if (this.#serving.has(id)) {
+      const message = `this node already serves \`${name}\`; close that server first, or rename this service`;
+      throw mosaikError("definition-conflict", message, { details: { name } });
+    }
+    const context = this.#begin(service);
+    const server = new Server(context, { handler: handler as ServerOptions["handler"], require, concurrency });
+    const handle = this.#handleOf(server, context);
+    this.#servers.set(server, handle);
+    this.#serving.set(id, server);
+    try {
+      // Announced only now, because a client on this node dials immediately.
+      this.#o.directory.advertiseService(id);
+    } catch (cause) {
+      void handle.close();
+      throw cause;
+    }
+    return handle;
+  }
+
+  connect<In, Reply>(definition: unknown, options: Parameters<Services["connect"]>[1] = {}): ServiceClient<In, Reply> {
+    const service = runtimeOf(definition);
+    checkFields(options, "options", ["require", "timeoutMs"]);
+    const require = checkRule("require", options.require, RULE_FIELDS);
+    const timeoutMs = checkTimeout(options.timeoutMs ?? LIMITS.callTimeoutMs);
+    if (this.#state === "closed") throw mosaikError("closed", "the network is closed");
+    if (this.#clients.size >= LIMITS.serviceClientsMax) {
+      const message = `a node can have at most ${LIMITS.serviceClientsMax} service clients; call \`connect\` once and keep the client`;
+      throw mosaikError("overloaded", message, { hidden: { rejected: [service.name] } });
+    }
+    const client = new Client(this.#begin(service), { require, timeoutMs });
+    this.#clients.add(client);
+    void client.closed.then(() => {
+      this.#clients.delete(client);
+      this.#end(service.name);
+    });
+    return client as ServiceClient<In, Reply>;
+  }
+
+  /** The id under which servers announce a service. */
+  idOf(name: string): UniqueId {
+    return UniqueId.derive(this.#o.networkId, UniqueId.toBytes(hash(name)));
+  }
+
+  /** Plain JSON for debugging. */
+  inspect(): { readonly servers: readonly ServerReport[]; readonly clients: readonly ClientReport[] } {
+    return {
+      servers: [...this.#servers.keys()].map((server) => server.inspect()),
+      clients: [...this.#clients].map((client) => Client.inspect(client)),
+    };
+  }
+
+  /** The figures of each service that has a server or client on this node, by its name. */
+  get figuresOfEach(): ReadonlyMap<string, ServiceFigures> {
+    const { servers, clients } = this.inspect();
+    const figures = new Map<string, ServiceFigures>();
+    for (const [name, { counters }] of this.#counters) {
+      const isOwn = (report: { readonly name: string }): boolean => report.name === name;
+      figures.set(name, { ...counters, servers: servers.filter(isOwn), clients: clients.filter(isOwn) });
+    }
+    return figures;
+  }
+
+  get hasServers(): boolean {
+    return this.#servers.size > 0;
+  }
+
+  /** The first step of closing the network. Waits a limited time for the running calls, whose handlers can still use the node. */
+  async drain(): Promise<void> {
+    this.#state = "draining";
+    const servers = [...this.#servers.keys()];
+    const timer = this.#scope.after(LIMITS.serviceDrainTimeoutMs, () => {
+      this.#serving.clear();
+      for (const server of servers) server.giveUp();
+    });
+    const draining = servers.map((server) => server.drain("remote"));
+    for (const id of this.#serving.keys()) this.#o.directory.withdrawService(id);
+    await Promise.all(draining);
+    this.#serving.clear();
+    await Promise.all(servers.map((server) => server.drain("all")));
+    timer.cancel();
+    // Links within this node deliver their last replies in the next tick.
+    await this.#scope.sleep(0);
+  }
+
+  /** Closes all clients, and flushes the replies of the drained servers. */
+  async close(): Promise<void> {
+    this.#state = "closed";
+    await Promise.all([...this.#servers.values(), ...this.#clients].map((handle) => handle.close()));
+    await this.#scope.close();
+  }
+
+  #handleOf(server: Server, { id, service }: ServiceContext): Handle {
+    let resolveClosed: (cause: undefined) => void;
+    const closed = new Promise<undefined>((resolve) => {
+      resolveClosed = resolve;
+    });
+    const shutDown = async (): Promise<void> => {
+      this.#serving.delete(id);
+      const draining = server.drain("all");
+      this.#o.directory.withdrawService(id);
+      await draining;
+      await server.close();
+      this.#servers.delete(server);
+      this.#end(service.name);
+      resolveClosed(undefined);
+    };
+    let closing: Promise<void> | undefined;
+    const close = (wait: Wait = {}): Promise<void> => {
+      closing ??= shutDown();
+      const signal = isSignal(wait?.signal) ? wait.signal : undefined;
+      if (signal?.aborted === true) server.giveUp();
+      else void closing.then(whenAborted(signal, () => server.giveUp()));
+      return allowUnhandled(waitForClose(closing, wait), signal);
+    };
+    return { closed, close, [Symbol.asyncDispose]: () => close() };
+  }
+
+  /** The context of a new client or server. Call `#end` when it has closed. */
+  #begin(service: ServiceRuntime): ServiceContext {
+    const { env, logger, problems, directory, onBug } = this.#o;
+    const id = this.idOf(service.name);
+    const shared = this.#counters.get(service.name) ?? { counters: newServiceCounters(), users: 0 };
+    shared.users++;
+    this.#counters.set(service.name, shared);
+    return {
+      ...{ env, logger, problems, directory, onBug, id, service, counters: shared.counters },
+      isServedBy: (peer) =>
+        peer === directory.selfId ? this.#serving.has(id) : directory.get(peer)?.services?.includes(id) === true,
+      dial: (peer, signal) => (peer === directory.selfId ? this.#dialLocal(id) : this.#dial(id, peer, signal)),
+    };
+  }
+
+  #end(name: string): void {
+    const shared = this.#counters.get(name);
+    if (shared !== undefined && --shared.users === 0) this.#counters.delete(name);
+  }
+
+  #dial(service: UniqueId, id: PeerId, signal: AbortSignal): Promise<PeerLink> {
+    const { endpoint, directory } = this.#o;
+    return this.#connectionCap.run(id, signal, () => {
+      const addresses = directory.get(id)?.addresses ?? [];
+      return endpoint.dial({ id, addresses }, SERVICE_PROTOCOL, { signal, payload: () => encodeHello(service) });
+    });
+  }
+
+  async #dialLocal(service: UniqueId): Promise<PeerLink> {
+    const server = this.#serving.get(service);
+    if (server === undefined) throw new LinkRefused({ ...NOT_SERVED, by: "peer" });
+    const [ours, theirs] = localLinks({ peerId: this.#o.directory.selfId, scope: this.#scope, onBug: this.#o.onBug });
+    server.onLink(theirs);
+    return ours;
+  }
+
+  #protocol(): ProtocolHandler {
+    const serverOf = (hello: Uint8Array): Server | undefined => {
+      const server = this.#serving.get(decodeHello(hello));
+      return server?.isClosing === false ? server : undefined;
+    };
+    return {
+      frameBytesMax: LIMITS.serviceFrameBytesMax,
+      highWaterBytes: LIMITS.serviceLinkBytes,
+      versionMin: 1,
+      versionMax: 1,
+      features: 0,
+      accept: ({ payload }) =>
+        serverOf(payload) === undefined ? { refuse: NOT_SERVED.code, reason: NOT_SERVED.reason } : { payload: NOTHING },
+      onLink: (link) => {
+        const server = serverOf(link.remotePayload);
+        if (server !== undefined) return server.onLink(link);
+        link.start({ onFrame: () => {}, onClose: () => {} });
+        void link.close(NOT_SERVED.code, NOT_SERVED.reason);
+      },
+    };
+  }
+}

@@ -1,0 +1,284 @@
+import type { AdmissionRule } from "../discovery/index.ts";
+import { ConditionWaits, LIMITS, MosaikError, Scope } from "../env/index.ts";
+import { isRejection } from "../groups/index.ts";
+import { type PeerId, UniqueId } from "../identity/index.ts";
+import type { PeerLink } from "../matching/index.ts";
+import { cutText, encodeMessagePack } from "../wire/index.ts";
+import { Alarm } from "./alarm.ts";
+import { type ClientLink, ClientLinks } from "./client-links.ts";
+import type { ServiceContext } from "./context.ts";
+import { type CallMetadata, FAILURE, MESSAGE, type MessageReader } from "./messages.ts";
+import { HandlerCall, type RunningCall } from "./running-call.ts";
+import { Slots } from "./slots.ts";
+import type { Call } from "./types.ts";
+import { checkReceived, encodeValue } from "./values.ts";
+
+/** How much of a schema's complaint goes back to the caller. */
+const ISSUES_MAX = 16;
+const ISSUE_BYTES_MAX = 256;
+
+export interface ServerOptions {
+  readonly handler: (request: unknown, call: Call) => unknown;
+  readonly require: AdmissionRule;
+  readonly concurrency: number;
+}
+
+/** The state of a server, as plain JSON. */
+export interface ServerReport {
+  readonly name: string;
+  readonly concurrency: number;
+  /** Handlers that have not returned, and those among them whose call was aborted long ago. */
+  readonly running: number;
+  readonly stuck: number;
+  readonly isClosing: boolean;
+  readonly clients: readonly { readonly peer: PeerId; readonly running: number }[];
+}
+
+/** Runs the handler of one service. Every call gets exactly one answer, and keeps its slot until its handler returns. */
+export class Server {
+  readonly #context: ServiceContext;
+  readonly #o: ServerOptions;
+  readonly #scope: Scope;
+  readonly #slots: Slots;
+  readonly #links: ClientLinks;
+  readonly #alarm: Alarm;
+  /** Includes the calls of links that have closed. */
+  readonly #running = new Map<RunningCall, ClientLink>();
+  readonly #waits = new ConditionWaits("the server");
+  #stuck = 0;
+  #isClosing = false;
+  #isGivenUp = false;
+
+  constructor(context: ServiceContext, options: ServerOptions) {
+    const scope = new Scope(context.env, context.onBug);
+    this.#context = context;
+    this.#o = options;
+    this.#scope = scope;
+    this.#slots = new Slots(options.concurrency, scope);
+    this.#alarm = new Alarm(context.env.clock, scope, (nowMs) => this.#onDue(nowMs));
+    this.#links = new ClientLinks({
+      ...{ context, scope, require: options.require, concurrency: options.concurrency },
+      onMessage: (client, message) => this.#onMessage(client, message),
+      onRoom: () => this.#slots.grant(),
+      onDraining: (client) => this.#slots.leave(client),
+      onClosed: (client) => {
+        this.#slots.leave(client);
+        for (const running of client.calls.values()) this.#abort(running, client, "the caller disconnected");
+      },
+    });
+  }
+
+  get isClosing(): boolean {
+    return this.#isClosing;
+  }
+
+  onLink(link: PeerLink): void {
+    this.#links.add(link);
+  }
+
+  inspect(): ServerReport {
+    const admitted = [...this.#links.all].filter(({ peer }) => peer !== undefined);
+    return {
+      name: this.#context.service.name,
+      concurrency: this.#o.concurrency,
+      running: this.#running.size,
+      stuck: this.#stuck,
+      isClosing: this.#isClosing,
+      clients: admitted.map(({ link, calls }) => ({ peer: link.remoteId, running: calls.size })),
+    };
+  }
+
+  // ── Calls ──
+
+  #onMessage(client: ClientLink, message: MessageReader): void {
+    if (message.type === MESSAGE.call) this.#onCall(client, message);
+    else if (message.type === MESSAGE.cancel) {
+      const running = client.calls.get(message.id);
+      if (running !== undefined) this.#abort(running, client, "the caller no longer waits for the reply");
+    } else if (message.type === MESSAGE.idle) this.#slots.leave(client);
+    else if (message.type !== MESSAGE.wait) throw message.unexpected();
+    else if (client.peer !== undefined && client.end === undefined) this.#slots.join(client);
+  }
+
+  #onCall(client: ClientLink, message: MessageReader): void {
+    const { id, number: leftMs, valueBytes: bytes } = message;
+    const { peer, outbox, calls } = client;
+    const { service, counters } = this.#context;
+    if (peer === undefined || calls.has(id)) throw message.unexpected();
+    if (client.end !== undefined || !this.#slots.take(client, bytes)) {
+      counters.passedOn++;
+      return outbox.add(MESSAGE.notStarted, id);
+    }
+    const dueMs = leftMs === 0 ? Number.POSITIVE_INFINITY : this.#alarm.nowMs + leftMs;
+    const running: RunningCall = { id, call: new HandlerCall(peer), bytes, state: "awaited", dueMs };
+    calls.set(id, running);
+    client.awaited++;
+    let request: ReturnType<typeof checkReceived>;
+    try {
+      request = checkReceived(service.request, message.value());
+    } catch (cause) {
+      this.#release(running, client);
+      throw cause;
+    }
+    if (request.ok) return this.#invoke(running, client, request.value, message.metadata);
+    const issues = request.issues.slice(0, ISSUES_MAX).map(({ message, path = [] }) => {
+      const keys = path.slice(0, ISSUES_MAX).map((part) => (typeof part === "object" ? part.key : part));
+      return { message: shorten(message), path: keys.map((key) => (typeof key === "number" ? key : shorten(key))) };
+    });
+    outbox.add(MESSAGE.invalid, id, 0, encodeMessagePack(issues, 2).bytes);
+    this.#release(running, client);
+  }
+
+  /** The only place where a handler is invoked. Each invocation ends in `#onReturned` or `#onThrown`. */
+  #invoke(running: RunningCall, client: ClientLink, request: unknown, _metadata: CallMetadata): void {
+    const { handler } = this.#o;
+    this.#context.counters.handled++;
+    let reply: unknown;
+    try {
+      reply = handler(request, running.call);
+      if (typeof (reply as PromiseLike<unknown> | undefined)?.then === "function") {
+        this.#running.set(running, client);
+        this.#alarm.setBy(running.dueMs);
+        Promise.resolve(reply)
+          .then(
+            (value) => this.#onReturned(running, client, value),
+            (cause: unknown) => this.#onThrown(running, client, cause),
+          )
+          .catch(this.#context.onBug);
+        return;
+      }
+    } catch (cause) {
+      return this.#onThrown(running, client, cause);
+    }
+    this.#onReturned(running, client, reply);
+  }
+
+  #onReturned(running: RunningCall, client: ClientLink, reply: unknown): void {
+    if (running.state === "awaited") this.#answer(running, client, "reply", reply);
+    else client.outbox.add(MESSAGE.aborted, running.id);
+    this.#release(running, client);
+  }
+
+  #onThrown(running: RunningCall, client: ClientLink, cause: unknown): void {
+    if (running.state !== "awaited") client.outbox.add(MESSAGE.aborted, running.id);
+    else if (isRejection(cause)) {
+      this.#context.counters.handledRejected++;
+      this.#answer(running, client, "rejection", [String(cause.reason), cause.data]);
+    } else this.#fail(running, client, FAILURE.threw, cause);
+    this.#release(running, client);
+  }
+
+  #answer(running: RunningCall, client: ClientLink, part: "reply" | "rejection", value: unknown): void {
+    let bytes: Uint8Array;
+    try {
+      bytes = encodeValue(this.#context.service, part, value);
+    } catch (cause) {
+      const failure = MosaikError.is(cause, "too-large") ? FAILURE.replyTooLarge : FAILURE.replyInvalid;
+      return this.#fail(running, client, failure, cause);
+    }
+    if (this.#hasNoRoom(client, bytes.length)) {
+      return this.#fail(running, client, FAILURE.repliesUnread, new Error("the caller reads its replies too slowly"));
+    }
+    client.outbox.add(part === "reply" ? MESSAGE.reply : MESSAGE.rejected, running.id, 0, bytes);
+  }
+
+  /** A full link starts no more calls, but those that are running may still have large replies. */
+  #hasNoRoom({ link, outbox }: ClientLink, bytes: number): boolean {
+    if (!outbox.isFull) return false;
+    let total = bytes;
+    for (const other of this.#links.all) total += other.link.queuedBytes;
+    return link.queuedBytes + bytes > LIMITS.unreadRepliesBytesMax || total > LIMITS.unreadRepliesTotalBytesMax;
+  }
+
+  #fail({ id }: RunningCall, { link, outbox }: ClientLink, failure: number, cause: unknown): void {
+    const { counters, logger, service } = this.#context;
+    counters.handledFailed++;
+    const message = failure === FAILURE.threw ? "a service's handler threw" : "a service's reply could not be sent";
+    logger.error({ service: service.name, peer: UniqueId.short(link.remoteId), cause }, message);
+    outbox.add(MESSAGE.failed, id, failure);
+  }
+
+  #release(running: RunningCall, client: ClientLink): void {
+    this.#running.delete(running);
+    client.calls.delete(running.id);
+    if (running.state === "awaited") client.awaited--;
+    else if (running.state === "stuck") this.#countStuck(-1);
+    this.#slots.release(running.bytes);
+    this.#links.closeIfDrained(client);
+    if (this.#isClosing) this.#waits.notify();
+  }
+
+  // ── Deadlines ──
+
+  #abort(running: RunningCall, client: ClientLink, why: string, name = "AbortError"): void {
+    if (running.state !== "awaited") return;
+    running.state = "aborted";
+    running.dueMs = this.#alarm.nowMs + LIMITS.handlerStuckAfterMs;
+    client.awaited--;
+    this.#alarm.setBy(running.dueMs);
+    HandlerCall.abort(running.call, new DOMException(why, name));
+    this.#links.closeIfDrained(client);
+  }
+
+  #onDue(nowMs: number): number {
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const [running, client] of this.#running) {
+      if (running.dueMs > nowMs) nextMs = Math.min(nextMs, running.dueMs);
+      else if (running.state === "awaited") this.#abort(running, client, "the call's deadline passed", "TimeoutError");
+      else {
+        running.state = "stuck";
+        running.dueMs = Number.POSITIVE_INFINITY;
+        this.#countStuck(1);
+      }
+    }
+    this.#waits.notify();
+    return nextMs;
+  }
+
+  #countStuck(change: number): void {
+    const { problems, service } = this.#context;
+    this.#stuck += change;
+    if (this.#scope.isClosed) return;
+    if (this.#stuck === 0) return problems.end("handler-stuck", service.name);
+    const message = `handlers of service \`${service.name}\` are still running ${LIMITS.handlerStuckAfterMs / 1_000} seconds after their calls were aborted, and each keeps one of its ${this.#o.concurrency} slots; pass \`call.signal\` to everything that the handler awaits`;
+    problems.begin("handler-stuck", service.name, message, { fields: { stuck: this.#stuck } });
+  }
+
+  // ── Closing ──
+
+  /**
+   * Stops taking calls, and resolves when the handlers that are running now have returned or are stuck.
+   *
+   * @param which - `remote` still takes calls from this node, because the running handlers may need them
+   */
+  async drain(which: "remote" | "all"): Promise<void> {
+    this.#isClosing = true;
+    this.#links.drainAll(which);
+    // A handler may close its own server, and is only registered once it has returned a promise.
+    await undefined;
+    const left = [...this.#running.keys()];
+    const isOver = (running: RunningCall): boolean => running.state === "stuck" || !this.#running.has(running);
+    await this.#waits.until(() => {
+      while (left.length > 0 && isOver(left.at(-1) as RunningCall)) left.pop();
+      return left.length === 0 || this.#isGivenUp ? true : undefined;
+    });
+  }
+
+  /** Aborts the running calls, and ends the wait for their handlers. */
+  giveUp(): void {
+    this.#isGivenUp = true;
+    this.#links.drainAll("all");
+    for (const [running, client] of this.#running) this.#abort(running, client, "the server is closed");
+    this.#waits.notify();
+  }
+
+  /** Call it after `drain("all")`. Resolves when the replies are flushed. */
+  async close(): Promise<void> {
+    if (this.#stuck > 0) this.#context.problems.end("handler-stuck", this.#context.service.name);
+    await Promise.all([this.#links.close(), this.#scope.close()]);
+  }
+}
+
+function shorten(text: unknown): string {
+  return cutText(String(text), ISSUE_BYTES_MAX);
+}

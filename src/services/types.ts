@@ -1,0 +1,80 @@
+import type { AdmissionRule, Peer, PeerCount } from "../discovery/index.ts";
+import type { Handle, Options, Wait } from "../env/index.ts";
+import type { Deadline } from "../groups/index.ts";
+import type { PeerId } from "../identity/index.ts";
+
+/** The result of `defineService`. Callers pass `In`, the handler receives `Request`, and it returns `Reply`. */
+export interface ServiceDefinition<Request, Reply, In = Request> {
+  readonly name: string;
+  /** Only carries the types. */
+  readonly "~types"?: [(request: In) => void, Request, Reply];
+}
+
+/** The second argument of a service's handler. */
+export interface Call {
+  /** The caller. Its id is authenticated by the connection. */
+  readonly from: Peer;
+  /**
+   * Aborts when the reply is no longer needed: the deadline passed, the caller aborted or closed its client, or the
+   * connection broke. Pass it on to further calls.
+   */
+  readonly signal: AbortSignal;
+}
+
+/** Request and reply between nodes. */
+export interface Services {
+  /**
+   * Answers calls on this node. `close` stops taking calls, so that they go to other servers, and waits for the running
+   * ones. If its signal aborts, so do they. `network.close()` does the same, and waits for up to five seconds.
+   *
+   * @param handler - throw a `Rejection` to give the caller a reason. Any other error is logged on this node, and the
+   *   caller gets `call-failed`
+   * @param options.require - the peers that may call. Default: all
+   * @param options.concurrency - the maximum number of running calls. Further ones go to other servers, or wait at
+   *   their callers. Default 1,024
+   * @throws `definition-conflict`: this node already serves the service
+   * @throws `too-large`: this node already serves 256 services
+   * @throws `bad-option`, `closed`
+   */
+  serve<Request, Reply, In>(
+    service: ServiceDefinition<Request, Reply, In>,
+    handler: (request: Request, call: Call) => NoInfer<Reply> | Promise<NoInfer<Reply>>,
+    options?: Options<{ require: AdmissionRule; concurrency: number }>,
+  ): Handle;
+
+  /**
+   * Opens a client, which connects to all servers of the service, including one on this node. Keep it for all calls.
+   *
+   * @param options.require - the servers to use. Default: all
+   * @param options.timeoutMs - the timeout of calls that do not set one. Default 10,000
+   * @throws `overloaded`: this node already has 256 clients
+   * @throws `bad-option`, `closed`
+   */
+  connect<Request, Reply, In>(
+    service: ServiceDefinition<Request, Reply, In>,
+    options?: Options<{ require: AdmissionRule; timeoutMs: number }>,
+  ): ServiceClient<In, Reply>;
+}
+
+/** Calls a service. `close` fails the open calls and aborts their handlers. */
+export interface ServiceClient<In, Reply> extends Handle {
+  /** The servers that take calls from this client. */
+  readonly servers: readonly Peer[];
+  readonly when: {
+    /** Resolves once `minimumOf` servers (default: one) match the rule and take calls. @throws `closed` */
+    online(rule?: PeerCount & Wait): Promise<void>;
+    /** Resolves once no server takes calls. */
+    offline(options?: Wait): Promise<void>;
+  };
+  /**
+   * Calls the server with the fewest open calls from this client, and among those the nearest. Waits for a server
+   * until the deadline. The request is copied at the call.
+   *
+   * @param options.to - call only this server
+   * @throws `no-server`, `closed`, or the reason of `signal`: the call did not start
+   * @throws `no-reply`, `call-failed`: the call may have had an effect
+   * @throws `call-rejected`: the handler threw a `Rejection`
+   * @throws `schema-rejected`, `not-encodable`, `too-large`, `overloaded`, `bad-option`
+   */
+  call(request: In, options?: Deadline & Options<{ to: PeerId }>): Promise<Reply>;
+}
