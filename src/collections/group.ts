@@ -119,6 +119,9 @@ class Handle implements CollectionGroup {
   get term(): number {
     return this.#group.term;
   }
+  get logEnd(): Group["logEnd"] {
+    return this.#group.logEnd;
+  }
   get members(): Group["members"] {
     return this.#group.members;
   }

@@ -250,6 +250,13 @@ export const LIMITS = {
   /** Commands per state machine, the same number of queries, and the length of their names. */
   machineHandlersMax: 256,
   handlerNameBytesMax: 128,
+  /** A state machine's `signature` in its canonical form. */
+  signatureBytesMax: 4 * KiB,
+  /** Longer signatures are abbreviated, so that two fit in a close reason. Logs store the result, so this never changes. */
+  signatureTextBytesMax: 80,
+  /** One `applyBatch` with `batchAcrossCalls`, unless a single log entry is larger. */
+  sharedBatchCommandsMax: 1_024,
+  sharedBatchBytesMax: 256 * KiB,
 
   // ── Collections ──
   /** A key, encoded. */

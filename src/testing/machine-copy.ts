@@ -46,6 +46,7 @@ export class LocalLog {
       position,
       index: position,
       term: 1,
+      previous: { index: position - 1, term: position === 1 ? 0 : 1 },
       timeMs: this.timeMs,
       version: this.#runtime.version,
       groupId: GROUP_ID,

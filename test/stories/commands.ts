@@ -1,4 +1,4 @@
-import { defineMachine } from "../../src/index.ts";
+import { type ApplyContext, defineMachine, defineStateMachine } from "../../src/index.ts";
 import { RunViolation } from "../invariants/index.ts";
 import { Counter } from "./cast.ts";
 import { story } from "./story.ts";
@@ -42,3 +42,37 @@ story(
     if (agreed.commands.includes("unsent")) throw new RunViolation("deploys", `the group agreed on ${agreed.commands}`);
   },
 );
+
+story("a member that catches up in one batch sees the same contexts as the leader did", async (sim) => {
+  const create = () => {
+    const seen: unknown[] = [];
+    const apply = (_command: null, { position, previous, timeMs, random }: ApplyContext): number =>
+      seen.push([position, previous, timeMs, random()]);
+    return {
+      apply,
+      applyBatch: (_commands: readonly null[], contexts: readonly ApplyContext[]) =>
+        contexts.map((context) => apply(null, context)),
+      query: (_all: null): string => JSON.stringify(seen),
+    };
+  };
+  const options = { expect: 1, machine: defineStateMachine("contexts", { create, batchAcrossCalls: true }) };
+  const leader = (await sim.node("ada")).network.groups.join("contexts", options);
+  for (let i = 0; i < 5; i++) {
+    await leader.execute(null);
+    await sim.sleep(5);
+  }
+  const late = (await sim.node("bob")).network.groups.join("contexts", options);
+  const [ours, theirs] = [(await leader.query(null)).result, (await late.query(null)).result];
+  if (ours !== theirs) throw new RunViolation("equal-states", `the leader saw ${ours}, and the late member ${theirs}`);
+});
+
+story("a member with a different signature forms no group of its own", async (sim) => {
+  const join = async (name: string, capacity: number) => {
+    const machine = defineMachine("c", { signature: { capacity }, state: () => ({}), commands: { add: () => 1 } });
+    return (await sim.node(name)).network.groups.join("counter", { expect: 1, machine });
+  };
+  await (await join("ada", 10)).execute("add");
+  const other = await join("bob", 20);
+  await sim.sleep(10_000);
+  if (other.leader !== undefined) throw new RunViolation("deploys", "the member with the other signature has a leader");
+});

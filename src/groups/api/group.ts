@@ -99,6 +99,10 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     const { term, raftNode } = this.#member;
     return term === 0 ? 0 : term + (raftNode?.termBase ?? 0);
   }
+  get logEnd(): Group["logEnd"] {
+    const { index = 0, term = 0 } = this.#member.raftNode?.driver.raft.last ?? {};
+    return { index, term };
+  }
 
   get members(): readonly Member[] {
     const members = new Map<PeerId, Member>();

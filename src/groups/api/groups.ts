@@ -248,7 +248,7 @@ export class GroupRegistry implements Groups {
     const isObserver = options.leadership === "observer";
     const runtime = runtimeOf(options.machine ?? noMachine);
     const secrets = secretsOf(options.secret);
-    const { version, commandNames } = runtime;
+    const { version, commandNames, signature } = runtime;
     return {
       ...this.#context,
       problems: this.#context.problems.ofGroup(name),
@@ -261,7 +261,7 @@ export class GroupRegistry implements Groups {
       name,
       groupId: groupIdOf(this.#context.networkId, name),
       runtime,
-      support: { format: this.#code.logFormat, version, commands: commandNames },
+      support: { format: this.#code.logFormat, version, commands: commandNames, ...(signature && { signature }) },
       settleMs: this.#code.settleMs,
       compareEveryMs: this.#code.compareEveryMs,
       secrets,
@@ -356,12 +356,14 @@ function checkGroupName(name: unknown): void {
   }
 }
 
-/** Compares definitions by name, version, codec and commands, because a reloaded module has new function objects. @throws `definition-conflict` */
+/** Compares definitions by name, version, signature, codec and commands, because a reloaded module has new function objects. @throws `definition-conflict` */
 function assertSame(name: string, known: JoinOptions, other: JoinOptions): void {
   const [a, b] = [known.runtime, other.runtime];
   const machine = `machine \`${a.name}\``;
   if (a.name !== b.name) throw conflict(name, `${machine}, got \`${b.name}\``);
   if (a.version !== b.version) throw conflict(name, `version ${a.version} of ${machine}, got version ${b.version}`);
+  if (a.signature !== b.signature)
+    throw conflict(name, `signature ${a.signature ?? "none"} of ${machine}, got ${b.signature ?? "none"}`);
   if (a.codecName !== b.codecName) throw conflict(name, `codec \`${a.codecName}\`, got \`${b.codecName}\``);
   const [only, added] = [without(a.commandNames, b.commandNames), without(b.commandNames, a.commandNames)];
   if (only !== "") throw conflict(name, `a ${machine} that also has ${only}`);

@@ -175,6 +175,11 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
    * fencing token. It keeps growing after a restore, a recovery or a full restart, and needs a 64-bit column.
    */
   readonly term: number;
+  /**
+   * The index and Raft term of the last entry in this member's log, or zeros without a log. The entry may be uncommitted
+   * and can still be replaced. The value differs between members, which is why commands do not receive it.
+   */
+  readonly logEnd: Readonly<{ index: number; term: number }>;
   readonly members: readonly Member[];
   readonly when: GroupWhen;
   /**

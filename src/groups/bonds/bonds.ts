@@ -2,13 +2,13 @@ import type { PeerDirectory } from "../../discovery/index.ts";
 import { backoffMs, type Env, LIMITS, type Timer, withAnySignal } from "../../env/index.ts";
 import type { PeerId, UniqueId } from "../../identity/index.ts";
 import { DialError, type Endpoint, LinkRefused } from "../../transport/index.ts";
-import { CLOSE, DecodeError, type Hello, type Link, type LinkClose } from "../../wire/index.ts";
-import { RELEASED_FORMAT, type Support } from "../entries/index.ts";
+import { CLOSE, DecodeError, type Hello, type HelloSections, type Link, type LinkClose } from "../../wire/index.ts";
+import { RELEASED_FORMAT } from "../entries/index.ts";
 import { Bond, type BondHandlers } from "./bond.ts";
 import { BondSecrets, type BondSecretsOptions, type HelloSide, type ProvenLink } from "./bond-secrets.ts";
 import { FormationBlockers, type KeptApart, NO_GROUP_YET } from "./formation-blockers.ts";
 import { type BondHello, decodeHello } from "./frames.ts";
-import { BondHandshake, type BondHandshakeOptions, type BondRefusal } from "./handshake.ts";
+import { BondHandshake, type BondHandshakeOptions, type BondRefusal, isSignatureRefusal } from "./handshake.ts";
 import { MemberVersions } from "./member-versions.ts";
 import { ObserverPeers, observersOf } from "./observer-peers.ts";
 import { GROUP_FEATURE, type SharedLinks } from "./shared-links.ts";
@@ -36,7 +36,7 @@ const CROWDED: BondRefusal = {
   reason: "too many observers are connected",
 };
 
-export type LinkDecision = { readonly payload: Uint8Array } | BondRefusal;
+export type LinkDecision = { readonly payload: Uint8Array; readonly sections?: HelloSections } | BondRefusal;
 
 interface DialState {
   failures: number;
@@ -65,8 +65,6 @@ export interface BondsOptions extends BondHandshakeOptions, BondSecretsOptions {
   readonly env: Env;
   readonly endpoint: Endpoint;
   readonly directory: PeerDirectory;
-  /** What this member can apply. */
-  readonly support: Support;
   /** See `MemberVersions`. */
   readonly settleMs?: number | undefined;
   /** An observer connects to a few members only. */
@@ -144,7 +142,7 @@ export class Bonds {
     return [...new Set([...untried, ...this.keptApart.map(({ peer }) => peer)])];
   }
 
-  /** Members that may be serving the group, but that a `require` rule separates from this node. The most certain reasons come first. */
+  /** Members that may be serving the group, but that a `require` rule or a signature separates from this node. The most certain reasons come first. */
   get keptApart(): readonly KeptApart[] {
     // No member dials an observer, so an observer would wait forever for a rejected member's hello.
     const refused = this.#o.isObserver ? [] : this.#advertised("refused");
@@ -210,7 +208,7 @@ export class Bonds {
   /** Accepts or rejects an incoming link. The peer has already proved that it belongs to the network. @throws DecodeError */
   accept(hello: Hello, stream: ProvenLink): LinkDecision {
     const said = decodeHello(hello.payload);
-    const refusal = this.#refusal(said, stream, "dial");
+    const refusal = this.#refusal(said, stream, "dial", hello.sections);
     const attempt = this.#attempts.get(stream.remoteId);
     if (refusal?.refuse === CLOSE.unknownPeer) {
       // An older version would immediately treat this member as absent, but it keeps retrying for a while if the store seems to be opening.
@@ -225,7 +223,8 @@ export class Bonds {
       // only one of its secrets.
       const isTemporary = refusal.refuse === CLOSE.groupNotFound || refusal.refuse === CLOSE.groupInvalidProof;
       if (attempt !== undefined) attempt.wasTried ||= !isTemporary;
-      const isStray = refusal.refuse === CLOSE.groupNotAllowed && !this.#o.mayHaveFormed();
+      const isBlocking = refusal.refuse === CLOSE.groupNotAllowed || isSignatureRefusal(refusal.refuse, refusal.reason);
+      const isStray = isBlocking && !this.#o.mayHaveFormed();
       return isStray ? { ...refusal, reason: refusal.reason + NO_GROUP_YET } : refusal;
     }
     const bond = this.#bonds.get(stream.remoteId);
@@ -236,7 +235,7 @@ export class Bonds {
         return { refuse: CLOSE.groupAlreadyBonded, reason: "duplicate connection: the peer with the lower id dials" };
       }
     }
-    return { payload: this.#handshake.make(stream, "accept") };
+    return { payload: this.#handshake.make(stream, "accept"), sections: this.#handshake.sections };
   }
 
   /** Called when a link that `accept` agreed to is up. */
@@ -391,6 +390,7 @@ export class Bonds {
           signal,
           isSecond: peer < this.#o.selfId && this.#observerPeers === undefined,
           isCarried: this.#o.sharedLinks.isCarried(this.#o.group, entry.groups),
+          sections: () => this.#handshake.sections,
           payload: (stream) => {
             dialled = stream;
             return this.#handshake.make(stream, "dial");
@@ -413,7 +413,7 @@ export class Bonds {
   #onDialled(link: Link): void {
     try {
       const hello = decodeHello(link.remotePayload);
-      const refusal = this.#refusal(hello, link, "accept");
+      const refusal = this.#refusal(hello, link, "accept", link.remoteSections);
       if (refusal === undefined && !this.#isClosed) return this.#adopt(link, hello);
       void link.close(refusal?.refuse ?? CLOSE.cancelled, refusal?.reason ?? "closing");
       if (refusal !== undefined) throw new LinkRefused({ code: refusal.refuse, reason: refusal.reason, by: "us" });
@@ -459,7 +459,10 @@ export class Bonds {
     // An observer with a stricter rule must not block group formation.
     const isObserver = this.#o.directory.get(peer)?.groups.includes(this.#observers) === true;
     if (code === CLOSE.groupNotAllowed && by === "peer" && !isObserver) this.#blockers.onRefusedBy(peer, reason);
-    this.#handshake.report(peer, code, reason);
+    const isSignature = isSignatureRefusal(code, reason);
+    const text = isSignature ? reason.replace(NO_GROUP_YET, "") : reason;
+    if (isSignature && by === "peer" && !isObserver) this.#blockers.onOtherSignature(peer, text, text !== reason);
+    this.#handshake.report(peer, code, text);
     if (code === CLOSE.groupStaleStore && by === "peer") this.#o.handlers.onDoubted(peer);
   }
 
@@ -514,12 +517,16 @@ export class Bonds {
   }
 
   /** @param side - the side that sent the hello */
-  #refusal(hello: BondHello, stream: ProvenLink, side: HelloSide): BondRefusal | undefined {
+  #refusal(hello: BondHello, stream: ProvenLink, side: HelloSide, sections?: HelloSections): BondRefusal | undefined {
     if (this.#isClosed || hello.group !== this.#o.group)
       return { refuse: CLOSE.groupNotFound, reason: "not in this group" };
     if (!this.#bonds.has(stream.remoteId) && this.#bonds.size >= LIMITS.bondsMax)
       return { refuse: CLOSE.overloaded, reason: "too many members" };
-    return this.#handshake.refusal(hello, stream, side);
+    const refusal = this.#handshake.refusal(hello, stream, side, sections);
+    const { isEligible, incarnation } = hello.status;
+    if (refusal !== undefined && isEligible && isSignatureRefusal(refusal.refuse, refusal.reason))
+      this.#blockers.onOtherSignature(stream.remoteId, refusal.reason, incarnation === undefined);
+    return refusal;
   }
 
   #ageMs(bond: Bond): number {

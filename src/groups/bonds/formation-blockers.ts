@@ -10,7 +10,7 @@ export const NO_GROUP_YET = " (its group has not formed)";
 export interface KeptApart {
   readonly peer: PeerId;
   /**
-   * - `refusing`: the member's `require` recently rejected this node.
+   * - `refusing`: the member's `require` recently rejected this node, or their signatures differ.
    * - `serving`: this node recently rejected the member, whose group has formed.
    * - `unheard`: this node rejects the member, which has sent no recent hello. Only a hello shows whether a member serves the group.
    * - `undecided`: one side has not evaluated `require` for the other yet.
@@ -18,9 +18,11 @@ export interface KeptApart {
   readonly why: "refusing" | "serving" | "unheard" | "undecided";
   /** The rejecting member has no incarnation, so the rejection expires when it leaves. */
   readonly isStray?: boolean;
+  /** Set if the cause is the state machines' signatures. The text names both. */
+  readonly signatures?: string;
 }
 
-/** Tracks members that a `require` rule separates from this node. This node must not form the group while one of them may be serving it. */
+/** Tracks members that a `require` rule or a signature separates from this node. This node must not form the group while one of them may be serving it. */
 export class FormationBlockers {
   readonly #clock: Clock;
   readonly #refusingUs = new Map<PeerId, number>();
@@ -29,6 +31,7 @@ export class FormationBlockers {
   readonly #servingUs = new Map<PeerId, number>();
   /** The time of the last hello from each member that this node rejects. */
   readonly #heardUs = new Map<PeerId, number>();
+  readonly #signatures = new Map<PeerId, { readonly atUs: number; readonly text: string; readonly isStray: boolean }>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -39,6 +42,7 @@ export class FormationBlockers {
     const strays = this.#recent(this.#straysUs).filter((peer) => isAdvertised(peer) && !this.#refusingUs.has(peer));
     const heard = new Set(this.#recent(this.#heardUs));
     return [
+      ...this.#withOtherSignature(isAdvertised),
       ...this.#recent(this.#refusingUs).map((peer): KeptApart => ({ peer, why: "refusing" })),
       ...strays.map((peer): KeptApart => ({ peer, why: "refusing", isStray: true })),
       ...this.#recent(this.#servingUs).map((peer): KeptApart => ({ peer, why: "serving" })),
@@ -56,11 +60,29 @@ export class FormationBlockers {
     if (isOpen) this.#note(this.#servingUs, peer);
   }
 
+  /** Called when either side rejects the other's signature. @param isStray - the peer has no incarnation */
+  onOtherSignature(peer: PeerId, reason: string, isStray: boolean): void {
+    if (!this.#signatures.has(peer) && this.#signatures.size >= LIMITS.bondsMax) return;
+    // The reason may come from the peer, so it is reduced to one line.
+    const text = reason.replace(/\p{Cc}/gu, " ");
+    this.#signatures.set(peer, { atUs: this.#clock.monotonicUs(), text, isStray });
+  }
+
   onBonded(peer: PeerId): void {
+    this.#signatures.delete(peer);
     this.#refusingUs.delete(peer);
     this.#straysUs.delete(peer);
     this.#servingUs.delete(peer);
     this.#heardUs.delete(peer);
+  }
+
+  #withOtherSignature(isAdvertised: (peer: PeerId) => boolean): readonly KeptApart[] {
+    const apart: KeptApart[] = [];
+    for (const [peer, { atUs, text, isStray }] of this.#signatures) {
+      if (this.#clock.monotonicUs() - atUs > REFUSED_US) this.#signatures.delete(peer);
+      else if (!isStray || isAdvertised(peer)) apart.push({ peer, why: "refusing", isStray, signatures: text });
+    }
+    return apart;
   }
 
   #note(timesUs: Map<PeerId, number>, peer: PeerId): void {

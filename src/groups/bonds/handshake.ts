@@ -1,8 +1,9 @@
 import { describePeer, type PeerDirectory } from "../../discovery/index.ts";
 import { LIMITS, type Logger, type ProblemReporter } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
-import { CLOSE, type LinkClose } from "../../wire/index.ts";
+import { CLOSE, type HelloSections, type LinkClose } from "../../wire/index.ts";
 import type { GroupRoles } from "../access/index.ts";
+import type { Support } from "../entries/index.ts";
 import type { BondSecrets, HelloSide, ProvenLink } from "./bond-secrets.ts";
 import { type BondHello, encodeHello } from "./frames.ts";
 import type { MemberStatus } from "./status.ts";
@@ -20,6 +21,15 @@ const EXPECTED: ReadonlySet<number> = new Set([
 /** A reported rejection is cleared after this long without a repeat. A rejected peer retries sooner than that. */
 const REFUSED_LASTS_MS = 60_000;
 
+/** The section of the link's hello that holds the state machine's signature, in UTF-8. */
+const SIGNATURE_SECTION = 16;
+const SIGNATURES_DIFFER = "signatures differ at version ";
+
+/** True if a connection was rejected because of the state machines' signatures. */
+export function isSignatureRefusal(code: number, reason: string): boolean {
+  return code === CLOSE.groupMismatch && reason.startsWith(SIGNATURES_DIFFER);
+}
+
 export interface BondRefusal {
   readonly refuse: number;
   readonly reason: string;
@@ -29,6 +39,8 @@ export interface BondHandshakeOptions {
   readonly selfId: PeerId;
   readonly group: UniqueId;
   readonly machine: BondHello["machine"];
+  /** What this member can apply. */
+  readonly support: Support;
   readonly roles: Pick<GroupRoles, "has" | "standingOf">;
   readonly logger: Logger;
   readonly problems: ProblemReporter;
@@ -69,13 +81,19 @@ export class BondHandshake {
     });
   }
 
+  /** The sections that accompany this member's hello. */
+  get sections(): HelloSections {
+    const { signature } = this.#o.support;
+    return new Map(signature === undefined ? [] : [[SIGNATURE_SECTION, Buffer.from(signature)]]);
+  }
+
   /** Called when the peer closed a link that this member dialled. True if it rejected the proof and the next hello will try another secret or form. */
   canRetryProof(stream: ProvenLink, { code, by }: LinkClose): boolean {
     return code === CLOSE.groupInvalidProof && by === "peer" && this.#secrets.proofs.onRefused(stream);
   }
 
   /** Why the sender of this hello is rejected, or undefined if it is accepted. @param side - the sender's side */
-  refusal(hello: BondHello, stream: ProvenLink, side: HelloSide): BondRefusal | undefined {
+  refusal(hello: BondHello, stream: ProvenLink, side: HelloSide, sections?: HelloSections): BondRefusal | undefined {
     const peer = stream.remoteId;
     if (peer === this.#o.selfId) return { refuse: CLOSE.groupNotAllowed, reason: "a node cannot connect to itself" };
     if (!this.#secrets.proofs.verify(stream, () => this.#secrets.exported(stream, side), hello.proof)) {
@@ -94,14 +112,23 @@ export class BondHandshake {
       this.report(peer, CLOSE.groupStaleStore, doubt);
       return { refuse: CLOSE.groupStaleStore, reason: doubt };
     }
-    const { name, codec } = this.#o.machine;
-    const outdated = this.#o.refusalOf(peer, hello.machine.version);
-    if (hello.machine.name === name && hello.machine.codec === codec && outdated === undefined) return undefined;
-    const reason =
-      outdated ??
-      `state machines differ: \`${name}\` with codec \`${codec}\` on one node, \`${hello.machine.name}\` with codec \`${hello.machine.codec}\` on the other`;
+    const reason = this.#o.refusalOf(peer, hello.machine.version) ?? this.#differenceFrom(hello.machine, sections);
+    if (reason === undefined) return undefined;
     this.report(peer, CLOSE.groupMismatch, reason);
     return { refuse: CLOSE.groupMismatch, reason };
+  }
+
+  /** How the peer's state machine conflicts with this one. Different versions may have different signatures. */
+  #differenceFrom(other: BondHello["machine"], sections: HelloSections | undefined): string | undefined {
+    const { name, codec, version } = this.#o.machine;
+    if (other.name !== name || other.codec !== codec)
+      return `state machines differ: \`${name}\` with codec \`${codec}\` on one node, \`${other.name}\` with codec \`${other.codec}\` on the other`;
+    const section = sections?.get(SIGNATURE_SECTION)?.subarray(0, LIMITS.signatureTextBytesMax);
+    const [ours, theirs] = [this.#o.support.signature, section && Buffer.from(section).toString()];
+    if (other.version !== version || ours === theirs) return undefined;
+    // Both nodes report the same text, whichever one dialed.
+    const [one, another] = [ours ?? "none", theirs ?? "none"].sort();
+    return `${SIGNATURES_DIFFER}${version}: ${one} on one node, ${another} on the other`;
   }
 
   /** Why `require` rejects this peer, temporarily or permanently, or undefined if it is admitted. The rule's reason is not sent to the peer. */

@@ -143,7 +143,10 @@ export class Compatibility {
   /** True if this peer can apply everything that the group agreed on. Undefined until it has reported its state machine. */
   canApplyLog(bond: Bond | undefined): boolean | undefined {
     const agreed = this.#required;
-    return agreed === undefined || (bond?.machine && canApply(bond.machine, agreed));
+    if (agreed === undefined) return true;
+    // A backup has no signature, so any will do until the restored group agrees on one.
+    const isAgreed = this.#o.raftNode()?.replica.agreed !== undefined;
+    return bond?.machine && (isAgreed ? canApply(bond.machine, agreed) : bond.machine.version >= agreed.version);
   }
 
   /** The reason to reject this peer, if any. A voter with older code is accepted, because its vote is needed even though its state machine is halted. */

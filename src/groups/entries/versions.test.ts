@@ -2,7 +2,8 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
-import { type AgreementInput, canApply, decideVersion, type Support } from "./versions.ts";
+import { ByteReader, ByteWriter } from "../../wire/index.ts";
+import { type AgreementInput, canApply, decideVersion, readSupport, type Support, writeSupport } from "./versions.ts";
 
 const support = (version: number, commands: readonly string[], format = 1): Support => ({ format, version, commands });
 
@@ -145,5 +146,40 @@ describe("what a group agrees on", () => {
       ].map((member) => canApply(member, agreed)),
       [true, true, true, false, false, false],
     );
+  });
+});
+
+describe("signatures", () => {
+  const signed = (version: number, signature: string): Support => ({ ...support(version, ["add"]), signature });
+
+  it("a version is agreed with the signature of the members that have it", () => {
+    deepEqual(decideVersion(undefined, [signed(2, "b"), signed(1, "a")], wishes("add")), signed(1, "a"));
+    deepEqual(decideVersion(signed(1, "a"), [signed(3, "c"), signed(2, "b")], wishes()), signed(2, "b"));
+    deepEqual(decideVersion(signed(1, "a"), [support(2, ["add"])], wishes()), support(2, ["add"]));
+  });
+
+  it("the agreed signature of a version never changes, and members that disagree do not raise the version", () => {
+    equal(decideVersion(signed(1, "a"), [signed(1, "b")], wishes()), undefined);
+    equal(decideVersion(signed(1, "a"), [signed(2, "b"), support(2, ["add"])], wishes()), undefined);
+  });
+
+  it("a member needs the agreed signature, unless it has a later version", () => {
+    const members = [signed(1, "a"), signed(1, "b"), support(1, ["add"]), signed(2, "b")];
+    deepEqual(
+      members.map((member) => canApply(member, signed(1, "a"))),
+      [true, false, false, true],
+    );
+  });
+
+  it("a signature is encoded as a command name, which 0.1.0 and 0.2.0 can read", () => {
+    for (const [value, text] of [
+      [support(2, ["add"]), "\x01\x02\x01\x03add"],
+      [signed(2, "10"), "\x01\x02\x02\x0d\0signature 10\x03add"],
+    ] as const) {
+      const writer = new ByteWriter();
+      writeSupport(writer, value);
+      equal(Buffer.from(writer.finish()).toString(), text);
+      deepEqual(readSupport(new ByteReader(Buffer.from(text))), value);
+    }
   });
 });

@@ -26,7 +26,15 @@ export interface Support {
   readonly version: number;
   /** The state machine's command names, sorted. Empty if its commands have no names. */
   readonly commands: readonly string[];
+  /** The signature of that state machine version, if it has one. */
+  readonly signature?: string;
 }
+
+/**
+ * A signature is encoded as one more command name with this prefix, because 0.1.0 and 0.2.0 reject any new field in a `version` entry or a snapshot.
+ * They keep the name as long as the version stays the same.
+ */
+const SIGNATURE_PREFIX = "\0signature ";
 
 /** The inputs of `decideVersion` other than the members. */
 export interface AgreementInput {
@@ -40,7 +48,8 @@ export interface AgreementInput {
  * Decides what a group agrees on next, or returns undefined if there is nothing new. A pure function.
  * Anything that the group has agreed on may be in its log, so a build without it can no longer participate. The group therefore agrees as late as possible: on
  * a command when it is first sent, and on a format or version some time after the deploy that introduced it. A new group starts with the format and version of
- * its initial members. As long as the version stays the same, nothing that was agreed on is dropped.
+ * its initial members. As long as the version stays the same, nothing that was agreed on is dropped, and the signature stays. A version is not raised
+ * while its members have different signatures.
  *
  * @param members - what each voter and learner can apply
  */
@@ -56,30 +65,48 @@ export function decideVersion(
     return common > agreed[what] && wishes.isSettled(what, common) ? common : agreed[what];
   };
   const format = level("format");
-  const version = level("version");
+  const { version, signature } = versionWithSignature(level("version"), agreed, members);
   const isCommon = (name: string): boolean => members.every(({ commands }) => commands.includes(name));
   // A new version may drop commands.
   const kept = agreed?.commands.filter((name) => agreed.version === version || isCommon(name)) ?? [];
   const commands = [...new Set([...kept, ...[...wishes.commands].filter(isCommon)])].sort();
-  if (commands.length > LIMITS.machineHandlersMax) return undefined;
-  const next = { format, version, commands };
+  const next = { format, version, commands, ...(signature !== undefined && { signature }) };
+  if (namesOf(next).length > LIMITS.machineHandlersMax) return undefined;
   return agreed !== undefined && isSameSupport(agreed, next) ? undefined : next;
+}
+
+/** Members that reject each other can both be connected to a leader with a different version, so their signatures may differ here. */
+function versionWithSignature(
+  version: number,
+  agreed: Support | undefined,
+  members: readonly Support[],
+): { readonly version: number; readonly signature?: string | undefined } {
+  if (agreed?.version === version) return agreed;
+  const signatures = members.filter((member) => member.version === version).map(({ signature }) => signature);
+  // A new group needs some agreement to serve. A member with another signature then halts.
+  return agreed === undefined || new Set(signatures).size === 1 ? { version, signature: signatures[0] } : agreed;
 }
 
 /** True if the member can apply everything that the log may hold. A later state machine version may drop commands, at its author's responsibility. */
 export function canApply(member: Support, agreed: Support): boolean {
   if (member.format < agreed.format || member.version < agreed.version) return false;
-  return member.version > agreed.version || agreed.commands.every((name) => member.commands.includes(name));
+  if (member.version > agreed.version) return true;
+  return member.signature === agreed.signature && agreed.commands.every((name) => member.commands.includes(name));
 }
 
 export function isSameSupport(a: Support, b: Support): boolean {
   if (a.format !== b.format || a.version !== b.version || a.commands.length !== b.commands.length) return false;
-  return a.commands.every((name, i) => name === b.commands[i]);
+  return a.signature === b.signature && a.commands.every((name, i) => name === b.commands[i]);
 }
 
-export function writeSupport(writer: ByteWriter, { format, version, commands }: Support): void {
-  writer.varint(format).varint(version).varint(commands.length);
-  for (const name of commands) writer.text(name);
+function namesOf({ commands, signature }: Support): readonly string[] {
+  return signature === undefined ? commands : [...commands, SIGNATURE_PREFIX + signature].sort();
+}
+
+export function writeSupport(writer: ByteWriter, support: Support): void {
+  const names = namesOf(support);
+  writer.varint(support.format).varint(support.version).varint(names.length);
+  for (const name of names) writer.text(name);
 }
 
 /** @throws DecodeError */
@@ -92,5 +119,8 @@ export function readSupport(reader: ByteReader): Support {
     if (name <= (commands.at(-1) ?? "")) throw new DecodeError("command names are not sorted");
     commands.push(name);
   }
-  return { format, version, commands };
+  const signed = commands.find((name) => name.startsWith(SIGNATURE_PREFIX));
+  if (signed === undefined) return { format, version, commands };
+  const signature = signed.slice(SIGNATURE_PREFIX.length);
+  return { format, version, commands: commands.filter((name) => name !== signed), signature };
 }

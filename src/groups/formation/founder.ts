@@ -362,15 +362,16 @@ export class Founder {
   }
 
   #view(): FoundingView {
-    const { bonds, roles } = this.#o.context;
+    const { bonds, roles, runtime } = this.#o.context;
     const { awaited } = bonds;
+    const mayReject = roles.has("member") || runtime.signature !== undefined;
     return {
       self: this.#judged(this.#self()),
       expect: this.#o.expect,
       others: this.#others(),
       awaited,
-      // The initial members may connect long before their rule admits a member that serves the group, so they also wait for its first dial.
-      isKeptApart: (roles.has("member") ? awaited : bonds.keptApart).length > 0,
+      // The initial members may connect long before they have checked a member that serves the group, so they also wait for its first dial.
+      isKeptApart: (mayReject ? awaited : bonds.keptApart).length > 0,
       isSurroundingsKnown: this.#o.directory.isBootstrapped && awaited.length === 0,
       guides: this.#o.directory.bootstrapPeers,
       discarded: this.#o.discard,

@@ -105,7 +105,9 @@ export class RoleProblems {
   }
 }
 
-function whyApart({ why }: KeptApart, who: string, group: string): string {
+function whyApart({ why, signatures }: KeptApart, who: string, group: string): string {
+  if (signatures !== undefined)
+    return `${who} and this node have different state machines for group \`${group}\` (${signatures}): use the same settings on both, or increase \`version\` to change them`;
   switch (why) {
     case "refusing":
       return `${who} does not admit this node to group \`${group}\`: check that node's problems to see which ticket or tag this node lacks`;

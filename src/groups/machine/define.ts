@@ -30,6 +30,7 @@ import {
   type Trial,
   type TrialOptions,
 } from "./runtime.ts";
+import { signatureOf } from "./signature.ts";
 import type { ApplyContext, Command, Machine, NoMachine, Nothing, Query } from "./types.ts";
 import { type HandlerNames, NO_MACHINE, UnknownCommand, unknownName, wrongFields } from "./unknown-name.ts";
 
@@ -55,6 +56,11 @@ interface NamedCommand {
 export interface MachineParts<State, Queries, Chunk> {
   /** The state machine's version: a positive integer, 1 by default. Increase it when a command's behavior changes, and branch on `context.version` there. */
   readonly version?: number | undefined;
+  /**
+   * The settings that affect your commands, such as a capacity, as text or plain data of at most 4 KiB. Members with the
+   * same `version` must have the same signature, so increase `version` whenever you add, change or remove it.
+   */
+  readonly signature?: unknown;
   /** Functions that read the state. */
   readonly queries?: Queries | undefined;
   /**
@@ -89,7 +95,7 @@ export function defineMachine<
   if (typeof name === "object")
     throw badOption("name", 'must be the first argument: write `defineMachine("counter", { ... })`');
   checkName("name", name);
-  checkFields(machine, "machine", ["state", "commands", "version", "queries", "snapshot", "restore"]);
+  checkFields(machine, "machine", ["state", "commands", "version", "signature", "queries", "snapshot", "restore"]);
   if (typeof machine.state === "object" && machine.state !== null) {
     throw badOption(
       "state",
@@ -101,10 +107,15 @@ export function defineMachine<
   const commands = handlersOf<AnyCommand>("commands", machine.commands);
   const queries = handlersOf<AnyQuery>("queries", machine.queries ?? {});
   checkSnapshot(machine.snapshot, machine.restore);
+  const signature = signatureOf(machine.signature);
+  // Members exchange the signature as one more command name.
+  if (signature !== undefined && commands.size === LIMITS.machineHandlersMax)
+    throw badOption("commands", `can have at most ${commands.size - 1} fields with a signature, got ${commands.size}`);
   const handlers: Handlers = { machine: name, commands, queries };
   const runtime = makeRuntime<NamedCommand>({
     name,
     version,
+    signature,
     commandNames: [...commands.keys()].sort(),
     codec: namedCodec(commands),
     prepare: (value) => prepare(handlers, value),

@@ -22,6 +22,13 @@ const now: {
   isHeld: boolean;
 } = { isRunning: false, position: 0, timeMs: 0.5, groupId: "" as UniqueId, random: undefined, isHeld: false };
 
+const reads = { time: 0, random: 0 };
+
+/** How often commands have read the time from `Date`, and a number from `Math.random`. */
+export function globalReads(): Readonly<typeof reads> {
+  return { ...reads };
+}
+
 // The functions outside of commands: the platform's own, or the mocks of a test suite.
 let OuterDate = Date;
 let OuterConstructor: unknown = Date.prototype.constructor;
@@ -135,6 +142,7 @@ function restoreGlobals(): void {
 function groupRandomOver(outer: () => number): () => number {
   return function random(): number {
     if (!now.isRunning) return outer();
+    reads.random++;
     now.random ??= randomOf(now);
     // 53 bits, like the platform's version, because applications derive IDs from them.
     return ((now.random.uint32() >>> 5) * 2 ** 26 + (now.random.uint32() >>> 6)) / 2 ** 53;
@@ -145,12 +153,17 @@ function randomOf({ position, timeMs, groupId }: GroupValues): SeededRandom {
   return new SeededRandom(position, "mosaik/math-random/1", groupId, String(timeMs));
 }
 
+function readTime(): number {
+  reads.time++;
+  return now.timeMs;
+}
+
 /** Makes a stand-in for `Date`, as `groupRandomOver` does for `Math.random`. */
 function groupDateOver(Outer: DateConstructor): DateConstructor {
-  const nowMs = (): number => (now.isRunning ? now.timeMs : Outer.now());
+  const nowMs = (): number => (now.isRunning ? readTime() : Outer.now());
   function StandIn(...args: unknown[]): unknown {
-    if (new.target === undefined) return now.isRunning ? new Outer(now.timeMs).toString() : Outer();
-    const given = args.length === 0 && now.isRunning ? [now.timeMs] : args;
+    if (new.target === undefined) return now.isRunning ? new Outer(readTime()).toString() : Outer();
+    const given = args.length === 0 && now.isRunning ? [readTime()] : args;
     return Reflect.construct(Outer, given, new.target === (StandIn as unknown) ? Outer : new.target);
   }
   Object.defineProperties(StandIn, {

@@ -18,7 +18,14 @@
  */
 
 export { command, defineMachine, type MachineParts, noMachine } from "./define.ts";
-export { enterCommand, leaveCommand, nextCommand, outsideCommand, whileCommandsRun } from "./determinism.ts";
+export {
+  enterCommand,
+  globalReads,
+  leaveCommand,
+  nextCommand,
+  outsideCommand,
+  whileCommandsRun,
+} from "./determinism.ts";
 export { type ChunkCollector, ChunkList, PlainPieces, PlainStateBuilder } from "./plain/plain-chunks.ts";
 export { copyOf } from "./plain/plain-copy.ts";
 export { isRejection, Rejection } from "./rejection.ts";

@@ -113,6 +113,8 @@ export interface Trial {
 export interface RuntimeParts<C> {
   readonly name: string;
   readonly version: number;
+  readonly signature?: string | undefined;
+  readonly batchAcrossCalls?: boolean;
   readonly commandNames: readonly string[];
   readonly codec: InlineCodec<C>;
   readonly create: () => TriableMachine<C>;
@@ -131,6 +133,10 @@ export interface RuntimeParts<C> {
 export interface MachineRuntime {
   readonly name: string;
   readonly version: number;
+  /** The result of `signatureOf`. */
+  readonly signature?: string | undefined;
+  /** Commands of different calls may share an `applyBatch`. */
+  readonly batchAcrossCalls?: boolean;
   /** Sorted by code unit. Empty where commands have no names. */
   readonly commandNames: readonly string[];
   /** The name of the codec. Members connect only if it is the same on both. */
@@ -184,6 +190,8 @@ export function makeRuntime<C>(parts: RuntimeParts<C>): MachineRuntime {
   return {
     name: parts.name,
     version: parts.version,
+    signature: parts.signature,
+    batchAcrossCalls: parts.batchAcrossCalls === true,
     commandNames: parts.commandNames,
     codecName: parts.codec.name,
     writeCommand: (writer, value) => writeCommand(parts, writer, value),
@@ -199,6 +207,8 @@ export function makeRuntime<C>(parts: RuntimeParts<C>): MachineRuntime {
       if (typeof machine?.apply !== "function" || typeof machine.query !== "function") {
         throw badOption("create", "must return an object with `apply` and `query`");
       }
+      if (parts.batchAcrossCalls === true && typeof machine.applyBatch !== "function")
+        throw badOption("batchAcrossCalls", "requires `create` to return an object with `applyBatch`");
       const trials = (former && TRIALS.get(former)) ?? new Trials();
       const instance = instanceOf(machine, parts.name, trials);
       TRIALS.set(instance, trials);
@@ -386,7 +396,7 @@ function applyTogether(
   values: readonly unknown[],
   contexts: readonly ApplyContext[],
 ): unknown {
-  // The commands share an entry, and so its time.
+  // `Date` and `Math.random` follow the first command. `Replica.runAhead` checks that this is harmless in a batch of several calls.
   const outer = enterCommand(contexts[0] as ApplyContext);
   try {
     return machine.applyBatch?.(values, contexts);

@@ -1,7 +1,8 @@
-import { badOption, checkFields, checkName, checkSynchronous } from "../../env/index.ts";
+import { badOption, checkFields, checkName, checkSynchronous, kindOf } from "../../env/index.ts";
 import { type Codec, checkCodec, inlineCodec, messagePack } from "../../wire/index.ts";
 import type { Rejection } from "./rejection.ts";
 import { attachRuntime, checkVersion, makeRuntime } from "./runtime.ts";
+import { signatureOf } from "./signature.ts";
 import type { ApplyContext, Machine, NotAsync, Nothing } from "./types.ts";
 
 /**
@@ -16,7 +17,8 @@ export interface StateMachine<C, Q, R, A> {
   apply(command: C, context: ApplyContext): R;
   /**
    * Applies the commands of one `executeMany` in order, and returns a result or a `Rejection` for each. The effect must
-   * be that of `apply` for each; without this method, `apply` is called for each.
+   * be that of `apply` for each; without this method, `apply` is called for each. With `batchAcrossCalls`, it also
+   * receives the commands of different calls.
    */
   applyBatch?(commands: readonly C[], contexts: readonly ApplyContext[]): readonly (R | Rejection)[];
   /** Answers a query. It must not change the state. */
@@ -42,6 +44,17 @@ export interface StateMachineOptions<C, Q, R, A> {
   readonly codec?: Codec<C> | undefined;
   /** The state machine's version: a positive integer, 1 by default. Increase it when the behavior of `apply` changes, and branch on `context.version` there. */
   readonly version?: number | undefined;
+  /**
+   * The settings that affect your commands, such as a capacity, as text or plain data of at most 4 KiB. Members with the
+   * same `version` must have the same signature, so increase `version` whenever you add, change or remove it.
+   */
+  readonly signature?: unknown;
+  /**
+   * Passes commands that commit together to one `applyBatch`, even if they come from different calls and nodes, so that
+   * they can share a database transaction. Each member splits the log into batches differently, so neither the state nor
+   * the results may depend on where a batch starts or ends. Default: false.
+   */
+  readonly batchAcrossCalls?: boolean | undefined;
 }
 
 /** The result of `defineStateMachine`. `state()` calls `create()`. */
@@ -53,22 +66,27 @@ export interface StateMachineDefinition<C, Q, R, A> extends Machine<StateMachine
  * Defines a state machine as an object with a single command type, which allows batching and a custom codec. Most
  * applications should use `defineMachine`.
  *
- * @throws `bad-option` for an invalid name, codec or version
+ * @throws `bad-option` for an invalid name, codec, version or signature
  */
 export function defineStateMachine<C, Q, R extends NotAsync, A extends NotAsync>(
   name: string,
   options: StateMachineOptions<C, Q, R, A>,
 ): StateMachineDefinition<C, Q, R, A> {
   checkName("name", name);
-  checkFields(options, "options", ["create", "codec", "version"]);
+  checkFields(options, "options", ["create", "codec", "version", "signature", "batchAcrossCalls"]);
   const version = checkVersion(options.version);
   if (typeof options.create !== "function")
     throw badOption("create", "must be a function that returns a new state machine");
   checkSynchronous("create", options.create);
   if (options.codec !== undefined) checkCodec("codec", options.codec);
+  const { batchAcrossCalls = false } = options;
+  if (typeof batchAcrossCalls !== "boolean")
+    throw badOption("batchAcrossCalls", `must be true or false, got ${kindOf(batchAcrossCalls)}`);
   const runtime = makeRuntime<C>({
     name,
     version,
+    signature: signatureOf(options.signature),
+    batchAcrossCalls,
     commandNames: [],
     codec: inlineCodec(options.codec ?? (messagePack as Codec<C>)),
     // One object handles all command types; only the application's code distinguishes them.

@@ -6,6 +6,11 @@ export type ApplyContext = Readonly<{
   /** The sequence number of this command, starting at 1. Only a restore or `recover` leaves a gap. */ position: number;
   /** The index of its log entry. The commands of one `executeMany` share it. */ index: number;
   /** The Raft term of that entry. It is not a fencing token: use `group.term` for that. */ term: number;
+  /**
+   * The index and Raft term of the log entry before that entry. mosaik always sets it. It is optional only so that a
+   * context that you build by hand in a test does not need it.
+   */
+  previous?: Readonly<{ index: number; term: number }>;
   /** The group's time, in milliseconds since the Unix epoch. It never decreases. */ timeMs: number;
   /** The state machine version that all voters support. */ version: number;
   groupId: UniqueId;

@@ -135,7 +135,12 @@ export async function rebuild(
     const known = own.size;
     const replica = emptyReplica(context, { failures: own, former: damaged });
     await replay(replica, { base: raft.base, entries, snapshot }, pause, damaged.index);
-    return own.size === known && replica.index === damaged.index ? replica : undefined;
+    const { damage } = replica;
+    if (damage === undefined || own.size !== known || failures.isAppliedSeparately(damage))
+      return own.size === known && replica.index === damaged.index ? replica : undefined;
+    // `applyBatch` threw for a call that had succeeded in a shared batch. The next attempt applies its commands one by one.
+    failures.applySeparately(damage);
+    load = -1;
   }
   return undefined;
 }

@@ -26,6 +26,8 @@ import { StateRepair } from "./state-repair.ts";
 const REBUILD_AGAIN_MS = 1_000;
 /** After this many failed reads, the state is requested from another member. */
 const REFUSALS_MAX = 10;
+const BATCHES_UNSHARED =
+  "`applyBatch` called `Math.random`, so `batchAcrossCalls` is turned off: use `random` from each command's context instead";
 
 export interface ReplicaRunnerOptions {
   readonly context: MemberContext;
@@ -170,6 +172,7 @@ export class ReplicaRunner {
         if (heldResults.isEmpty && batch.failed === undefined) proposer.onBatch(batch);
         else heldResults.tell(() => proposer.onBatch(this.#withThrown(batch)));
       },
+      onBatchesUnshared: () => this.#o.context.logger.warn({ group: this.#o.context.name }, BATCHES_UNSHARED),
       isAwaited: (session, number) => proposer.isAwaited(session, number),
       onCommand: (command) => heldResults.tell(() => events.onCommand?.(command)),
       onSession: (key, session) => heldResults.tell(() => proposer.onSession(key, session)),

@@ -114,11 +114,17 @@ export class Applier {
     const start = this.#next;
     const position = replica.position;
     let bytes = 0;
-    while (this.#next < this.#queue.length && this.#holds.size === 0) {
-      if (this.#next - start + replica.position - position >= SLICE || bytes >= SLICE_BYTES) break;
+    let batchEnd: Index = 0;
+    while (this.#next < this.#queue.length) {
       const entry = this.#queue[this.#next] as Entry;
+      // Within a shared batch, the state machine is ahead of the replica's index, so the slice cannot end there.
+      if (entry.index > batchEnd) {
+        if (this.#holds.size > 0) break;
+        if (this.#next - start + replica.position - position >= SLICE || bytes >= SLICE_BYTES) break;
+        if (replica.batchesAcrossCalls) batchEnd = replica.runAhead(this.#untilSnapshot());
+      }
       bytes += entry.data.length;
-      replica.apply(entry);
+      if (replica.damage === undefined) replica.apply(entry);
       if (replica.damage !== undefined) {
         this.#o.onDamage(this.pause());
         break;
@@ -126,6 +132,17 @@ export class Applier {
       this.#next++;
       this.#o.onApplied(entry);
       if (snapshotter.isDue(entry)) snapshotter.take(entry, this.pause());
+    }
+  }
+
+  /** The queued entries, up to the first one after which a snapshot may be taken. */
+  *#untilSnapshot(): Generator<Entry, void, void> {
+    let bytes = 0;
+    for (let at = this.#next; at < this.#queue.length; at++) {
+      const entry = this.#queue[at] as Entry;
+      yield entry;
+      bytes += entry.data.length;
+      if (this.#o.snapshotter.mayBeDue(entry.index, bytes)) return;
     }
   }
 }

@@ -1,6 +1,14 @@
 import { assert, type MosaikError, mosaikError, utcText } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
-import { ENTRY_NOOP, type Entry, type Index, type MemberId, type SnapshotMark, type Term } from "../../raft/index.ts";
+import {
+  ENTRY_NOOP,
+  type Entry,
+  type Index,
+  type LogPosition,
+  type MemberId,
+  type SnapshotMark,
+  type Term,
+} from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { ByteReader } from "../../wire/index.ts";
 import {
@@ -34,6 +42,7 @@ import {
   copyOf,
   type DecodedCommand,
   enterCommand,
+  globalReads,
   leaveCommand,
   type MachineInstance,
   type MachineRuntime,
@@ -45,6 +54,7 @@ import {
 import { type SessionIndex, SessionTable } from "../sessions/index.ts";
 import { randomOf } from "./apply-random.ts";
 import { FailedCommands, type Thrown } from "./failed-commands.ts";
+import { type PlannedCall, planSharedBatch } from "./shared-batch.ts";
 import { encodeSnapshot, type FormerIncarnation, ORIGINS_MAX, type ReplicaState } from "./snapshot-format.ts";
 
 /** A command that threw, and so has no effect. */
@@ -118,7 +128,15 @@ export interface ReplicaEvents {
   onSessionEnd(session: SessionIndex, last: number): void;
   /** The group has agreed on what its log may hold. */
   onAgreed?(agreed: Support): void;
+  /** `applyBatch` used `Math.random`, so calls no longer share batches. */
+  onBatchesUnshared?(): void;
   onFailure(failure: MachineFailure): void;
+}
+
+/** Commands that `applyBatch` has run, and their outcomes. */
+interface BatchRun {
+  readonly commands: readonly DecodedCommand[];
+  readonly outcomes: readonly CommandOutcome[];
 }
 
 /**
@@ -157,6 +175,16 @@ export class Replica {
    */
   firstApplierTerm: Term | undefined;
   #index: Index = 0;
+  /** The term of the entry at `#index`. */
+  #term: Term = 0;
+  /** The entry before the commands entry that is being applied. Its commands share this object. */
+  #previous: LogPosition = { index: 0, term: 0 };
+  /** The calls that `runAhead` has run and `apply` has not reached yet, last one first. */
+  #ahead: BatchRun[] = [];
+  /** Calls in the entries up to this index do not share a batch. */
+  #unsharedUpTo: Index = 0;
+  /** `applyBatch` has read the time from `Date`, which shows the time of the batch's first command. */
+  #needsOneTime = false;
   #restoredIndex: Index = 0;
   /** Identifies the state of the last snapshot that was restored. */
   restoredFrom: Pick<ReplicaState, "incarnation" | "position"> | undefined;
@@ -271,6 +299,11 @@ export class Replica {
     return this.#voters;
   }
 
+  /** The state machine wants `runAhead`. */
+  get batchesAcrossCalls(): boolean {
+    return this.#runtime.batchAcrossCalls === true;
+  }
+
   /** The state machine can write and restore snapshots. */
   get canTransferState(): boolean {
     return this.#machine.snapshot !== undefined && this.#machine.restore !== undefined;
@@ -319,6 +352,7 @@ export class Replica {
   /** Replaces the state with a snapshot. If the state machine throws, the replica is halted, but the rest of the state is still restored. */
   restore(place: SnapshotMark, state: ReplicaState): void {
     this.#index = place.index;
+    this.#term = place.term;
     this.#restoredIndex = place.index;
     this.restoredFrom = { incarnation: state.incarnation, position: state.position };
     this.#damage = undefined;
@@ -374,6 +408,7 @@ export class Replica {
     assert(rebuilt.#index === this.#index, "a rebuilt replica must end just before the entry that damaged the state");
     this.#reportedBefore = this.#damage;
     this.#damage = undefined;
+    this.#term = rebuilt.#term;
     this.#machine = rebuilt.#machine;
     this.#sessions = rebuilt.#sessions;
     this.#position = rebuilt.#position;
@@ -381,9 +416,32 @@ export class Replica {
     this.#timeTerm = rebuilt.#timeTerm;
   }
 
+  /**
+   * Runs the commands of the next entries in one `applyBatch`. Unless this sets `damage`, the caller must immediately `apply` the entries up to the
+   * returned index, which updates the sessions and reports the outcomes.
+   *
+   * Members have different batches, so a batch decides nothing when it goes wrong: the state is rebuilt, and its calls are applied separately, as
+   * they are without `batchAcrossCalls`.
+   */
+  runAhead(entries: Iterable<Entry>): Index {
+    if (this.#failure !== undefined || this.#reportedBefore !== undefined) return this.#index;
+    const { calls, upTo } = planSharedBatch(entries, {
+      last: { index: this.#index, term: this.#term },
+      timeMs: this.#timeMs,
+      sessions: this.#sessions,
+      needsOneTime: this.#needsOneTime,
+      mayShare: (index) => index > this.#unsharedUpTo && this.#failures.in(index) === undefined,
+    });
+    if (calls.length < 2 || this.#runShared(calls)) return upTo;
+    this.#unsharedUpTo = Math.max(this.#unsharedUpTo, upTo);
+    return this.#index;
+  }
+
   /** Applies the next committed entry. After a `damage` the same entry is applied again. */
   apply(entry: Entry): void {
+    const previousTerm = this.#term;
     this.#index = entry.index;
+    this.#term = entry.term;
     switch (entry.kind) {
       case ENTRY_GENESIS: {
         const genesis = decodeGenesis(entry.data);
@@ -406,6 +464,7 @@ export class Replica {
         this.#endSessions(decodeSessionEnd(entry.data));
         break;
       case ENTRY_COMMANDS:
+        this.#previous = { index: entry.index - 1, term: previousTerm };
         this.#applyRun(entry);
         break;
       case ENTRY_VERSION:
@@ -451,7 +510,16 @@ export class Replica {
       this.#outdate(`agreed on log format ${agreed.format} (${since}), ${UNKNOWN_TO_MOSAIK}`);
     if (agreed.version > this.#runtime.version)
       this.#outdate(`agreed ${since} on ${this.#versionText(agreed.version)}`);
+    if (agreed.version === this.#runtime.version && agreed.signature !== this.#runtime.signature)
+      this.#outdate(`agreed ${since} on ${this.#signatureText(agreed)}`);
     this.#events.onAgreed?.(agreed);
+  }
+
+  #signatureText(agreed: Support): string {
+    const { name, version, signature } = this.#runtime;
+    const [theirs, ours] = [agreed.signature, signature].map((text) => (text ? `signature ${text}` : "no signature"));
+    const fix = "restore the previous settings, or increase `version` to change them";
+    return `${theirs} for version ${version} of state machine \`${name}\`, but this build has ${ours}: ${fix}`;
   }
 
   #versionText(needed: number): string {
@@ -461,7 +529,7 @@ export class Replica {
   }
 
   /**
-   * Halts the replica of a build that is too old, because the next entries would make it diverge.
+   * Halts the replica of a build that is too old or has the wrong signature, because the next entries would make it diverge.
    *
    * @param reason - what the group did, and which build is needed
    */
@@ -484,6 +552,7 @@ export class Replica {
     this.#timeMs = Math.max(this.#timeMs, run.timeMs);
     this.#timeTerm = entry.term;
     const isPlain =
+      this.#ahead.length === 0 &&
       this.#failures.in(entry.index) === undefined &&
       this.#events.isWatched?.() !== true &&
       !this.#machine.mayTry(entry.term === this.firstApplierTerm);
@@ -496,7 +565,7 @@ export class Replica {
     }
   }
 
-  /** @param isPlain - the usual case: no watchers, trial runs or known failures. The call is then made within `enterCommand` */
+  /** @param isPlain - the usual case: no watchers, trial runs, known failures or shared batch. The call is then made within `enterCommand` */
   #applyBatches(entry: Entry, { session, number, batches }: CommandRun, isPlain: boolean): void {
     const { applyBatch } = this.#machine;
     this.#batchSession = session;
@@ -510,6 +579,7 @@ export class Replica {
         const outcomes = isDirect ? this.#applyPlain(entry, ordinal, batch) : this.#applyBatch(entry, ordinal, batch);
         if (this.#damage !== undefined) {
           this.#index = entry.index - 1;
+          this.#term = this.#previous.term;
           return;
         }
         // A command that this build does not have may have halted the replica partway through the batch.
@@ -560,6 +630,7 @@ export class Replica {
         position,
         index,
         term,
+        previous: this.#previous,
         timeMs: this.#timeMs,
         version: this.#agreed?.version ?? 1,
         groupId: this.#groupId,
@@ -577,6 +648,8 @@ export class Replica {
 
   /** Like `#applyPlain`, for any batch. */
   #applyBatch(entry: Entry, ordinal: number, batch: CommandBatch): readonly CommandEffect[] {
+    const ahead = this.#ahead.pop();
+    if (ahead !== undefined) return this.#onBatchRun(entry, ordinal, ahead);
     const { applyBatch } = this.#machine;
     const { index } = entry;
     const isApart = this.#failures.isAppliedSeparately({ index, ordinal }) || this.#failures.in(index) !== undefined;
@@ -676,10 +749,58 @@ export class Replica {
       this.#failures.applySeparately(this.#damage);
       return [];
     }
-    this.#lastName = decoded.at(-1)?.name ?? "?";
+    return this.#onBatchRun(entry, ordinal, { commands: decoded, outcomes });
+  }
+
+  /** @returns false if the calls must be applied separately. Sets `damage` if the state machine has already seen them */
+  #runShared(calls: readonly PlannedCall[]): boolean {
+    let decoded: DecodedCommand[][];
+    try {
+      decoded = calls.map(({ batch }) => readCommands(batch, this.#runtime.readCommand, valueFormOf(this.#agreed)));
+    } catch {
+      return false;
+    }
+    const contexts: ApplyContext[] = [];
+    for (const { entry, ordinal, batch, timeMs, previous } of calls) {
+      for (let i = 0; i < batch.count; i++)
+        contexts.push(this.#contextOf(entry, ordinal + i, this.#position + 1 + contexts.length, timeMs, previous));
+    }
+    const outcomes = this.#outcomesOfShared(decoded.flat(), contexts);
+    if (outcomes === undefined) {
+      this.#damage = { index: this.#index + 1, ordinal: 0 };
+      return false;
+    }
+    this.#ahead = decoded.reverse().map((commands) => ({ commands, outcomes: outcomes.splice(-commands.length) }));
+    return true;
+  }
+
+  /** Undefined if `applyBatch` threw, or got a value from `Date` or `Math.random` that depends on where the batch starts. */
+  #outcomesOfShared(commands: DecodedCommand[], contexts: ApplyContext[]): CommandOutcome[] | undefined {
+    const hasOneTime = contexts[0]?.timeMs === contexts.at(-1)?.timeMs;
+    const before = globalReads();
+    let outcomes: readonly CommandOutcome[] | undefined;
+    try {
+      outcomes = this.#machine.applyBatch?.(commands, contexts);
+    } catch {
+      return undefined;
+    }
+    const after = globalReads();
+    if (after.random > before.random) {
+      this.#unsharedUpTo = Number.POSITIVE_INFINITY;
+      this.#events.onBatchesUnshared?.();
+      return undefined;
+    }
+    if (after.time === before.time) return outcomes?.slice();
+    this.#needsOneTime = true;
+    return hasOneTime ? outcomes?.slice() : undefined;
+  }
+
+  /** Gives positions to the commands of one call, and reports them. */
+  #onBatchRun(entry: Entry, ordinal: number, { commands, outcomes }: BatchRun): readonly CommandEffect[] {
+    this.#lastName = commands.at(-1)?.name ?? "?";
     for (const [i, outcome] of outcomes.entries()) {
       this.#position++;
-      this.#report(decoded[i] as DecodedCommand, outcome, entry.index, ordinal + i);
+      this.#report(commands[i] as DecodedCommand, outcome, entry.index, ordinal + i);
     }
     return outcomes.map((outcome) =>
       this.#copyForCaller(outcome as Exclude<CommandEffect, { readonly type: "failed" }>),
@@ -722,12 +843,19 @@ export class Replica {
     );
   }
 
-  #contextOf({ index, term }: Entry, ordinal: number, position: number): ApplyContext {
+  #contextOf(
+    { index, term }: Entry,
+    ordinal: number,
+    position: number,
+    timeMs = this.#timeMs,
+    previous = this.#previous,
+  ): ApplyContext {
     return {
       position,
       index,
       term,
-      timeMs: this.#timeMs,
+      previous,
+      timeMs,
       version: this.#agreed?.version ?? 1,
       groupId: this.#groupId,
       networkId: this.#networkId,

@@ -62,10 +62,15 @@ export class Snapshotter {
   /** Called for each applied entry. True if a snapshot must be taken after it. */
   isDue(entry: Entry): boolean {
     this.#bytes += entry.data.length;
-    const isWanted = this.#wanted !== undefined && entry.index >= this.#wanted;
-    if (!isWanted && entry.index % this.#o.everyEntries !== 0 && this.#bytes < LIMITS.snapshotEveryBytes) return false;
+    if (!this.mayBeDue(entry.index, 0)) return false;
     this.#bytes = 0;
     return this.#mayTake;
+  }
+
+  /** True if `isDue` may ask for a snapshot at this index. @param moreBytes - the size of the entries up to it that are not applied yet */
+  mayBeDue(index: Index, moreBytes: number): boolean {
+    if (this.#wanted !== undefined && index >= this.#wanted) return true;
+    return index % this.#o.everyEntries === 0 || this.#bytes + moreBytes >= LIMITS.snapshotEveryBytes;
   }
 
   /**
