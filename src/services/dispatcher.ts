@@ -65,7 +65,7 @@ export class Dispatcher {
     if (server === undefined) this.#dequeue(call);
     else {
       server.calls.set(call.id, undefined);
-      server.outbox.add(MESSAGE.cancel, call.id);
+      server.outbox.add(MESSAGE.cancel, call.id, call.deadlineMs <= this.alarm.nowMs ? 1 : 0);
     }
     const peer = server?.id ?? call.lostAt;
     this.#end(call, false, peer === undefined ? unsent() : noReply(this.#context, peer, why, cause));

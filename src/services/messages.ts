@@ -18,7 +18,7 @@ const SKIPPABLE = 128;
 export const MESSAGE = {
   /** Client: runs a call. `number` is the time left in milliseconds, or 0 for no deadline. */
   call: 1,
-  /** Client: the reply is no longer needed. The server still answers when the handler ends. */
+  /** Client: the reply is no longer needed. `number` is 1 if the deadline passed. The server still answers when the handler ends. */
   cancel: 2,
   /** Client: queues for slots, after `notStarted`. Until `idle`, it sends one call for each granted slot. */
   wait: 3,

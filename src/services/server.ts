@@ -94,7 +94,9 @@ export class Server {
     if (message.type === MESSAGE.call) this.#onCall(client, message);
     else if (message.type === MESSAGE.cancel) {
       const running = client.calls.get(message.id);
-      if (running !== undefined) this.#abort(running, client, "the caller no longer waits for the reply");
+      if (running === undefined) return;
+      if (message.number === 1) this.#expire(running, client);
+      else this.#abort(running, client, "the caller no longer waits for the reply");
     } else if (message.type === MESSAGE.idle) this.#slots.leave(client);
     else if (message.type !== MESSAGE.wait) throw message.unexpected();
     else if (client.peer !== undefined && client.end === undefined) this.#slots.join(client);
@@ -194,7 +196,7 @@ export class Server {
     const { counters, logger, service } = this.#context;
     counters.handledFailed++;
     const message = failure === FAILURE.threw ? "a service's handler threw" : "a service's reply could not be sent";
-    logger.error({ service: service.name, peer: UniqueId.short(link.remoteId), cause }, message);
+    logger.warn({ service: service.name, peer: UniqueId.short(link.remoteId), cause }, message);
     outbox.add(MESSAGE.failed, id, failure);
   }
 
@@ -220,11 +222,15 @@ export class Server {
     this.#links.closeIfDrained(client);
   }
 
+  #expire(running: RunningCall, client: ClientLink): void {
+    this.#abort(running, client, "the call's deadline passed", "TimeoutError");
+  }
+
   #onDue(nowMs: number): number {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const [running, client] of this.#running) {
       if (running.dueMs > nowMs) nextMs = Math.min(nextMs, running.dueMs);
-      else if (running.state === "awaited") this.#abort(running, client, "the call's deadline passed", "TimeoutError");
+      else if (running.state === "awaited") this.#expire(running, client);
       else {
         running.state = "stuck";
         running.dueMs = Number.POSITIVE_INFINITY;

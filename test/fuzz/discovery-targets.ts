@@ -116,6 +116,7 @@ function entry(chance: FuzzRandom): SignedEntry {
       attributes: Object.fromEntries(chance.list(4, () => [text(chance, 6), text(chance, 20)])),
       groups: sorted(() => id(chance)) as UniqueId[],
       streams: sorted(() => id(chance)) as UniqueId[],
+      ...(chance.isOneIn(2) && { services: sorted(() => id(chance)) as UniqueId[] }),
       tickets: sorted(() => id(chance)).map((one) => ({
         class: one as UniqueId,
         data: chance.bytes(chance.size(100)),

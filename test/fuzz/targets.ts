@@ -25,6 +25,7 @@ import { fileTargets } from "./file-targets.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";
 import { groupTargets } from "./group-targets.ts";
 import { inspectionTargets } from "./inspection-targets.ts";
+import { serviceTargets } from "./service-targets.ts";
 import { storageTargets } from "./storage-targets.ts";
 import { streamTargets } from "./stream-targets.ts";
 import { type FuzzTarget, id, text } from "./target.ts";
@@ -128,6 +129,7 @@ export const TARGETS: readonly FuzzTarget[] = [
   ...inspectionTargets,
   ...exportTargets,
   ...streamTargets,
+  ...serviceTargets,
   ...collectionTargets,
   ...ticketTargets,
 ];

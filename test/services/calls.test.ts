@@ -67,6 +67,11 @@ describe("a call", () => {
       const { held } = hold(ada);
       const client = bob.network.services.connect(Work);
       await client.when.online();
+      for (let left = 5; left > 0; left--) {
+        await failure(client.call(0, { timeoutMs: 20 }), "no-reply", "unknown");
+        await sim.sleep(10);
+        equal(held.pop()?.call.signal.reason.name, "TimeoutError");
+      }
       const failed = failure(client.call(1, { timeoutMs: 500 }), "no-reply", "unknown");
       await sim.sleep(100);
       sim.breakConnections("half-open", ada, bob);

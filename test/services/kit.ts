@@ -74,13 +74,13 @@ export function figuresOf(node: SimulatedNode, name = "work") {
   return figures;
 }
 
-/** A logger that keeps the fields of errors. */
+/** A logger that keeps the fields of warnings. */
 export function errorLog(): { readonly errors: object[]; readonly logger: NetworkOptions["logger"] } {
   const errors: object[] = [];
   const ignore = (): void => {};
   return {
     errors,
-    logger: { debug: ignore, info: ignore, warn: ignore, error: (fields: object) => void errors.push(fields) },
+    logger: { debug: ignore, info: ignore, error: ignore, warn: (fields: object) => void errors.push(fields) },
   };
 }
 
