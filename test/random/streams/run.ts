@@ -3,7 +3,7 @@ import { type RunReport, verdictOf } from "../../../src/sim/report.ts";
 import { type SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { WORLD_EPISODES } from "../nodes/episodes.ts";
-import type { EpisodeContext } from "../nodes/scene.ts";
+import { runStorm } from "../nodes/storm.ts";
 import { PendingCalls } from "../nodes/waits.ts";
 import { type HostileLine, HostilePeer, Hostility } from "./hostile/index.ts";
 import { StreamJudge } from "./judge.ts";
@@ -16,7 +16,6 @@ import { StreamWatch } from "./watch.ts";
 
 const HEAL_MS = 60_000;
 const CALM_PLACES = 20;
-const EPISODES_AT_ONCE = 2;
 
 export interface StreamRunOptions {
   readonly keepTrace?: boolean;
@@ -66,7 +65,6 @@ class StreamRun {
   #receivers: Receiver[] = [];
   #hostiles: HostilePeer[] = [];
   #released: ReleasedPeer | undefined;
-  readonly #victims = new Set<SimulatedNode>();
 
   constructor(simulation: Simulation, isHostile?: boolean) {
     const plan = drawStreamPlan(simulation.random.fork("stream-plan"), isHostile);
@@ -135,19 +133,16 @@ class StreamRun {
     for (const program of started) program.run().catch((error: unknown) => simulation.world.fail(error));
   }
 
-  async #sufferFaults(): Promise<void> {
+  #sufferFaults(): Promise<void> {
     const { simulation, plan } = this.stage;
-    const untilUs = simulation.world.nowUs + plan.faultsMs * 1_000;
-    const running = new Set<Promise<void>>();
-    while (simulation.world.nowUs < untilUs) {
-      if (running.size < EPISODES_AT_ONCE) {
-        const episode = WORLD_EPISODES[this.#random.pick(FAULTS)]?.(this.#scene()) ?? Promise.resolve();
-        const ending = episode.finally(() => running.delete(ending));
-        running.add(ending);
-      }
-      await simulation.sleep(this.#random.between(50, 1_500));
-    }
-    await Promise.all(running);
+    return runStorm({
+      simulation,
+      random: this.#random,
+      episodes: FAULTS.map((kind) => WORLD_EPISODES[kind]),
+      nodes: plan.nodes,
+      durationMs: plan.faultsMs,
+      onRestarted: (node) => this.#startPrograms(node),
+    });
   }
 
   async #heal(): Promise<void> {
@@ -230,30 +225,6 @@ class StreamRun {
       const unheard = this.#unheard(since, more).join("; ");
       throw new RunViolation("stream-progress", `${what}: not within ${HEAL_MS} ms: ${unheard}`, cause);
     }
-  }
-
-  #scene(): EpisodeContext {
-    const { simulation, plan } = this.stage;
-    const isMortal = (node: SimulatedNode): boolean =>
-      node.isUp && !node.isPaused && !this.#victims.has(node) && plan.nodes.includes(node.name);
-    const victim = (wanted?: SimulatedNode): SimulatedNode | undefined => {
-      const free = simulation.nodes.filter((node) => isMortal(node));
-      const node = wanted ?? (free.length < 2 ? undefined : this.#random.pick(free));
-      if (node !== undefined) this.#victims.add(node);
-      return node;
-    };
-    return {
-      simulation,
-      random: this.#random,
-      victim,
-      mortal: victim,
-      release: (node) => this.#victims.delete(node),
-      onDied: () => {},
-      onRestarted: (node) => {
-        simulation.faults.count("restart");
-        this.#startPrograms(node);
-      },
-    };
   }
 }
 
