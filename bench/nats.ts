@@ -15,15 +15,20 @@ export interface Nats {
   stop(): Promise<void>;
 }
 
-/** Starts the server, and a process for each end. @throws MissingPeer */
-export async function startNats(hosts: Hosts): Promise<Nats> {
+/**
+ * Starts the server, and a process for each end.
+ *
+ * @param client - options for the clients' `connect`
+ * @throws MissingPeer
+ */
+export async function startNats(hosts: Hosts, client: object = {}): Promise<Nats> {
   const program = debianProgram("nats-server", ["sbin", "nats-server"], /: v(\S+)/);
   const folder = npmPackage("nats", CLIENT_VERSION);
   const [port] = await freePorts(1);
   const args = ["--addr", "127.0.0.1", "--port", String(port)];
   const server = startProgram(program, args);
   try {
-    const end = async (): Promise<Part> => hosts.start().make("nats", "NatsEnd", { folder, port });
+    const end = async (): Promise<Part> => hosts.start().make("nats", "NatsEnd", { folder, port, client });
     const near = await end();
     const far = await end();
     return { name: `nats-server ${program.version} + nats ${CLIENT_VERSION}`, near, far, stop: () => kill(server) };

@@ -168,6 +168,17 @@ export async function rateOf(operation, { durationMs, inFlight }) {
   return { perSecond: (count / (performance.now() - begin)) * 1000, count };
 }
 
+/** Like `rateOf`, for calls that echo a byte array. @returns also the number of replies that had a wrong length */
+export async function echoRateOf(call, lengthOf, { bytes, ...shape }) {
+  const request = new Uint8Array(bytes).fill(1);
+  let wrong = 0;
+  const once = async () => {
+    if (lengthOf(await call(request)) !== bytes) wrong++;
+  };
+  const { perSecond } = await rateOf(once, shape);
+  return { perSecond, wrong };
+}
+
 /** Counts the values that one consumer of a stream gets. */
 export class Intake {
   #items = 0;

@@ -1,7 +1,7 @@
-// A NATS publisher or subscriber, written the usual way: with iterators, and one connection per consumer.
+// A NATS client. Streams are read the usual way: with iterators, and one connection per consumer.
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { Intake, medianOf, nowUs } from "./measure.mjs";
+import { echoRateOf, Intake, medianOf, nowUs } from "./measure.mjs";
 
 /**
  * The client flushes after so many bytes. Without a pause it would fill the server's queue for the consumer, and the server would cut the consumer
@@ -12,12 +12,14 @@ const FLUSH_BYTES = 4 * 1024 * 1024;
 export class NatsEnd {
   #nats;
   #port;
+  #client;
   #own;
   #intakes = [];
 
-  constructor({ folder, port }) {
+  constructor({ folder, port, client }) {
     this.#nats = createRequire(join(folder, "package.json"))("nats");
     this.#port = port;
+    this.#client = client;
   }
 
   async start() {
@@ -74,9 +76,24 @@ export class NatsEnd {
     return us / 2;
   }
 
+  /** Answers requests as a member of a queue group. A callback has less overhead than an iterator. */
+  async serve() {
+    this.#own.subscribe("echo", { queue: "servers", callback: (_error, message) => message.respond(message.data) });
+    await this.#own.flush();
+  }
+
+  /** All requests share one reply subscription, which is the client's default and its fastest mode. */
+  calls(shape) {
+    return echoRateOf(
+      (request) => this.#own.request("echo", request, { timeout: 10_000 }),
+      ({ data }) => data.length,
+      shape,
+    );
+  }
+
   /** Repeats the attempt for as long as the server may take to start. */
   #connect() {
     const options = { servers: `127.0.0.1:${this.#port}`, waitOnFirstConnect: true, reconnectTimeWait: 50 };
-    return this.#nats.connect({ ...options, maxReconnectAttempts: 100 });
+    return this.#nats.connect({ ...options, ...this.#client, maxReconnectAttempts: 100 });
   }
 }

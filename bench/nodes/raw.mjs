@@ -1,7 +1,7 @@
 // The baseline of every network benchmark: plain node:tls with TLS 1.3, Ed25519 certificates at both ends, and no resumption.
 import { constants } from "node:crypto";
 import { connect, createSecureContext, createServer } from "node:tls";
-import { internals, medianOf, nowUs, turn } from "./measure.mjs";
+import { echoRateOf, internals, medianOf, nowUs, turn } from "./measure.mjs";
 
 const ECHO = "bench/echo";
 const SINK = "bench/sink";
@@ -92,6 +92,28 @@ export class RawClient {
         socket.write(message);
       });
     return medianOf(once, { durationMs });
+  }
+
+  /** Pipelines echo calls on one socket. Replies match requests by their order, and the requests of one tick leave in one write. */
+  async calls(port, shape) {
+    const socket = await this.#open(port, ECHO);
+    const waiting = [];
+    let received = 0;
+    socket.on("data", (chunk) => {
+      for (received += chunk.length; received >= shape.bytes; received -= shape.bytes) waiting.shift()(shape.bytes);
+    });
+    const call = (request) =>
+      new Promise((resolve) => {
+        waiting.push(resolve);
+        if (socket.writableCorked === 0) {
+          socket.cork();
+          process.nextTick(() => socket.uncork());
+        }
+        socket.write(request);
+      });
+    const rate = await echoRateOf(call, (length) => length, shape);
+    socket.destroy();
+    return rate;
   }
 
   /** Sends messages. Those of one turn are corked. @returns messages per second, until the other side has all */
