@@ -44,6 +44,8 @@ const OPEN = "replicas differ, and too few voters have reported";
 const UNDECIDED = "replicas differ, and no majority agrees";
 /** The end of a member's message that its state machine is halted. */
 const HALTED = "This member still stores the log and votes, but cannot serve requests";
+/** The start of a server's message about an application error, which its caller sees as `call-failed`. */
+const CALL_FAILED = "a service's ";
 
 /** The invariant that a node breaks when it logs this error. */
 function brokenBy(message: string): RunInvariantName {
@@ -495,6 +497,7 @@ export class SimulatedNode {
       error: (fields, message) => {
         const { cause } = fields as { readonly cause?: unknown };
         if (message.startsWith("rival-incarnation") && this.#simulation.invariants.areRivalsAllowed) return;
+        if (message.startsWith(CALL_FAILED)) return this.#note(`logs: ${message}`);
         if (message === MENDED && this.#simulation.mayDiffer) return this.#simulation.faults.count("drift");
         const isUndecided = message.startsWith(OPEN) || message.startsWith(UNDECIDED);
         if (isUndecided && this.#simulation.mayDiffer) return this.#note(`logs: ${message}`);

@@ -16,6 +16,19 @@ export type StreamInvariantName =
   | "stream-isolation"
   | "stream-dials";
 
+/** Names of the invariants of services. */
+export type ServiceInvariantName =
+  | "call-once"
+  | "call-not-applied"
+  | "call-ends"
+  | "call-matches"
+  | "call-no-failover"
+  | "call-signal"
+  | "call-concurrency"
+  | "call-succeeds"
+  | "call-progress"
+  | "call-leaks";
+
 /** Names of the invariants of access. */
 export type AccessInvariantName =
   | "access-strangers"
@@ -48,6 +61,7 @@ export type CollectionsInvariantName =
 
 type OwnInvariantName =
   | StreamInvariantName
+  | ServiceInvariantName
   | AccessInvariantName
   | CollectionsInvariantName
   | "failed-commands"

@@ -13,6 +13,7 @@ import {
   runSeedHistories,
   runSeedHostile,
   runSeedNodes,
+  runSeedServices,
   runSeedStreams,
   runStory,
   type SeedReport,
@@ -36,11 +37,11 @@ const USAGE = `npm run sim -- [--seed BASE=1] [--seeds COUNT=1] [--story NAME] [
 Each seed is run five times: bare Raft members, and bare gossip, whose messages are lost, doubled and reordered, then whole nodes on byte
 streams under all other faults, then their collections, and last restores and recoveries. --story runs one of test/stories instead, or only
 a part: core, gossip, nodes, collections or histories; streams, which no seed has otherwise, or hostile, the same with hostile peers;
-access, with tickets and secrets that change; or node runs of one style: ${RUN_STYLES.join(", ")}.
+services, with calls between nodes; access, with tickets and secrets that change; or node runs of one style: ${RUN_STYLES.join(", ")}.
 --mutations puts known bugs back, one at a time, and fails unless an invariant catches each.
 With --pin it also writes the seed that caught each into the mutation's file.`;
 
-const PARTS = ["core", "gossip", "nodes", "collections", "histories", "streams", "hostile", "access"];
+const PARTS = ["core", "gossip", "nodes", "collections", "histories", "streams", "hostile", "services", "access"];
 
 /** Returns the exit code: 0 if all runs succeeded, 1 if a run failed, 2 for wrong usage, 3 if the harness itself failed. */
 async function main(): Promise<0 | 1 | 2 | 3> {
@@ -129,6 +130,7 @@ function findRunner(name: string | undefined): SeedRunner {
   if (name === "histories") return runSeedHistories;
   if (name === "streams") return runSeedStreams;
   if (name === "hostile") return runSeedHostile;
+  if (name === "services") return runSeedServices;
   if (name === "access") return runSeedAccess;
   if (name === "nodes") return runSeedNodes();
   const style = RUN_STYLES.find((one) => one === name);
@@ -166,6 +168,7 @@ function tell(wanted: Wanted, seed: number, report: SeedReport, wallMs: number):
       ...(core === undefined ? {} : { core }),
       ...(values === undefined ? {} : { values }),
       ...(hostile === undefined ? {} : { hostile }),
+      ...(report.calls === undefined ? {} : { calls: report.calls }),
       ...(reason === undefined ? {} : { reason }),
     });
     return;

@@ -9,6 +9,7 @@ import { runHistories } from "./histories/index.ts";
 import type { RunStyle } from "./nodes/plan.ts";
 import { runNodes } from "./nodes/run.ts";
 import { runCore } from "./raft/index.ts";
+import { runServices } from "./services/index.ts";
 import { runStreams } from "./streams/index.ts";
 
 /** The report of one seed. */
@@ -19,6 +20,8 @@ export interface SeedReport extends RunReport {
   readonly values?: object | undefined;
   /** Figures of the hostile peers. Only for a run of streams. */
   readonly hostile?: object | undefined;
+  /** How often calls ended in each way, were repeated, and so on. Only for a run of services. */
+  readonly calls?: object | undefined;
 }
 
 /** A way to run one seed. */
@@ -76,6 +79,11 @@ export const runSeedStreams: SeedRunner = async (seed, keepTrace) => {
 /** Runs streams alone, with hostile peers in all seeds. */
 export const runSeedHostile: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runStreams(seed, { keepTrace, isHostile: true })), core: undefined };
+};
+
+/** Runs services. They are not a part of `runSeed`. */
+export const runSeedServices: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runServices(seed, { keepTrace })), core: undefined };
 };
 
 /** Runs tickets, rules and secrets. They are not a part of `runSeed`. */

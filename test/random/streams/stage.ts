@@ -38,12 +38,12 @@ export function expectEnd(error: unknown): void {
 }
 
 /** A program in one life of its node. */
-export abstract class Program {
+export abstract class Program<Context = StreamRunContext> {
   readonly node: SimulatedNode;
   readonly life: number;
-  protected readonly stage: StreamRunContext;
+  protected readonly stage: Context;
 
-  constructor(stage: StreamRunContext, node: SimulatedNode) {
+  constructor(stage: Context, node: SimulatedNode) {
     this.stage = stage;
     this.node = node;
     this.life = node.machine.life;
