@@ -20,9 +20,10 @@ import {
 import { checkTimeout } from "../groups/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { COUNT_FIELDS, OnlineState } from "../matching/index.ts";
+import { type CallTrace, callTracer, type Span, validTraceContext } from "../tracing/index.ts";
 import type { ServiceContext } from "./context.ts";
 import { Dispatcher } from "./dispatcher.ts";
-import { NOTHING } from "./messages.ts";
+import { encodeMetadata, NOTHING } from "./messages.ts";
 import type { PendingCall } from "./pending-call.ts";
 import type { ServerLinks } from "./server-links.ts";
 import type { ServiceClient } from "./types.ts";
@@ -102,8 +103,17 @@ export class Client implements ServiceClient<unknown, unknown> {
     return this.#dispatcher.links.peers;
   }
 
-  /** Every call starts here, and ends in `end`. */
   call(request: unknown, options?: CallOptions): Promise<unknown> {
+    return callTracer.isActive ? this.#trace(request, options) : this.#call(request, options);
+  }
+
+  #trace(request: unknown, options: CallOptions): Promise<unknown> {
+    const message = { service: this.#context.service.name, traceContext: {} };
+    return callTracer.trace(message, (span) => this.#call(request, options, span));
+  }
+
+  /** Every call starts here, and ends in `end`. */
+  #call(request: unknown, options: CallOptions, span?: Span<CallTrace>): Promise<unknown> {
     const { counters } = this.#context;
     let resolve: (reply: unknown) => void;
     let reject: (error: unknown) => void;
@@ -112,11 +122,21 @@ export class Client implements ServiceClient<unknown, unknown> {
       reject = onError;
     });
     let stopListening: (() => void) | undefined;
+    const { nowMs } = this.#dispatcher.alarm;
+    let pending: PendingCall | undefined;
     const end = (isReply: boolean, result: unknown): void => {
       stopListening?.();
       counters.calls++;
+      if (pending !== undefined) counters.callDurations.end(nowMs * 1_000);
+      if (span !== undefined) {
+        span.message.server = pending?.server?.id ?? pending?.lostAt;
+        if (isReply) span.succeed();
+        else span.fail(result);
+      }
       if (isReply) return resolve(result);
       counters.callsFailed++;
+      const code = MosaikError.is(result) ? result.code : "aborted";
+      counters.callErrors.set(code, (counters.callErrors.get(code) ?? 0) + 1);
       // As with commands, a call that the application itself ended, or that hit a limit, is no unhandled rejection.
       const isAborted = options?.signal?.aborted === true;
       const isEnded = isAborted || this.#scope.isClosed || isClosedOrAborted(result, undefined);
@@ -124,8 +144,8 @@ export class Client implements ServiceClient<unknown, unknown> {
       reject(result);
     };
     try {
-      const { nowMs } = this.#dispatcher.alarm;
-      const call = this.#prepare(request, options, nowMs, end);
+      const call = this.#prepare(request, options, nowMs, end, span);
+      pending = call;
       if (options?.signal !== undefined) {
         stopListening = whenAborted(options.signal, (reason) =>
           this.#dispatcher.abandon(call, "its signal aborted", () => reason, reason),
@@ -138,7 +158,13 @@ export class Client implements ServiceClient<unknown, unknown> {
     return promise;
   }
 
-  #prepare(value: unknown, options: CallOptions, nowMs: number, end: PendingCall["end"]): PendingCall {
+  #prepare(
+    value: unknown,
+    options: CallOptions,
+    nowMs: number,
+    end: PendingCall["end"],
+    span: Span<CallTrace> | undefined,
+  ): PendingCall {
     if (options !== undefined) checkOptions(options);
     const timeoutMs = options?.timeoutMs === undefined ? this.#timeoutMs : checkTimeout(options.timeoutMs);
     const { service } = this.#context;
@@ -148,13 +174,14 @@ export class Client implements ServiceClient<unknown, unknown> {
       throw mosaikError("overloaded", message, { outcome: "not-applied", hidden: { rejected: [value] } });
     }
     const request = encodeValue(service, "request", value);
+    if (span !== undefined) span.message.requestBytes = request.length;
     // Checked last, because a schema or a getter of the request may abort the signal or close the client.
     if (options?.signal?.aborted === true) throw options.signal.reason;
     if (this.#scope.isClosed) throw this.#closedError();
     return {
       id: this.#nextId++,
       request,
-      metadata: NOTHING,
+      metadata: span === undefined ? NOTHING : encodeMetadata(validTraceContext(span.message.traceContext)),
       to: options?.to,
       deadlineMs: nowMs + timeoutMs,
       end,

@@ -2,6 +2,7 @@ import type { PeerDirectory } from "../discovery/index.ts";
 import type { Env, Logger, ProblemReporter } from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import type { PeerLink } from "../matching/index.ts";
+import { Durations } from "../metrics/index.ts";
 import type { ServiceRuntime } from "./define.ts";
 
 /** What a client or server of one service needs from its node. */
@@ -26,6 +27,10 @@ export interface ServiceCounters {
   /** Calls of this node's clients that have ended, and those among them that ended with an error. */
   calls: number;
   callsFailed: number;
+  /** `callsFailed` by error code, or `aborted`. */
+  readonly callErrors: Map<string, number>;
+  /** Leaves out the calls that the client rejected immediately. */
+  readonly callDurations: Durations;
   /** Idempotent calls that were sent again because their link broke. */
   callsRepeated: number;
   /** Handlers that were started. */
@@ -38,6 +43,17 @@ export interface ServiceCounters {
   passedOn: number;
 }
 
-export function newServiceCounters(): ServiceCounters {
-  return { calls: 0, callsFailed: 0, callsRepeated: 0, handled: 0, handledRejected: 0, handledFailed: 0, passedOn: 0 };
+export function newServiceCounters({ clock }: Env): ServiceCounters {
+  const callDurations = new Durations(() => clock.monotonicUs());
+  return {
+    callErrors: new Map(),
+    callDurations,
+    calls: 0,
+    callsFailed: 0,
+    callsRepeated: 0,
+    handled: 0,
+    handledRejected: 0,
+    handledFailed: 0,
+    passedOn: 0,
+  };
 }

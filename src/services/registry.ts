@@ -35,6 +35,10 @@ export interface ServiceFigures extends Readonly<ServiceCounters> {
   /** More than one only while a previous server is closing. */
   readonly servers: readonly ServerReport[];
   readonly clients: readonly ClientReport[];
+  /** Handlers that are running, calls that wait for a reply, and calls that wait for a server. */
+  readonly running: number;
+  readonly sent: number;
+  readonly waiting: number;
 }
 
 const NOT_SERVED = { code: CLOSE.streamNotFound, reason: "this node does not serve this service" };
@@ -127,7 +131,11 @@ export class ServiceRegistry implements Services {
     const figures = new Map<string, ServiceFigures>();
     for (const [name, { counters }] of this.#counters) {
       const isOwn = (report: { readonly name: string }): boolean => report.name === name;
-      figures.set(name, { ...counters, servers: servers.filter(isOwn), clients: clients.filter(isOwn) });
+      const own = { servers: servers.filter(isOwn), clients: clients.filter(isOwn) };
+      const running = own.servers.reduce((sum, server) => sum + server.running, 0);
+      const open = own.clients.reduce((sum, client) => sum + client.open, 0);
+      const waiting = own.clients.reduce((sum, client) => sum + client.waiting, 0);
+      figures.set(name, { ...counters, ...own, running, sent: open - waiting, waiting });
     }
     return figures;
   }
@@ -191,7 +199,7 @@ export class ServiceRegistry implements Services {
   #begin(service: ServiceRuntime): ServiceContext {
     const { env, logger, problems, directory, onBug } = this.#o;
     const id = this.idOf(service.name);
-    const shared = this.#counters.get(service.name) ?? { counters: newServiceCounters(), users: 0 };
+    const shared = this.#counters.get(service.name) ?? { counters: newServiceCounters(env), users: 0 };
     shared.users++;
     this.#counters.set(service.name, shared);
     return {

@@ -1,4 +1,5 @@
 import type { Peer } from "../discovery/index.ts";
+import type { HandlerTrace, Span } from "../tracing/index.ts";
 import type { Call } from "./types.ts";
 
 /** The `Call` that a handler receives. Its signal is created on first use, because that costs more than a whole call. */
@@ -36,4 +37,6 @@ export interface RunningCall {
   state: "awaited" | "aborted" | "stuck";
   /** When the call moves to its next state. */
   dueMs: number;
+  /** Only while tracing has subscribers. */
+  span?: Span<HandlerTrace>;
 }

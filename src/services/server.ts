@@ -3,6 +3,7 @@ import { ConditionWaits, LIMITS, MosaikError, Scope } from "../env/index.ts";
 import { isRejection } from "../groups/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import type { PeerLink } from "../matching/index.ts";
+import { CapturedContext, handlerTracer, traceHandler, validTraceContext } from "../tracing/index.ts";
 import { cutText, encodeMessagePack } from "../wire/index.ts";
 import { Alarm } from "./alarm.ts";
 import { type ClientLink, ClientLinks } from "./client-links.ts";
@@ -45,6 +46,8 @@ export class Server {
   /** Includes the calls of links that have closed. */
   readonly #running = new Map<RunningCall, ClientLink>();
   readonly #waits = new ConditionWaits("the server");
+  /** Handlers start in the async context of `serve`. A link has that of its opener, or of an unrelated caller on this node. */
+  readonly #asyncContext = new CapturedContext();
   #stuck = 0;
   #isClosing = false;
   #isGivenUp = false;
@@ -122,7 +125,7 @@ export class Server {
       this.#release(running, client);
       throw cause;
     }
-    if (request.ok) return this.#invoke(running, client, request.value, message.metadata);
+    if (request.ok) return this.#asyncContext.run(this.#start, running, client, request.value, message.metadata);
     const issues = request.issues.slice(0, ISSUES_MAX).map(({ message, path = [] }) => {
       const keys = path.slice(0, ISSUES_MAX).map((part) => (typeof part === "object" ? part.key : part));
       return { message: shorten(message), path: keys.map((key) => (typeof key === "number" ? key : shorten(key))) };
@@ -131,8 +134,21 @@ export class Server {
     this.#release(running, client);
   }
 
+  readonly #start = (running: RunningCall, client: ClientLink, request: unknown, metadata: CallMetadata): void => {
+    if (handlerTracer.isActive) this.#trace(running, client, request, metadata);
+    else this.#invoke(running, client, request);
+  };
+
+  #trace(running: RunningCall, client: ClientLink, request: unknown, metadata: CallMetadata): void {
+    const names = { service: this.#context.service.name, caller: client.link.remoteId };
+    traceHandler({ ...names, traceContext: validTraceContext(metadata), requestBytes: running.bytes }, (span) => {
+      running.span = span;
+      this.#invoke(running, client, request);
+    });
+  }
+
   /** The only place where a handler is invoked. Each invocation ends in `#onReturned` or `#onThrown`. */
-  #invoke(running: RunningCall, client: ClientLink, request: unknown, _metadata: CallMetadata): void {
+  #invoke(running: RunningCall, client: ClientLink, request: unknown): void {
     const { handler } = this.#o;
     this.#context.counters.handled++;
     let reply: unknown;
@@ -158,10 +174,12 @@ export class Server {
   #onReturned(running: RunningCall, client: ClientLink, reply: unknown): void {
     if (running.state === "awaited") this.#answer(running, client, "reply", reply);
     else client.outbox.add(MESSAGE.aborted, running.id);
+    running.span?.succeed();
     this.#release(running, client);
   }
 
   #onThrown(running: RunningCall, client: ClientLink, cause: unknown): void {
+    running.span?.fail(cause);
     if (running.state !== "awaited") client.outbox.add(MESSAGE.aborted, running.id);
     else if (isRejection(cause)) {
       this.#context.counters.handledRejected++;
@@ -192,9 +210,10 @@ export class Server {
     return link.queuedBytes + bytes > LIMITS.unreadRepliesBytesMax || total > LIMITS.unreadRepliesTotalBytesMax;
   }
 
-  #fail({ id }: RunningCall, { link, outbox }: ClientLink, failure: number, cause: unknown): void {
+  #fail({ id, span }: RunningCall, { link, outbox }: ClientLink, failure: number, cause: unknown): void {
     const { counters, logger, service } = this.#context;
     counters.handledFailed++;
+    span?.fail(cause);
     const message = failure === FAILURE.threw ? "a service's handler threw" : "a service's reply could not be sent";
     logger.warn({ service: service.name, peer: UniqueId.short(link.remoteId), cause }, message);
     outbox.add(MESSAGE.failed, id, failure);

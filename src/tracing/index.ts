@@ -5,4 +5,6 @@
  */
 export { CapturedContext } from "./captured-context.ts";
 export type { CallTrace, CommandTrace, HandlerTrace, SendTrace, Trace, TraceContext } from "./messages.ts";
+export { validTraceContext } from "./trace-context.ts";
+export { traceHandler } from "./trace-handler.ts";
 export { callTracer, commandTracer, handlerTracer, type Span, sendTracer, type Tracer } from "./tracer.ts";

@@ -19,7 +19,7 @@ export interface CallTrace extends Trace {
   readonly traceContext: TraceContext;
   /** The size of the encoded request. It is set before `end`, unless the call fails earlier. */
   readonly requestBytes?: number | undefined;
-  /** The last server that the call was sent to. It is set before `asyncEnd`, unless the call was never sent. */
+  /** The server that ran the call, or may have. It is set before `asyncEnd`, unless no server took the call. */
   readonly server?: PeerId | undefined;
 }
 
