@@ -1,16 +1,18 @@
 import { isWrongSetting } from "../settings/index.ts";
 import { EXIT } from "./cli-command.ts";
 
-/** An error that ends a command with an exit code and a message. `code` appears in `--json` output. */
+/** An error that ends a command with an exit code and a message. `code` and `fields` appear in `--json` output. */
 export class CliFailure extends Error {
   readonly exitCode: number;
   readonly code: string;
+  readonly fields: object;
 
-  constructor(exitCode: number, code: string, message: string) {
+  constructor(exitCode: number, code: string, message: string, fields: object = {}) {
     super(message);
     this.name = "CliFailure";
     this.exitCode = exitCode;
     this.code = code;
+    this.fields = fields;
   }
 }
 

@@ -75,9 +75,9 @@ function commandOf(name: string): CliCommand {
   );
 }
 
-function report({ exitCode, code, message }: CliFailure, output: Output): number {
+function report({ exitCode, code, message, fields }: CliFailure, output: Output): number {
   if (output.isJson) {
-    output.print({ error: { code, message } }, "");
+    output.print({ error: { code, message, ...fields } }, "");
     return exitCode;
   }
   const text = `mosaik: ${message}`;

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { after, describe, it } from "node:test";
 import { COMMANDS } from "../../src/cli/commands/index.ts";
-import { defineStream, Network } from "../../src/index.ts";
+import { defineService, defineStream, Network } from "../../src/index.ts";
 import { program } from "../program.ts";
 import { buildPage } from "./mosaik.ts";
 
@@ -33,6 +33,7 @@ const prices = service.streams.produce(defineStream<unknown>("prices"));
 const heard = service.streams.consume(defineStream<unknown>("prices"), {
   require: { where: ({ id }) => id !== service.peerId },
 });
+service.services.serve(defineService<{ symbol: string }, unknown>("quote"), ({ symbol }) => ({ symbol, cents: 1_200 }));
 after(async () => {
   await service.close();
   rmSync(folder, { recursive: true });
@@ -47,6 +48,7 @@ const PRINTED: Readonly<Record<string, RegExp>> = {
   lock: /^done\n$/,
   listen: /^\{"symbol":"ACME"\}\n$/,
   send: /^sent to 127\.0\.0\.1:\d+\n$/,
+  call: /^\{"symbol":"ACME","cents":1200\}\n$/,
   set: /^\d+\n$/,
   get: /^\{"on":true\}\n$/,
   delete: /^\d+\n$/,

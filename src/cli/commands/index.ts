@@ -1,6 +1,7 @@
 import type { CliCommand } from "../cli-command.ts";
 import { backup } from "./backup.ts";
 import { beacon } from "./beacon.ts";
+import { callService } from "./call.ts";
 import { completionFor } from "./completion.ts";
 import { doctor } from "./doctor.ts";
 import { get } from "./get.ts";
@@ -28,6 +29,7 @@ export const COMMANDS: readonly CliCommand[] = [
   lock,
   listen,
   send,
+  callService,
   set,
   get,
   deleteKey,

@@ -1,0 +1,82 @@
+import { LIMITS, MosaikError } from "../../env/index.ts";
+import { defineCommand, EXIT } from "../cli-command.ts";
+import { CliFailure, wrongUsage } from "../failure.ts";
+import { asPeer } from "../join-network.ts";
+import { jsonText } from "../output.ts";
+import { isStandardInput, readPipe } from "../pipes.ts";
+import { parseValue, TYPED_OPTION, tagged } from "../typed-json.ts";
+
+/** JSON takes more bytes than the encoded request, whose size the library checks. */
+const INPUT_BYTES_MAX = 4 * LIMITS.callValueBytesMax;
+
+export const callService = defineCommand({
+  name: "call",
+  parameters: "SERVICE [JSON]",
+  summary: "calls a service and prints its reply",
+  details: `
+JSON is the request, and \`-\` reads it from standard input. Without it, the call has no
+request. \`--timeout\` covers the wait for a server and for its reply. A call that may
+have started is never repeated.
+
+Exit codes: 1 the service rejected the call, 2 the request is invalid, 3 no server took
+the call, 4 the handler failed or did not reply in time, so the outcome is unknown.`,
+  example: `mosaik call quote '{"symbol": "ACME"}'`,
+  usesNetwork: true,
+  options: { typed: TYPED_OPTION },
+  async run(call) {
+    const { values, settings, signals, output } = call;
+    const [name = "", text] = call.arguments;
+    const json = text !== undefined && isStandardInput(text) ? await readInput(signals.asked) : text;
+    const request = json === undefined ? undefined : parseValue("the request", json, values.typed);
+    const shown = (value: unknown): unknown => (values.typed ? tagged(value) : value);
+    return asPeer(call, {}, async (network) => {
+      const { defineService } = await import("../../index.ts");
+      const client = network.services.connect(defineService<unknown, unknown>(name));
+      try {
+        const reply = shown(await client.call(request, { timeoutMs: settings.timeoutMs, signal: signals.asked }));
+        if (reply !== undefined || output.isJson) output.print({ reply }, jsonText(reply));
+        return EXIT.done;
+      } catch (error) {
+        throw failureOfCall(error, name, shown);
+      }
+    });
+  },
+});
+
+/** @throws `CliFailure` */
+async function readInput(signal: AbortSignal): Promise<string> {
+  if (process.stdin.isTTY) throw wrongUsage("pass the request as an argument, or pipe it into this command");
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of readPipe("-", signal)) {
+    bytes += chunk.length;
+    if (bytes > INPUT_BYTES_MAX)
+      throw wrongUsage(`standard input has more than ${INPUT_BYTES_MAX} bytes: send a smaller request`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}
+
+/** The library's messages suggest options that the CLI does not have. */
+function failureOfCall(error: unknown, name: string, shown: (value: unknown) => unknown): unknown {
+  if (MosaikError.is(error, "call-rejected")) {
+    const { reason, data } = error.details;
+    const fields = data === undefined ? { reason } : { reason, data: shown(data) };
+    const message = `\`${name}\` rejected the call: ${reason}${data === undefined ? "" : ` ${jsonText(shown(data))}`}`;
+    return new CliFailure(EXIT.no, error.code, message, fields);
+  }
+  if (MosaikError.is(error, "schema-rejected")) {
+    const { issues } = error.details;
+    const texts = issues.map(({ path = [], message }) => `${["request", ...path].join(".")}: ${message}`);
+    const message = `the request does not match the schema of \`${name}\`: ${texts.join("; ")}`;
+    return new CliFailure(EXIT.usage, error.code, message, { issues });
+  }
+  if (!MosaikError.is(error, "no-server")) return error;
+  const { reason } = error.details;
+  const messages = {
+    none: `no reachable node serves \`${name}\`: check the name, which \`mosaik status\` lists, or raise \`--timeout\``,
+    busy: `all servers of \`${name}\` are busy: try again, or raise \`--timeout\``,
+    "not-allowed": `the servers of \`${name}\` do not allow this caller: it needs the tickets or tags that their \`require\` asks for`,
+  };
+  return new CliFailure(EXIT.unreachable, error.code, messages[reason], { reason });
+}
