@@ -122,6 +122,28 @@ const ROWS = [
       }),
     ],
   },
+  {
+    title: "Services",
+    height: 7,
+    panels: [
+      lines("Calls per second", "By result, as the callers see it.", "ops", {
+        query: `sum by (${SCOPE}, service, result) (${rate("mosaik_service_calls_total", NETWORK)})`,
+        legend: "{{service}} {{result}}",
+      }),
+      lines("Call latency (p99)", "Includes the wait for a server.", "s", {
+        query: mostly("mosaik_service_call_seconds", NETWORK, "service"),
+        legend: "{{service}}",
+      }),
+      lines("Calls in flight", "", "short", {
+        query: `sum by (${SCOPE}, service) (mosaik_service_calls_in_flight{${NETWORK}})`,
+        legend: "{{service}}",
+      }),
+      lines("Calls queued", "Calls wait while all servers are busy or unreachable.", "short", {
+        query: `sum by (${SCOPE}, service) (mosaik_service_calls_queued{${NETWORK}})`,
+        legend: "{{service}}",
+      }),
+    ],
+  },
 ];
 
 // ── Panels ──

@@ -23,6 +23,7 @@ export {
 export type { PictureAdmission, PictureObjection } from "./picture-access.ts";
 export type { PictureCollections, PictureLock } from "./picture-collections.ts";
 export type { PictureRotation } from "./picture-rotation.ts";
+export type { PictureService } from "./picture-services.ts";
 export type { PictureStream, PictureStreamLink } from "./picture-streams.ts";
 export { type ReadCollection, type ReadItem, storedValue } from "./read-collection.ts";
 export type { GroupHistory } from "./reported-history.ts";

@@ -115,6 +115,20 @@ const streamReport = object({
   peers: list(streamPeerReport),
 });
 
+export type ServiceReport = ReturnType<typeof serviceReport>;
+const serviceReport = object({
+  name: text,
+  /** `server` or `caller`. */
+  role: text,
+  /** Calls that a server has started or a caller has finished, and those of them that failed. A `Rejection` is not a failure. */
+  calls: number,
+  failed: number,
+  /** Handlers that are running, or calls that were sent and wait for their reply. */
+  inFlight: number,
+  /** Calls that wait for a server. Always 0 on a server. */
+  queued: number,
+});
+
 export type AdmissionReport = ReturnType<typeof admissionReport>;
 const admissionReport = object({
   /** Peers that this node knows of, and does not admit. */
@@ -172,6 +186,9 @@ export const readReport = object({
   /** Streams that the node produces or consumes: the first ones of `streamCount`. A stream that it does both with is there twice. */
   streams: optional(list(streamReport)),
   streamCount: optional(number),
+  /** The first services of `serviceCount`, once for each role that the node has in them. Version 0.2.0 reports neither field. */
+  services: optional(list(serviceReport)),
+  serviceCount: optional(number),
   /** Undefined if the network has no `require` on this node. */
   admission: optional(admissionReport),
   /** Undefined unless the node has several secrets. */

@@ -5,6 +5,7 @@ import type { GroupReport, NodeReport, ReportedProblem } from "./node-report.ts"
 import { type PictureAdmission, pictureAdmissions } from "./picture-access.ts";
 import { type PictureCollections, pictureCollections } from "./picture-collections.ts";
 import { type PictureRotation, pictureRotation } from "./picture-rotation.ts";
+import { type PictureService, pictureServices } from "./picture-services.ts";
 import { type PictureStream, pictureStreams } from "./picture-streams.ts";
 import { problemKind } from "./problem-kinds.ts";
 import type { ReportedEvent } from "./reported-events.ts";
@@ -30,6 +31,8 @@ export interface Picture {
   readonly rotation?: PictureRotation | undefined;
   /** Streams that any node produces or consumes, by their names. Empty if the picture is of one group. */
   readonly streams: readonly PictureStream[];
+  /** Services that any node serves or calls, by their names. Empty if the picture is of one group. */
+  readonly services: readonly PictureService[];
   /** What happened, the oldest first. Empty unless nodes were asked for it. */
   readonly events: readonly PictureEvent[];
 }
@@ -127,6 +130,7 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
       groups: [],
       nodes,
       streams: [],
+      services: [],
       events: [],
     };
   }
@@ -163,6 +167,7 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
     ...(admissions.length === 0 ? {} : { admissions }),
     ...(rotation === null ? {} : { rotation }),
     streams: only === undefined ? pictureStreams(survey.reports, names.of) : [],
+    services: only === undefined ? pictureServices(survey.reports, names.of) : [],
     events: eventsOf(survey.reports, groups, names).filter(({ group }) => only === undefined || group === only.name),
   };
 }

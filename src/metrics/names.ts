@@ -127,4 +127,33 @@ export const METRICS = {
     "stream",
     "Received values that could not be decoded or failed schema validation.",
   ),
+
+  serviceServers: gauge("service_servers", "service", "Servers that take calls from this node."),
+  serviceCalls: counter(
+    "service_calls_total",
+    "service, result",
+    "Finished calls from this node. The result is `ok`, an error code or `aborted`.",
+  ),
+  serviceCallSeconds: histogram(
+    "service_call_seconds",
+    "service",
+    "Time from a call on this node to its reply or error, including the wait for a server.",
+  ),
+  serviceCallsInFlight: gauge(
+    "service_calls_in_flight",
+    "service",
+    "Calls from this node that are waiting for a reply.",
+  ),
+  serviceCallsQueued: gauge("service_calls_queued", "service", "Calls from this node that are waiting for a server."),
+  serviceHandlersStarted: counter(
+    "service_handlers_started_total",
+    "service",
+    "Calls that this node's server started.",
+  ),
+  serviceHandlersFailed: counter(
+    "service_handlers_failed_total",
+    "service",
+    "Handlers that threw something other than a `Rejection`, or whose reply could not be sent.",
+  ),
+  serviceHandlersRunning: gauge("service_handlers_running", "service", "Handlers that are running on this node."),
 } as const satisfies Readonly<Record<string, NetworkMetric>>;

@@ -9,8 +9,9 @@ function metricsWith(streams: object): NetworkMetrics {
   const traffic = { sentBytes: 0, receivedBytes: 0 };
   const endpoint = { links: new Set(), secrets: [], traffic, counters: { refused: new Map() } };
   const discovery = { discovery: { peers: () => [] }, neighbourCount: 0, clockOffsetMs: 0, admission: {} };
+  const services = { figuresOfEach: new Map() };
   const id = UniqueId.from("shop");
-  const node = { network: "shop", networkId: id, name: "ada", peerId: id, endpoint, discovery, streams };
+  const node = { network: "shop", networkId: id, name: "ada", peerId: id, endpoint, discovery, streams, services };
   return new NetworkMetrics({ ...node, disk: undefined, ticketEndMs: () => Number.POSITIVE_INFINITY } as never);
 }
 

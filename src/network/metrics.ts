@@ -5,6 +5,7 @@ import { type PeerId, UniqueId } from "../identity/index.ts";
 import { INSPECTION_PROTOCOL } from "../inspection/index.ts";
 import { peersWithoutFirstSecret } from "../inspection/server/index.ts";
 import { type Labels, METRICS, type Metric, MetricsRegistry, RELEASED_METRICS, type Value } from "../metrics/index.ts";
+import type { ServiceFigures, ServiceRegistry } from "../services/index.ts";
 import type { DiskFigures } from "../storage/index.ts";
 import type { StreamRegistry } from "../streams/index.ts";
 import type { CountingEndpoint } from "../transport/index.ts";
@@ -21,6 +22,7 @@ interface NodeParts {
   readonly endpoint: CountingEndpoint;
   readonly discovery: DiscoveryService;
   readonly streams: StreamRegistry;
+  readonly services: ServiceRegistry;
   /** The earliest expiry of this node's tickets, by the wall clock. `Infinity` if none expires. */
   readonly ticketEndMs: () => number;
   /** Whether a ticket of this node should have been renewed, and was not. */
@@ -53,6 +55,7 @@ export class NetworkMetrics {
     this.#addNode(parts);
     this.#addAccess(parts);
     this.#addStreams(parts.streams);
+    this.#addServices(parts.services);
     this.#addReleased(parts);
   }
 
@@ -196,6 +199,28 @@ export class NetworkMetrics {
     add(METRICS.streamValuesMissed, (figures) => figures.itemsDropped);
     add(METRICS.streamValuesReceived, (figures) => figures.itemsReceived);
     add(METRICS.streamValuesInvalid, (figures) => figures.itemsInvalid);
+  }
+
+  /** A service has the series of a caller or a server only while this node has that role. */
+  #addServices(services: ServiceRegistry): void {
+    const figuresOfEach = this.#registry.readOnce(() => [...services.figuresOfEach]);
+    const having = (role: "clients" | "servers") => figuresOfEach().filter(([, figures]) => figures[role].length > 0);
+    const add = (metric: Metric, role: "clients" | "servers", of: (figures: ServiceFigures) => Value): unknown =>
+      this.#registry.registerEach(metric, () => having(role).map(([service, figures]) => [{ service }, of(figures)]));
+    this.#registry.registerEach(METRICS.serviceCalls, () =>
+      having("clients").flatMap(([service, { calls, callsFailed, callErrors }]) =>
+        [["ok", calls - callsFailed] as const, ...callErrors].map(
+          ([result, count]) => [{ service, result }, count] as const,
+        ),
+      ),
+    );
+    add(METRICS.serviceServers, "clients", ({ clients }) => new Set(clients.flatMap(({ ready }) => ready)).size);
+    add(METRICS.serviceCallSeconds, "clients", (figures) => figures.callDurations);
+    add(METRICS.serviceCallsInFlight, "clients", (figures) => figures.sent);
+    add(METRICS.serviceCallsQueued, "clients", (figures) => figures.waiting);
+    add(METRICS.serviceHandlersStarted, "servers", (figures) => figures.handled);
+    add(METRICS.serviceHandlersFailed, "servers", (figures) => figures.handledFailed);
+    add(METRICS.serviceHandlersRunning, "servers", (figures) => figures.running);
   }
 
   #addReleased({ endpoint, discovery, streams }: NodeParts): void {

@@ -1,5 +1,5 @@
 import { setTimeout as sleep, setInterval as ticks } from "node:timers/promises";
-import { defineLocks, defineMap, defineStream, Network } from "../../src/index.ts";
+import { defineLocks, defineMap, defineService, defineStream, Network } from "../../src/index.ts";
 
 // A node for the tests of `mosaik status` and `mosaik ui`. It tells its parent its address, and then that it is ready.
 
@@ -14,7 +14,7 @@ process.send?.(network.status().addresses[0]);
 await network.when.ready();
 process.send?.("ready");
 
-/** Writes to a map, asks for a lock that all nodes want, and sends and reads prices. */
+/** Writes to a map, asks for a lock that all nodes want, sends and reads prices, and serves a service. */
 async function doWork(isSlow: boolean): Promise<void> {
   const stock = network.collections.join("stock", { expect: 3 });
   const levels = stock.collection(defineMap<string, number>("levels"));
@@ -22,6 +22,7 @@ async function doWork(isSlow: boolean): Promise<void> {
   const Prices = defineStream<Uint8Array>("prices");
   const producer = network.streams.produce(Prices, { lagging: "drop-oldest", maxQueued: 16 });
   void readPrices(network.streams.consume(Prices, { maxQueued: 16 }), isSlow ? 500 : 0);
+  network.services.serve(defineService("<b>quote</b>"), () => {});
   await stock.when.online();
   void counts.acquire("shelf-1");
   let at = 0;

@@ -199,6 +199,7 @@ describe("the text", () => {
       groups,
       nodes: [node],
       streams: [],
+      services: [],
       events: [],
     } as const;
     const text = statusText("shop", shown, 0);

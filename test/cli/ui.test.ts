@@ -13,7 +13,7 @@ import { buildPage, startMosaik } from "./mosaik.ts";
 
 const PAGE = "<style>b { }</style><script>alert(1)</script>";
 const WELL = { network: "shop", statusOptions: "", atMs: 0, verdict: "well", summary: "healthy" } as const;
-const NOTHING = { problems: [], notes: [], groups: [], nodes: [], streams: [], events: [] } as const;
+const NOTHING = { problems: [], notes: [], groups: [], nodes: [], streams: [], services: [], events: [] } as const;
 
 type Headers = Readonly<Record<string, string>>;
 

@@ -134,6 +134,11 @@ function report(chance: FuzzRandom): object {
     peers: chance.list(3, peer),
     streams: chance.list(2, () => stream(chance)),
     streamCount: chance.below(3),
+    services: chance.list(2, () => ({
+      ...{ name: text(chance, 9), role: chance.pick(["server", "caller"]) },
+      ...{ calls: chance.number(), failed: chance.number(), inFlight: chance.number(), queued: chance.number() },
+    })),
+    serviceCount: chance.below(3),
     admission: {
       notAdmitted: chance.list(2, () => ({ ...peer(), isUndecided: chance.isOneIn(2), reason: text(chance, 20) })),
     },

@@ -2,7 +2,7 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type CollectionGroup, defineLocks, defineMap } from "../../src/collections/index.ts";
-import { defineMachine } from "../../src/groups/index.ts";
+import { defineMachine, Rejection } from "../../src/groups/index.ts";
 import { hashBytes, Identity, Secret, UniqueId } from "../../src/identity/index.ts";
 import {
   CollectionReader,
@@ -13,6 +13,7 @@ import {
   type Visit,
   Visitor,
 } from "../../src/inspection/index.ts";
+import { defineService } from "../../src/services/index.ts";
 import { Simulation } from "../../src/sim/simulation.ts";
 import { defineStream, type Producer, type StreamRegistry } from "../../src/streams/index.ts";
 import { SEEDS } from "../seeds.ts";
@@ -78,6 +79,36 @@ function check(title: string, story: (looking: Looking) => Promise<void>, seeds 
 }
 
 describe("a visitor", () => {
+  check("sees the calls of a service, as the metrics do", async ({ simulation, look }) => {
+    const [ada, bob] = [simulation.node("ada").network, simulation.node("bob").network];
+    const Quote = defineService<string>("quote");
+    const held = new Promise<void>(() => {});
+    const handler = (what: string): Promise<void> | undefined => {
+      if (what === "reject" || what === "throw") throw what === "reject" ? new Rejection("any text") : new Error();
+      return what === "hold" ? held : undefined;
+    };
+    ada.services.serve(Quote, handler, { concurrency: 1 });
+    const client = bob.services.connect(Quote);
+    for (const what of ["ok", "ok", "reject", "throw"]) await client.call(what).catch(() => {});
+    await client.call("ok", { signal: AbortSignal.abort("any text") }).catch(() => {});
+    for (let count = 0; count < 3; count++) void client.call("hold");
+    await simulation.until(() => ada.metrics().includes('service="quote"} 5'), 1_000);
+    deepEqual((await look()).services, [
+      { name: "quote", servers: ["ada"], callers: ["bob"], calls: 5, failed: 1, inFlight: 1, queued: 2 },
+    ]);
+    const seriesOf = (text: string): string[] =>
+      (text.match(/(?<=^mosaik_service_)(?!.*_(bucket|sum)).*/gm) ?? []).map((line) =>
+        line.replace(/\{.*?(?:result="(.*?)",)?service="quote"\}/, " $1").replace("  ", " "),
+      );
+    deepEqual(seriesOf(ada.metrics()), ["handlers_failed_total 1", "handlers_running 1", "handlers_started_total 5"]);
+    deepEqual(seriesOf(bob.metrics()), [
+      ...["call_seconds_count 4", "calls_in_flight 1", "calls_queued 2", "calls_total aborted 1"],
+      ...["calls_total call-failed 1", "calls_total call-rejected 1", "calls_total ok 2", "servers 1"],
+    ]);
+    await client.close();
+    deepEqual([seriesOf(bob.metrics()), (await look()).services[0]?.callers], [[], []]);
+  });
+
   check("sees all nodes, and none of them sees it", async ({ simulation, look }) => {
     const { verdict, nodes, groups, problems } = await look();
     deepEqual([verdict, problems], ["well", []]);

@@ -134,6 +134,9 @@ describe("the page of a group that is well", () => {
     const slow = rowsIn("streams").filter({ hasText: /\d %/ });
     await slow.first().waitFor();
     match((await rowsIn("streams").first().textContent()) ?? "", /prices.*bob/);
+    await rowsIn("services")
+      .filter({ hasText: /^<b>quote<\/b>ada, bob, cyd/ })
+      .waitFor();
     await rowsIn("locks")
       .filter({ hasText: /counts.*stock.*2$/ })
       .waitFor();
@@ -325,6 +328,11 @@ function largePicture(groupCount: number, nameLength: number): PagePicture {
       share: node % 10 === 0 ? 0.5 : 1,
     })),
   }));
+  const services = Array.from({ length: 3 }, (_, at) => ({
+    ...{ name: nameOf("service", at), calls: 1_000_000, failed: at, inFlight: 12, queued: at },
+    servers: nodes.slice(0, at * 5).map(({ name }) => name),
+    callers: nodes.map(({ name }) => name),
+  }));
   const steps = Array.from({ length: 180 }, (_, step) => (step % 50 < 5 ? null : 1_000 + (step % 7) * 100));
   const history = {
     ...{ fromMs: atMs - 900_000, stepMs: 5_000, leftOut: Math.max(0, groupCount - 12) },
@@ -337,5 +345,5 @@ function largePicture(groupCount: number, nameLength: number): PagePicture {
     notes: [],
     events: [],
   } as const;
-  return { network: "shop", statusOptions: "", atMs, ...verdict, groups, nodes, streams, history };
+  return { network: "shop", statusOptions: "", atMs, ...verdict, groups, nodes, streams, services, history };
 }

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { defineLocks, defineMachine, defineStream, Network } from "../../src/index.ts";
+import { defineLocks, defineMachine, defineService, defineStream, Network } from "../../src/index.ts";
 import { ROOT } from "../root.ts";
 import { tool } from "./programs.ts";
 
@@ -25,7 +25,7 @@ it("promtool finds nothing wrong with the alert rules, and their tests pass", ()
   }
 });
 
-it("promtool finds nothing wrong with the metrics of a node that has a group and a stream", async () => {
+it("promtool finds nothing wrong with the metrics of a node that has a group, a stream and a service", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "mosaik-promtool-"));
   const network = await Network.create("tools", { listen: "127.0.0.1:0", logger: false, dataDir });
   try {
@@ -34,6 +34,9 @@ it("promtool finds nothing wrong with the metrics of a node that has a group and
     await locks.acquire("one", { signal: AbortSignal.timeout(DEADLINE_MS) });
     network.streams.produce(defineStream<string>("words"));
     network.streams.consume(defineStream<string>("others"));
+    const Quote = defineService<number>('a "service"');
+    network.services.serve(Quote, () => {});
+    await network.services.connect(Quote).call(1);
     await group.execute({ add: 1 }, { signal: AbortSignal.timeout(DEADLINE_MS) });
     const { stdout, stderr } = spawnSync(tool("promtool").path, ["check", "metrics"], {
       encoding: "utf8",

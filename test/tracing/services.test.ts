@@ -2,7 +2,7 @@
 import { deepEqual, equal, rejects } from "node:assert/strict";
 import { tracingChannel } from "node:diagnostics_channel";
 import { type CallTrace, defineService, type HandlerTrace, Rejection, type TraceContext } from "../../src/index.ts";
-import { expectErrors, scenario } from "../groups/nodes.ts";
+import { scenario } from "../groups/nodes.ts";
 import { FAILED, record, request, SUCCEEDED } from "./recorder.ts";
 
 const Echo = defineService<string, unknown>("echo");
@@ -41,7 +41,6 @@ scenario("a call and its handler publish names, sizes and errors, but no request
       [SUCCEEDED, FAILED, FAILED],
     ],
   );
-  expectErrors(nodes, "a service's reply could not be sent");
 });
 
 scenario("the handler's side sees a valid trace context, and an invalid one does not fail the call", async (nodes) => {

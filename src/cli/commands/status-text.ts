@@ -1,4 +1,4 @@
-import type { Picture, PictureAdmission, PictureGroup, PictureNode } from "../../inspection/index.ts";
+import type { Picture, PictureAdmission, PictureGroup, PictureNode, PictureService } from "../../inspection/index.ts";
 import { oneLine } from "../output.ts";
 import { admittedText, objectionTexts } from "./admission-text.ts";
 
@@ -6,11 +6,13 @@ import { admittedText, objectionTexts } from "./admission-text.ts";
 const WIDTH = 100;
 /** The latest events are shown. `--json` has all of them. */
 const EVENTS_MAX = 12;
+/** A service with more servers shows their number. `--json` has all names. */
+const SERVERS_MAX = 3;
 const MARK: Readonly<Record<"down" | "degraded", string>> = { down: "✗", degraded: "!" };
 
 /** Formats the output of `mosaik status`. Line breaks in text from nodes are escaped. */
 export function statusText(network: string, picture: Picture, atMs: number): string {
-  const { summary, problems, notes, groups, nodes, admissions = [], events } = picture;
+  const { summary, problems, notes, groups, services, nodes, admissions = [], events } = picture;
   const answered = nodes.filter(({ hasAnswered }) => hasAnswered).length;
   const parts = [`${network}: ${summary}   ${answered} of ${nodes.length} nodes answered`];
   const lines = problems.map(({ level, message, sinceMs }) =>
@@ -19,6 +21,8 @@ export function statusText(network: string, picture: Picture, atMs: number): str
   if (lines.length > 0) parts.push(lines.join("\n"));
   if (notes.length > 0) parts.push(notes.map((note) => wrapped(`· ${note}`)).join("\n"));
   if (groups.length > 0) parts.push(table([["GROUP", "LEADER", "VOTERS", "LAG", "WRITES/S"], ...groups.map(groupRow)]));
+  if (services.length > 0)
+    parts.push(table([["SERVICE", "SERVERS", "CALLS", "FAILED", "IN FLIGHT", "QUEUED"], ...services.map(serviceRow)]));
   if (nodes.length > 0) {
     parts.push(table([["NODE", "ADDRESS", "UP", "MEMORY", "DISK FREE"], ...nodes.map((node) => nodeRow(node, atMs))]));
   }
@@ -48,6 +52,11 @@ function groupRow({
     `${lag ?? ""}`,
     rate,
   ];
+}
+
+function serviceRow({ name, servers, calls, failed, inFlight, queued }: PictureService): readonly string[] {
+  const names = servers.length > SERVERS_MAX ? `${servers.length} nodes` : servers.join(", ");
+  return [name, names || "none", ...[calls, failed, inFlight, queued].map(String)];
 }
 
 function nodeRow(

@@ -2,9 +2,11 @@ import type { Discovery, PeerDirectory, PeerEntry } from "../../discovery/index.
 import { type Clock, type KeyedProblem, type Problems, VERSION } from "../../env/index.ts";
 import { type GroupRegistry, groupIdOf, type JoinedMember, type KnownVoters, peerOf } from "../../groups/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
+import type { ServiceRegistry } from "../../services/index.ts";
 import type { History } from "../history.ts";
 import type { CollectionsReport, GroupReport, NodeReport, PeerReport, ReportedProblem } from "../node-report.ts";
 import { admittedBy, type ReportedAdmission, reportAdmission, type SecretHistory } from "./access-report.ts";
+import { reportServices } from "./service-report.ts";
 import type { ReportedStreams, StreamHistory } from "./stream-history.ts";
 
 const REPORT_VERSION = 1;
@@ -39,6 +41,7 @@ export interface ReportedNode {
   readonly history: History;
   readonly streams: ReportedStreams;
   readonly streamHistory: StreamHistory;
+  readonly services: Pick<ServiceRegistry, "figuresOfEach">;
   /** A collection group's statistics, listing at most `listedMax` collections and locks. Undefined for other groups. */
   readonly collections: (group: UniqueId, listedMax: number) => CollectionsNumbers | undefined;
 }
@@ -70,6 +73,7 @@ export function reportOf(node: ReportedNode, visitor: PeerId): NodeReport {
     admission: reportAdmission(node.admission),
     rotation: node.secretHistory.report(visitor),
     ...node.streamHistory.report(node.streams),
+    ...reportServices(node.services.figuresOfEach),
   };
 }
 

@@ -28,8 +28,9 @@ test("a report of 0.2.0 is read with all its values, and shows its lost voter", 
   deepEqual(missingIn(report, RECORDED.report, JSON.stringify), []);
   const { atMs } = report;
   const reports = [{ ...report, receivedMs: atMs, events: readEvents(RECORDED.events) }];
-  const { verdict, groups, problems } = pictureOf({ atMs, reports, unasked: [], leftOut: 0 });
+  const { verdict, groups, problems, services } = pictureOf({ atMs, reports, unasked: [], leftOut: 0 });
   equal(verdict, "degraded");
+  deepEqual(services, []);
   deepEqual(
     groups.map(({ name, leader, takesWrites }) => [name, leader, takesWrites]),
     [["shop", "ada", true]],

@@ -10,6 +10,7 @@ import { History } from "./history.tsx";
 import { Locks } from "./locks.tsx";
 import { Nodes } from "./nodes.tsx";
 import { Problems } from "./problems.tsx";
+import { Services } from "./services.tsx";
 import { Streams } from "./streams.tsx";
 import { Verdict } from "./verdict.tsx";
 
@@ -45,6 +46,7 @@ function App() {
             <Admissions {...picture} />
             <History {...picture} />
             <Events {...picture} />
+            <Services {...picture} />
             <Streams {...picture} />
             <Locks {...picture} />
             <Collections {...picture} />

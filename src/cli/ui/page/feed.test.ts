@@ -6,7 +6,7 @@ import { PageServer } from "../page-server.ts";
 import { follow, type PageState } from "./feed.ts";
 
 const WELL = { network: "shop", statusOptions: "", verdict: "well", summary: "healthy" } as const;
-const NOTHING = { problems: [], notes: [], groups: [], nodes: [], streams: [], events: [] } as const;
+const NOTHING = { problems: [], notes: [], groups: [], nodes: [], streams: [], services: [], events: [] } as const;
 
 /** What the feed uses of a browser. */
 class Tab extends EventTarget {

@@ -1,0 +1,66 @@
+// `mosaik call` and `mosaik status` next to a program that serves services.
+import { deepEqual, equal, match } from "node:assert/strict";
+import { once } from "node:events";
+import { after, describe, it } from "node:test";
+import { z } from "zod";
+import { defineService, Network, Rejection } from "../../src/index.ts";
+import { endOf } from "../children.ts";
+import { mosaik, startMosaik } from "./mosaik.ts";
+
+const secret = "a secret of this test only";
+const node = await Network.create("shop", { secret, listen: "127.0.0.1:0", logger: false, nodeName: "ada" });
+after(() => node.close());
+const env = { MOSAIK_NETWORK: "shop", MOSAIK_BOOTSTRAP: node.status().addresses.join(), MOSAIK_SECRET: secret };
+
+const requests: unknown[] = [];
+node.services.serve(defineService<unknown, unknown>("echo"), async (request, { signal }) => {
+  requests.push(request);
+  if (request === "reject") throw new Rejection("sold-out\u001b", { left: 0n });
+  if (request === "hang") await once(signal, "abort");
+  return request;
+});
+node.services.serve(defineService("strict", { request: z.object({ symbol: z.string() }) }), () => {});
+
+describe("mosaik call", () => {
+  it("reads one request from standard input, with a byte order mark and type tags", async () => {
+    const child = startMosaik(["call", "echo", "-", "--typed", "--json"], { env, stdio: "pipe" });
+    child.stdin?.end('\ufeff{\r\n"cents": {"$bigint": "5"}\r\n}\r\n');
+    const { exitCode, stdout } = await endOf(child);
+    deepEqual([exitCode, JSON.parse(stdout)], [0, { version: 1, reply: { cents: { $bigint: "5" } } }]);
+    deepEqual(requests.splice(0), [{ cents: 5n }]);
+  });
+
+  it("calls with no request, and prints nothing for no reply", async () => {
+    const { exitCode, stdout, stderr } = await mosaik(["call", "echo"], env);
+    deepEqual([exitCode, stdout, stderr, requests.splice(0)], [0, "", "", [undefined]]);
+  });
+
+  it("exits with 1 for a rejection, with its reason and data", async () => {
+    const { exitCode, stdout } = await mosaik(["call", "echo", '"reject"', "--json"], env);
+    const { code, reason, data } = JSON.parse(stdout).error;
+    deepEqual([exitCode, code, reason, data], [1, "call-rejected", "sold-out\u001b", { left: "0" }]);
+  });
+
+  it("exits with 2 for a request that the server's schema rejects, and names the field", async () => {
+    const { exitCode, stderr } = await mosaik(["call", "strict", '{"symbol": 1}'], env);
+    equal(exitCode, 2);
+    match(stderr, /schema of `strict`: request\.symbol: /);
+  });
+
+  it("exits with 3 if no node serves the name, and with 4 if the reply is late", async () => {
+    const [unserved, late] = await Promise.all([
+      mosaik(["call", "ecko", "--timeout", "2s"], env),
+      mosaik(["call", "echo", '"hang"', "--timeout", "2s", "--json"], env),
+    ]);
+    equal(unserved.exitCode, 3);
+    match(unserved.stderr, /^mosaik: no reachable node serves `ecko`/);
+    deepEqual([late.exitCode, JSON.parse(late.stdout).error.code], [4, "no-reply"]);
+  });
+});
+
+it("mosaik status lists the services", async () => {
+  node.services.connect(defineService("missing\n\u001b[2J"));
+  const { stdout } = await mosaik(["status"], env);
+  match(stdout, /^SERVICE +SERVERS +CALLS +FAILED +IN FLIGHT +QUEUED\necho +ada +\d+ +\d+ +0 +0$/m);
+  match(stdout, /^missing\\n\\u001b\[2J +none +0 +0 +0 +0$/m);
+});
