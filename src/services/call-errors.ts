@@ -30,12 +30,10 @@ export function noReply(context: ServiceContext, peer: PeerId, why: string, caus
   return mosaikError("no-reply", message, { outcome: "unknown", details: { peer }, cause });
 }
 
-/** The error for a server's answer other than a reply. @throws DecodeError */
+/** The error for a `failed`, `invalid` or `rejected` message. @throws DecodeError */
 export function errorOf(context: ServiceContext, peer: PeerId, call: PendingCall, message: MessageReader): MosaikError {
   const what = describe(context, peer);
   const outcome = call.lostAt === undefined ? "not-applied" : "unknown";
-  if (message.type === MESSAGE.aborted)
-    return noReply(context, peer, "the server aborted it, at its deadline or to shut down");
   if (message.type === MESSAGE.failed) {
     const text = `${what} failed: ${FAILURES[message.number] ?? "the handler threw"}; see the log of that node`;
     return mosaikError("call-failed", text, { outcome: "unknown", details: { peer } });

@@ -78,12 +78,13 @@ export class Client implements ServiceClient<unknown, unknown> {
       checkCallOptions(rule, ["signal", ...COUNT_FIELDS]);
       await subscribed(rule);
     };
+    const untilOffline = async (wait: Wait): Promise<void> => {
+      checkWait(wait);
+      await offline(wait);
+    };
     this.when = requireCalls({
       online: (rule: PeerCount & Wait = {}) => allowUnhandled(online(rule), rule?.signal),
-      offline: async (wait: Wait = {}) => {
-        checkWait(wait);
-        await offline(wait);
-      },
+      offline: (wait: Wait = {}) => allowUnhandled(untilOffline(wait), wait?.signal),
     });
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;

@@ -15,7 +15,7 @@ const REPEATS_MAX = 2;
 /**
  * Takes the calls of one client to servers, and ends each exactly once.
  *
- * A call leaves a server in only two ways. `#passOn` needs the server's word that the call did not start. `#onClosed`
+ * A call leaves a server in only two ways. `#passOn` needs the server's word that the call did not start. `#onLost`
  * has no such proof, so it repeats only idempotent calls.
  */
 export class Dispatcher {
@@ -169,6 +169,11 @@ export class Dispatcher {
       server.granted ??= 0;
       return this.#passOn(server, id);
     }
+    if (type === MESSAGE.aborted) {
+      server.calls.delete(id);
+      if (call !== undefined) this.#onLost(server, call, "the server aborted it, at its deadline or to shut down");
+      return;
+    }
     // Decoded first: if that throws, the link closes with the call still on it.
     const isReply = type === MESSAGE.reply;
     const result = call && (isReply ? message.value() : errorOf(this.#context, server.id, call, message));
@@ -195,18 +200,21 @@ export class Dispatcher {
   }
 
   #onClosed(server: ServerLink): void {
-    const { service, counters } = this.#context;
     this.#used.delete(server);
-    for (const call of server.calls.values()) {
-      if (call === undefined) continue;
-      call.lostAt = server.id;
-      if (service.idempotent && ++call.losses <= REPEATS_MAX) {
-        counters.callsRepeated++;
-        this.#enqueue(call);
-      } else this.#end(call, false, noReply(this.#context, server.id, "the connection broke"));
-    }
+    for (const call of server.calls.values())
+      if (call !== undefined) this.#onLost(server, call, "the connection broke");
     server.calls.clear();
     this.#sendWaiting();
+  }
+
+  /** Repeats or fails a call that may have run, and will get no reply. */
+  #onLost(server: ServerLink, call: PendingCall, why: string): void {
+    const { service, counters } = this.#context;
+    call.lostAt = server.id;
+    if (service.idempotent && ++call.losses <= REPEATS_MAX) {
+      counters.callsRepeated++;
+      this.#enqueue(call);
+    } else this.#end(call, false, noReply(this.#context, server.id, why));
   }
 
   // ── Deadlines ──

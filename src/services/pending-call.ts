@@ -13,7 +13,7 @@ export interface PendingCall {
   /** Called exactly once. @param result - the reply, or the error */
   readonly end: (isReply: boolean, result: unknown) => void;
   server: ServerLink | undefined;
-  /** How often a link broke while it had the call. */
+  /** How often a server lost the call: its link broke, or it shut down. */
   losses: number;
   /** The last server that may have run the call without answering. From then on, every failure has an unknown outcome. */
   lostAt: PeerId | undefined;

@@ -1,7 +1,8 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { defineCell, defineService } from "../../src/index.ts";
-import { failure, hold, nodes, serveName, times, underSeeds, Work } from "./kit.ts";
+import { simulate } from "../../src/sim/index.ts";
+import { failure, hold, nodes, Repeatable, serveName, times, underSeeds, Work } from "./kit.ts";
 
 describe("closing a server", () => {
   it("fails no call and runs none twice in a rolling restart", () =>
@@ -95,6 +96,20 @@ describe("closing the network", () => {
       deepEqual(await calls, [42, 42]);
       await closing;
     }));
+
+  it("lets another server repeat an idempotent call that it aborts, under `simulate`", () =>
+    simulate(
+      async (sim) => {
+        const [ada, bob] = [await sim.node("ada"), await sim.node("bob")];
+        ada.network.services.serve(Repeatable, () => new Promise(() => {}));
+        const call = bob.network.services.connect(Repeatable).call(1);
+        await sim.sleep(1_000);
+        bob.network.services.serve(Repeatable, () => "bob");
+        await ada.network.close();
+        equal(await call, "bob");
+      },
+      { seeds: 1 },
+    ));
 
   it("aborts handlers after five seconds", () =>
     underSeeds(async (sim) => {
