@@ -4,7 +4,7 @@ import type { PeerId } from "../identity/index.ts";
 import { DecodeError } from "../wire/index.ts";
 import type { ServiceContext } from "./context.ts";
 import { FAILURE, MESSAGE, type MessageReader } from "./messages.ts";
-import type { PendingCall } from "./pending-call.ts";
+import type { OutgoingCall } from "./outgoing-call.ts";
 
 type Reason = ErrorDetails["no-server"]["reason"];
 
@@ -31,7 +31,12 @@ export function noReply(context: ServiceContext, peer: PeerId, why: string, caus
 }
 
 /** The error for a `failed`, `invalid` or `rejected` message. @throws DecodeError */
-export function errorOf(context: ServiceContext, peer: PeerId, call: PendingCall, message: MessageReader): MosaikError {
+export function errorOf(
+  context: ServiceContext,
+  peer: PeerId,
+  call: OutgoingCall,
+  message: MessageReader,
+): MosaikError {
   const what = describe(context, peer);
   const outcome = call.lostAt === undefined ? "not-applied" : "unknown";
   if (message.type === MESSAGE.failed) {

@@ -24,7 +24,7 @@ import { type CallTrace, callTracer, type Span, validTraceContext } from "../tra
 import type { ServiceContext } from "./context.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import { encodeMetadata, NOTHING } from "./messages.ts";
-import type { PendingCall } from "./pending-call.ts";
+import type { OutgoingCall } from "./outgoing-call.ts";
 import type { ServerLinks } from "./server-links.ts";
 import type { ServiceClient } from "./types.ts";
 import { encodeValue } from "./values.ts";
@@ -49,7 +49,7 @@ export interface ClientReport {
 }
 
 /** The result of `connect`. It validates calls and hands them to its `Dispatcher`. */
-export class Client implements ServiceClient<unknown, unknown> {
+export class LocalClient implements ServiceClient<unknown, unknown> {
   readonly closed: Promise<undefined>;
   readonly when: ServiceClient<unknown, unknown>["when"];
   readonly #context: ServiceContext;
@@ -90,11 +90,11 @@ export class Client implements ServiceClient<unknown, unknown> {
       this.#resolveClosed = resolve;
     });
     bindMethods(this);
-    showAs(this, () => Client.inspect(this));
+    showAs(this, () => LocalClient.inspect(this));
   }
 
   /** Static, so that applications do not see it. */
-  static inspect(client: Client): ClientReport {
+  static inspect(client: LocalClient): ClientReport {
     const { open, waiting, links } = client.#dispatcher;
     const ready = links.ready.map(({ id }) => id);
     return { name: client.#context.service.name, open, waiting, ready, servers: links.inspect() };
@@ -124,7 +124,7 @@ export class Client implements ServiceClient<unknown, unknown> {
     });
     let stopListening: (() => void) | undefined;
     const { nowMs } = this.#dispatcher.alarm;
-    let pending: PendingCall | undefined;
+    let pending: OutgoingCall | undefined;
     const end = (isReply: boolean, result: unknown): void => {
       stopListening?.();
       counters.calls++;
@@ -163,9 +163,9 @@ export class Client implements ServiceClient<unknown, unknown> {
     value: unknown,
     options: CallOptions,
     nowMs: number,
-    end: PendingCall["end"],
+    end: OutgoingCall["end"],
     span: Span<CallTrace> | undefined,
-  ): PendingCall {
+  ): OutgoingCall {
     if (options !== undefined) checkOptions(options);
     const timeoutMs = options?.timeoutMs === undefined ? this.#timeoutMs : checkTimeout(options.timeoutMs);
     const { service } = this.#context;

@@ -5,7 +5,7 @@ import { Alarm } from "./alarm.ts";
 import { errorOf, noReply, noServer } from "./call-errors.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, type MessageReader } from "./messages.ts";
-import { CallQueue, type PendingCall } from "./pending-call.ts";
+import { CallQueue, type OutgoingCall } from "./outgoing-call.ts";
 import { type ServerLink, ServerLinks } from "./server-links.ts";
 import { checkReceived } from "./values.ts";
 
@@ -43,7 +43,7 @@ export class Dispatcher {
     });
   }
 
-  add(call: PendingCall, nowMs: number): void {
+  add(call: OutgoingCall, nowMs: number): void {
     this.open++;
     this.openBytes += call.request.length;
     this.alarm.setBy(call.deadlineMs);
@@ -60,7 +60,7 @@ export class Dispatcher {
    * @param why - completes "got no reply because"
    * @param unsent - the error if the call provably did not start
    */
-  abandon(call: PendingCall, why: string, unsent: () => unknown, cause?: unknown): void {
+  abandon(call: OutgoingCall, why: string, unsent: () => unknown, cause?: unknown): void {
     const { server } = call;
     if (server === undefined) this.#dequeue(call);
     else {
@@ -72,15 +72,15 @@ export class Dispatcher {
   }
 
   /** All calls that have not ended. */
-  get calls(): readonly PendingCall[] {
-    const calls: PendingCall[] = [];
+  get calls(): readonly OutgoingCall[] {
+    const calls: OutgoingCall[] = [];
     for (const server of this.#used) for (const call of server.calls.values()) if (call !== undefined) calls.push(call);
     for (const { first } of this.#queues.values())
       for (let call = first; call !== undefined; call = call.next) calls.push(call);
     return calls;
   }
 
-  #end(call: PendingCall, isReply: boolean, result: unknown): void {
+  #end(call: OutgoingCall, isReply: boolean, result: unknown): void {
     this.open--;
     this.openBytes -= call.request.length;
     call.end(isReply, result);
@@ -98,7 +98,7 @@ export class Dispatcher {
     return best;
   }
 
-  #send(call: PendingCall, server: ServerLink, nowMs: number): void {
+  #send(call: OutgoingCall, server: ServerLink, nowMs: number): void {
     const leftMs = Math.max(1, Math.ceil(call.deadlineMs - nowMs));
     if (server.granted !== undefined) server.granted--;
     if (server.lastCall === 0) this.#used.add(server);
@@ -111,10 +111,10 @@ export class Dispatcher {
   /** Sends waiting calls, oldest first, while servers have room. Then returns the reserved slots that are left. */
   #sendWaiting(): void {
     while (this.waiting > 0) {
-      let oldest: PendingCall | undefined;
+      let oldest: OutgoingCall | undefined;
       let chosen: ServerLink | undefined;
       for (const [to, { first }] of this.#queues) {
-        const server = oldest === undefined || (first as PendingCall).id < oldest.id ? this.#choose(to) : undefined;
+        const server = oldest === undefined || (first as OutgoingCall).id < oldest.id ? this.#choose(to) : undefined;
         if (server !== undefined) [oldest, chosen] = [first, server];
       }
       if (oldest === undefined || chosen === undefined) break;
@@ -132,7 +132,7 @@ export class Dispatcher {
     }
   }
 
-  #enqueue(call: PendingCall): void {
+  #enqueue(call: OutgoingCall): void {
     const queue = this.#queues.get(call.to) ?? new CallQueue();
     this.#queues.set(call.to, queue);
     queue.add(call);
@@ -140,7 +140,7 @@ export class Dispatcher {
     this.waiting++;
   }
 
-  #dequeue(call: PendingCall): void {
+  #dequeue(call: OutgoingCall): void {
     const queue = this.#queues.get(call.to) as CallQueue;
     queue.remove(call);
     if (queue.first === undefined) this.#queues.delete(call.to);
@@ -183,7 +183,7 @@ export class Dispatcher {
     else this.#end(call, false, result);
   }
 
-  #onReply(call: PendingCall, value: unknown): void {
+  #onReply(call: OutgoingCall, value: unknown): void {
     const { service } = this.#context;
     const reply = checkReceived(service.reply, value);
     if (reply.ok) return this.#end(call, true, reply.value);
@@ -208,7 +208,7 @@ export class Dispatcher {
   }
 
   /** Repeats or fails a call that may have run, and will get no reply. */
-  #onLost(server: ServerLink, call: PendingCall, why: string): void {
+  #onLost(server: ServerLink, call: OutgoingCall, why: string): void {
     const { service, counters } = this.#context;
     call.lostAt = server.id;
     if (service.idempotent && ++call.losses <= REPEATS_MAX) {
@@ -229,7 +229,7 @@ export class Dispatcher {
     return Math.max(nextMs, nowMs + this.open / 1_000);
   }
 
-  #expire(call: PendingCall): void {
+  #expire(call: OutgoingCall): void {
     const { links } = this;
     this.abandon(call, call.server === undefined ? "the connection broke" : "its deadline passed", () => {
       const isBusy = links.ready.some(({ id }) => call.to === undefined || call.to === id);

@@ -18,7 +18,7 @@ import { hash, type PeerId, UniqueId } from "../identity/index.ts";
 import { ConnectionCap, checkCount, localLinks, type PeerLink, RULE_FIELDS } from "../matching/index.ts";
 import { type Endpoint, LinkRefused, type ProtocolHandler } from "../transport/index.ts";
 import { CLOSE } from "../wire/index.ts";
-import { Client, type ClientReport } from "./client.ts";
+import { type ClientReport, LocalClient } from "./client.ts";
 import { newServiceCounters, type ServiceContext, type ServiceCounters } from "./context.ts";
 import { runtimeOf, type ServiceRuntime } from "./define.ts";
 import { decodeHello, encodeHello, NOTHING, SERVICE_PROTOCOL } from "./messages.ts";
@@ -54,7 +54,7 @@ export class ServiceRegistry implements Services {
   readonly #serving = new Map<UniqueId, Server>();
   /** All servers that have not finished closing. */
   readonly #servers = new Map<Server, Handle>();
-  readonly #clients = new Set<Client>();
+  readonly #clients = new Set<LocalClient>();
   readonly #counters = new Map<string, { readonly counters: ServiceCounters; users: number }>();
   #state: "open" | "draining" | "closed" = "open";
 
@@ -103,7 +103,7 @@ export class ServiceRegistry implements Services {
       const message = `a node can have at most ${LIMITS.serviceClientsMax} service clients; call \`connect\` once and keep the client`;
       throw mosaikError("overloaded", message, { hidden: { rejected: [service.name] } });
     }
-    const client = new Client(this.#begin(service), { require, timeoutMs });
+    const client = new LocalClient(this.#begin(service), { require, timeoutMs });
     this.#clients.add(client);
     void client.closed.then(() => {
       this.#clients.delete(client);
@@ -121,7 +121,7 @@ export class ServiceRegistry implements Services {
   inspect(): { readonly servers: readonly ServerReport[]; readonly clients: readonly ClientReport[] } {
     return {
       servers: [...this.#servers.keys()].map((server) => server.inspect()),
-      clients: [...this.#clients].map((client) => Client.inspect(client)),
+      clients: [...this.#clients].map((client) => LocalClient.inspect(client)),
     };
   }
 

@@ -13,7 +13,7 @@ import {
 import { CLOSE, type LinkClose } from "../wire/index.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, MessageOutbox, MessageReader } from "./messages.ts";
-import type { PendingCall } from "./pending-call.ts";
+import type { OutgoingCall } from "./outgoing-call.ts";
 
 /** Round trips are measured until the client has made no call for this long. */
 const MEASURE_MS = 60_000;
@@ -24,7 +24,7 @@ export interface ServerLink {
   readonly link: PeerLink;
   readonly outbox: MessageOutbox;
   /** The calls that the server has not answered, by id. One whose caller gave up is `undefined`, and still counts as open. */
-  readonly calls: Map<number, PendingCall | undefined>;
+  readonly calls: Map<number, OutgoingCall | undefined>;
   /** 0 until the server has admitted this client. */
   concurrency: number;
   /** The slots that the server has reserved. Undefined unless this client is in the server's queue. */

@@ -1,7 +1,7 @@
 // The problems between nodes as their users meet them. Each has a message, and ends once its advice is followed.
 import { deepEqual, ok } from "node:assert/strict";
 import { hashBytes } from "../../src/identity/index.ts";
-import { defineStream } from "../../src/index.ts";
+import { defineService, defineStream } from "../../src/index.ts";
 import { scenario } from "./nodes.ts";
 import { over, told } from "./problem-kit.ts";
 
@@ -168,6 +168,35 @@ scenario(
   async (nodes) => {
     await nodes.start("ada", { listen: "10.0.0.1:0", bootstrap: "10.0.0.1:7000, 10.0.0.2:7000" });
     await told(nodes, "ada", "no-bootstrap", /listens on a random port: if this node is .*, set `listen`/);
+  },
+  SEEDS,
+);
+
+scenario(
+  "handler-stuck names the service, and ends when the handler returns",
+  async (nodes) => {
+    const { services } = await nodes.start("ada");
+    const Report = defineService<void>("report");
+    let finish = (): void => {};
+    services.serve(
+      Report,
+      () =>
+        new Promise((resolve) => {
+          finish = resolve;
+        }),
+    );
+    services
+      .connect(Report)
+      .call(undefined, { timeoutMs: 100 })
+      .catch(() => {});
+    await told(
+      nodes,
+      "ada",
+      "handler-stuck",
+      /service `report` are still running 10 seconds after .* pass `call.signal`/,
+    );
+    finish();
+    await over(nodes, "ada", "handler-stuck");
   },
   SEEDS,
 );

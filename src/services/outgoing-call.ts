@@ -2,7 +2,7 @@ import type { PeerId } from "../identity/index.ts";
 import type { ServerLink } from "./server-links.ts";
 
 /** A call that has not ended. It is either in a `CallQueue` or with a server. */
-export interface PendingCall {
+export interface OutgoingCall {
   /** Grows with each call of a client. */
   readonly id: number;
   readonly request: Uint8Array;
@@ -17,20 +17,20 @@ export interface PendingCall {
   losses: number;
   /** The last server that may have run the call without answering. From then on, every failure has an unknown outcome. */
   lostAt: PeerId | undefined;
-  previous: PendingCall | undefined;
-  next: PendingCall | undefined;
+  previous: OutgoingCall | undefined;
+  next: OutgoingCall | undefined;
 }
 
 /** Calls that wait for a server, oldest first. A linked list, because calls also expire in the middle and return to the front. */
 export class CallQueue {
-  first: PendingCall | undefined;
-  #last: PendingCall | undefined;
+  first: OutgoingCall | undefined;
+  #last: OutgoingCall | undefined;
   /** The call that returned last. Calls return in order, so the next one usually belongs right behind it. */
-  #returned: PendingCall | undefined;
+  #returned: OutgoingCall | undefined;
 
-  add(call: PendingCall): void {
+  add(call: OutgoingCall): void {
     let previous = this.#last;
-    let next: PendingCall | undefined;
+    let next: OutgoingCall | undefined;
     if (previous !== undefined && previous.id > call.id) {
       previous = this.#returned !== undefined && this.#returned.id < call.id ? this.#returned : undefined;
       next = previous === undefined ? this.first : previous.next;
@@ -41,14 +41,14 @@ export class CallQueue {
     this.#join(call, next);
   }
 
-  remove(call: PendingCall): void {
+  remove(call: OutgoingCall): void {
     if (this.#returned === call) this.#returned = undefined;
     this.#join(call.previous, call.next);
     call.previous = undefined;
     call.next = undefined;
   }
 
-  #join(previous: PendingCall | undefined, next: PendingCall | undefined): void {
+  #join(previous: OutgoingCall | undefined, next: OutgoingCall | undefined): void {
     if (previous === undefined) this.first = next;
     else previous.next = next;
     if (next === undefined) this.#last = previous;
