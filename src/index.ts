@@ -118,5 +118,5 @@ export {
   type Streams,
   type StreamWhen,
 } from "./streams/index.ts";
-export type { CallTrace, CommandTrace, HandlerTrace, SendTrace, Trace, TraceContext } from "./tracing/index.ts";
+export type { CallTrace, CommandTrace, HandlerTrace, SendTrace, TraceContext, TraceMessage } from "./tracing/index.ts";
 export type { Codec, Schema } from "./wire/index.ts";

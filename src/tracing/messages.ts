@@ -1,7 +1,7 @@
 import type { PeerId } from "../identity/index.ts";
 
 /** What all messages on mosaik's tracing channels have. All events of one operation get the same object. */
-export interface Trace {
+export interface TraceMessage {
   /** Why the operation failed. It is set before the `error` event. */
   readonly error?: unknown;
 }
@@ -13,7 +13,7 @@ export interface TraceContext {
 }
 
 /** The message of the tracing channel `mosaik.call`: a call to a service, on the caller's node. */
-export interface CallTrace extends Trace {
+export interface CallTrace extends TraceMessage {
   readonly service: string;
   /** Fill this in `start` to send it with the call. Invalid values are not sent. */
   readonly traceContext: TraceContext;
@@ -24,7 +24,7 @@ export interface CallTrace extends Trace {
 }
 
 /** The message of the tracing channel `mosaik.handler`: one run of a service's handler, on the server's node. */
-export interface HandlerTrace extends Trace {
+export interface HandlerTrace extends TraceMessage {
   readonly service: string;
   readonly caller: PeerId;
   /** What the caller sent. It is empty if the caller sent nothing valid. */
@@ -39,7 +39,7 @@ export interface HandlerTrace extends Trace {
 }
 
 /** The message of the tracing channel `mosaik.command`: one `execute`, `executeMany`, `feed` or `feedMany`, or one attempt at a collection write. */
-export interface CommandTrace extends Trace {
+export interface CommandTrace extends TraceMessage {
   readonly group: string;
   /** The name of the first command, or `apply` if it has none. For a collection write, the name of the collection. */
   readonly name: string;
@@ -52,7 +52,7 @@ export interface CommandTrace extends Trace {
 }
 
 /** The message of the tracing channel `mosaik.send`: one `send`, `sendMany` or `trySend` of a producer. */
-export interface SendTrace extends Trace {
+export interface SendTrace extends TraceMessage {
   readonly stream: string;
   /** The number of values that were queued for consumers. It is final in `asyncEnd`. */
   readonly count: number;

@@ -1,9 +1,9 @@
 import { type Channel, channel } from "node:diagnostics_channel";
 import { CapturedContext } from "./captured-context.ts";
-import type { CallTrace, CommandTrace, HandlerTrace, SendTrace, Trace } from "./messages.ts";
+import type { CallTrace, CommandTrace, HandlerTrace, SendTrace, TraceMessage } from "./messages.ts";
 
 /** One traced operation. Only the first call of `succeed` or `fail` counts. */
-export interface Span<M extends Trace> {
+export interface Span<M extends TraceMessage> {
   readonly message: { -readonly [Field in keyof M]: M[Field] };
   readonly succeed: () => void;
   readonly fail: (error: unknown) => void;
@@ -16,7 +16,7 @@ export interface Span<M extends Trace> {
  * rejection would be unhandled even where the library has marked the original as handled. Watching the original would hide real unhandled
  * rejections instead. So the operation itself reports its outcome to a `Span`.
  */
-export class Tracer<M extends Trace> {
+export class Tracer<M extends TraceMessage> {
   readonly #start: Channel;
   readonly #end: Channel;
   readonly #error: Channel;

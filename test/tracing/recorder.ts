@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { tracingChannel } from "node:diagnostics_channel";
-import type { Trace } from "../../src/index.ts";
+import type { TraceMessage } from "../../src/index.ts";
 
 /** Stands for a tracer's notion of the current request. */
 export const request = new AsyncLocalStorage<string>();
@@ -16,7 +16,10 @@ export const SUCCEEDED = ["start", "end", "asyncStart", "asyncEnd"];
 export const FAILED = ["start", "end", "error", "asyncStart", "asyncEnd"];
 
 /** Returns the operations that were published on a tracing channel while `work` ran. */
-export async function record<M extends Trace>(name: string, work: () => Promise<unknown>): Promise<Recorded<M>[]> {
+export async function record<M extends TraceMessage>(
+  name: string,
+  work: () => Promise<unknown>,
+): Promise<Recorded<M>[]> {
   const all = new Map<M, Recorded<M>>();
   const on = (event: string) => (message: M) => {
     const one: Recorded<M> = all.get(message) ?? { message, events: [], requests: new Set() };
