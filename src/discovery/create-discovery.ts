@@ -125,6 +125,7 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     },
     onFailure,
   });
+  roundTrips.limit(options.require?.maxRttMs);
   const discovery = new PublicDiscovery({ local, driver, directory });
   return {
     start: () => driver.start(),
@@ -140,7 +141,7 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     changeTickets: (tickets) => driver.changeLocal({ tickets: checkTickets(tickets) }),
     admission: driver.admission,
     prepared: driver.admission.prepared,
-    update: (change) => update(driver, change),
+    update: (change) => update(driver, roundTrips, change),
     close: async () => {
       const closing = Promise.all([driver.close(), roundTrips.close()]);
       discovery.close();
@@ -150,7 +151,12 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
   };
 }
 
-async function update(driver: DiscoveryDriver, change: Parameters<DiscoveryService["update"]>[0]): Promise<void> {
+async function update(
+  driver: DiscoveryDriver,
+  roundTrips: RoundTrips,
+  change: Parameters<DiscoveryService["update"]>[0],
+): Promise<void> {
+  if (change.require !== undefined) roundTrips.limit(change.require.maxRttMs);
   if (change.bootstrap !== undefined) driver.bootstrap.replace(checkBootstrap(change.bootstrap));
   driver.checkOwnAddresses();
   driver.retryRefused();

@@ -57,7 +57,7 @@ export interface Advertisement {
 export interface Discovery {
   /** This node, as others see it. */
   readonly self: Peer;
-  /** Returns the peer with this id, which may be this node. */
+  /** Returns the peer with this id, which may be this node, even if it exceeds the network's `require.maxRttMs`. */
   get(id: PeerId): Peer | undefined;
   /**
    * Returns the other peers that match the rule, sorted by id. The lookup is local and synchronous, so `maxRttMs` only
@@ -201,7 +201,11 @@ export class PublicDiscovery implements Discovery {
   }
 
   #fitting(rule: PeerRule): Peer[] {
-    return this.#directory.peers().filter((peer) => fits(peer, rule));
+    return this.#directory.peers().filter((peer) => this.#fits(peer, rule));
+  }
+
+  #fits(peer: Peer, rule: PeerRule): boolean {
+    return !this.#directory.isTooFar(peer.id) && fits(peer, rule);
   }
 
   #found(rule: PeerCount & Wait): Promise<Peer[]> {
@@ -226,7 +230,7 @@ export class PublicDiscovery implements Discovery {
           // `where` may depend on more than the peer that changed, so it is called for all peers each time.
           if (rule.where === undefined) {
             const peer = this.#directory.peer(id);
-            if (peer !== undefined && fits(peer, rule)) fitting.add(id);
+            if (peer !== undefined && this.#fits(peer, rule)) fitting.add(id);
             else fitting.delete(id);
             if (fitting.size < minimumOf) return;
           }
@@ -245,7 +249,7 @@ export class PublicDiscovery implements Discovery {
   #eventOf({ type, entry }: DirectoryChange, fitting: Map<PeerId, Peer>, rule: PeerRule): PeerEvent | undefined {
     const before = fitting.get(entry.id);
     const peer = type === "left" ? undefined : this.#directory.peer(entry.id);
-    if (peer !== undefined && fits(peer, rule)) {
+    if (peer !== undefined && this.#fits(peer, rule)) {
       fitting.set(entry.id, peer);
       if (before === undefined) return { type: "joined", peer };
       // Users are not notified of a new version with the same content.

@@ -15,6 +15,10 @@ export interface PeerDirectory {
   get(id: PeerId): PeerEntry | undefined;
   /** A peer as users see it, or this node. Returns the same object until the peer changes. */
   peer(id: PeerId): Peer | undefined;
+  /** All other peers, by id, including those that are too far. */
+  peers(): readonly Peer[];
+  /** Whether the `maxRttMs` of the whole node excludes the peer. `onChange` reports each change of that. Groups must ignore it. */
+  isTooFar(id: PeerId): boolean;
   /** The other peers that advertise this group, by id. */
   inGroup(group: UniqueId): readonly PeerEntry[];
   /** The other peers that advertise this stream, by id. */
@@ -189,7 +193,10 @@ export class Directory implements PeerDirectory {
     return entry === undefined ? undefined : this.peerOf(entry);
   }
 
-  /** All other peers, by id. */
+  isTooFar(id: PeerId): boolean {
+    return this.#roundTrips.isTooFar(id);
+  }
+
   peers(): readonly Peer[] {
     return this.#entries().map((entry) => this.peerOf(entry));
   }

@@ -113,7 +113,7 @@ export class ConsumerAdmission<Key> {
   rejudge(nowMs: number): void {
     this.#at(nowMs);
     for (const client of this.#clients.values()) {
-      client.rejudge(this.#check.fit(client.candidate.peer), this.#nowMs);
+      client.rejudge(this.#check.fit(client.candidate.peer, client.candidate.isTooFar), this.#nowMs);
       this.#touched.add(client);
     }
   }
@@ -174,7 +174,7 @@ export class ConsumerAdmission<Key> {
     const known = this.#clients.get(candidate.peer.id);
     // A peer that left the catalog and came back may have restarted its version count.
     if (known !== undefined && !known.isGone && isOlder(candidate, known.candidate)) return known;
-    const fit = this.#check.fit(candidate.peer);
+    const fit = this.#check.fit(candidate.peer, candidate.isTooFar);
     const client = known ?? new ConsumerPeer(candidate, fit, { needsTickets: this.#options.needsTickets, nowMs });
     if (known === undefined) return client;
     known.update(candidate, fit, nowMs);

@@ -14,6 +14,8 @@ export interface Candidate {
   readonly version: EntryVersion;
   /** Sorted, as in the entry. */
   readonly tickets: readonly Ticket[];
+  /** Whether the `maxRttMs` of the whole node excludes the peer. */
+  readonly isTooFar?: boolean;
 }
 
 /** Whether ticket validators see no difference. A renewed entry, or one with other addresses, needs no new verdict. */

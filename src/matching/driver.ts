@@ -136,7 +136,7 @@ export function candidateOf(directory: PeerDirectory, id: PeerId): Candidate | u
   const peer = directory.peer(id);
   return entry === undefined || peer === undefined
     ? undefined
-    : { peer, version: entry.version, tickets: entry.tickets };
+    : { peer, version: entry.version, tickets: entry.tickets, isTooFar: directory.isTooFar(id) };
 }
 
 /** The close code that stands for a failed dial. */

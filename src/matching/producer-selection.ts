@@ -98,7 +98,7 @@ export class ProducerSelection {
     const known = this.#sources.get(peer.id);
     // A peer that left the catalog and came back may have restarted its version count.
     if (known !== undefined && !known.isGone && isOlder(candidate, known.candidate)) return;
-    const facts = { candidate, fit: this.#check.fit(peer), score: this.#check.score(peer) };
+    const facts = { candidate, fit: this.#check.fit(peer, candidate.isTooFar), score: this.#check.score(peer) };
     if (known === undefined) this.#sources.set(peer.id, new ProducerPeer(facts, this.#options));
     else known.update(facts, this.#nowMs);
   }

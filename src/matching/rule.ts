@@ -22,7 +22,9 @@ export class RuleCheck {
     this.#prefer = prefer;
   }
 
-  fit(peer: Peer): Fit {
+  /** @param isTooFar - as in `Candidate` */
+  fit(peer: Peer, isTooFar = false): Fit {
+    if (isTooFar) return "unfit";
     const isUnmeasured = this.#rule.maxRttMs !== undefined && peer.rttMs === undefined;
     const rule = isUnmeasured ? { ...this.#rule, maxRttMs: undefined } : this.#rule;
     if (!this.#try(() => fits(peer, rule), false)) return "unfit";

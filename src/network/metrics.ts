@@ -160,7 +160,7 @@ export class NetworkMetrics {
     const info = { node: name, peer: UniqueId.short(peerId), version: VERSION };
     this.#registry.register(METRICS.nodeInfo, () => 1, info);
     addAll(this.#registry, {}, [
-      [METRICS.peers, () => discovery.discovery.peers().length + 1],
+      [METRICS.peers, () => discovery.directory.peers().length + 1],
       [METRICS.sentBytes, () => endpoint.traffic.sentBytes],
       [METRICS.receivedBytes, () => endpoint.traffic.receivedBytes],
       [METRICS.clockOffset, () => discovery.clockOffsetMs / 1_000],
@@ -226,7 +226,7 @@ export class NetworkMetrics {
   #addReleased({ endpoint, discovery, streams }: NodeParts): void {
     this.#released.register(RELEASED_METRICS.linksOpen, () => linksOfPeers(endpoint).length);
     this.#released.register(RELEASED_METRICS.gossipNeighbors, () => discovery.neighbourCount);
-    this.#released.register(RELEASED_METRICS.catalogSize, () => discovery.discovery.peers().length + 1);
+    this.#released.register(RELEASED_METRICS.catalogSize, () => discovery.directory.peers().length + 1);
     this.#released.registerTogether(
       () => streams.figures,
       [

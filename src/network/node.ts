@@ -254,9 +254,9 @@ export class Node {
   }
 
   #offerInspection({ logger }: CheckedOptions): void {
-    const { discovery, directory, admission } = this.#discovery;
+    const { directory, admission } = this.#discovery;
     offerInspection(this.#endpoint, {
-      ...{ logger, discovery, directory, scope: this.#scope, groups: this.#groups, problems: this.#problems },
+      ...{ logger, directory, scope: this.#scope, groups: this.#groups, problems: this.#problems },
       clock: this.#world.env.clock,
       startedUs: this.#world.env.clock.monotonicUs(),
       admission,
@@ -337,7 +337,7 @@ export class Node {
     return {
       ready: this.#isReady,
       closing: this.#closing !== undefined,
-      peers: this.#discovery.discovery.peers().length,
+      peers: this.#discovery.directory.peers().length,
       addresses: this.#endpoint.addresses,
       groups,
       problems: this.#problems.all,

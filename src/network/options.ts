@@ -82,8 +82,11 @@ export type NetworkOptions = Options<{
    */
   tickets: OneOrMore<TicketSource>;
   /**
-   * Which peers may join the network. Rejected peers are not told why. Use the same rule on all nodes. `maxRttMs` is
-   * not supported here. Default: any peer that has the `secret`.
+   * Which peers may join the network. Rejected peers are not told why. Use the same rule on all nodes. Default: any
+   * peer that has the `secret`.
+   *
+   * `maxRttMs` rejects no peer and does not affect groups. Instead, this node's streams, services and `discovery`
+   * queries skip a peer after three measurements in a row above the limit, until one is within it again.
    */
   require: AdmissionRule;
   /**
@@ -191,7 +194,7 @@ export function checkArguments(name: string, options: NetworkOptions): void {
 export function checkNetworkOptions(name: string, options: NetworkOptions, defaultLogger: Logger): CheckedOptions {
   checkArguments(name, options);
   const secrets = secretsOf(options.secret);
-  const require = checkAdmissionRule("require", options.require);
+  const require = checkAdmissionRule("require", options.require, ["maxRttMs"]);
   const listen = asTyped(options.listen) ?? (keepsStrangersOut({ secrets, require }) ? "[::]:0" : "127.0.0.1:0");
   checkListen({ secrets, require, listen }, options.insecure);
   const advertise = checkAdvertise(options.advertise);
@@ -232,7 +235,7 @@ export function checkNetworkUpdate(change: NetworkUpdate): CheckedUpdate {
   const { secret, require, tickets, advertise, bootstrap } = change;
   return {
     secrets: secret === undefined ? undefined : secretsOf(secret),
-    require: require === undefined ? undefined : checkAdmissionRule("require", require),
+    require: require === undefined ? undefined : checkAdmissionRule("require", require, ["maxRttMs"]),
     tickets: tickets === undefined ? undefined : checkTicketSources(tickets),
     advertise: checkAdvertise(advertise),
     bootstrap: bootstrap === undefined ? undefined : checkBootstrapItems(bootstrap),

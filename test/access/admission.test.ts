@@ -313,7 +313,7 @@ scenario(
   "invalid rules are rejected immediately, and a node whose rule keeps outsiders out may listen anywhere",
   async (nodes) => {
     const validator = new Issuer(nodes).validator();
-    await rejects(nodes.start("ada", { require: { maxRttMs: 5 } }), {
+    await rejects(nodes.start("ada", { require: { maxRttMs: 0 } }), {
       code: "bad-option",
       message: /require\.maxRttMs/,
     });

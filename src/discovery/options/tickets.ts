@@ -108,7 +108,7 @@ function isValidator(value: unknown): boolean {
 /**
  * Checks the rule of a network or a group, and copies it.
  *
- * @param more - further fields that it may have, which the caller checks
+ * @param more - further fields that it may have, which the caller checks. `maxRttMs` is rejected unless it is one of them
  * @throws `bad-option`
  */
 export function checkAdmissionRule(
@@ -118,13 +118,14 @@ export function checkAdmissionRule(
 ): AdmissionRule {
   if (isValidator(rule)) throw badOption(option, "must be a rule; pass a validator as `{ ticket: validator }`");
   const { tags, where, ticket, maxRttMs } = checkRule(option, rule, ["tags", "where", "ticket", "maxRttMs", ...more]);
-  if (maxRttMs !== undefined) {
+  if (maxRttMs !== undefined && !more.includes("maxRttMs")) {
     throw badOption(
       `${option}.maxRttMs`,
-      "is only supported for streams, because the round-trip time varies and is unknown until a peer is admitted",
+      "is not supported for groups, because a latency spike would evict members: select them by `tags` instead",
     );
   }
-  return { tags: [...asList(tags)], where, ticket: [...asList(ticket)] };
+  const copy = { tags: [...asList(tags)], where, ticket: [...asList(ticket)] };
+  return maxRttMs === undefined ? copy : { ...copy, maxRttMs };
 }
 
 /** Whether a rule can exclude a peer. */

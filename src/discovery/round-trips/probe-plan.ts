@@ -83,9 +83,10 @@ export class ProbePlan {
     return Math.max(0, next.dueMs - nowMs);
   }
 
-  succeeded(id: PeerId, nowMs: number): void {
+  /** @param againMs - the time to the next probe, if the result needs to be confirmed */
+  succeeded(id: PeerId, nowMs: number, againMs?: number): void {
     const refreshMs = Math.max(REFRESH_MS, this.#planned.size * REFRESH_MS_PER_PEER);
-    this.#ended(id, () => ({ failures: 0, dueMs: nowMs + jitterMs(this.#random, refreshMs) }));
+    this.#ended(id, () => ({ failures: 0, dueMs: nowMs + (againMs ?? jitterMs(this.#random, refreshMs)) }));
   }
 
   failed(id: PeerId, nowMs: number): void {

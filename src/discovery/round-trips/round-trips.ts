@@ -3,11 +3,15 @@ import type { PeerId } from "../../identity/index.ts";
 import { DialError, type Endpoint, LinkRefused } from "../../transport/index.ts";
 import type { DirectoryChange, PeerEntry } from "../catalog/index.ts";
 import { describeFailure } from "../dialling/index.ts";
+import { describePeer } from "../options/index.ts";
 import { isNewRoundTrip, ProbePlan } from "./probe-plan.ts";
 import { measureLink, PROBE_PROTOCOL, ProbeEnded, ProbeServer } from "./probes.ts";
 
 /** The time limit for the dial and the pings of one probe. */
 const PROBE_TIMEOUT_MS = 10_000;
+/** A peer is too far after this many measurements in a row above the node's limit, `CONFIRM_MS` apart. So a spike of under 10 s has no effect. */
+const SLOW_PROBES = 3;
+const CONFIRM_MS = 5_000;
 
 export interface RoundTripsInit {
   readonly env: Env;
@@ -17,7 +21,7 @@ export interface RoundTripsInit {
   /** The entries of all other peers. */
   readonly entries: () => readonly PeerEntry[];
   readonly entryOf: (id: PeerId) => PeerEntry | undefined;
-  /** Called when the round trip to a peer is known, or has changed. */
+  /** Called when the round trip to a peer is known or has changed, and when `isTooFar` has changed. */
   readonly onMeasured: (entry: PeerEntry) => void;
   /** Called with an error that indicates a bug in mosaik. */
   readonly onFailure: (cause: unknown) => void;
@@ -44,7 +48,7 @@ interface Need {
   readonly wants: (entry: PeerEntry) => boolean;
 }
 
-/** Measures the round trips to other peers, but only while a caller of `measure` needs them. Always answers the probes of other nodes. */
+/** Measures the round trips to other peers, but only while a caller of `measure` or the node's limit needs them. Always answers the probes of other nodes. */
 export class RoundTrips {
   readonly #init: RoundTripsInit;
   readonly #scope: Scope;
@@ -53,6 +57,10 @@ export class RoundTrips {
   readonly #needs = new Set<Need>();
   /** The round trips that were reported to users. Each is kept until the peer leaves. */
   readonly #toldMs = new Map<PeerId, number>();
+  /** The `maxRttMs` of the whole node. */
+  #limitMs: number | undefined;
+  /** For each peer, how many of its latest measurements were above that limit. */
+  readonly #slowProbes = new Map<PeerId, number>();
   #timer: Timer | undefined;
   #probes = 0;
   #failures = 0;
@@ -68,6 +76,21 @@ export class RoundTrips {
   /** The round trip to a peer, in ms. Undefined if it was not measured. */
   of(id: PeerId): number | undefined {
     return this.#toldMs.get(id);
+  }
+
+  /** Whether the peer's round trip has stayed above the node's limit. An unmeasured peer is not too far. */
+  isTooFar(id: PeerId): boolean {
+    return (this.#slowProbes.get(id) ?? 0) >= SLOW_PROBES;
+  }
+
+  /** Sets the `maxRttMs` of the whole node. All peers are measured while there is one. A different limit discards the earlier verdicts. */
+  limit(maxRttMs: number | undefined): void {
+    if (maxRttMs === this.#limitMs) return;
+    this.#limitMs = maxRttMs;
+    const far = this.#init.entries().filter(({ id }) => this.isTooFar(id));
+    this.#slowProbes.clear();
+    this.#review();
+    for (const entry of far) this.#init.onMeasured(entry);
   }
 
   measure(wants: (entry: PeerEntry) => boolean): () => void {
@@ -89,6 +112,7 @@ export class RoundTrips {
     }
     this.#plan.drop(id);
     this.#toldMs.delete(id);
+    this.#slowProbes.delete(id);
   }
 
   /** Aborts the probes in flight. */
@@ -121,6 +145,7 @@ export class RoundTrips {
   }
 
   #judge(entry: PeerEntry): void {
+    if (this.#limitMs !== undefined) return this.#plan.want(entry.id, this.#nowMs);
     for (const { wants } of this.#needs) if (wants(entry)) return this.#plan.want(entry.id, this.#nowMs);
     this.#plan.drop(entry.id);
   }
@@ -140,10 +165,7 @@ export class RoundTrips {
     this.#scope.spawn(async (closing) => {
       const measuredMs = await this.#roundTripMs(id, closing);
       if (measuredMs === undefined) this.#plan.failed(id, this.#nowMs);
-      else {
-        this.#plan.succeeded(id, this.#nowMs);
-        this.#note(id, measuredMs);
-      }
+      else this.#note(id, measuredMs);
       this.#goOn();
     });
   }
@@ -167,9 +189,25 @@ export class RoundTrips {
 
   #note(id: PeerId, measuredMs: number): void {
     const entry = this.#init.entryOf(id);
-    if (entry === undefined || !isNewRoundTrip(this.#toldMs.get(id), measuredMs)) return;
+    const wasTooFar = this.isTooFar(id);
+    const isSlow = entry !== undefined && measuredMs > (this.#limitMs ?? Number.POSITIVE_INFINITY);
+    if (isSlow) this.#slowProbes.set(id, (this.#slowProbes.get(id) ?? 0) + 1);
+    else this.#slowProbes.delete(id);
+    const isTooFar = this.isTooFar(id);
+    this.#plan.succeeded(id, this.#nowMs, isSlow && !isTooFar ? CONFIRM_MS : undefined);
+    if (entry === undefined) return;
+    if (isTooFar !== wasTooFar) this.#logVerdict(entry, measuredMs);
+    else if (!isNewRoundTrip(this.#toldMs.get(id), measuredMs)) return;
     this.#toldMs.set(id, measuredMs);
     this.#init.onMeasured(entry);
+  }
+
+  #logVerdict(entry: PeerEntry, rttMs: number): void {
+    const { logger } = this.#init;
+    const [peer, fields] = [describePeer(entry.id, entry), { rttMs, maxRttMs: this.#limitMs }];
+    if (this.isTooFar(entry.id))
+      logger.warn(fields, `${peer} exceeds \`require.maxRttMs\`, so streams and services skip it`);
+    else logger.info(fields, `${peer} is within \`require.maxRttMs\` again`);
   }
 }
 

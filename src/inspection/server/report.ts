@@ -1,4 +1,4 @@
-import type { Discovery, PeerDirectory, PeerEntry } from "../../discovery/index.ts";
+import type { PeerDirectory, PeerEntry } from "../../discovery/index.ts";
 import { type Clock, type KeyedProblem, type Problems, VERSION } from "../../env/index.ts";
 import { type GroupRegistry, groupIdOf, type JoinedMember, type KnownVoters, peerOf } from "../../groups/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
@@ -26,7 +26,6 @@ export interface ReportedNode {
   readonly clock: Clock;
   /** The monotonic clock when the node started. */
   readonly startedUs: number;
-  readonly discovery: Discovery;
   readonly directory: PeerDirectory;
   readonly admission: ReportedAdmission;
   readonly secretHistory: SecretHistory;
@@ -129,7 +128,7 @@ function lagOf({ raftNode, bonds }: JoinedMember["member"]): number | undefined 
   return Math.max(0, ...here.map(({ match }) => commit - match));
 }
 
-function reportPeers({ discovery, directory, knownVoters, groups, admission }: ReportedNode): readonly PeerReport[] {
+function reportPeers({ directory, knownVoters, groups, admission }: ReportedNode): readonly PeerReport[] {
   const voters = new Set(groups.members.flatMap(({ member }) => member.raftNode?.voters.map(peerOf) ?? []));
   const missing = new Set(groups.members.flatMap(({ member }) => member.health.missingVoters));
   const peers = new Map<PeerId, PeerReport>();
@@ -141,6 +140,6 @@ function reportPeers({ discovery, directory, knownVoters, groups, admission }: R
     peers.set(id, { id, name, addresses, heardMs, admitted: admittedBy(admission, id) });
   };
   for (const id of voters) add(id, directory.get(id));
-  for (const { id } of discovery.peers()) add(id, directory.get(id));
+  for (const { id } of directory.peers()) add(id, directory.get(id));
   return [...peers.values()];
 }
