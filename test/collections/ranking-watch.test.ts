@@ -92,14 +92,16 @@ scenario(
     const value = "x".repeat(LIMITS.watchBytesMax / 64);
     await scores.set({ key: "a", priority: 0, value });
     await scores.set({ key: "b", priority: 0, value: "" });
-    // Every change of `a` counts with its value. The limit is reached in the middle of this command.
+    // Every change of `a` counts with its value, so the 64th exceeds the limit, in the middle of a command.
+    for (let priority = 2; priority < 64; priority++) await scores.update("a", { priority });
     await group.transaction((on) => {
-      for (let priority = 1; priority <= 70; priority++) void on(scores).update("a", { priority });
+      on(scores).delete("a");
+      on(scores).set({ key: "c", priority: 1, value: "" });
     });
-    await scores.update("b", { priority: 70 });
+    await scores.update("b", { priority: 1 });
     const copy = mirror(changes);
     await nodes.sleep(100);
-    deepEqual(copy.events, ["reset", "set b 0", "set a 70", "set b 70"]);
+    deepEqual(copy.events, ["reset", "set b 0", "set c 1", "set b 1"]);
   },
   [1],
 );

@@ -1,6 +1,7 @@
 import type { definePriorityQueue, Key, PriorityQueue, Range } from "../../../src/collections/index.ts";
-import { expand, KEY_OPTIONS, key, LEASED, VALUE_OPTIONS, value, WRITE, weighted } from "./inputs.ts";
+import { expand, KEY_OPTIONS, key, LEASED, VALUE_OPTIONS, value, WATCH, WRITE, weighted } from "./inputs.ts";
 import { getter, type Kind, method } from "./kind.ts";
+import { watchKeys } from "./map.ts";
 import type { Item, Model } from "./model.ts";
 
 const rankedOf = (item: Item | undefined) => item && { key: item.key, value: item.value, priority: item.rank };
@@ -11,7 +12,7 @@ function put(model: Model, key: Key, value: unknown, rank: number): void {
   if (Number.isNaN(rank)) model.reject("bad-option");
   const old = model.find(key);
   const index = old?.rank === rank ? model.items.indexOf(old) : undefined;
-  model.remove(old);
+  model.items = model.items.filter((item) => item !== old);
   model.insert(index ?? model.items.filter((item) => (item.rank as number) <= rank).length, {
     key: model.key(key),
     value,
@@ -39,6 +40,7 @@ export const priorityQueue: Kind<PriorityQueue<Key, unknown>, typeof definePrior
     min: getter((model) => all(model)[0]),
     max: getter((model) => all(model).at(-1)),
     [Symbol.iterator]: getter(all),
+    watch: method("watch", {}, WATCH, watchKeys),
     range: method(
       "read",
       {},
@@ -89,4 +91,5 @@ export const priorityQueue: Kind<PriorityQueue<Key, unknown>, typeof definePrior
   },
   contents: (queue) => [...queue],
   expectContents: all,
+  eventOf: (change) => ({ type: change.isDelete ? "delete" : "set", ...rankedOf(change), position: change.position }),
 };
