@@ -11,7 +11,6 @@ export type {
   AdmissionRule,
   Attributes,
   Discovery,
-  Peer,
   PeerCount,
   PeerEvent,
   PeerRule,
@@ -20,6 +19,7 @@ export type {
   TicketSource,
   TicketValidator,
 } from "./discovery/index.ts";
+export { Peer } from "./discovery/index.ts";
 export {
   type Conditions,
   type ErrorCode,

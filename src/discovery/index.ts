@@ -90,7 +90,7 @@ export {
   issueTickets,
   labelPeers,
   type NamedPeer,
-  type Peer,
+  Peer,
   type PeerRule,
   splitAddresses,
   TicketObjection,

@@ -1,6 +1,6 @@
 import { type Env, LIMITS, type Logger, type ProblemReporter, type Scope } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { type AdmissionRule, asList, isRestrictive } from "../options/index.ts";
+import { type AdmissionRule, areSameActivities, asList, isRestrictive } from "../options/index.ts";
 import { cannotJudge, Preparation } from "./preparation.ts";
 import {
   ADMITTED,
@@ -112,7 +112,17 @@ export class Standings {
   /** Whether the peer's standing is about these credentials, or will be after the next answer. */
   isAbout(credentials: Credentials): boolean {
     const shown = this.#cases.get(credentials.id)?.shown;
-    return shown !== undefined && (shown === credentials || areSameCredentials(shown, credentials));
+    return shown !== undefined && this.#areSame(shown, credentials);
+  }
+
+  /** Whether the rule cannot tell the two apart. Activities count only if it has `where`, so that opening a stream does not call the validators. */
+  #areSame(a: Credentials, b: Credentials): boolean {
+    return a === b || (areSameCredentials(a, b) && (this.#rule.where === undefined || areSameActivities(a, b)));
+  }
+
+  /** Whether the peer's credentials have changed since the latest question. */
+  #hasChanged({ question, shown }: Case): boolean {
+    return !this.#areSame(question.about, shown);
   }
 
   /** Whether the peer was admitted until its tickets expired. It may have newer ones that this node has not seen. */
@@ -127,7 +137,7 @@ export class Standings {
     const held = known ?? this.#open(shown, NOT_ANSWERED);
     held.shown = shown;
     held.neededMs = this.#nowMs;
-    if (known === undefined || (!isOpen(held) && hasChanged(held))) this.#ask(held);
+    if (known === undefined || (!isOpen(held) && this.#hasChanged(held))) this.#ask(held);
     return held.standing;
   }
 
@@ -292,7 +302,7 @@ export class Standings {
       standing.type === "admitted" &&
       (verdict.type === "undecided" || (verdict.type === "refused" && hasEnded && hasGrace));
     if (!isHeld || this.#isOver(standing)) this.#set(held, verdict);
-    if (!isOpen(held) && hasChanged(held)) this.#ask(held);
+    if (!isOpen(held) && this.#hasChanged(held)) this.#ask(held);
     if (!isOpen(held)) for (const wake of [...held.waiters]) wake();
   }
 
@@ -320,9 +330,4 @@ export class Standings {
 /** Whether the latest question has no answer yet. */
 function isOpen({ question, answered }: Case): boolean {
   return question.number > answered;
-}
-
-/** Whether the peer's credentials have changed since the latest question. */
-function hasChanged({ question: { about }, shown }: Case): boolean {
-  return about !== shown && !areSameCredentials(about, shown);
 }

@@ -5,6 +5,7 @@ import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { cutText } from "../../wire/index.ts";
 import type { PeerEntry, Ticket } from "../catalog/index.ts";
 import {
+  type Activities,
   type AdmissionRule,
   asList,
   fits,
@@ -15,7 +16,7 @@ import {
 } from "../options/index.ts";
 
 /** Everything that a rule inspects. A peer's entry satisfies this type. */
-export type Credentials = Pick<PeerEntry, "id" | "addresses" | "tags" | "attributes" | "tickets">;
+export type Credentials = Pick<PeerEntry, "id" | "addresses" | "tags" | "attributes" | "tickets"> & Activities;
 
 /** A rule's verdict on a peer. A `reason` is one line without secrets, meant for this node's operators, and is never sent to an unauthenticated peer. */
 export type Standing =
@@ -92,7 +93,7 @@ function misfitOf({ tags, where }: AdmissionRule, peer: Peer, logger: Logger): s
   }
 }
 
-/** Whether a rule cannot tell the two apart. */
+/** Whether a rule cannot tell the two apart, unless its `where` tests their activities. */
 export function areSameCredentials(a: Credentials, b: Credentials): boolean {
   return (
     areSameTickets(a.tickets, b.tickets) &&

@@ -12,7 +12,17 @@ export {
   parseAddresses,
   splitAddresses,
 } from "./options.ts";
-export { type Attributes, describePeer, fits, makePeer, type Peer, type PeerRule, unmeasuredPeer } from "./peer.ts";
+export {
+  type Activities,
+  type Attributes,
+  areSameActivities,
+  describePeer,
+  fits,
+  makePeer,
+  Peer,
+  type PeerRule,
+  unmeasuredPeer,
+} from "./peer.ts";
 export { isLabelOf, labelPeers, type NamedPeer } from "./peer-labels.ts";
 export {
   type AdmissionRule,

@@ -1,5 +1,5 @@
-import type { OneOrMore } from "../../env/index.ts";
-import { type PeerId, UniqueId } from "../../identity/index.ts";
+import { badOption, checkName, type OneOrMore } from "../../env/index.ts";
+import { hash, type PeerId, UniqueId } from "../../identity/index.ts";
 import type { PeerEntry } from "../catalog/index.ts";
 import { asList } from "./options.ts";
 
@@ -17,6 +17,54 @@ export type Peer = Readonly<{
    */
   rttMs: number | undefined;
 }>;
+
+/**
+ * Tests what a peer runs, for use in `where` and `prefer`. Peers advertise only hashes of names, so you can test for a name but not list them. Like tags,
+ * the answers are the peer's own claims, so use tickets for access control.
+ */
+export const Peer = {
+  /** Whether the peer has a producer of this stream. @throws `bad-option` for a copy of a peer */
+  produces(peer: Peer, stream: string | { readonly name: string }): boolean {
+    return advertises(peer, "streams", "stream", typeof stream === "object" ? stream?.name : stream);
+  },
+  /** Whether the peer serves this service. @throws `bad-option` for a copy of a peer */
+  serves(peer: Peer, service: string | { readonly name: string }): boolean {
+    return advertises(peer, "services", "service", typeof service === "object" ? service?.name : service);
+  },
+  /**
+   * Whether the peer has called `join` for this group, other than as an observer. The group may not have admitted it.
+   * @throws `bad-option` for a copy of a peer
+   */
+  hasJoined(peer: Peer, group: string): boolean {
+    return advertises(peer, "groups", "group", group);
+  },
+} as const;
+
+/** What a peer runs, as ids. An inspection client has no entry, and so none of these. */
+export type Activities = Partial<Pick<PeerEntry, "network" | ActivityKind>>;
+const ACTIVITY_KINDS = ["groups", "streams", "services"] as const;
+type ActivityKind = (typeof ACTIVITY_KINDS)[number];
+
+/**
+ * The key of a function on each peer that answers for its activities. It is not enumerable, so peers still clone, compare and serialize as plain data. The
+ * symbol is global, because `Peer` may come from another copy of the package.
+ */
+const ADVERTISES = Symbol.for("mosaik.peer/1");
+
+function advertises(peer: Peer, kind: ActivityKind, option: string, name: string): boolean {
+  const test: unknown = Reflect.get(Object(peer), ADVERTISES);
+  if (typeof test !== "function")
+    throw badOption(
+      "peer",
+      "must come from mosaik, because a copy has only the plain fields: use `discovery.get(peer.id)`",
+    );
+  checkName(option, name);
+  return test(kind, name);
+}
+
+export function areSameActivities(a: Activities, b: Activities): boolean {
+  return ACTIVITY_KINDS.every((kind) => (a[kind] ?? []).join() === (b[kind] ?? []).join());
+}
 
 /** Selects peers. A peer must satisfy every field. */
 export interface PeerRule {
@@ -45,16 +93,20 @@ export function unmeasuredPeer(entry: PeerEntry): Peer {
 }
 
 export function makePeer(
-  entry: Pick<PeerEntry, "id" | "addresses" | "tags" | "attributes">,
+  entry: Pick<PeerEntry, "id" | "addresses" | "tags" | "attributes"> & Activities,
   rttMs: number | undefined,
 ): Peer {
-  return Object.freeze({
+  const peer: Peer = {
     id: entry.id,
     addresses: Object.freeze([...entry.addresses]),
     tags: frozenSet(entry.tags),
     attributes: Object.freeze({ ...entry.attributes }),
     rttMs,
-  });
+  };
+  const { network } = entry;
+  const test = (kind: ActivityKind, name: string): boolean =>
+    network !== undefined && entry[kind]?.includes(UniqueId.derive(network, UniqueId.toBytes(hash(name)))) === true;
+  return Object.freeze(Object.defineProperty(peer, ADVERTISES, { value: test }));
 }
 
 export function fits(peer: Peer, rule: PeerRule): boolean {
