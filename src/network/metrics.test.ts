@@ -8,7 +8,7 @@ const figures = { consumers: 1, itemsSent: 2, bytesSent: 3, itemsDropped: 4, ite
 function metricsWith(streams: object): NetworkMetrics {
   const traffic = { sentBytes: 0, receivedBytes: 0 };
   const endpoint = { links: new Set(), secrets: [], traffic, counters: { refused: new Map() } };
-  const discovery = { discovery: { peers: () => [] }, neighbourCount: 0, clockOffsetMs: 0, admission: {} };
+  const discovery = { directory: { peers: () => [] }, neighbourCount: 0, clockOffsetMs: 0, admission: {} };
   const services = { figuresOfEach: new Map() };
   const id = UniqueId.from("shop");
   const node = { network: "shop", networkId: id, name: "ada", peerId: id, endpoint, discovery, streams, services };
