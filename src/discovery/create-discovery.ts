@@ -125,10 +125,9 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     },
     onFailure,
   });
-  roundTrips.limit(options.require?.maxRttMs);
   const discovery = new PublicDiscovery({ local, driver, directory });
   return {
-    start: () => driver.start(),
+    start: () => start(driver, roundTrips, options),
     directory,
     discovery,
     counters: driver.counters,
@@ -149,6 +148,11 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     },
     inspect: () => inspect(driver, local, roundTrips),
   };
+}
+
+function start(driver: DiscoveryDriver, roundTrips: RoundTrips, { require }: DiscoveryOptions): void {
+  roundTrips.limit(require?.maxRttMs);
+  driver.start();
 }
 
 async function update(
