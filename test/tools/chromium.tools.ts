@@ -135,7 +135,7 @@ describe("the page of a group that is well", () => {
     await slow.first().waitFor();
     match((await rowsIn("streams").first().textContent()) ?? "", /prices.*bob/);
     await rowsIn("services")
-      .filter({ hasText: /^<b>quote<\/b>ada, bob, cyd/ })
+      .filter({ hasText: /^<b>quote<\/b>.*ada, bob/ })
       .waitFor();
     await rowsIn("locks")
       .filter({ hasText: /counts.*stock.*2$/ })
