@@ -78,6 +78,10 @@ export {
   type StateMachine,
   type StateMachineDefinition,
   type StateMachineOptions,
+  type StateSync,
+  type SyncHandlers,
+  type SyncSession,
+  type SyncTarget,
 } from "./groups/index.ts";
 export { type PeerId, UniqueId } from "./identity/index.ts";
 export type { NetworkOptions, NetworkUpdate } from "./network/index.ts";

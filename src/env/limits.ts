@@ -258,6 +258,22 @@ export const LIMITS = {
   sharedBatchCommandsMax: 1_024,
   sharedBatchBytesMax: 256 * KiB,
 
+  // ── Custom state sync ──
+  /** One encoded request or reply. */
+  syncMessageBytesMax: 1 * MiB,
+  /** Requests of one session that the provider has not answered. Further ones wait. */
+  syncRequestsInFlightMax: 8,
+  /** A session may transfer this much more than the size of the snapshot, counting both directions. */
+  syncExtraBytesMax: 1 * MiB,
+  /** The longest wait for a reply, or for a session's next request. */
+  syncIdleMs: 30_000,
+  /** The duration of one session. */
+  syncSessionMsMax: 300_000,
+  /** Providers that a member tries before it fetches the whole snapshot. */
+  syncAttemptsMax: 3,
+  /** Sessions that one member serves concurrently. */
+  syncSessionsMax: 8,
+
   // ── Collections ──
   /** A key, encoded. */
   collectionKeyBytesMax: 1 * KiB,

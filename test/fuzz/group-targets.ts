@@ -183,6 +183,7 @@ function frame(chance: FuzzRandom): BondFrame {
     () => ({ type: "fetch-refused", incarnation: incarnation(chance) }),
     () => ({ type: "released", incarnation: incarnation(chance) }),
     () => snapshotFrame(chance),
+    () => syncFrame(chance),
     () => ({ type: "transfer", to: chance.isOneIn(2) ? (id(chance) as PeerId) : undefined }),
     () => ({
       type: "entries",
@@ -225,6 +226,16 @@ function message(chance: FuzzRandom): RaftMessage {
 function openings(chance: FuzzRandom): StoreHistory {
   const ids = chance.list(64, () => sessionKey(chance));
   return { count: ids.length === 0 ? 0 : ids.length + chance.below(1000), ids };
+}
+
+function syncFrame(chance: FuzzRandom): BondFrame {
+  const session = chance.number();
+  return chance.pick<BondFrame>([
+    { type: "sync-open", session, incarnation: incarnation(chance), index: chance.number() },
+    { type: chance.pick(["sync-head", "sync-close"] as const), session },
+    { type: chance.pick(["sync-request", "sync-reply"] as const), session, data: chance.bytes(chance.size(200)) },
+    { type: "sync-refused", session, reason: chance.pick(["failed", "unsupported", "gone", "busy"] as const) },
+  ]);
 }
 
 function snapshotFrame(chance: FuzzRandom): BondFrame {

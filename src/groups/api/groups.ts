@@ -57,6 +57,7 @@ export const THIS_CODE: GroupCode = {
     GROUP_FEATURE.carrier |
     GROUP_FEATURE.removal |
     GROUP_FEATURE.roles |
+    GROUP_FEATURE.stateSync |
     GROUP_FEATURE.termBase,
   logFormat: LOG_FORMAT,
 };

@@ -239,6 +239,23 @@ const frame: fc.Arbitrary<BondFrame> = fc.oneof(
     incarnation: arbitraryIncarnation,
     majority: fc.array(arbitraryPeer, { maxLength: 9 }),
   }),
+  record({
+    type: fc.constant("sync-open" as const),
+    session: arbitraryNumber,
+    incarnation: arbitraryIncarnation,
+    index: arbitraryNumber,
+  }),
+  ...(["sync-head", "sync-close"] as const).map((type) =>
+    record({ type: fc.constant(type), session: arbitraryNumber }),
+  ),
+  ...(["sync-request", "sync-reply"] as const).map((type) =>
+    record({ type: fc.constant(type), session: arbitraryNumber, data: fc.uint8Array({ maxLength: 40 }) }),
+  ),
+  record({
+    type: fc.constant("sync-refused" as const),
+    session: arbitraryNumber,
+    reason: fc.constantFrom("failed" as const, "unsupported" as const, "gone" as const, "busy" as const),
+  }),
   // This arbitrary stands for five kinds of frames.
   { weight: 5, arbitrary: arbitrarySnapshotFrame },
 );

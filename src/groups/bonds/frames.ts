@@ -43,6 +43,7 @@ import {
 import { readSnapshotFrame, type SnapshotFrame, writeSnapshotFrame } from "./snapshot-frames.ts";
 import { type MemberStatus, readOptionalId, readStatus, writeOptionalId, writeStatus } from "./status.ts";
 import { STORE_HISTORY_IDS_MAX, type StoreHistory } from "./store-history.ts";
+import { isSyncFrame, readSyncFrame, SYNC_FRAMES, type SyncFrame, writeSyncFrame } from "./sync-frames.ts";
 
 /** The wire numbers of all frames between members. They never change, and are listed in `docs/internals/groups.md`. */
 export const FRAME = {
@@ -77,6 +78,7 @@ export const FRAME = {
   ...MERGE_FRAMES,
   ...REMOVAL_FRAMES,
   ...ACCESS_FRAMES,
+  ...SYNC_FRAMES,
 } as const;
 
 /** The highest kind that 0.1.0 knows. It skips higher kinds, which may gain fields because their decoders ignore trailing bytes. */
@@ -201,6 +203,7 @@ export type BondFrame =
   | MergeFrame
   | RemovalFrame
   | AccessFrame
+  | SyncFrame
   | SnapshotFrame;
 
 const writer = new ByteWriter(4096);
@@ -303,6 +306,7 @@ export function encodeFrame(frame: BondFrame): { readonly kind: number; readonly
       writeComparisonFrame(writer, frame);
       return finish(COMPARISON_FRAMES[frame.type]);
     default:
+      if (isSyncFrame(frame)) return finish(writeSyncFrame(writer, frame));
       writeSnapshotFrame(writer, frame);
       return finish(SNAPSHOT_FRAMES[frame.type]);
   }
@@ -433,6 +437,7 @@ function decodeBody(kind: number, reader: ByteReader): BondFrame | undefined {
         readComparisonFrame(kind, reader) ??
         readMergeFrame(kind, reader) ??
         readRemovalFrame(kind, reader) ??
+        readSyncFrame(kind, reader) ??
         readAccessFrame(kind, reader)
       );
   }

@@ -13,3 +13,4 @@ export { GROUP_FEATURE, SharedLinks } from "./shared-links.ts";
 export { chunksOf, HASH_BYTES, type SnapshotFrame, type SnapshotOffer } from "./snapshot-frames.ts";
 export { DISTANCE_MAX, LEFT_MAX, type MemberStatus, NO_STORE } from "./status.ts";
 export { NO_STORE_HISTORY, storeHistoryOf } from "./store-history.ts";
+export { isSyncFrame, type SyncFrame, type SyncRefusal } from "./sync-frames.ts";

@@ -16,6 +16,8 @@ export const GROUP_FEATURE = {
   roles: 8,
   /** The member adds the history's base to the term that it reports to the application. Since 0.3.0. */
   termBase: 16,
+  /** The member answers the frames of a custom state sync, even if its state machine has none. Since 0.3.0. */
+  stateSync: 32,
 } as const;
 
 /** A link with a longer queue carries no heartbeats for other groups, because they could arrive too late. */

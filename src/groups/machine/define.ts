@@ -31,6 +31,7 @@ import {
   type TrialOptions,
 } from "./runtime.ts";
 import { signatureOf } from "./signature.ts";
+import { checkSync, type StateSync, type SyncHandlers } from "./state-sync.ts";
 import type { ApplyContext, Command, Machine, NoMachine, Nothing, Query } from "./types.ts";
 import { type HandlerNames, NO_MACHINE, UnknownCommand, unknownName, wrongFields } from "./unknown-name.ts";
 
@@ -53,7 +54,7 @@ interface NamedCommand {
 }
 
 /** The options of `defineMachine` other than `state` and `commands`. */
-export interface MachineParts<State, Queries, Chunk> {
+export interface MachineParts<State, Queries, Chunk, Requests extends SyncHandlers = SyncHandlers> {
   /** The state machine's version: a positive integer, 1 by default. Increase it when a command's behavior changes, and branch on `context.version` there. */
   readonly version?: number | undefined;
   /**
@@ -73,6 +74,8 @@ export interface MachineParts<State, Queries, Chunk> {
   readonly snapshot?: ((state: State, version: number) => Iterable<Chunk>) | false | undefined;
   /** Builds a state from the chunks of a snapshot that was written for `version`. Required if `snapshot` is set. */
   readonly restore?: ((chunks: Iterable<NoInfer<Chunk>>, version: number) => State) | undefined;
+  /** A custom way to catch up a member that is far behind, instead of downloading a whole snapshot. Requires `snapshot` and `restore`. */
+  readonly sync?: StateSync<NoInfer<State>, Requests> | undefined;
 }
 
 /**
@@ -88,14 +91,24 @@ export function defineMachine<
   Commands extends Record<string, Command<State>>,
   Queries extends Record<string, Query<State>>,
   Chunk = unknown,
+  Requests extends SyncHandlers = SyncHandlers,
 >(
   name: string,
-  machine: { readonly state: () => State; readonly commands: Commands } & MachineParts<State, Queries, Chunk>,
+  machine: { readonly state: () => State; readonly commands: Commands } & MachineParts<State, Queries, Chunk, Requests>,
 ): Machine<State, Commands, string extends keyof Queries ? Nothing : Queries> {
   if (typeof name === "object")
     throw badOption("name", 'must be the first argument: write `defineMachine("counter", { ... })`');
   checkName("name", name);
-  checkFields(machine, "machine", ["state", "commands", "version", "signature", "queries", "snapshot", "restore"]);
+  checkFields(machine, "machine", [
+    "state",
+    "commands",
+    "version",
+    "signature",
+    "queries",
+    "snapshot",
+    "restore",
+    "sync",
+  ]);
   if (typeof machine.state === "object" && machine.state !== null) {
     throw badOption(
       "state",
@@ -111,6 +124,8 @@ export function defineMachine<
   // Members exchange the signature as one more command name.
   if (signature !== undefined && commands.size === LIMITS.machineHandlersMax)
     throw badOption("commands", `can have at most ${commands.size - 1} fields with a signature, got ${commands.size}`);
+  if (machine.sync !== undefined && machine.restore === undefined)
+    throw badOption("sync", "requires `snapshot` and `restore` functions, which define the order of the state's data");
   const handlers: Handlers = { machine: name, commands, queries };
   const runtime = makeRuntime<NamedCommand>({
     name,
@@ -123,6 +138,7 @@ export function defineMachine<
     nameOf: (command) => command.name,
     inputOf: (command) => command.input,
     create: () => new NamedMachine(machine, handlers),
+    sync: checkSync(machine.sync, (named) => (named as NamedMachine<State, Chunk>).state),
     ...(machine.restore === undefined && { intake: () => new PlainStateBuilder() }),
   });
   const definition: Machine<State, Commands, Record<string, AnyQuery>> = {
@@ -159,7 +175,10 @@ class NamedMachine<State extends object, Chunk> implements TriableMachine<NamedC
   readonly snapshot?: (version: number) => Iterable<unknown>;
   readonly restore?: (chunks: Iterable<unknown>, version: number) => void;
 
-  constructor(machine: { readonly state: () => State } & MachineParts<State, unknown, Chunk>, handlers: Handlers) {
+  constructor(
+    machine: { readonly state: () => State } & Omit<MachineParts<State, unknown, Chunk>, "sync">,
+    handlers: Handlers,
+  ) {
     this.#handlers = handlers;
     this.#state = machine.state();
     if (typeof this.#state !== "object" || this.#state === null) {
@@ -177,6 +196,10 @@ class NamedMachine<State extends object, Chunk> implements TriableMachine<NamedC
       const plain = restore === undefined;
       this.#state = plain ? (fromPlainChunks(chunks) as State) : restore(chunks as Iterable<Chunk>, version);
     };
+  }
+
+  get state(): State {
+    return this.#state;
   }
 
   apply(command: NamedCommand, context: ApplyContext): unknown {

@@ -44,6 +44,7 @@ export {
   type StateMachineDefinition,
   type StateMachineOptions,
 } from "./state-machine.ts";
+export type { StateSync, SyncHandlers, SyncSession, SyncTarget } from "./state-sync.ts";
 export type {
   AnyMachine,
   Applied,

@@ -5,6 +5,7 @@ import { enterCommand, type GroupValues, leaveCommand, nextCommand } from "./det
 import { type ChunkCollector, ChunkList } from "./plain/plain-chunks.ts";
 import { isRejection, type Rejection } from "./rejection.ts";
 import type { StateMachine } from "./state-machine.ts";
+import type { StateSync } from "./state-sync.ts";
 import { type ThrowingCommand, Trials } from "./trials.ts";
 import type { AnyMachine, ApplyContext } from "./types.ts";
 
@@ -26,6 +27,8 @@ export type CommandOutcome =
 
 /** The state machine of one replica, with its state. */
 export interface MachineInstance {
+  /** The object that `MachineRuntime.sync` takes as the state. */
+  readonly machine: object;
   /**
    * Applies a command. Never throws.
    *
@@ -120,6 +123,7 @@ export interface RuntimeParts<C> {
   readonly create: () => TriableMachine<C>;
   /** Default: buffers the chunks for `restore`. */
   readonly intake?: () => ChunkCollector;
+  readonly sync?: StateSync<object> | undefined;
   /** Turns the caller's value into a command for the codec. @throws `schema-rejected`, `bad-option` */
   readonly prepare: (value: unknown) => C;
   /** Undefined if queries have no names. @throws `bad-option` for an unknown query */
@@ -175,6 +179,8 @@ export interface MachineRuntime {
   create(former?: MachineInstance): MachineInstance;
   /** Collects the chunks of a snapshot for a single `restore`. */
   intake(): ChunkCollector;
+  /** The application's custom sync, if it has one. */
+  readonly sync?: StateSync<object> | undefined;
 }
 
 /** The version of a state machine, 1 by default. @throws `bad-option` */
@@ -209,12 +215,15 @@ export function makeRuntime<C>(parts: RuntimeParts<C>): MachineRuntime {
       }
       if (parts.batchAcrossCalls === true && typeof machine.applyBatch !== "function")
         throw badOption("batchAcrossCalls", "requires `create` to return an object with `applyBatch`");
+      if (parts.sync !== undefined && (machine.snapshot === undefined || machine.restore === undefined))
+        throw badOption("sync", "requires a state machine with `snapshot` and `restore`");
       const trials = (former && TRIALS.get(former)) ?? new Trials();
       const instance = instanceOf(machine, parts.name, trials);
       TRIALS.set(instance, trials);
       return instance;
     },
     intake: () => parts.intake?.() ?? new ChunkList(),
+    sync: parts.sync,
   };
 }
 
@@ -293,6 +302,7 @@ function instanceOf(machine: TriableMachine<unknown>, name: string, trials: Tria
     return outcome;
   };
   return {
+    machine,
     mayTry: (mayRefuse) => isTriable && ((mayRefuse && trials.areWatching) || !trials.isEmpty),
     run,
     apply: (command, context, mayRefuse = false) => {

@@ -3,6 +3,7 @@ import { type Codec, checkCodec, inlineCodec, messagePack } from "../../wire/ind
 import type { Rejection } from "./rejection.ts";
 import { attachRuntime, checkVersion, makeRuntime } from "./runtime.ts";
 import { signatureOf } from "./signature.ts";
+import { checkSync, type StateSync, type SyncHandlers } from "./state-sync.ts";
 import type { ApplyContext, Machine, NotAsync, Nothing } from "./types.ts";
 
 /**
@@ -34,9 +35,9 @@ export interface StateMachine<C, Q, R, A> {
   restore?(chunks: Iterable<unknown>, version: number): void;
 }
 
-export interface StateMachineOptions<C, Q, R, A> {
+export interface StateMachineOptions<C, Q, R, A, State = unknown, Handlers extends SyncHandlers = SyncHandlers> {
   /** Creates a state machine in its initial state. Called whenever a member needs one. */
-  readonly create: () => StateMachine<C, Q, R, A>;
+  readonly create: () => StateMachine<C, Q, R, A> & State;
   /**
    * The codec for commands. Its name must be the same on all members. Default: MessagePack for plain data. `decode`
    * receives bytes from other nodes, so it should validate them.
@@ -55,6 +56,11 @@ export interface StateMachineOptions<C, Q, R, A> {
    * the results may depend on where a batch starts or ends. Default: false.
    */
   readonly batchAcrossCalls?: boolean | undefined;
+  /**
+   * A custom way to catch up a member that is far behind, instead of downloading a whole snapshot. Its state is an object
+   * from `create`, which must have `snapshot` and `restore`, and share no data with other such objects.
+   */
+  readonly sync?: StateSync<NoInfer<State>, Handlers> | undefined;
 }
 
 /** The result of `defineStateMachine`. `state()` calls `create()`. */
@@ -68,12 +74,16 @@ export interface StateMachineDefinition<C, Q, R, A> extends Machine<StateMachine
  *
  * @throws `bad-option` for an invalid name, codec, version or signature
  */
-export function defineStateMachine<C, Q, R extends NotAsync, A extends NotAsync>(
-  name: string,
-  options: StateMachineOptions<C, Q, R, A>,
-): StateMachineDefinition<C, Q, R, A> {
+export function defineStateMachine<
+  C,
+  Q,
+  R extends NotAsync,
+  A extends NotAsync,
+  State = unknown,
+  Handlers extends SyncHandlers = SyncHandlers,
+>(name: string, options: StateMachineOptions<C, Q, R, A, State, Handlers>): StateMachineDefinition<C, Q, R, A> {
   checkName("name", name);
-  checkFields(options, "options", ["create", "codec", "version", "signature", "batchAcrossCalls"]);
+  checkFields(options, "options", ["create", "codec", "version", "signature", "batchAcrossCalls", "sync"]);
   const version = checkVersion(options.version);
   if (typeof options.create !== "function")
     throw badOption("create", "must be a function that returns a new state machine");
@@ -94,13 +104,14 @@ export function defineStateMachine<C, Q, R extends NotAsync, A extends NotAsync>
     prepare: (value) => value as C,
     nameOf: () => "apply",
     inputOf: (command) => command,
+    sync: checkSync(options.sync, (machine) => machine as State),
   });
   const definition: StateMachineDefinition<C, Q, R, A> = {
     name,
     commands: {},
     queries: {},
     state: () => options.create(),
-    "~stateMachine": Object.freeze({ ...options }),
+    "~stateMachine": Object.freeze({ ...options }) as StateMachineOptions<C, Q, R, A>,
   };
   return attachRuntime(definition, runtime);
 }

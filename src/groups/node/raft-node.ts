@@ -11,7 +11,7 @@ import {
 } from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import { DecodeError } from "../../wire/index.ts";
-import type { Bond, BondFrame } from "../bonds/index.ts";
+import { type Bond, type BondFrame, isSyncFrame } from "../bonds/index.ts";
 import type { MemberContext } from "../context/index.ts";
 import type { MonitorSource } from "../driver/index.ts";
 import { type Draft, RaftDriver, sendRaft, ticks } from "../driver/index.ts";
@@ -335,6 +335,8 @@ export class RaftNode {
       case "group-time":
         this.#onGroupTime(bond, frame);
         break;
+      default:
+        if (isSyncFrame(frame)) this.#runner.snapshots.onSyncFrame(bond, frame);
     }
   }
 

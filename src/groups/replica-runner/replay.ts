@@ -2,14 +2,16 @@ import type { Entry, Index, LogPosition, Raft } from "../../raft/index.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { MemberContext } from "../context/index.ts";
 import { appliedIn, type CommandPlace, doubtsIn, failuresIn } from "../entries/index.ts";
-import { whileCommandsRun } from "../machine/index.ts";
+import { type MachineInstance, whileCommandsRun } from "../machine/index.ts";
 import {
   type AppliedBatch,
   type FailedCommand,
   FailedCommands,
   machineFailed,
   Replica,
+  runInSlices,
   SLICE_US,
+  SnapshotDecoder,
 } from "../replica/index.ts";
 import { loadSnapshot, loadStoreInUse, type StoreContent } from "../snapshots/index.ts";
 
@@ -143,6 +145,45 @@ export async function rebuild(
     load = -1;
   }
   return undefined;
+}
+
+/**
+ * Copies a replica's state for a custom sync, and applies the rest of the local log to the copy. After a restart that is everything since the last
+ * snapshot, because a member that is far behind never learns that it was committed. Some of it may not be, which is harmless: the copy is only where the
+ * session starts.
+ *
+ * @param parts.hold - pauses applying, and returns a function that resumes it
+ * @throws whatever `snapshot` throws; `machine-failed`; the signal's reason
+ */
+export async function copyState(
+  context: ReplayContext,
+  parts: { replica: Replica; failures: FailedCommands; raft: Raft; hold: () => () => void },
+  signal: AbortSignal,
+): Promise<MachineInstance> {
+  const { replica, raft } = parts;
+  const copy = emptyReplica(context, { failures: parts.failures.copy() });
+  const pieces = replica.damage === undefined ? replica.encodeSnapshot()?.[Symbol.iterator]() : undefined;
+  if (pieces !== undefined) {
+    const place = { index: replica.index, term: replica.stamp.term, voters: replica.voters };
+    const decoder = new SnapshotDecoder(context.runtime.intake());
+    const resume = parts.hold();
+    await runInSlices(context.env, signal, () => {
+      if (decoder.decodeNext()) return false;
+      const { done, value } = pieces.next();
+      if (done !== true) decoder.feed(value);
+      return done === true;
+    }).finally(resume);
+    copy.restore(place, decoder.end());
+  }
+  const hasRest = raft.base.index <= copy.index;
+  const rest = (hasRest ? raft.entriesFrom(copy.index + 1, raft.last.index, Number.MAX_SAFE_INTEGER) : []).values();
+  await runInSlices(context.env, signal, () => {
+    const { done, value } = rest.next();
+    if (done !== true) whileCommandsRun(() => copy.apply(value));
+    return done === true || copy.damage !== undefined;
+  });
+  if (copy.failure !== undefined) throw machineFailed(copy.failure, "not-applied");
+  return copy.machine;
 }
 
 /** Applies a stored log. @returns the last position, or undefined if an entry is missing or the state is damaged */

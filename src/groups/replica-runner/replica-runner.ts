@@ -8,6 +8,7 @@ import type { MemberContext } from "../context/index.ts";
 import type { Draft, MonitorSource, RaftDriver } from "../driver/index.ts";
 import { appliedIn, type CommandPlace } from "../entries/index.ts";
 import { CommandsInDoubt, FailureAgreement, FailureLog, HeldResults } from "../failed-commands/index.ts";
+import type { MachineInstance } from "../machine/index.ts";
 import {
   type AppliedBatch,
   Applier,
@@ -18,7 +19,7 @@ import {
   type ReplicaState,
 } from "../replica/index.ts";
 import type { StoreContent } from "../snapshots/index.ts";
-import { rebuild, recordedIn } from "./replay.ts";
+import { copyState, rebuild, recordedIn } from "./replay.ts";
 import { Snapshots } from "./snapshots.ts";
 import { StateRepair } from "./state-repair.ts";
 
@@ -93,6 +94,7 @@ export class ReplicaRunner {
       ...options,
       replica: this.replica,
       settled: (index) => this.#agreement.settled(index),
+      copyState: (signal) => this.#copyState(signal),
     });
     this.#applier = new Applier({
       replica: this.replica,
@@ -139,6 +141,12 @@ export class ReplicaRunner {
       repair: (sources) =>
         this.#onDifference("the leader detected that this replica differs from the majority", sources),
     });
+  }
+
+  #copyState(signal: AbortSignal): Promise<MachineInstance> {
+    const { context, driver } = this.#o;
+    const { replica, failures } = this;
+    return copyState(context, { replica, failures, raft: driver.raft, hold: () => this.#applier.pause() }, signal);
   }
 
   #makeRepair(options: ReplicaRunnerOptions): StateRepair {

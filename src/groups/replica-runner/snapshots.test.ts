@@ -35,7 +35,11 @@ async function failuresOf(whileSaving: (snapshots: Snapshots) => void): Promise<
     const replica = { encodeSnapshot: () => [Uint8Array.of(1)], voters: [], hasSnapshots: true } as never;
     const driver = { raft: { commit: 16 }, written: () => Promise.resolve() } as never;
     const common = { context, storage, incarnation: incarnation("ada"), replica, driver, leader: () => undefined };
-    const snapshots = new Snapshots({ ...common, settled: () => Promise.resolve() });
+    const snapshots = new Snapshots({
+      ...common,
+      copyState: () => Promise.reject(new Error("not used")),
+      settled: () => Promise.resolve(),
+    });
     snapshots.snapshotter.take(ENTRY, () => {});
     await context.scope.sleep(1);
   });

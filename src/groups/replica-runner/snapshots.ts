@@ -1,17 +1,21 @@
 import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
-import type { Bond, SnapshotFrame } from "../bonds/index.ts";
+import type { Bond, SnapshotFrame, SyncFrame } from "../bonds/index.ts";
 import type { MemberContext } from "../context/index.ts";
 import type { RaftDriver } from "../driver/index.ts";
+import type { MachineInstance } from "../machine/index.ts";
 import { type Replica, Snapshotter } from "../replica/index.ts";
-import { SnapshotFetcher, SnapshotServer } from "../snapshots/index.ts";
+import { SnapshotFetcher, SnapshotServer, StateSyncer, SyncProvider } from "../snapshots/index.ts";
 
 /** Takes snapshots of this member's state, sends them to others, and fetches one if this member needs it. */
 export class Snapshots {
   readonly snapshotter: Snapshotter;
   readonly #server: SnapshotServer;
   readonly #fetcher: SnapshotFetcher;
+  readonly #provider: SyncProvider;
+  /** Undefined if the state machine has no custom sync. */
+  readonly #syncer: StateSyncer | undefined;
   /** The store may be quarantined by now, so its failures do not matter. */
   #isStopped = false;
 
@@ -24,6 +28,7 @@ export class Snapshots {
     leader: () => PeerId | undefined;
     keepsLog?: () => boolean;
     settled: (index: Index) => Promise<void>;
+    copyState: (signal: AbortSignal) => Promise<MachineInstance>;
   }) {
     const { context, driver, leader } = options;
     const onFailure = (cause: unknown): void => {
@@ -40,9 +45,13 @@ export class Snapshots {
       pinned: () => this.#server.pinned,
       onSaved: (snapshot, upTo) => driver.compact(snapshot, upTo),
     });
+    const { runtime, logger, name } = context;
+    this.#provider = new SyncProvider({ ...common, runtime, logger, name, server: this.#server });
+    this.#syncer = runtime.sync && new StateSyncer({ ...common, runtime, logger, name, sync: runtime.sync });
     this.#fetcher = new SnapshotFetcher({
       ...common,
-      runtime: context.runtime,
+      runtime,
+      syncer: this.#syncer,
       bonds: () => context.bonds.all,
       leader,
       commit: () => driver.raft.commit,
@@ -51,8 +60,9 @@ export class Snapshots {
   }
 
   /** Shown by `inspect()`. */
-  get counts(): { readonly fetched: number; readonly replaced: number; readonly refused: number } {
-    return this.#fetcher.counts;
+  get counts(): object {
+    const { counts } = this.#fetcher;
+    return this.#syncer === undefined ? counts : { ...counts, ...this.#syncer.counts, ...this.#provider.counts };
   }
 
   /** Fetches a snapshot of this index or a later one. */
@@ -73,17 +83,27 @@ export class Snapshots {
     }
   }
 
+  onSyncFrame(bond: Bond, frame: SyncFrame): void {
+    if (frame.type === "sync-reply" || frame.type === "sync-refused") this.#syncer?.onFrame(bond, frame);
+    else this.#provider.onFrame(bond, frame);
+  }
+
   onBondDown(bond: Bond): void {
     this.#fetcher.onBondDown(bond);
+    this.#syncer?.onBondDown(bond);
+    this.#provider.onBondDown(bond);
   }
 
   tick(): void {
+    this.#fetcher.tick();
+    this.#provider.tick();
     this.#server.tick();
   }
 
   stop(): void {
     this.#isStopped = true;
     this.#fetcher.stop();
+    this.#provider.stop();
     this.#server.stop();
     this.snapshotter.cancel();
   }

@@ -16,9 +16,13 @@ export {
   Replica,
   type ReplicaEvents,
 } from "./replica.ts";
-export { SLICE_US, workSlice } from "./slices.ts";
+export { nextTurn, runInSlices, SLICE_US, workSlice } from "./slices.ts";
 export {
+  encodeSnapshot,
+  endWithoutChunks,
   type FormerIncarnation,
+  headPartLength,
+  PART_PREFIX_BYTES,
   type ReplicaState,
   readOrigins,
   SnapshotDecoder,

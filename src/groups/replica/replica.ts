@@ -304,6 +304,11 @@ export class Replica {
     return this.#runtime.batchAcrossCalls === true;
   }
 
+  /** Only for a copy that no group uses, because the caller may change it. */
+  get machine(): MachineInstance {
+    return this.#machine;
+  }
+
   /** The state machine can write and restore snapshots. */
   get canTransferState(): boolean {
     return this.#machine.snapshot !== undefined && this.#machine.restore !== undefined;

@@ -17,3 +17,16 @@ export async function nextTurn(scope: Scope): Promise<boolean> {
   await scope.sleep(0).catch(() => {});
   return !scope.isClosed;
 }
+
+/** Runs small steps until one reports that no work is left, and yields to the event loop between slices. @throws the signal's reason */
+export async function runInSlices(
+  env: Pick<Env, "clock" | "after">,
+  signal: AbortSignal | undefined,
+  step: () => boolean,
+): Promise<void> {
+  for (;;) {
+    signal?.throwIfAborted();
+    if (workSlice(env, step)) return;
+    await new Promise<void>((next) => env.after(0, next));
+  }
+}

@@ -117,6 +117,22 @@ function part(content: Uint8Array): Uint8Array {
   return new ByteWriter(content.length + 8).bytes(content).finish();
 }
 
+/** Enough bytes of a part to hold its length and its kind. */
+export const PART_PREFIX_BYTES = 6;
+
+/** The length of the part that starts with these bytes, if it is in the head: the facts and the session table. Otherwise 0. @throws DecodeError */
+export function headPartLength(prefix: Uint8Array): number {
+  const length = partLength(prefix);
+  if (length === undefined) throw new DecodeError("snapshot is truncated");
+  const type = prefix[length.total - length.content];
+  return type === PART.facts || type === PART.sessions ? length.total : 0;
+}
+
+/** The part that makes a head a complete snapshot. */
+export function endWithoutChunks(): Uint8Array {
+  return part(Uint8Array.of(PART.end, 0));
+}
+
 /**
  * Decodes a snapshot while its data arrives, in pieces of any length. It buffers at most one incomplete part. The buffer doubles when it is full, so
  * the time stays proportional to the bytes, even if they come one by one.

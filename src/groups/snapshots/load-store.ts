@@ -1,10 +1,10 @@
 import { type Env, LIMITS, mosaikError } from "../../env/index.ts";
 import type { Entry, LogPosition, SnapshotMark } from "../../raft/index.ts";
-import type { Storage } from "../../storage/index.ts";
+import type { SnapshotReader, Storage } from "../../storage/index.ts";
 import { chunksOf } from "../bonds/index.ts";
 import { decodeConfiguration } from "../entries/index.ts";
 import type { MachineRuntime } from "../machine/index.ts";
-import { type ReplicaState, SnapshotDecoder, workSlice } from "../replica/index.ts";
+import { type ReplicaState, runInSlices, SnapshotDecoder } from "../replica/index.ts";
 
 /** The content of a store, with which a member starts. */
 export interface StoreContent {
@@ -58,22 +58,29 @@ export async function loadStoreInUse(storage: Storage, loader: StoreLoaderOption
   return { base, entries, snapshot };
 }
 
-/** Loads a store's snapshot. It reads chunk by chunk and decodes in slices, yielding to the event loop between them. */
-export async function loadSnapshot(
-  storage: Storage,
-  { env, runtime }: StoreLoaderOptions,
-): Promise<StoreContent["snapshot"]> {
+/** Loads a store's snapshot. */
+export async function loadSnapshot(storage: Storage, loader: StoreLoaderOptions): Promise<StoreContent["snapshot"]> {
   const reader = await storage.openSnapshot();
   if (reader === undefined) return undefined;
   try {
-    const { index, term, configuration, bytes } = reader.head;
-    const decoder = new SnapshotDecoder(runtime.intake());
-    for (let chunk = 0; chunk < chunksOf(bytes); chunk++) {
-      decoder.feed(await reader.read(chunk * LIMITS.snapshotChunkBytes, LIMITS.snapshotChunkBytes));
-      while (!workSlice(env, () => !decoder.decodeNext())) await new Promise<void>((next) => env.after(0, next));
-    }
-    return { mark: { index, term, voters: decodeConfiguration(configuration) }, state: decoder.end() };
+    const { index, term, configuration } = reader.head;
+    const state = await readSnapshot(reader, loader);
+    return { mark: { index, term, voters: decodeConfiguration(configuration) }, state };
   } finally {
     await reader.close();
   }
+}
+
+/** Reads a snapshot chunk by chunk and decodes it in slices, yielding to the event loop between them. */
+export async function readSnapshot(
+  reader: SnapshotReader,
+  { env, runtime }: StoreLoaderOptions,
+  signal?: AbortSignal,
+): Promise<ReplicaState> {
+  const decoder = new SnapshotDecoder(runtime.intake());
+  for (let chunk = 0; chunk < chunksOf(reader.head.bytes); chunk++) {
+    decoder.feed(await reader.read(chunk * LIMITS.snapshotChunkBytes, LIMITS.snapshotChunkBytes));
+    await runInSlices(env, signal, () => !decoder.decodeNext());
+  }
+  return decoder.end();
 }

@@ -1,4 +1,4 @@
-import { type Env, MosaikError, type Scope, type Timer } from "../../env/index.ts";
+import { type Env, MosaikError, type Scope, type Timer, whenAborted } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Index, SnapshotMark } from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
@@ -8,6 +8,7 @@ import { decodeConfiguration } from "../entries/index.ts";
 import type { MachineRuntime } from "../machine/index.ts";
 import { type ReplicaState, SnapshotDecoder, workSlice } from "../replica/index.ts";
 import { type FetchedSnapshot, isValidChunk, type SnapshotTransfer, snapshotKeyOf } from "./snapshot-transfer.ts";
+import type { StateSyncer } from "./state-syncer.ts";
 
 /** Maximum members asked for a snapshot concurrently. */
 const ASKED_MAX = 8;
@@ -30,6 +31,8 @@ export interface SnapshotFetcherOptions {
   readonly incarnation: IncarnationId;
   /** This member's state machine, which may not understand a snapshot from a later version. */
   readonly runtime: Pick<MachineRuntime, "version" | "intake">;
+  /** Tried before any chunk is downloaded. */
+  readonly syncer?: Pick<StateSyncer, "run"> | undefined;
   readonly bonds: () => readonly Bond[];
   readonly leader: () => PeerId | undefined;
   /** The commit index of this member. A snapshot that does not go further is not needed. */
@@ -42,7 +45,7 @@ export interface SnapshotFetcherOptions {
  * Fetches a snapshot from several members concurrently. It uses the leader only if no other member has the snapshot.
  * Members that took a snapshot at the same index have the same bytes, so each chunk may come from any of them. The expected chunk hashes are those that most
  * members offer. Each chunk is verified, decoded and written as it arrives. A source that is unresponsive, disconnects or sends bad data is replaced. When none
- * is left, the fetcher asks again, and the transfer resumes where it stopped.
+ * is left, the fetcher asks again, and the transfer resumes where it stopped. Chunks from a custom sync take the same path as downloaded ones.
  */
 export class SnapshotFetcher {
   readonly #o: SnapshotFetcherOptions;
@@ -56,7 +59,7 @@ export class SnapshotFetcher {
   readonly #dishonestPeers = new Set<PeerId>();
   /** The keys of snapshots that could not be decoded or used. */
   readonly #refused = new Set<string>();
-  readonly counts = { fetched: 0, replaced: 0, refused: 0 };
+  readonly counts = { fetched: 0, fetchedBytes: 0, replaced: 0, refused: 0 };
 
   constructor(options: SnapshotFetcherOptions) {
     this.#o = options;
@@ -104,6 +107,7 @@ export class SnapshotFetcher {
       this.#dishonestPeers.add(bond.peer);
       return this.#dropSource(transfer, bond, frame.chunk);
     }
+    this.counts.fetchedBytes += frame.data.length;
     // This view keeps the whole frame in memory, which wastes little because a frame is barely larger than its chunk.
     transfer.arrived.set(frame.chunk, frame.data);
     this.#advance(transfer);
@@ -114,6 +118,12 @@ export class SnapshotFetcher {
     this.#asked.delete(bond);
     const transfer = this.#transfer;
     if (transfer?.sources.has(bond) === true) this.#dropSource(transfer, bond);
+  }
+
+  /** Called every tick. Ends a custom sync if this member has caught up from a log meanwhile. */
+  tick(): void {
+    const transfer = this.#transfer;
+    if (transfer?.sync !== undefined && transfer.offer.index <= this.#o.commit()) this.#drop();
   }
 
   stop(): void {
@@ -195,14 +205,45 @@ export class SnapshotFetcher {
       return;
     }
     const [key, { offer, bonds }] = best;
-    if (this.#transfer?.key !== key) {
+    const isNew = this.#transfer?.key !== key;
+    if (isNew) {
       this.#drop();
       this.#begin(key, offer);
     }
     const transfer = this.#transfer;
     if (transfer === undefined) return;
     for (const bond of bonds) transfer.sources.add(bond);
-    this.#pump(transfer);
+    if (isNew && this.#o.syncer !== undefined) this.#sync(transfer, this.#o.syncer);
+    else this.#pump(transfer);
+  }
+
+  /** Lets the custom sync produce the chunks, and then downloads any that are still missing. */
+  #sync(transfer: SnapshotTransfer, syncer: Pick<StateSyncer, "run">): void {
+    const { offer, sources, missing } = transfer;
+    const sync: SnapshotTransfer["sync"] = { controller: new AbortController() };
+    transfer.sync = sync;
+    const { signal } = sync.controller;
+    const accept = async (data: Uint8Array): Promise<boolean> => {
+      signal.throwIfAborted();
+      if (!isValidChunk(transfer, missing[0] as number, data)) return false;
+      transfer.arrived.set(missing.shift() as number, data);
+      this.#advance(transfer);
+      while (!isInWindow(transfer, missing[0] ?? 0) && !signal.aborted) {
+        await new Promise<void>((resolve) => {
+          sync.onProgress = resolve;
+        });
+      }
+      return true;
+    };
+    const stopListening = whenAborted(this.#o.scope.signal, () => endSync(transfer));
+    this.#o.scope.spawn(async () => {
+      const keepsOffer = await syncer.run({ offer, sources, signal, accept }).finally(stopListening);
+      transfer.sync = undefined;
+      if (this.#transfer !== transfer || signal.aborted) return;
+      if (keepsOffer) return this.#pump(transfer);
+      this.#drop();
+      this.#askLater();
+    });
   }
 
   #begin(key: string, offer: SnapshotOffer): void {
@@ -232,14 +273,16 @@ export class SnapshotFetcher {
       isPausing: false,
       written: Promise.resolve(),
       writing: 0,
+      sync: undefined,
     };
   }
 
   /** Asks for missing chunks, as far as the window and the sources allow. */
   #pump(transfer: SnapshotTransfer): void {
+    if (transfer.sync !== undefined) return transfer.sync.onProgress?.();
     while (transfer.missing.length > 0) {
       const chunk = transfer.missing[0] as number;
-      if (chunk >= transfer.next + WINDOW_CHUNKS - transfer.writing) return;
+      if (!isInWindow(transfer, chunk)) return;
       const bond = this.#sourceFor(transfer);
       if (bond === undefined) break;
       transfer.missing.shift();
@@ -394,8 +437,18 @@ export class SnapshotFetcher {
     const transfer = this.#transfer;
     this.#transfer = undefined;
     if (transfer === undefined) return;
+    endSync(transfer);
     for (const { timer } of transfer.asked.values()) timer.cancel();
     const { writer, written } = transfer;
     void written.then(async () => (await writer).discard()).catch(() => undefined);
   }
+}
+
+function isInWindow({ next, writing }: SnapshotTransfer, chunk: number): boolean {
+  return chunk < next + WINDOW_CHUNKS - writing;
+}
+
+function endSync({ sync }: SnapshotTransfer): void {
+  sync?.controller.abort();
+  sync?.onProgress?.();
 }

@@ -46,6 +46,17 @@ export class SnapshotServer {
     return this.#openSnapshots.size === 0 ? undefined : Math.min(...this.#openSnapshots.keys());
   }
 
+  /** The snapshot of this index, if it was offered and is still open. */
+  readerOf(index: Index): SnapshotReader | undefined {
+    return this.#openSnapshots.get(index)?.reader;
+  }
+
+  /** Counts as a use of this snapshot. */
+  keepOpen(index: Index): void {
+    const open = this.#openSnapshots.get(index);
+    if (open !== undefined) open.lastUsedUs = this.#nowUs();
+  }
+
   onAsk(bond: Bond, { incarnation, index }: SnapshotFrame & { type: "snapshot-ask" }): void {
     const place = this.#o.storage.snapshot?.index ?? 0;
     if (incarnation !== this.#o.incarnation || place < index || place === 0 || this.#isStopped) return;

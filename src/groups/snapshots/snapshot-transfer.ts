@@ -33,6 +33,8 @@ export interface SnapshotTransfer {
   /** Resolves when all writes so far are done. `writing` counts those in flight. */
   written: Promise<void>;
   writing: number;
+  /** Set while a custom sync produces the chunks. `onProgress` is called when the window may have moved. */
+  sync: { readonly controller: AbortController; onProgress?: () => void } | undefined;
 }
 
 /** True if this chunk has the length and the hash from the offer. */
