@@ -12,5 +12,6 @@ import "./restarts.ts";
 import "./restore.ts";
 import "./roles.ts";
 import "./slow-lines.ts";
+import "./state-sync.ts";
 import "./streams.ts";
 import "./voters.ts";
