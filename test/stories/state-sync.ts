@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { defineMachine, type Group } from "../../src/index.ts";
+import type { Sim, SimNode } from "../../src/sim/simulate.ts";
 import { RunViolation } from "../invariants/index.ts";
 import { story } from "./story.ts";
 
@@ -37,29 +38,45 @@ function sumsMachine({ random, midway }: Hooks) {
   });
 }
 
+/** Partitions or crashes a node for up to ten seconds. */
+async function disturb(
+  sim: Sim,
+  victim: SimNode,
+  nodes: readonly SimNode[],
+  restart: (node: SimNode) => Promise<void>,
+): Promise<void> {
+  await sim.sleep(0);
+  const others = nodes.filter((node) => node !== victim);
+  const isCut = sim.random() < 0.5;
+  if (isCut) sim.cut(victim, others);
+  else victim.crash();
+  await sim.sleep(sim.random() * 10_000);
+  if (isCut) sim.heal();
+  else await restart(victim);
+}
+
 story("members that catch up by a custom sync equal the others, under crashes and partitions", async (sim) => {
   let midway = (): void => {};
   const machine = sumsMachine({ random: () => sim.random(), midway: () => midway() });
   const nodes = [await sim.node(NAMES[0]), await sim.node(NAMES[1]), await sim.node(NAMES[2])];
-  type Node = (typeof nodes)[number];
-  const groups = new Map<Node, Group<typeof machine>>();
-  const join = (node: Node): void =>
+  const groups = new Map<SimNode, Group<typeof machine>>();
+  const join = (node: SimNode): void =>
     void groups.set(
       node,
       node.network.groups.join("sums", { machine, expect: 3, tuning: { snapshotEveryEntries: 8 } }),
     );
-  const groupOf = (node: Node) => groups.get(node) as Group<typeof machine>;
+  const groupOf = (node: SimNode) => groups.get(node) as Group<typeof machine>;
   const pick = <T>(items: readonly T[]): T => items[Math.floor(sim.random() * items.length)] as T;
-  const restart = async (node: Node): Promise<void> => {
+  const restart = async (node: SimNode): Promise<void> => {
     await node.restart();
     join(node);
   };
-  const syncsOf = ({ network }: Node): number =>
+  const syncsOf = ({ network }: SimNode): number =>
     (network.inspect().groups[0] as { snapshots: { synced: number } }).snapshots.synced;
   nodes.forEach(join);
   await Promise.all(nodes.map((node) => groupOf(node).when.online()));
   const expected = machine.state();
-  const add = async (node: Node): Promise<void> => {
+  const add = async (node: SimNode): Promise<void> => {
     const slot = Math.floor(sim.random() * SLOTS);
     await groupOf(node).execute({ add: slot }, { timeoutMs: 60_000 });
     machine.commands.add(expected, slot);
@@ -82,19 +99,7 @@ story("members that catch up by a custom sync equal the others, under crashes an
     let disturbance: Promise<void> | undefined;
     const victim = sim.random() < 0.5 ? pick(nodes) : undefined;
     midway = () => {
-      if (victim === undefined) return;
-      disturbance ??= sim.sleep(0).then(async () => {
-        const isCut = sim.random() < 0.5;
-        if (isCut)
-          sim.cut(
-            victim,
-            nodes.filter((node) => node !== victim),
-          );
-        else victim.crash();
-        await sim.sleep(sim.random() * 10_000);
-        if (isCut) sim.heal();
-        else await restart(victim);
-      });
+      if (victim !== undefined) disturbance ??= disturb(sim, victim, nodes, restart);
     };
     if (isCrash) await restart(behind);
     else sim.heal();
