@@ -19,7 +19,7 @@ export const PARTS = [
   seeds("access", 3, "--story=access", "--seeds=100"),
   seeds("streams", 4, "--story=streams", "--seeds=100"),
   seeds("hostile", 3, "--story=hostile", "--seeds=50"),
-  seeds("services", 2, "--story=services", "--seeds=300"),
+  seeds("services", 3, "--story=services", "--seeds=300"),
   part("package-nodes", 10, "test-package", ["Node"]),
   part("package-managers", 8, "test-package", ["from git", "from the pack"]),
   part("package-projects", 3, "test-package", ["TypeScript", "Jest", "Vitest"]),
