@@ -341,8 +341,14 @@ export class MosaikError<Code extends ErrorCode = ErrorCode> extends Error {
     ...codes: Code[]
   ): error is { [C in Code]: MosaikError<C> }[Code] {
     if (!isBranded(error, BRAND)) return false;
-    // Plain JavaScript callers may pass the codes as one array.
-    return codes.length === 0 || (codes.flat() as string[]).includes((error as unknown as MosaikError).code);
+    try {
+      const { code } = error as MosaikError;
+      // Plain JavaScript callers may pass the codes as one array.
+      return codes.length === 0 || (codes.flat() as string[]).includes(code);
+    } catch {
+      // A proxy can claim to have every property, and then throw.
+      return false;
+    }
   }
 }
 

@@ -1,7 +1,7 @@
 import { describePeer } from "../discovery/index.ts";
 import { type ErrorDetails, LIMITS, type MosaikError, mosaikError } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
-import { DecodeError } from "../wire/index.ts";
+import { DecodeError, plainIssue } from "../wire/index.ts";
 import type { ServiceContext } from "./context.ts";
 import { FAILURE, MESSAGE, type MessageReader } from "./messages.ts";
 import type { OutgoingCall } from "./outgoing-call.ts";
@@ -48,7 +48,11 @@ export function errorOf(
   if (message.type === MESSAGE.invalid) {
     if (!value.every((issue) => typeof issue?.message === "string")) throw new DecodeError("invalid schema issues");
     const text = `${what} does not match that server's request schema`;
-    return mosaikError("schema-rejected", text, { outcome, details: { issues: value }, hidden: { rejected: [] } });
+    return mosaikError("schema-rejected", text, {
+      outcome,
+      details: { issues: value.map(plainIssue) },
+      hidden: { rejected: [] },
+    });
   }
   const [reason, data] = value as unknown[];
   if (typeof reason !== "string") throw new DecodeError("the reason of a rejection must be a string");

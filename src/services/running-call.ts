@@ -2,28 +2,45 @@ import type { Peer } from "../discovery/index.ts";
 import type { HandlerTrace, Span } from "../tracing/index.ts";
 import type { Call } from "./types.ts";
 
-/** The `Call` that a handler receives. Its signal is created on first use, because that costs more than a whole call. */
-export class HandlerCall implements Call {
-  readonly from: Peer;
+type Fields = { from: Peer; signal: AbortSignal | undefined };
+
+/**
+ * Creates the signal of a call on first use, because that costs more than a whole call.
+ *
+ * The handler gets a proxy, so that `{ ...call }` keeps the signal. A spread skips an inherited getter, and defining an
+ * own one costs several times as much as a proxy.
+ */
+export class HandlerCall implements ProxyHandler<Fields> {
+  /** The handler's second argument. */
+  readonly argument: Call;
+  /** Why the call was aborted. */
+  reason: Error | undefined;
   #controller: AbortController | undefined;
-  #reason: Error | undefined;
 
   constructor(from: Peer) {
-    this.from = from;
+    this.argument = new Proxy<Fields>({ from, signal: undefined }, this) as Call;
   }
 
-  get signal(): AbortSignal {
-    if (this.#controller === undefined) {
-      this.#controller = new AbortController();
-      if (this.#reason !== undefined) this.#controller.abort(this.#reason);
-    }
-    return this.#controller.signal;
+  abort(reason: Error): void {
+    this.reason = reason;
+    this.#controller?.abort(reason);
   }
 
-  /** Static, so that handlers do not see it. */
-  static abort(call: HandlerCall, reason: Error): void {
-    call.#reason = reason;
-    call.#controller?.abort(reason);
+  get(fields: Fields, key: PropertyKey): unknown {
+    if (key === "signal") this.#addSignal(fields);
+    return fields[key as keyof Fields];
+  }
+
+  getOwnPropertyDescriptor(fields: Fields, key: PropertyKey): PropertyDescriptor | undefined {
+    if (key === "signal") this.#addSignal(fields);
+    return Reflect.getOwnPropertyDescriptor(fields, key);
+  }
+
+  #addSignal(fields: Fields): void {
+    if (fields.signal !== undefined) return;
+    this.#controller ??= new AbortController();
+    if (this.reason !== undefined) this.#controller.abort(this.reason);
+    fields.signal = this.#controller.signal;
   }
 }
 

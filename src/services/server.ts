@@ -4,7 +4,6 @@ import { isRejection } from "../groups/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import type { PeerLink } from "../matching/index.ts";
 import { CapturedContext, handlerTracer, traceHandler, validTraceContext } from "../tracing/index.ts";
-import { cutText, encodeMessagePack } from "../wire/index.ts";
 import { Alarm } from "./alarm.ts";
 import { type ClientLink, ClientLinks } from "./client-links.ts";
 import type { ServiceContext } from "./context.ts";
@@ -12,11 +11,7 @@ import { type CallMetadata, FAILURE, MESSAGE, type MessageReader } from "./messa
 import { HandlerCall, type RunningCall } from "./running-call.ts";
 import { Slots } from "./slots.ts";
 import type { Call } from "./types.ts";
-import { checkReceived, encodeValue } from "./values.ts";
-
-/** How much of a schema's complaint goes back to the caller. */
-const ISSUES_MAX = 16;
-const ISSUE_BYTES_MAX = 256;
+import { checkReceived, encodeIssues, encodeValue } from "./values.ts";
 
 export interface ServerOptions {
   readonly handler: (request: unknown, call: Call) => unknown;
@@ -126,11 +121,7 @@ export class Server {
       throw cause;
     }
     if (request.ok) return this.#asyncContext.run(this.#start, running, client, request.value, message.metadata);
-    const issues = request.issues.slice(0, ISSUES_MAX).map(({ message, path = [] }) => {
-      const keys = path.slice(0, ISSUES_MAX).map((part) => (typeof part === "object" ? part.key : part));
-      return { message: shorten(message), path: keys.map((key) => (typeof key === "number" ? key : shorten(key))) };
-    });
-    outbox.add(MESSAGE.invalid, id, 0, encodeMessagePack(issues, 2).bytes);
+    outbox.add(MESSAGE.invalid, id, 0, encodeIssues(request.issues));
     this.#release(running, client);
   }
 
@@ -153,7 +144,7 @@ export class Server {
     this.#context.counters.handled++;
     let reply: unknown;
     try {
-      reply = handler(request, running.call);
+      reply = handler(request, running.call.argument);
       if (typeof (reply as PromiseLike<unknown> | undefined)?.then === "function") {
         this.#running.set(running, client);
         this.#alarm.setBy(running.dueMs);
@@ -174,7 +165,8 @@ export class Server {
   #onReturned(running: RunningCall, client: ClientLink, reply: unknown): void {
     if (running.state === "awaited") this.#answer(running, client, "reply", reply);
     else client.outbox.add(MESSAGE.aborted, running.id);
-    running.span?.succeed();
+    if (running.state === "awaited") running.span?.succeed();
+    else running.span?.fail(running.call.reason);
     this.#release(running, client);
   }
 
@@ -183,7 +175,7 @@ export class Server {
     if (running.state !== "awaited") client.outbox.add(MESSAGE.aborted, running.id);
     else if (isRejection(cause)) {
       this.#context.counters.handledRejected++;
-      this.#answer(running, client, "rejection", [String(cause.reason), cause.data]);
+      this.#answer(running, client, "rejection", cause);
     } else this.#fail(running, client, FAILURE.threw, cause);
     this.#release(running, client);
   }
@@ -237,7 +229,7 @@ export class Server {
     running.dueMs = this.#alarm.nowMs + LIMITS.handlerStuckAfterMs;
     client.awaited--;
     this.#alarm.setBy(running.dueMs);
-    HandlerCall.abort(running.call, new DOMException(why, name));
+    running.call.abort(new DOMException(why, name));
     this.#links.closeIfDrained(client);
   }
 
@@ -302,8 +294,4 @@ export class Server {
     if (this.#stuck > 0) this.#context.problems.end("handler-stuck", this.#context.service.name);
     await Promise.all([this.#links.close(), this.#scope.close()]);
   }
-}
-
-function shorten(text: unknown): string {
-  return cutText(String(text), ISSUE_BYTES_MAX);
 }

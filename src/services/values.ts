@@ -1,9 +1,22 @@
-import { isError, LIMITS, MosaikError, mosaikError } from "../env/index.ts";
-import { encodeMessagePack, parseWithSchema, type Schema, type Validated, validate } from "../wire/index.ts";
+import { LIMITS, MosaikError, mosaikError } from "../env/index.ts";
+import type { Rejection } from "../groups/index.ts";
+import {
+  cutText,
+  encodeMessagePack,
+  type PlainIssue,
+  type Schema,
+  tryValidate,
+  type Validated,
+} from "../wire/index.ts";
 import type { ServiceRuntime } from "./define.ts";
 
+/** How much of a schema's complaint goes back to the caller. */
+const ISSUES_MAX = 16;
+const ISSUE_BYTES_MAX = 256;
+
 /**
- * Validates and encodes a request or reply. The value itself is sent, because the receiver applies the schema again.
+ * Validates and encodes a request, a reply or a `Rejection`. The value itself is sent, because the receiver applies the
+ * schema again.
  *
  * @throws `schema-rejected`, `not-encodable`, `too-large`
  */
@@ -12,11 +25,17 @@ export function encodeValue(
   part: "request" | "reply" | "rejection",
   value: unknown,
 ): Uint8Array {
-  const schema = part === "rejection" ? undefined : service[part];
-  if (schema !== undefined) parseWithSchema(schema, value, `the ${part} of service \`${service.name}\``);
+  const checked = part === "rejection" ? undefined : tryValidate(service[part], value);
+  if (checked?.ok === false) {
+    throw mosaikError("schema-rejected", `the ${part} of service \`${service.name}\` does not match its schema`, {
+      outcome: "not-applied",
+      details: { issues: checked.issues },
+      hidden: { rejected: [value] },
+    });
+  }
   let bytes: Uint8Array;
   try {
-    bytes = encodeMessagePack(value, 2, part).bytes;
+    bytes = encodeMessagePack(part === "rejection" ? contentOf(value as Rejection) : value, 2, part).bytes;
   } catch (cause) {
     const reason = MosaikError.is(cause, "not-encodable") ? `: ${cause.message.replace(" (not-encodable)", "")}` : "";
     const message = `the ${part} of service \`${service.name}\` cannot be encoded${reason}`;
@@ -32,12 +51,25 @@ export function encodeValue(
   });
 }
 
-/** Applies a schema to a peer's value. A schema that throws rejects the value, because a peer must never crash this node. */
-export function checkReceived(schema: Schema<unknown> | undefined, value: unknown): Validated<unknown> {
-  if (schema === undefined) return { ok: true, value };
-  try {
-    return validate(schema, value);
-  } catch (cause) {
-    return { ok: false, issues: [{ message: `the schema threw: ${isError(cause) ? cause.message : "?"}` }] };
-  }
+function contentOf({ reason, data }: Rejection): [string, unknown] {
+  return [String(reason), data];
+}
+
+/** Applies a schema to a peer's value. Never throws. */
+export function checkReceived(schema: Schema<unknown> | undefined, value: unknown): Validated<unknown, PlainIssue> {
+  return tryValidate(schema, value);
+}
+
+/** The value of an `invalid` message. Never throws. */
+export function encodeIssues(issues: readonly PlainIssue[]): Uint8Array {
+  const shortened = issues.slice(0, ISSUES_MAX).map(({ message, path }) => ({
+    message: shorten(message),
+    path: path.slice(0, ISSUES_MAX).map((key) => (typeof key === "number" ? key : shorten(key))),
+  }));
+  return encodeMessagePack(shortened, 2).bytes;
+}
+
+/** Also replaces lone surrogates, which a schema creates when it cuts a value for its message. */
+function shorten(text: string): string {
+  return Buffer.from(cutText(text, ISSUE_BYTES_MAX)).toString();
 }

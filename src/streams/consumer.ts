@@ -12,9 +12,9 @@ import {
   type ProducerSelectionEffect,
 } from "../matching/index.ts";
 import { LinkRefused } from "../transport/index.ts";
-import { CLOSE, DecodeError, type LinkClose, type Validated } from "../wire/index.ts";
+import { CLOSE, DecodeError, type LinkClose, tryValidate, type Validated } from "../wire/index.ts";
 import type { StreamContext } from "./context.ts";
-import { checkArrived, type EncodedValue, readValue, type StreamRuntime } from "./define.ts";
+import { type EncodedValue, readValue, type StreamRuntime } from "./define.ts";
 import { Inbox, InvalidValue, SavedProgress, StreamDecoder } from "./delivery/index.ts";
 import { decodeAbilities, encodeConsumerHello, STREAM_FRAME, STREAM_PROTOCOL } from "./messages.ts";
 import type { CheckedConsumerOptions } from "./options.ts";
@@ -247,7 +247,7 @@ export class LocalConsumer {
   /** Logs the first value that does not match the schema. If none matches, the application would otherwise just wait. */
   #validated(value: unknown): Validated<unknown> {
     const { runtime } = this.#o;
-    const checked = checkArrived(runtime, value);
+    const checked = tryValidate(runtime.schema, value);
     if (!checked.ok && !this.#hasWarned) {
       this.#hasWarned = true;
       const [issue] = checked.issues;

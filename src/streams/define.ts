@@ -3,7 +3,6 @@ import {
   checkFields,
   checkName,
   checkSynchronous,
-  isError,
   LIMITS,
   MosaikError,
   mosaikError,
@@ -19,9 +18,7 @@ import {
   inlineMessagePack,
   parseWithSchema,
   type Schema,
-  type Validated,
   type ValueForm,
-  validate,
 } from "../wire/index.ts";
 import type { StreamDefinition } from "./types.ts";
 
@@ -93,19 +90,6 @@ export function runtimeOf(stream: StreamDefinition<never, unknown, never>): Stre
  */
 export function checkValue({ name, schema }: StreamRuntime, value: unknown): void {
   if (schema !== undefined) parseWithSchema(schema, value, `a value of stream \`${name}\``);
-}
-
-/**
- * Applies the schema to a received value. If the schema throws, the value is rejected, because a peer's value must
- * never crash this node.
- */
-export function checkArrived({ schema }: StreamRuntime, value: unknown): Validated<unknown> {
-  if (schema === undefined) return { ok: true, value };
-  try {
-    return validate(schema, value);
-  } catch (cause) {
-    return { ok: false, issues: [{ message: `the schema threw: ${isError(cause) ? cause.message : "?"}` }] };
-  }
 }
 
 /**

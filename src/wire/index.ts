@@ -82,7 +82,15 @@ export {
   type LinkProofs,
   NAME_OR_SECRET,
 } from "./handshake.ts";
-export { parseWithSchema, type Schema, type Validated, validate } from "./schema.ts";
+export {
+  type PlainIssue,
+  parseWithSchema,
+  plainIssue,
+  type Schema,
+  tryValidate,
+  type Validated,
+  validate,
+} from "./schema.ts";
 export {
   CLOSE,
   type Hello,

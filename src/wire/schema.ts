@@ -1,26 +1,78 @@
+import { inspect } from "node:util";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { badOption, mosaikError } from "../env/index.ts";
+import { badOption, isError, mosaikError } from "../env/index.ts";
 
 /**
- * A schema from zod, valibot, arktype or any other Standard Schema library. The schema's output is what gets sent or
- * stored.
+ * A schema from zod, valibot, arktype or any other Standard Schema library. Commands and collections store the schema's
+ * output. Streams and services send the original value, including fields that the schema strips, and the receiver gets
+ * the output.
  */
 // biome-ignore lint/suspicious/noExplicitAny: as in the public API, a schema's input is what its library says
 export type Schema<Out, In = any> = StandardSchemaV1<In, Out>;
 
-export type Validated<Out> =
+export type Validated<Out, Issue = StandardSchemaV1.Issue> =
   | { readonly ok: true; readonly value: Out }
-  | { readonly ok: false; readonly issues: readonly StandardSchemaV1.Issue[] };
+  | { readonly ok: false; readonly issues: readonly Issue[] };
+
+export interface PlainIssue {
+  readonly message: string;
+  readonly path: readonly (string | number)[];
+}
 
 /** Validates a value. Only synchronous schemas work, because replicas and hot paths cannot wait. */
 export function validate<Out>(schema: Schema<Out>, value: unknown): Validated<Out> {
   const result = schema["~standard"].validate(value);
   if (result instanceof Promise || typeof (result as { then?: unknown }).then === "function") {
     Promise.resolve(result).catch(() => {}); // an unhandled rejection would crash the process
-    throw badOption("schema", "must be synchronous");
+    // zod also returns a promise if a synchronous transform throws.
+    throw badOption("schema", "must be synchronous, and must not throw");
   }
   const settled = result as Exclude<typeof result, Promise<unknown>>;
-  return settled.issues === undefined ? { ok: true, value: settled.value } : { ok: false, issues: settled.issues };
+  if (settled.issues === undefined) return { ok: true, value: settled.value };
+  return { ok: false, issues: hideValues(settled.issues) };
+}
+
+/** Like `validate`, but never throws: a schema that fails rejects the value. The issues are plain data. */
+export function tryValidate(schema: Schema<unknown> | undefined, value: unknown): Validated<unknown, PlainIssue> {
+  if (schema === undefined) return { ok: true, value };
+  try {
+    const result = validate(schema, value);
+    return result.ok ? result : { ok: false, issues: result.issues.map(plainIssue) };
+  } catch (cause) {
+    return { ok: false, issues: [{ message: `the schema threw: ${messageOf(cause)}`, path: [] }] };
+  }
+}
+
+/** Reduces an issue from a schema library or a peer to plain data. A path may contain any value, such as the key of a `Map`. */
+export function plainIssue({ message, path }: StandardSchemaV1.Issue): PlainIssue {
+  const keys = Array.from(Array.isArray(path) ? path : [], (part) => (Object(part) === part ? part.key : part));
+  return { message: textOf(message), path: keys.map((key) => (typeof key === "number" ? key : textOf(key))) };
+}
+
+/** Never converts an object, because that would run its code. */
+function textOf(value: unknown): string {
+  return Object(value) === value ? "?" : String(value);
+}
+
+function messageOf(cause: unknown): string {
+  try {
+    return isError(cause) ? textOf(cause.message) : "?";
+  } catch {
+    return "?";
+  }
+}
+
+/** The fields in which libraries repeat the value that they rejected. */
+const VALUE_FIELDS = ["input", "data", "value", "received", "actual"];
+
+/** The issues of valibot and arktype refer to the whole value. Programs can still read it, but JSON and logs leave it out. */
+function hideValues(issues: readonly StandardSchemaV1.Issue[]): readonly StandardSchemaV1.Issue[] {
+  const list = [...issues];
+  const isShown = ([name, value]: [string, unknown]): boolean =>
+    ["string", "number", "boolean"].includes(typeof value) && !VALUE_FIELDS.includes(name);
+  const shown = (): object[] =>
+    list.map((issue) => ({ ...Object.fromEntries(Object.entries(issue).filter(isShown)), ...plainIssue(issue) }));
+  return Object.defineProperties(list, { toJSON: { value: shown }, [inspect.custom]: { value: shown } });
 }
 
 /**
