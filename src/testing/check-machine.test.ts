@@ -2,7 +2,7 @@ import { deepEqual, equal, throws } from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import { test } from "node:test";
-import { defineMachine, defineStateMachine, Rejection } from "../groups/index.ts";
+import { type ApplyContext, defineMachine, defineStateMachine, Rejection } from "../groups/index.ts";
 import { checkMachine } from "./index.ts";
 
 interface Shop {
@@ -172,4 +172,50 @@ test("wrong options are named", () => {
       ),
     { code: "bad-option" },
   );
+});
+
+/** Adds up numbers. `batch` is its `applyBatch`, which gets the correct `apply`. */
+function sumWith(
+  batchAcrossCalls: boolean,
+  batch: (apply: (n: number, context: ApplyContext) => number, ns: readonly number[], at: ApplyContext[]) => number[],
+  noise = (context: ApplyContext): number => context.timeMs,
+) {
+  const create = () => {
+    let sum = 0;
+    const apply = (n: number, context: ApplyContext): number => {
+      if (n === 0) throw new Rejection("zero");
+      sum += n + noise(context);
+      return n;
+    };
+    return {
+      apply,
+      applyBatch: (ns: readonly number[], contexts: readonly ApplyContext[]) => batch(apply, ns, [...contexts]),
+      query: () => sum,
+      snapshot: () => [sum],
+      restore(chunks: Iterable<unknown>): void {
+        [sum = 0] = chunks as Iterable<number>;
+      },
+    };
+  };
+  const machine = defineStateMachine("sum", { create, batchAcrossCalls });
+  return () => checkMachine(machine, { runs: 60, commands: (random) => Math.floor(random() * 20) });
+}
+type Batch = Parameters<typeof sumWith>[1];
+const each: Batch = (apply, ns, at) => ns.map((n, i) => apply(n, at[i] as ApplyContext));
+const withFirstContext: Batch = (apply, ns, at) => ns.map((n) => apply(n, at[0] as ApplyContext));
+
+test("an `applyBatch` that differs from `apply` is found", () => {
+  const firstThree: Batch = (apply, ns, at) => [...each(apply, ns.slice(0, 3), at), ...ns.slice(3)];
+  throws(sumWith(false, firstThree), /`applyBatch` and `apply` (had different effects|returned different results)/);
+  throws(
+    sumWith(false, (...args) => each(...args).reverse()),
+    /`applyBatch` and `apply` returned different results for commands \d+ to \d+: results\[0\]/,
+  );
+  throws(sumWith(true, withFirstContext), /`applyBatch` and `apply` had different effects/);
+});
+
+test("an `applyBatch` may throw, read `Date` and `Math.random`, and rely on one `executeMany` having one time", () => {
+  for (const batchAcrossCalls of [false, true])
+    for (const noise of [undefined, () => Date.now(), () => Math.random()]) sumWith(batchAcrossCalls, each, noise)();
+  sumWith(false, withFirstContext)();
 });

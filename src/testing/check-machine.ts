@@ -1,6 +1,13 @@
 import { inspect, isDeepStrictEqual } from "node:util";
 import { badOption, checkFields, type Options, onOtherHost, realEnv, SeededRandom } from "../env/index.ts";
-import { type AnyMachine, type CommandOf, type CommandOutcome, copyOf, PlainStateBuilder } from "../groups/index.ts";
+import {
+  type AnyMachine,
+  type CommandOf,
+  type CommandOutcome,
+  copyOf,
+  PlainStateBuilder,
+  runtimeOf,
+} from "../groups/index.ts";
 import { differenceOf } from "./difference.ts";
 import { checkSeed } from "./local-machine.ts";
 import { LocalLog, type LoggedCommand, MachineCopy } from "./machine-copy.ts";
@@ -9,6 +16,10 @@ const RUNS = 500;
 /** Commands that the first copy runs before the second one runs them, so that their clocks differ. */
 const ROUND = 25;
 const STEP_MS_MAX = 60_000;
+/** Commands are run again through `applyBatch` once for each of these maximum batch sizes. */
+const BATCH_SIZES_MAX = [2, 8, 64];
+/** Only the first commands are run again, because each batch that throws replays all earlier ones. */
+const BATCHED_RUNS_MAX = 500;
 
 /** A command, and its effect on the first copy. */
 interface Step {
@@ -22,7 +33,8 @@ interface Step {
 /**
  * Checks that a state machine is deterministic: runs random commands on two replicas, and compares results and states
  * after each. Halfway through, one replica is restored from a snapshot. Both get the same commands, group times and
- * `context.random`, but different system clocks, time zones, default locales and platform random numbers.
+ * `context.random`, but different system clocks, time zones, default locales and platform random numbers. If the
+ * state machine has `applyBatch`, the first 500 commands also run in batches of various sizes, which must match `apply`.
  *
  * @param options.commands - generates a command; `random` returns numbers in [0, 1)
  * @param options.runs - the number of commands. Default: 500
@@ -43,7 +55,8 @@ export function checkMachine<M extends AnyMachine>(
 }
 
 class MachineCheck {
-  readonly #name: string;
+  readonly #machine: AnyMachine;
+  readonly #batched: LoggedCommand[] = [];
   readonly #seed: number;
   readonly #random: SeededRandom;
   readonly #log: LocalLog;
@@ -53,7 +66,7 @@ class MachineCheck {
   #state: readonly Uint8Array[] | undefined;
 
   constructor(machine: AnyMachine, seed: number, make: (random: () => number) => unknown) {
-    this.#name = machine.name;
+    this.#machine = machine;
     this.#seed = seed;
     this.#random = new SeededRandom(seed, "check-machine");
     this.#log = new LocalLog(machine, seed, this.#random.below(2 ** 32) * 1_000);
@@ -77,6 +90,29 @@ class MachineCheck {
         if (done === half) this.#restart(done);
       });
     }
+    if (this.#first.hasApplyBatch) for (const sizeMax of BATCH_SIZES_MAX) this.#compareBatches(sizeMax);
+  }
+
+  #compareBatches(sizeMax: number): void {
+    const [single, batching] = [new MachineCopy(this.#machine), new MachineCopy(this.#machine)];
+    const mayShare = runtimeOf(this.#machine).batchAcrossCalls === true;
+    for (let done = 0; done < this.#batched.length; ) {
+      const next = this.#batched.slice(done, done + 1 + this.#random.below(sizeMax));
+      const batch = mayShare && this.#random.below(2) === 0 ? next : asOneCall(next);
+      const which = `commands ${done + 1} to ${done + batch.length}`;
+      done += batch.length;
+      const expected = batch.map((command) => single.apply(command));
+      // A group passes neither a single command nor one that is known to fail to `applyBatch`.
+      const isApart = batch.length === 1 || expected.some(({ type }) => type === "failed");
+      const outcomes = isApart ? batch.map((command) => batching.apply(command)) : batching.applyBatch(batch);
+      const results = [outcomes.map(resultOf), expected.map(resultOf)];
+      const both = "`applyBatch` and `apply`";
+      if (!isDeepStrictEqual(results[0], results[1]))
+        throw this.#error(
+          `${both} returned different results for ${which}: ${differenceOf("results", results[0], results[1])}`,
+        );
+      this.#compareStates(batching.snapshot(), single.snapshot(), `${both} had different effects for ${which}`);
+    }
   }
 
   #step(number: number): Step {
@@ -86,6 +122,7 @@ class MachineCheck {
     // The application may change the object later.
     const command = copyOf(made);
     const logged = this.#log.append(made);
+    if (number <= BATCHED_RUNS_MAX) this.#batched.push(logged);
     const before = this.#state;
     const outcome = this.#first.apply(logged);
     this.#state = this.#first.snapshot();
@@ -145,8 +182,19 @@ class MachineCheck {
   }
 
   #error(message: string, cause?: unknown): Error {
-    return new Error(`state machine \`${this.#name}\`, seed ${this.#seed}: ${message}`, { cause });
+    return new Error(`state machine \`${this.#machine.name}\`, seed ${this.#seed}: ${message}`, { cause });
   }
+}
+
+/** Puts commands in one log entry with one time, as `executeMany` does. */
+function asOneCall(commands: readonly LoggedCommand[]): LoggedCommand[] {
+  const { index, timeMs } = (commands[0] as LoggedCommand).context;
+  return commands.map((command) => ({
+    bytes: command.bytes,
+    get context() {
+      return { ...command.context, index, timeMs, previous: { index: index - 1, term: index === 1 ? 0 : 1 } };
+    },
+  }));
 }
 
 function resultOf(outcome: CommandOutcome): unknown {

@@ -6,6 +6,7 @@ import {
   type CommandOutcome,
   copyOf,
   type DecodedCommand,
+  globalReads,
   type MachineInstance,
   type MachineRuntime,
   runtimeOf,
@@ -81,7 +82,37 @@ export class MachineCopy {
     const outcome = this.#instance.apply(this.#decode(command), command.context, true);
     if (outcome.type !== "failed") this.#tail.push(command);
     else if (!outcome.isUndone) this.#rebuild();
-    return outcome.type === "applied" ? { type: "applied", result: copyOf(outcome.result) } : outcome;
+    return withOwnResult(outcome);
+  }
+
+  get hasApplyBatch(): boolean {
+    return this.#instance.applyBatch !== undefined;
+  }
+
+  /**
+   * Runs commands in one `applyBatch`. As in a group, they run separately if it throws. They also do if it reads a value from `Math.random` or
+   * `Date` that `apply` would not get.
+   */
+  applyBatch(commands: readonly LoggedCommand[]): readonly CommandOutcome[] {
+    const contexts = commands.map(({ context }) => context);
+    const before = globalReads();
+    let outcomes: readonly CommandOutcome[] | undefined;
+    try {
+      outcomes = this.#instance.applyBatch?.(
+        commands.map((command) => this.#decode(command)),
+        contexts,
+      );
+    } catch {
+      // A correct `applyBatch` may throw, for example by passing on a `Rejection` from `apply`.
+    }
+    const after = globalReads();
+    const hasWrongTime = after.time > before.time && contexts[0]?.timeMs !== contexts.at(-1)?.timeMs;
+    if (outcomes === undefined || after.random > before.random || hasWrongTime) {
+      this.#rebuild();
+      return commands.map((command) => this.apply(command));
+    }
+    this.#tail.push(...commands);
+    return outcomes.map(withOwnResult);
   }
 
   /** The state machine's result, not a copy, so the caller must not modify it. */
@@ -128,4 +159,8 @@ export class MachineCopy {
     reader.valueForm = 2;
     return this.#runtime.readCommand(reader, bytes.length);
   }
+}
+
+function withOwnResult(outcome: CommandOutcome): CommandOutcome {
+  return outcome.type === "applied" ? { type: "applied", result: copyOf(outcome.result) } : outcome;
 }
