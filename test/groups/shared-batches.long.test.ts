@@ -166,3 +166,46 @@ scenario("`Math.random` in `applyBatch` turns sharing off, with one warning", as
   deepEqual([batches.length, (await rowsOf(group)).length], [1, 4]);
   equal(nodes.log.filter(({ message }) => message.includes("`batchAcrossCalls` is turned off")).length, 1);
 });
+
+scenario("`previous` is the same on all members after `recover`", async (nodes) => {
+  const [ada, ...lost] = await Promise.all(["ada", "bob", "cyd"].map((name) => join(nodes, name, { expect: 3 })));
+  ok(ada);
+  await Promise.all(lost.map((group) => group.when.online()));
+  await ada.execute("old");
+  for (const name of ["bob", "cyd"]) nodes.kill(name);
+  await nodes.sleep(15_000);
+  await ada.recover({ acceptDataLoss: true, force: true });
+  await ada.execute("first");
+  const dan = await join(nodes, "dan", { expect: 3 });
+  await dan.execute("second");
+  const rows = await rowsOf(ada);
+  deepEqual(await rowsOf(dan), rows);
+  equal(rows.length, 3);
+  for (const { index, term, previous } of rows.slice(1)) deepEqual(previous, { index: index - 1, term });
+});
+
+scenario("`watch` shows an input as it was sent, although a later command of its batch changes it", async (nodes) => {
+  type Input = { readonly open: { balance: number } } | { readonly add: number };
+  const create = () => {
+    let account = { balance: 0 };
+    const apply = (input: Input): number => {
+      if ("open" in input) account = input.open;
+      else account.balance += input.add;
+      return account.balance;
+    };
+    return { apply, applyBatch: (inputs: readonly Input[]) => inputs.map(apply), query: () => account.balance };
+  };
+  const network = await nodes.start("ada");
+  for (const batchAcrossCalls of [false, true]) {
+    const machine = defineStateMachine("account", { create, batchAcrossCalls });
+    const group = network.groups.join(`account-${batchAcrossCalls}`, { expect: 1, machine });
+    await group.execute({ add: 0 });
+    const seen: unknown[] = [];
+    const watching = (async () => {
+      for await (const event of group.watch()) if (event.type === "applied" && seen.push(event.input) === 3) return;
+    })();
+    await Promise.all([group.executeMany([{ open: { balance: 0 } }, { add: 5 }]), group.execute({ add: 7 })]);
+    await watching;
+    deepEqual(seen, [{ open: { balance: 0 } }, { add: 5 }, { add: 7 }]);
+  }
+});

@@ -177,7 +177,12 @@ export class Replica {
   #index: Index = 0;
   /** The term of the entry at `#index`. */
   #term: Term = 0;
-  /** The entry before the commands entry that is being applied. Its commands share this object. */
+  /**
+   * Reports that wait for the end of the entry, starting with the call at `ordinal`, whose `applyBatch` read `Math.random`. If a later call fails,
+   * the whole entry is applied again one command at a time, which draws other numbers.
+   */
+  #deferred: { readonly ordinal: number; readonly reports: (() => void)[] } | undefined;
+  /** The entry before the commands entry that is being applied. */
   #previous: LogPosition = { index: 0, term: 0 };
   /** The calls that `runAhead` has run and `apply` has not reached yet, last one first. */
   #ahead: BatchRun[] = [];
@@ -362,6 +367,7 @@ export class Replica {
     this.restoredFrom = { incarnation: state.incarnation, position: state.position };
     this.#damage = undefined;
     this.#reportedBefore = undefined;
+    this.#deferred = undefined;
     this.#voters = place.voters;
     this.#incarnation = state.incarnation;
     this.#position = state.position;
@@ -411,7 +417,11 @@ export class Replica {
    */
   adoptRebuilt(rebuilt: Replica): void {
     assert(rebuilt.#index === this.#index, "a rebuilt replica must end just before the entry that damaged the state");
-    this.#reportedBefore = this.#damage;
+    this.#reportedBefore = this.#damage && {
+      ...this.#damage,
+      ordinal: this.#deferred?.ordinal ?? this.#damage.ordinal,
+    };
+    this.#deferred = undefined;
     this.#damage = undefined;
     this.#term = rebuilt.#term;
     this.#machine = rebuilt.#machine;
@@ -523,7 +533,8 @@ export class Replica {
   #signatureText(agreed: Support): string {
     const { name, version, signature } = this.#runtime;
     const [theirs, ours] = [agreed.signature, signature].map((text) => (text ? `signature ${text}` : "no signature"));
-    const fix = "restore the previous settings, or increase `version` to change them";
+    const fix =
+      "restore the previous settings, or increase `version` and keep using them while `context.version` is lower";
     return `${theirs} for version ${version} of state machine \`${name}\`, but this build has ${ours}: ${fix}`;
   }
 
@@ -585,6 +596,7 @@ export class Replica {
         if (this.#damage !== undefined) {
           this.#index = entry.index - 1;
           this.#term = this.#previous.term;
+          this.#deferred?.reports.splice(0);
           return;
         }
         // A command that this build does not have may have halted the replica partway through the batch.
@@ -593,6 +605,12 @@ export class Replica {
       ordinal += batch.count;
     }
     this.#reportedBefore = undefined;
+    if (this.#deferred !== undefined) this.#reportDeferred(this.#deferred.reports);
+  }
+
+  #reportDeferred(reports: readonly (() => void)[]): void {
+    this.#deferred = undefined;
+    for (const report of reports) report();
   }
 
   #onBatch(
@@ -608,7 +626,9 @@ export class Replica {
     this.#sessions.notePosition(session, number, position, !isWhole);
     if (this.#reportedBefore !== undefined && this.#isReported(index, ordinal + outcomes.length - 1)) return;
     const failed = isWhole ? undefined : failedOf(outcomes);
-    this.#events.onBatch({ session, number, position, lastName, outcomes, failed });
+    const batch = { session, number, position, lastName, outcomes, failed };
+    if (this.#deferred === undefined) this.#events.onBatch(batch);
+    else this.#deferred.reports.push(this.#events.onBatch.bind(this.#events, batch));
   }
 
   /**
@@ -635,7 +655,7 @@ export class Replica {
         position,
         index,
         term,
-        previous: this.#previous,
+        previous: { index: index - 1, term: this.#previous.term },
         timeMs: this.#timeMs,
         version: this.#agreed?.version ?? 1,
         groupId: this.#groupId,
@@ -654,7 +674,7 @@ export class Replica {
   /** Like `#applyPlain`, for any batch. */
   #applyBatch(entry: Entry, ordinal: number, batch: CommandBatch): readonly CommandEffect[] {
     const ahead = this.#ahead.pop();
-    if (ahead !== undefined) return this.#onBatchRun(entry, ordinal, ahead);
+    if (ahead !== undefined) return this.#onBatchRun(entry, ordinal, batch, ahead);
     const { applyBatch } = this.#machine;
     const { index } = entry;
     const isApart = this.#failures.isAppliedSeparately({ index, ordinal }) || this.#failures.in(index) !== undefined;
@@ -744,8 +764,9 @@ export class Replica {
   ): readonly CommandEffect[] {
     let decoded: readonly DecodedCommand[];
     let outcomes: readonly CommandOutcome[];
+    const before = globalReads();
     try {
-      decoded = readCommands(batch, this.#runtime.readCommand, valueFormOf(this.#agreed));
+      decoded = this.#decode(batch);
       const contexts = decoded.map((_, i) => this.#contextOf(entry, ordinal + i, this.#position + 1 + i));
       outcomes = applyBatch(decoded, contexts);
     } catch {
@@ -754,14 +775,19 @@ export class Replica {
       this.#failures.applySeparately(this.#damage);
       return [];
     }
-    return this.#onBatchRun(entry, ordinal, { commands: decoded, outcomes });
+    if (globalReads().random > before.random) this.#deferred ??= { ordinal, reports: [] };
+    return this.#onBatchRun(entry, ordinal, batch, { commands: decoded, outcomes });
+  }
+
+  #decode(batch: CommandBatch): DecodedCommand[] {
+    return readCommands(batch, this.#runtime.readCommand, valueFormOf(this.#agreed));
   }
 
   /** @returns false if the calls must be applied separately. Sets `damage` if the state machine has already seen them */
   #runShared(calls: readonly PlannedCall[]): boolean {
     let decoded: DecodedCommand[][];
     try {
-      decoded = calls.map(({ batch }) => readCommands(batch, this.#runtime.readCommand, valueFormOf(this.#agreed)));
+      decoded = calls.map(({ batch }) => this.#decode(batch));
     } catch {
       return false;
     }
@@ -801,7 +827,10 @@ export class Replica {
   }
 
   /** Gives positions to the commands of one call, and reports them. */
-  #onBatchRun(entry: Entry, ordinal: number, { commands, outcomes }: BatchRun): readonly CommandEffect[] {
+  #onBatchRun(entry: Entry, ordinal: number, batch: CommandBatch, run: BatchRun): readonly CommandEffect[] {
+    const { outcomes } = run;
+    // The state may hold an input, which a later command of the batch may have changed.
+    const commands = this.#events.isWatched?.() === true ? this.#decode(batch) : run.commands;
     this.#lastName = commands.at(-1)?.name ?? "?";
     for (const [i, outcome] of outcomes.entries()) {
       this.#position++;
@@ -823,8 +852,10 @@ export class Replica {
 
   #onThrow(place: CommandPlace, command: string, cause: unknown, isUndone: boolean): CommandEffect {
     if (!isUndone) this.#damage = place;
+    // With a failure in the entry, the calls whose reports are deferred must run again.
+    if (this.#deferred !== undefined) this.#damage = place;
     // Nothing is reported from a damaged state. When the entry is applied again, the command is known to fail.
-    this.#failures.add(place, "doubtful", isUndone ? undefined : { cause });
+    this.#failures.add(place, "doubtful", this.#damage === undefined ? undefined : { cause });
     return this.#onFailed(place, command, { cause });
   }
 
@@ -843,9 +874,16 @@ export class Replica {
   #report({ name, input }: DecodedCommand, outcome: CommandOutcome, index: Index, ordinal: number): void {
     if (outcome.type !== "applied" || this.#events.isWatched?.() !== true || this.#isReported(index, ordinal)) return;
     const { result } = outcome;
-    this.#events.onCommand?.(
-      copied({ type: "applied", position: this.#position, timeMs: this.#timeMs, name, input, result }),
-    );
+    const event = copied({
+      type: "applied" as const,
+      position: this.#position,
+      timeMs: this.#timeMs,
+      name,
+      input,
+      result,
+    });
+    if (this.#deferred === undefined) this.#events.onCommand?.(event);
+    else this.#deferred.reports.push(() => this.#events.onCommand?.(event));
   }
 
   #contextOf(
@@ -859,7 +897,8 @@ export class Replica {
       position,
       index,
       term,
-      previous,
+      // A command may keep this object in the state, so no two commands share it.
+      previous: { index: previous.index, term: previous.term },
       timeMs,
       version: this.#agreed?.version ?? 1,
       groupId: this.#groupId,

@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, notEqual, ok } from "node:assert/strict";
 import { test } from "node:test";
 import { batchOf, encodeCommand } from "../../../test/groups/fixtures.ts";
 import { incarnation, peer, store } from "../../../test/groups/kit.ts";
@@ -23,7 +23,7 @@ function recorder(batchAcrossCalls: boolean, batches: (readonly ApplyContext[])[
       const global = command === "date" ? Date.now() : command === "dice" ? Math.random() : 0;
       seen.push(JSON.stringify({ position, index, term, previous, timeMs, version, random: random(), global }));
       if (command === "throw") throw new Error("a bug");
-      return seen.length;
+      return seen.length + global;
     };
     return {
       apply(command: string, context: ApplyContext): number {
@@ -92,7 +92,8 @@ function play(
     for (let next = later.shift(); next !== undefined; next = later.shift()) next();
   }
   equal(replica.index, entries.length);
-  return { batches, outcome: { ...seen, state: replica.query(undefined) as string[] } };
+  const replayed = () => rebuild().query(undefined);
+  return { batches, replayed, outcome: { ...seen, state: replica.query(undefined) as string[] } };
 }
 
 type Step =
@@ -122,7 +123,8 @@ function logOf(steps: readonly Step[]): Entry[] {
       const { session, calls, skip = 0 } = step;
       const number = (next.get(session) ?? 1) + skip;
       if (skip <= 0) next.set(session, number + calls.length);
-      const batches = calls.map((call) => batchOf(call.map((command) => encodeCommand(runtime, command))));
+      const encode = (text: string) => (text === "undecodable" ? Uint8Array.of(0xc1) : encodeCommand(runtime, text));
+      const batches = calls.map((call) => batchOf(call.map(encode)));
       add(log.ENTRY_COMMANDS, log.encodeRun({ session, number, timeMs: entries.length >> 1, batches }));
     }
   }
@@ -171,6 +173,40 @@ test("`previous` is the entry before the command's entry", () => {
     state.map((text) => Object.values(JSON.parse(text).previous).join("@")),
     ["4@1", "4@1", "6@2", "7@2"],
   );
+});
+
+test("each command gets its own `previous`, which it may keep in the state", () => {
+  for (const isShared of [false, true]) {
+    const [first, second] = play(logOf([call(2, "a", "b"), call(3, "c")]), { isShared }).batches[0] ?? [];
+    notEqual(first?.previous, second?.previous);
+  }
+});
+
+test("callers and watchers get the `Math.random` values that stay in the state, although another call throws", () => {
+  const dice = ["dice", "dice"];
+  const drawn = (state: readonly string[]) => state.map((text, i) => i + 1 + JSON.parse(text).global);
+  for (const isShared of [false, true]) {
+    for (const calls of [
+      [dice, ["throw"]],
+      [["a"], dice, ["a"], ["a", "throw"], dice],
+      [dice, ["a", "miscount"], dice],
+      [dice, ["undecodable"]],
+      [["throw"], dice],
+    ]) {
+      const entries = logOf([{ session: 2, calls }]);
+      const { outcome, replayed } = play(entries, { isShared });
+      const told = outcome.calls.flatMap((told) => (told as { results: unknown[] }).results);
+      const watched = outcome.watched.map((event) => (event as { result: unknown }).result);
+      deepEqual([told.filter((result) => result !== "failed"), watched], [drawn(outcome.state), drawn(outcome.state)]);
+      deepEqual(replayed(), outcome.state);
+    }
+  }
+});
+
+test("as in 0.2.0, all calls of an entry with a failure draw from `Math.random` as single commands do", () => {
+  const stateOf = (...calls: string[][]) => play(logOf([{ session: 2, calls }]), { isShared: false }).outcome.state;
+  deepEqual(stateOf(["dice", "dice"], ["throw"]), stateOf(["dice"], ["dice"], ["throw"]));
+  deepEqual(stateOf(["throw"], ["dice", "dice"]), stateOf(["throw"], ["dice"], ["dice"]));
 });
 
 test("state, results, events and snapshots do not depend on where batches end", () => {
