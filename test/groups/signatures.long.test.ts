@@ -84,6 +84,16 @@ scenario("new members with different signatures form no group until one of them 
   await groups[0]?.execute("add", { timeoutMs: 5_000 });
 });
 
+scenario("a member that waits for a stopped node with another signature says for how long", async (nodes) => {
+  const deploy = deployer(nodes, {});
+  await (await deploy("ada", queue(10))).execute("add");
+  const bob = await deploy("bob", queue(20));
+  await nodes.sleep(2_000);
+  await nodes.network("ada").close();
+  await rejects(bob.execute("add", { timeoutMs: 15_000 }), { message: /has stopped, this node waits for up to 60 s/ });
+  await nodes.within(50_000, bob.when.online());
+});
+
 scenario("a signature is added with a new version, which can be rolled back until it takes effect", async (nodes) => {
   const deploy = deployer(nodes, { expect: 3 });
   const ada = await deploy("ada", queue(undefined), { leadership: "normal" });
@@ -132,6 +142,7 @@ for (const [where, snapshotEveryEntries] of [
         ),
         error.message,
       );
+      match(error.message, /increase `version` and keep using them while `context.version` is lower/);
       match(problemsOf(nodes, "ada"), /\{"capacity":10\}/);
     }
     equal((await (await deploy("ada", queue(10))).query("size")).result, 8);

@@ -2,7 +2,7 @@ import { type Clock, LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 
 /** A rejection or hello stays valid this long, because the group still exists while the other member restarts. */
-const REFUSED_US = 60_000_000;
+export const REFUSED_US = 60_000_000;
 
 /** Appended to the rejection reason if the rejecting member has no incarnation. Versions 0.1.0 and 0.2.0 never send it, and only log it. */
 export const NO_GROUP_YET = " (its group has not formed)";

@@ -4,7 +4,7 @@ export { awaitAnswer } from "./await-answer.ts";
 export type { Bond } from "./bond.ts";
 export { Bonds, type BondsOptions, GROUP_PROTOCOL, type LinkDecision, StatusSender } from "./bonds.ts";
 export { type ComparisonFrame, DIGESTS_MAX, type Digest, MAJORITY_MAX } from "./comparison-frames.ts";
-export type { KeptApart } from "./formation-blockers.ts";
+export { type KeptApart, REFUSED_US } from "./formation-blockers.ts";
 export { type BondFrame, decodeHello, FRAME_COMMANDS_MAX, LOST_TOLD_MAX, UNSUPPORTED_MEMBERS_MAX } from "./frames.ts";
 export { observersOf } from "./observer-peers.ts";
 export { type OutcomeFrame, THROWN_MAX, type ThrownCommand } from "./outcome-frames.ts";

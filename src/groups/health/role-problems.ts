@@ -1,7 +1,7 @@
 import type { GroupProblems } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type GroupRole, type GroupRoles, RULE_BIT } from "../access/index.ts";
-import { type Bond, type Bonds, GROUP_FEATURE, type KeptApart } from "../bonds/index.ts";
+import { type Bond, type Bonds, GROUP_FEATURE, type KeptApart, REFUSED_US } from "../bonds/index.ts";
 import { peerOf } from "../entries/index.ts";
 import type { MemberView } from "../node/index.ts";
 
@@ -105,9 +105,15 @@ export class RoleProblems {
   }
 }
 
-function whyApart({ why, signatures }: KeptApart, who: string, group: string): string {
-  if (signatures !== undefined)
-    return `${who} and this node have different state machines for group \`${group}\` (${signatures}): use the same settings on both, or increase \`version\` to change them`;
+function whyApart({ why, signatures, isStray }: KeptApart, who: string, group: string): string {
+  if (signatures !== undefined) {
+    const fix =
+      "use the same settings on both, or increase `version` and keep using the previous settings while `context.version` is lower";
+    const wait = isStray
+      ? ""
+      : `. If that node has stopped, this node waits for up to ${REFUSED_US / 1e6} s before it forms a group, because that node may restart with the group's data`;
+    return `${who} and this node have different state machines for group \`${group}\` (${signatures}): ${fix}${wait}`;
+  }
   switch (why) {
     case "refusing":
       return `${who} does not admit this node to group \`${group}\`: check that node's problems to see which ticket or tag this node lacks`;

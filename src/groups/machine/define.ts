@@ -59,7 +59,8 @@ export interface MachineParts<State, Queries, Chunk, Requests extends SyncHandle
   readonly version?: number | undefined;
   /**
    * The settings that affect your commands, such as a capacity, as text or plain data of at most 4 KiB. Members with the
-   * same `version` must have the same signature, so increase `version` whenever you add, change or remove it.
+   * same `version` must have the same signature, so increase `version` whenever you add, change or remove it. Commands must
+   * keep using the previous settings while `context.version` is lower, because a restart replays old commands.
    */
   readonly signature?: unknown;
   /** Functions that read the state. */

@@ -8,8 +8,8 @@ const HASH_DIGITS = 16;
 const DEPTH_MAX = 16;
 
 /**
- * The text that members compare and that messages show. It looks like JSON with sorted keys. A long one is abbreviated to its start and a hash.
- * Logs store this text, so the result for a given value must never change.
+ * The text that members compare and that messages show. It looks like JSON with sorted keys, but Sets and Maps keep their order. A long
+ * one is abbreviated to its start and a hash. Logs store this text, so the result for a given value must never change.
  *
  * @throws `bad-option`
  */
@@ -38,9 +38,9 @@ function textOf(value: unknown, path: string, inner: (value: unknown, step: stri
   if (Array.isArray(value)) return `[${Array.from(value, (item, i) => inner(item, `[${i}]`))}]`;
   if (types.isDate(value)) return `Date(${value.getTime()})`;
   if (types.isUint8Array(value)) return `Bytes(${Buffer.from(value).toString("hex")})`;
-  if (types.isSet(value)) return `Set{${Array.from(value, (item) => inner(item, "[item]")).sort()}}`;
+  if (types.isSet(value)) return `Set{${Array.from(value, (item) => inner(item, "[item]"))}}`;
   if (types.isMap(value))
-    return `Map{${Array.from(value, ([key, item]) => `${inner(key, "[key]")}:${inner(item, "[value]")}`).sort()}}`;
+    return `Map{${Array.from(value, ([key, item]) => `${inner(key, "[key]")}:${inner(item, "[value]")}`)}}`;
   if (!isPlainObject(value)) {
     const kind = typeof value === "object" ? "an instance of a class" : `a ${typeof value}`;
     throw badOption("signature", `must be text or plain data, but \`${path}\` is ${kind}`);

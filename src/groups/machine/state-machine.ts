@@ -36,7 +36,11 @@ export interface StateMachine<C, Q, R, A> {
 }
 
 export interface StateMachineOptions<C, Q, R, A, State = unknown, Handlers extends SyncHandlers = SyncHandlers> {
-  /** Creates a state machine in its initial state. Called whenever a member needs one. */
+  /**
+   * Creates a state machine in its initial state. Each call must return an independent state, sharing no object, file or
+   * database with another: exports, rebuilds and state transfers create further instances while the live one runs.
+   * Discarded instances are left to the garbage collector.
+   */
   readonly create: () => StateMachine<C, Q, R, A> & State;
   /**
    * The codec for commands. Its name must be the same on all members. Default: MessagePack for plain data. `decode`
@@ -47,7 +51,8 @@ export interface StateMachineOptions<C, Q, R, A, State = unknown, Handlers exten
   readonly version?: number | undefined;
   /**
    * The settings that affect your commands, such as a capacity, as text or plain data of at most 4 KiB. Members with the
-   * same `version` must have the same signature, so increase `version` whenever you add, change or remove it.
+   * same `version` must have the same signature, so increase `version` whenever you add, change or remove it. Commands must
+   * keep using the previous settings while `context.version` is lower, because a restart replays old commands.
    */
   readonly signature?: unknown;
   /**
