@@ -11,6 +11,8 @@ import { checkReceived } from "./values.ts";
 
 /** How often an idempotent call is sent again after its link broke. */
 const REPEATS_MAX = 2;
+/** How long failed calls count as load. Otherwise a server that fails quickly would look idle, and attract most calls. */
+const FAILURES_COUNT_MS = 1_000;
 
 /**
  * Takes the calls of one client to servers, and ends each exactly once.
@@ -31,6 +33,8 @@ export class Dispatcher {
   openBytes = 0;
   /** The number of calls in `#queues`. */
   waiting = 0;
+  /** A moving average of the time that calls spend at a server. Only measured while calls wait. */
+  #typicalMs = 0;
 
   constructor(context: ServiceContext, scope: Scope, require: AdmissionRule, onChange: () => void) {
     this.#context = context;
@@ -48,7 +52,7 @@ export class Dispatcher {
     this.openBytes += call.request.length;
     this.alarm.setBy(call.deadlineMs);
     this.links.use();
-    const server = this.waiting === 0 ? this.#choose(call.to) : undefined;
+    const server = this.waiting === 0 ? this.#choose(call.to, nowMs) : undefined;
     if (server !== undefined) return this.#send(call, server, nowMs);
     this.#enqueue(call);
     this.#sendWaiting();
@@ -83,15 +87,18 @@ export class Dispatcher {
   #end(call: OutgoingCall, isReply: boolean, result: unknown): void {
     this.open--;
     this.openBytes -= call.request.length;
+    if (this.waiting > 0 && call.server !== undefined)
+      this.#typicalMs += (this.alarm.nowMs - call.sentMs - this.#typicalMs) / 8;
     call.end(isReply, result);
   }
 
   // ── Sending ──
 
-  /** The server with the fewest open calls, and among those the nearest. Undefined if none has room. */
-  #choose(to: PeerId | undefined): ServerLink | undefined {
+  /** The server with the fewest open and recently failed calls, and among those the nearest. Undefined if none has room. */
+  #choose(to: PeerId | undefined, nowMs: number): ServerLink | undefined {
     let best: ServerLink | undefined;
     for (const server of this.links.ready) {
+      if (server.failuresUntilMs <= nowMs) server.failures = 0;
       if ((to === undefined || to === server.id) && hasRoom(server) && (best === undefined || isBetter(server, best)))
         best = server;
     }
@@ -105,20 +112,22 @@ export class Dispatcher {
     server.lastCall = call.id;
     server.calls.set(call.id, call);
     call.server = server;
+    call.sentMs = nowMs;
     server.outbox.add(MESSAGE.call, call.id, Number.isSafeInteger(leftMs) ? leftMs : 0, call.request, call.metadata);
   }
 
-  /** Sends waiting calls, oldest first, while servers have room. Then returns the reserved slots that are left. */
+  /** Sends waiting calls while servers have room. Then returns the reserved slots that are left. */
   #sendWaiting(): void {
     while (this.waiting > 0) {
+      const { nowMs } = this.alarm;
       let oldest: OutgoingCall | undefined;
       let chosen: ServerLink | undefined;
-      for (const [to, { first }] of this.#queues) {
-        const server = oldest === undefined || (first as OutgoingCall).id < oldest.id ? this.#choose(to) : undefined;
-        if (server !== undefined) [oldest, chosen] = [first, server];
+      for (const [to, queue] of this.#queues) {
+        const server = this.#choose(to, nowMs);
+        const call = server && queue.pick(nowMs, this.#typicalMs);
+        if (call !== undefined && (oldest === undefined || call.id < oldest.id)) [oldest, chosen] = [call, server];
       }
       if (oldest === undefined || chosen === undefined) break;
-      const { nowMs } = this.alarm;
       if (oldest.deadlineMs <= nowMs) this.#expire(oldest);
       else {
         this.#dequeue(oldest);
@@ -178,6 +187,8 @@ export class Dispatcher {
     const isReply = type === MESSAGE.reply;
     const result = call && (isReply ? message.value() : errorOf(this.#context, server.id, call, message));
     server.calls.delete(id);
+    if (type === MESSAGE.failed) countFailure(server, this.alarm.nowMs);
+    else if (isReply && server.failures > 0) server.failures--;
     if (call === undefined) return;
     if (isReply) this.#onReply(call, result);
     else this.#end(call, false, result);
@@ -242,7 +253,16 @@ function hasRoom({ calls, concurrency, granted, link, outbox }: ServerLink): boo
   return calls.size < Math.min(concurrency, LIMITS.openCallsMax) && granted !== 0 && link.isOpen && !outbox.isFull;
 }
 
+function countFailure(server: ServerLink, nowMs: number): void {
+  if (server.failuresUntilMs <= nowMs) {
+    server.failures = 0;
+    server.failuresUntilMs = nowMs + FAILURES_COUNT_MS;
+  }
+  server.failures++;
+}
+
 function isBetter(a: ServerLink, b: ServerLink): boolean {
-  if (a.calls.size !== b.calls.size) return a.calls.size < b.calls.size;
+  const extraLoad = a.calls.size + a.failures - b.calls.size - b.failures;
+  if (extraLoad !== 0) return extraLoad < 0;
   return a.rttMs === b.rttMs ? a.lastCall < b.lastCall : a.rttMs < b.rttMs;
 }

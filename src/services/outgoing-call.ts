@@ -9,10 +9,13 @@ export interface OutgoingCall {
   /** From `encodeMetadata`. */
   readonly metadata: Uint8Array;
   readonly to: PeerId | undefined;
+  readonly timeoutMs: number;
   readonly deadlineMs: number;
   /** Called exactly once. @param result - the reply, or the error */
   readonly end: (isReply: boolean, result: unknown) => void;
   server: ServerLink | undefined;
+  /** When the call was sent to `server`. */
+  sentMs: number;
   /** How often a server lost the call: its link broke, or it shut down. */
   losses: number;
   /** The last server that may have run the call without answering. From then on, every failure has an unknown outcome. */
@@ -27,6 +30,24 @@ export class CallQueue {
   #last: OutgoingCall | undefined;
   /** The call that returned last. Calls return in order, so the next one usually belongs right behind it. */
   #returned: OutgoingCall | undefined;
+  /** This call and all before it had too little time left. */
+  #skipped: OutgoingCall | undefined;
+
+  /**
+   * The oldest call that has enough time left to finish, or else the oldest. Under steady overload, strict order would
+   * start every call just before its deadline, so none would succeed.
+   *
+   * @param typicalMs - how long a server takes to answer
+   */
+  pick(nowMs: number, typicalMs: number): OutgoingCall | undefined {
+    let call = this.#skipped === undefined ? this.first : this.#skipped.next;
+    for (; call !== undefined; call = call.next) {
+      const neededMs = Math.min(Math.max(2 * typicalMs, 0.1 * call.timeoutMs), 0.75 * call.timeoutMs);
+      if (call.deadlineMs - nowMs >= neededMs) return call;
+      this.#skipped = call;
+    }
+    return this.first;
+  }
 
   add(call: OutgoingCall): void {
     let previous = this.#last;
@@ -37,12 +58,14 @@ export class CallQueue {
       for (; next !== undefined && next.id < call.id; next = next.next) previous = next;
       this.#returned = call;
     }
+    if (this.#skipped !== undefined && this.#skipped.id > call.id) this.#skipped = previous;
     this.#join(previous, call);
     this.#join(call, next);
   }
 
   remove(call: OutgoingCall): void {
     if (this.#returned === call) this.#returned = undefined;
+    if (this.#skipped === call) this.#skipped = call.previous;
     this.#join(call.previous, call.next);
     call.previous = undefined;
     call.next = undefined;

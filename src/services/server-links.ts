@@ -33,6 +33,9 @@ export interface ServerLink {
   rttMs: number;
   /** The id of the last call, so that servers that are equal in all else take turns. */
   lastCall: number;
+  /** Recent failed calls, less one for each reply after them. They count as open calls until `failuresUntilMs`. */
+  failures: number;
+  failuresUntilMs: number;
 }
 
 export interface ServerLinksOptions {
@@ -189,6 +192,8 @@ export class ServerLinks {
         granted: undefined,
         rttMs,
         lastCall: 0,
+        failures: 0,
+        failuresUntilMs: 0,
       };
       linked.server = server;
       const onFrame = (kind: number, payload: Uint8Array): void => {

@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LIMITS } from "../../src/env/index.ts";
+import { MosaikError, Rejection } from "../../src/index.ts";
 import { failure, figuresOf, hold, nodes, serveName, times, underSeeds, Work } from "./kit.ts";
 
 describe("the choice of a server", () => {
@@ -17,6 +18,21 @@ describe("the choice of a server", () => {
       );
       ok(slow.requests.length >= 2 && slow.requests.length <= 8, `${slow.requests.length} of 100`);
       equal(slow.requests.length + fast.requests.length, 100);
+    }));
+
+  it("avoids a server that fails quickly until it recovers, but not one that rejects calls", () =>
+    underSeeds(async (sim) => {
+      const [ada, bob] = await nodes(sim, "ada", "bob");
+      let thrown: Error = new Error("the database is down");
+      ada.network.services.serve(Work, () => Promise.reject(thrown));
+      const { requests } = serveName(bob, 20);
+      const client = ada.network.services.connect(Work);
+      await client.when.online({ minimumOf: 2 });
+      for (let left = 50; left > 0; left--, await sim.sleep(10)) client.call(1).catch(() => {});
+      ok(requests.length >= 45, `${requests.length} of 50`);
+      thrown = new Rejection("sold-out");
+      await sim.sleep(1_000);
+      for (let left = 3; left > 0; left--) await failure(client.call(1), "call-rejected", "not-applied");
     }));
 
   it("prefers the nearest of equally busy servers, obeys `to`, and stops probing while idle", () =>
@@ -78,6 +94,40 @@ describe("a server at capacity", () => {
       );
       ok(requests.indexOf(104) < 16, `${requests}`);
       ok(figuresOf(ada).passedOn <= 8, `${figuresOf(ada).passedOn} calls were passed on`);
+    }));
+
+  for (const workMs of [100, 600]) {
+    it(`keeps answering calls of ${workMs} ms under steady overload, and does not start the others`, () =>
+      underSeeds(async (sim) => {
+        const [ada] = await nodes(sim, "ada");
+        serveName(ada, workMs, { concurrency: workMs / 100 });
+        const client = ada.network.services.connect(Work, { timeoutMs: 1_000 });
+        const calls: Promise<unknown>[] = [];
+        const codeOf = (error: unknown) => (MosaikError.is(error, "no-server") ? error.details.reason : error);
+        for (let left = 140; left > 0; left--, await sim.sleep(50)) calls.push(client.call(1).catch(codeOf));
+        // The calls of three seconds, in which the server can answer 30.
+        const results = (await Promise.all(calls)).slice(60, 120);
+        deepEqual(new Set(results), new Set(["ada", "busy"]));
+        ok(results.filter((result) => result === "ada").length >= 27, `${results}`);
+      }));
+  }
+
+  it("keeps the order of calls that can all finish in time, even late in their timeout", () =>
+    underSeeds(async (sim) => {
+      const [ada] = await nodes(sim, "ada");
+      const { requests } = serveName(ada, 50, { concurrency: 1 });
+      const client = ada.network.services.connect(Work, { timeoutMs: 1_000 });
+      let count = 0;
+      await Promise.all(times(19, () => client.call(count++)));
+      await Promise.all(
+        times(15, async () => {
+          while (count < 60) await client.call(count++);
+        }),
+      );
+      deepEqual(
+        requests,
+        times(60, (index) => index),
+      );
     }));
 
   it("takes back the slots that it reserved for a frozen client", () =>

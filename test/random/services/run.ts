@@ -181,8 +181,8 @@ class ServiceRun {
     this.stage.isOver = true;
     await simulation.sleep(plan.isRolling ? 500 : SETTLE_MS);
     await simulation.until(() => ledger.isIdle, HEAL_MS, "all calls and handlers to end");
-    // A client counts an abandoned call as open until the server reports that its handler has returned.
-    await simulation.sleep(100);
+    // A client counts an abandoned call as open until the server reports that its handler has returned, and a failed one for a second.
+    await simulation.sleep(1_100);
   }
 
   async #expectRecovery(): Promise<void> {
