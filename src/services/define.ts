@@ -16,18 +16,26 @@ const RUNTIME = Symbol.for("mosaik.service/1");
 /**
  * Defines a function that other nodes can call. Peers that use the same name share the same service.
  *
+ * A schema does not remove fields before sending: the original value is sent, and the receiver gets the schema's output.
+ *
  * @param name - at most 256 bytes
  * @param options.request - validates a request at the caller and again at the server, whose handler receives the
  *   schema's output. Must be synchronous
- * @param options.reply - validates a reply at the server and again at the caller. Must be synchronous
+ * @param options.reply - validates a reply at the server and again at the caller, which receives the schema's output.
+ *   Must be synchronous
  * @param options.idempotent - true if a call may safely run more than once. A call whose connection breaks is then
  *   repeated, at most twice
  * @throws `bad-option`
  */
-export function defineService<Request, Reply = void, In = Request>(
+export function defineService<Request, Reply = void, In = Request, ReplyIn = Reply>(
   name: string,
-  options: Options<{ request: Schema<Request, In>; reply: Schema<Reply>; idempotent: boolean }> = {},
-): ServiceDefinition<Request, Reply, In> {
+  // With explicit type arguments `ReplyIn` is not inferred, and a schema with a wider input must still fit.
+  options: Options<{
+    request: Schema<Request, In>;
+    reply: Schema<Reply, ReplyIn> | Schema<Reply>;
+    idempotent: boolean;
+  }> = {},
+): ServiceDefinition<Request, Reply, In, ReplyIn> {
   checkName("name", name);
   if (Object(options) === options && "~standard" in options) {
     throw badOption("options", "must be an object; pass schemas as `{ request, reply }`");

@@ -3,11 +3,11 @@ import type { Handle, Options, Wait } from "../env/index.ts";
 import type { Deadline } from "../groups/index.ts";
 import type { PeerId } from "../identity/index.ts";
 
-/** The result of `defineService`. Callers pass `In`, the handler receives `Request`, and it returns `Reply`. */
-export interface ServiceDefinition<Request, Reply, In = Request> {
+/** The result of `defineService`. Callers pass `In` and get `Reply`. The handler receives `Request` and returns `ReplyIn`. */
+export interface ServiceDefinition<Request, Reply, In = Request, ReplyIn = Reply> {
   readonly name: string;
   /** Only carries the types. */
-  readonly "~types"?: [(request: In) => void, Request, Reply];
+  readonly "~types"?: [(request: In) => void, Request, Reply, (reply: ReplyIn) => void];
 }
 
 /** The second argument of a service's handler. */
@@ -36,9 +36,9 @@ export interface Services {
    * @throws `too-large`: this node already serves 256 services
    * @throws `bad-option`, `closed`
    */
-  serve<Request, Reply, In>(
-    service: ServiceDefinition<Request, Reply, In>,
-    handler: (request: Request, call: Call) => NoInfer<Reply> | Promise<NoInfer<Reply>>,
+  serve<Request, Reply, In, ReplyIn = Reply>(
+    service: ServiceDefinition<Request, Reply, In, ReplyIn>,
+    handler: (request: Request, call: Call) => NoInfer<ReplyIn> | Promise<NoInfer<ReplyIn>>,
     options?: Options<{ require: AdmissionRule; concurrency: number }>,
   ): Handle;
 
@@ -50,8 +50,8 @@ export interface Services {
    * @throws `overloaded`: this node already has 256 clients
    * @throws `bad-option`, `closed`
    */
-  connect<Request, Reply, In>(
-    service: ServiceDefinition<Request, Reply, In>,
+  connect<Request, Reply, In, ReplyIn = Reply>(
+    service: ServiceDefinition<Request, Reply, In, ReplyIn>,
     options?: Options<{ require: AdmissionRule; timeoutMs: number }>,
   ): ServiceClient<In, Reply>;
 }

@@ -9,6 +9,10 @@ const Quote = defineService("quote", {
   request: z.object({ item: z.string(), count: z.number().default(1) }),
   reply: z.object({ cents: z.number() }),
 });
+const When = defineService("when", { request: z.null(), reply: z.string().transform((text) => new Date(text)) });
+const Explicit = defineService<string, { cents: number }>("explicit", {
+  reply: z.object({ cents: z.number().default(0) }),
+});
 const Ping = defineService<void>("ping");
 
 export async function services({ services: { serve, connect } }: Network, error: unknown): Promise<void> {
@@ -21,6 +25,15 @@ export async function services({ services: { serve, connect } }: Network, error:
   serve(Quote, () => ({ cents: "400" }));
   // @ts-expect-error the reply is missing
   serve(Quote, () => {});
+
+  serve(When, () => "2020-01-01");
+  // @ts-expect-error the handler returns the schema's input
+  serve(When, () => new Date());
+  const date = await connect(When).call(null);
+  same<typeof date, Date>(true);
+  serve(Explicit, () => ({ cents: 1 }));
+  // @ts-expect-error the reply has the wrong type
+  serve(Explicit, () => "1");
 
   const quotes = connect(Quote);
   const reply = await quotes.call({ item: "tea" });
