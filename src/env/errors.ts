@@ -152,7 +152,8 @@ export interface ErrorDetails {
    */
   "storage-full": Rejected<{ readonly path: string }>;
   /**
-   * The value does not match its schema. `issues` lists what the schema reported.
+   * The value does not match its schema. `issues` lists what the schema reported. For a service, each has only a
+   * `message` and a `path`.
    *
    * @outcome `not-applied`
    */
@@ -267,10 +268,10 @@ export interface ErrorDetails {
    */
   "no-reply": { readonly peer: PeerId };
   /**
-   * The service's handler threw a `Rejection` with this `reason` and `data`. Its earlier effects are not rolled back, so
-   * validate first.
+   * The service's handler threw a `Rejection` with this `reason` and `data`. Its earlier effects are not rolled back, and
+   * mosaik cannot know them, so validate first.
    *
-   * @outcome `not-applied`, or `unknown` for an idempotent call that was repeated
+   * @outcome `undefined`, or `unknown` for an idempotent call that was repeated
    */
   "call-rejected": { readonly reason: string; readonly data: unknown };
   /**
@@ -288,7 +289,7 @@ export interface ErrorDetails {
 export type ErrorCode = keyof ErrorDetails;
 /**
  * Whether the command took effect. Only `unknown` needs care before a retry. `undefined` if the call cannot have had an
- * effect.
+ * effect, and for `call-rejected`, where only the handler knows.
  */
 export type Outcome = "not-applied" | "applied" | "unknown" | undefined;
 

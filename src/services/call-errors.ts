@@ -38,7 +38,7 @@ export function errorOf(
   message: MessageReader,
 ): MosaikError {
   const what = describe(context, peer);
-  const outcome = call.lostAt === undefined ? "not-applied" : "unknown";
+  const isRepeat = call.lostAt !== undefined;
   if (message.type === MESSAGE.failed) {
     const text = `${what} failed: ${FAILURES[message.number] ?? "the handler threw"}; see the log of that node`;
     return mosaikError("call-failed", text, { outcome: "unknown", details: { peer } });
@@ -48,6 +48,7 @@ export function errorOf(
   if (message.type === MESSAGE.invalid) {
     if (!value.every((issue) => typeof issue?.message === "string")) throw new DecodeError("invalid schema issues");
     const text = `${what} does not match that server's request schema`;
+    const outcome = isRepeat ? "unknown" : "not-applied";
     return mosaikError("schema-rejected", text, {
       outcome,
       details: { issues: value.map(plainIssue) },
@@ -57,6 +58,8 @@ export function errorOf(
   const [reason, data] = value as unknown[];
   if (typeof reason !== "string") throw new DecodeError("the reason of a rejection must be a string");
   const text = `${what} was rejected: ${JSON.stringify(reason.slice(0, 100))}`;
+  // The handler ran, and only the application knows whether it changed anything.
+  const outcome = isRepeat ? "unknown" : undefined;
   return mosaikError("call-rejected", text, { outcome, details: { reason }, hidden: { data } });
 }
 

@@ -51,7 +51,7 @@ describe("a call", () => {
       }
       const client = bob.network.services.connect(Repeatable);
       await client.when.online({ minimumOf: 2 });
-      const { details } = await failure(client.call("reject"), "call-rejected", "not-applied");
+      const { details } = await failure(client.call("reject"), "call-rejected", undefined);
       deepEqual([details.reason, details.data], ["sold-out", { left: 0 }]);
       ok(!(await failure(client.call("throw"), "call-failed", "unknown")).message.includes("1234"));
       await failure(client.call("inner"), "call-failed", "unknown");

@@ -130,8 +130,7 @@ export class CallLedger {
     // The signal's own reason is thrown only for a call that was not sent.
     call.isNotApplied = !MosaikError.is(error) || error.outcome === "not-applied";
     const ending = MosaikError.is(error) ? error.code : "aborted";
-    // A handler that throws a `Rejection` declares that this one run had no effect.
-    if (call.isNotApplied && call.runs.length > (ending === "call-rejected" ? 1 : 0))
+    if (call.isNotApplied && call.runs.length > 0)
       this.#fail("call-not-applied", call, `failed with ${ending} as not applied, but a handler ran`);
     if (MosaikError.is(error, "call-rejected")) this.#checkAnswer(call, error.details.data as Reply, "rejected");
     if (MosaikError.is(error, "call-failed")) {
