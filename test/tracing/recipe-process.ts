@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { trace } from "@opentelemetry/api";
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-node";
-import { defineMap, defineService, defineStream, Network, Rejection } from "../../src/index.ts";
+import { defineMap, defineService, defineStream, Network } from "../../src/index.ts";
 
 const [recipe = "", bootstrap] = process.argv.slice(2);
 const exporter = new InMemorySpanExporter();
@@ -28,7 +28,8 @@ if (bootstrap === undefined) {
   await once(process, "message");
 } else {
   network.services.serve(Price, (item) => {
-    if (item === "pear") throw new Rejection("sold-out");
+    // `String` throws for this value.
+    if (item === "pear") throw Object.create(null);
     return 5;
   });
   const checkout = network.services.connect(Checkout);

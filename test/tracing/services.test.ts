@@ -55,7 +55,14 @@ scenario("the handler's side sees a valid trace context, and an invalid one does
       { traceparent, tracestate: "a=1" },
     ],
     [{ traceparent: later }, { traceparent: later }],
-    [{ traceparent, tracestate: `a=${"1".repeat(511)}` }, { traceparent }],
+    [{ traceparent, tracestate: `a=${"1".repeat(254)},b=${"1".repeat(254)}` }, { traceparent }],
+    [
+      { traceparent, tracestate: "a@b=1 2,, c=3" },
+      { traceparent, tracestate: "a@b=1 2,, c=3" },
+    ],
+    ...["NOT a list;;==", "a=", "a=1=2", "a=1,".repeat(33)].map(
+      (tracestate) => [{ traceparent, tracestate }, { traceparent }] as const,
+    ),
     [{ traceparent, tracestate: "a=1\r\nb=2" }, { traceparent }],
     ...invalid.map((text) => [{ traceparent: text, tracestate: "a=1" }, {}] as const),
   ];
@@ -104,4 +111,14 @@ scenario("a handler runs exactly once, even if `runInContext` calls it twice or 
     };
     await onStart("mosaik.handler", subscriber, async () => deepEqual([await client.call(""), runs], [at + 1, at + 1]));
   }
+});
+
+scenario("the span of a handler fails if its call timed out, even if the handler returns normally", async (nodes) => {
+  const { services, clock } = await nodes.start("ada");
+  services.serve(Echo, () => clock.sleep(200));
+  const [handler] = await record<HandlerTrace>("mosaik.handler", async () => {
+    await rejects(services.connect(Echo).call("", { timeoutMs: 100 }), { code: "no-reply" });
+    await clock.sleep(200);
+  });
+  deepEqual([handler?.events, (handler?.message.error as Error | undefined)?.name], [FAILED, "TimeoutError"]);
 });
