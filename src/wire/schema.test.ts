@@ -1,7 +1,8 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { inspect } from "node:util";
 import { z } from "zod";
-import { MosaikError } from "../env/index.ts";
+import { guardedLogger, MosaikError, silentLogger } from "../env/index.ts";
 import { parseWithSchema, type Schema, validate } from "./schema.ts";
 
 const Price = z.object({ cents: z.number().int(), currency: z.string().default("EUR") });
@@ -48,6 +49,29 @@ describe("validate", () => {
 });
 
 describe("parse", () => {
+  it("keeps a library's issues readable, but leaves the values in them out of JSON and logs", () => {
+    const input = { user: 1, password: "secret" };
+    const issues = [{ type: "number", message: "no", input: "secret", path: [{ input, key: "password" }] }];
+    const valibot: Schema<unknown> = { "~standard": { version: 1, vendor: "test", validate: () => ({ issues }) } };
+    throws(
+      () => parseWithSchema(valibot, input, "a login"),
+      (error) => {
+        ok(MosaikError.is(error, "schema-rejected"));
+        deepEqual(error.details.issues, issues);
+        const shown = [{ type: "number", message: "no", path: ["password"] }];
+        deepEqual(JSON.parse(JSON.stringify(error)).details.issues, shown);
+        const texts = [inspect(error, { depth: null })];
+        const logger = { ...silentLogger, warn: (fields: object) => void texts.push(JSON.stringify(fields)) };
+        guardedLogger(logger, silentLogger).warn({ cause: error }, "failed");
+        deepEqual(
+          texts.map((text) => text.includes("secret")),
+          [false, false],
+        );
+        return true;
+      },
+    );
+  });
+
   it("gives the output, or throws with the issues and the caller's value, which no log prints", () => {
     equal(parseWithSchema(Price, { cents: 1 }, "a price").currency, "EUR");
     const value = { cents: "secret" };

@@ -2,7 +2,7 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { z } from "zod";
-import { defineService, Rejection } from "../../src/index.ts";
+import { defineService, defineStream, Rejection } from "../../src/index.ts";
 import type { Schema } from "../../src/wire/index.ts";
 import { errorLog, failure, hold, nodes, underSeeds, Work } from "./kit.ts";
 
@@ -64,6 +64,17 @@ describe("a schema of a service", () => {
       }
     }));
 });
+
+it("a consumer skips a value for which its schema throws anything", () =>
+  underSeeds(async (sim) => {
+    const [ada, bob] = await nodes(sim, "ada", "bob");
+    const schema = schemaOf((at) => (at === "last" ? { value: at } : raise(THROWN[at as number])));
+    const producer = ada.network.streams.produce(defineStream<unknown>("odd"));
+    const consumer = bob.network.streams.consume(defineStream("odd", { schema }));
+    await producer.when.subscribed();
+    await producer.sendMany([...THROWN.keys(), "last"]);
+    equal((await consumer[Symbol.asyncIterator]().next()).value, "last");
+  }));
 
 describe("a handler", () => {
   it("may throw anything, also from a getter of its reply, and the server keeps running", () =>

@@ -47,7 +47,11 @@ function plain(value: unknown, level: number): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (isError(value)) return thrown(value, level);
   if (level >= LEVELS_MAX || ArrayBuffer.isView(value)) return "[object]";
-  if (Array.isArray(value)) return value.slice(0, ITEMS_MAX).map((item) => plain(item, level + 1));
+  if (Array.isArray(value)) {
+    // The issues of a schema have a `toJSON` that omits the rejected value.
+    const items: unknown[] = (value as { toJSON?: () => unknown[] }).toJSON?.() ?? value;
+    return items.slice(0, ITEMS_MAX).map((item) => plain(item, level + 1));
+  }
   const entries = Object.entries(value).slice(0, ITEMS_MAX);
   return Object.fromEntries(entries.map(([key, item]) => [key, plain(item, level + 1)]));
 }
