@@ -47,12 +47,22 @@ describe("mosaik call", () => {
     match(stderr, /schema of `strict`: request\.symbol: /);
   });
 
-  it("exits with 3 if no node serves the name, and with 4 if the reply is late", async () => {
-    const [unserved, late] = await Promise.all([
+  it("exits with 3 and the reason if no server takes the call, and with 4 if the reply is late", async () => {
+    const Full = defineService<void, unknown>("full");
+    await using _full = node.services.serve(Full, (_, { signal }) => once(signal, "abort"), { concurrency: 1 });
+    await using _private = node.services.serve(defineService("private"), () => {}, { require: { tags: "staff" } });
+    await using occupant = node.services.connect(Full, { timeoutMs: Number.POSITIVE_INFINITY });
+    await occupant.when.online();
+    void occupant.call();
+    const [busy, denied, unserved, late] = await Promise.all([
+      mosaik(["call", "full", "--timeout", "2s"], env),
+      mosaik(["call", "private", "--timeout", "2s"], env),
       mosaik(["call", "ecko", "--timeout", "2s"], env),
       mosaik(["call", "echo", '"hang"', "--timeout", "2s", "--json"], env),
     ]);
-    equal(unserved.exitCode, 3);
+    deepEqual([busy.exitCode, denied.exitCode, unserved.exitCode], [3, 3, 3]);
+    match(busy.stderr, /^mosaik: all servers of `full` are busy/);
+    match(denied.stderr, /^mosaik: the servers of `private` do not allow this caller/);
     match(unserved.stderr, /^mosaik: no reachable node serves `ecko`/);
     deepEqual([late.exitCode, JSON.parse(late.stdout).error.code], [4, "no-reply"]);
   });
