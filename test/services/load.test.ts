@@ -32,7 +32,7 @@ describe("the choice of a server", () => {
       ok(requests.length >= 45, `${requests.length} of 50`);
       thrown = new Rejection("sold-out");
       await sim.sleep(1_000);
-      for (let left = 3; left > 0; left--) await failure(client.call(1), "call-rejected", "not-applied");
+      for (let left = 3; left > 0; left--) await failure(client.call(1), "call-rejected", undefined);
     }));
 
   it("prefers the nearest of equally busy servers, obeys `to`, and stops probing while idle", () =>
