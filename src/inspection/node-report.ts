@@ -120,8 +120,9 @@ const serviceReport = object({
   name: text,
   /** `server` or `caller`. */
   role: text,
-  /** Calls that a server has started or a caller has finished, and those of them that failed. A `Rejection` is not a failure. */
+  /** Calls that a server has started or a caller has finished. */
   calls: number,
+  /** Handlers that failed, or calls that got no answer. A `Rejection` is not a failure. */
   failed: number,
   /** Handlers that are running, or calls that were sent and wait for their reply. */
   inFlight: number,

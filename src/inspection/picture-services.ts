@@ -9,6 +9,8 @@ export interface PictureService {
   /** Calls that its current servers have started, and those of them whose handler failed. A `Rejection` is not a failure. */
   readonly calls: number;
   readonly failed: number;
+  /** Calls of its current callers that ended with `no-reply`, `no-server` or `overloaded`. */
+  readonly unanswered: number;
   /** Handlers that are running. */
   readonly inFlight: number;
   /** Calls that wait at their callers for a server. */
@@ -44,6 +46,7 @@ export function pictureServices(
         callers: namesOf(callers),
         calls: sum(servers, "calls"),
         failed: sum(servers, "failed"),
+        unanswered: sum(callers, "failed"),
         inFlight: sum(servers, "inFlight"),
         queued: sum(callers, "queued"),
       };

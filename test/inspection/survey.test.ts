@@ -91,11 +91,10 @@ describe("a visitor", () => {
     const client = bob.services.connect(Quote);
     for (const what of ["ok", "ok", "reject", "throw"]) await client.call(what).catch(() => {});
     await client.call("ok", { signal: AbortSignal.abort("any text") }).catch(() => {});
-    for (let count = 0; count < 3; count++) void client.call("hold");
+    for (let count = 0; count < 3; count++) client.call("hold").catch(() => {});
     await simulation.until(() => ada.metrics().includes('service="quote"} 5'), 1_000);
-    deepEqual((await look()).services, [
-      { name: "quote", servers: ["ada"], callers: ["bob"], calls: 5, failed: 1, inFlight: 1, queued: 2 },
-    ]);
+    const counts = { calls: 5, failed: 1, unanswered: 0, inFlight: 1, queued: 2 };
+    deepEqual((await look()).services, [{ name: "quote", servers: ["ada"], callers: ["bob"], ...counts }]);
     const seriesOf = (text: string): string[] =>
       (text.match(/(?<=^mosaik_service_)(?!.*_(bucket|sum)).*/gm) ?? []).map((line) =>
         line.replace(/\{.*?(?:result="(.*?)",)?service="quote"\}/, " $1").replace("  ", " "),
@@ -105,6 +104,8 @@ describe("a visitor", () => {
       ...["call_seconds_count 4", "calls_in_flight 1", "calls_queued 2", "calls_total aborted 1"],
       ...["calls_total call-failed 1", "calls_total call-rejected 1", "calls_total ok 2", "servers 1"],
     ]);
+    await simulation.sleep(10_000);
+    deepEqual((await look()).services[0]?.unanswered, 3);
     await client.close();
     deepEqual([seriesOf(bob.metrics()), (await look()).services[0]?.callers], [[], []]);
   });

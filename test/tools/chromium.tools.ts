@@ -329,7 +329,7 @@ function largePicture(groupCount: number, nameLength: number): PagePicture {
     })),
   }));
   const services = Array.from({ length: 3 }, (_, at) => ({
-    ...{ name: nameOf("service", at), calls: 1_000_000, failed: at, inFlight: 12, queued: at },
+    ...{ name: nameOf("service", at), calls: 1_000_000, failed: at, unanswered: at, inFlight: 12, queued: at },
     servers: nodes.slice(0, at * 5).map(({ name }) => name),
     callers: nodes.map(({ name }) => name),
   }));

@@ -8,6 +8,7 @@ const WIDTH = 100;
 const EVENTS_MAX = 12;
 /** A service with more servers shows their number. `--json` has all names. */
 const SERVERS_MAX = 3;
+const SERVICE_COLUMNS = ["SERVICE", "SERVERS", "CALLS", "FAILED", "UNANSWERED", "IN FLIGHT", "QUEUED"];
 const MARK: Readonly<Record<"down" | "degraded", string>> = { down: "✗", degraded: "!" };
 
 /** Formats the output of `mosaik status`. Line breaks in text from nodes are escaped. */
@@ -21,8 +22,7 @@ export function statusText(network: string, picture: Picture, atMs: number): str
   if (lines.length > 0) parts.push(lines.join("\n"));
   if (notes.length > 0) parts.push(notes.map((note) => wrapped(`· ${note}`)).join("\n"));
   if (groups.length > 0) parts.push(table([["GROUP", "LEADER", "VOTERS", "LAG", "WRITES/S"], ...groups.map(groupRow)]));
-  if (services.length > 0)
-    parts.push(table([["SERVICE", "SERVERS", "CALLS", "FAILED", "IN FLIGHT", "QUEUED"], ...services.map(serviceRow)]));
+  if (services.length > 0) parts.push(table([SERVICE_COLUMNS, ...services.map(serviceRow)]));
   if (nodes.length > 0) {
     parts.push(table([["NODE", "ADDRESS", "UP", "MEMORY", "DISK FREE"], ...nodes.map((node) => nodeRow(node, atMs))]));
   }
@@ -54,9 +54,9 @@ function groupRow({
   ];
 }
 
-function serviceRow({ name, servers, calls, failed, inFlight, queued }: PictureService): readonly string[] {
+function serviceRow({ name, servers, calls, failed, unanswered, inFlight, queued }: PictureService): readonly string[] {
   const names = servers.length > SERVERS_MAX ? `${servers.length} nodes` : servers.join(", ");
-  return [name, names || "none", ...[calls, failed, inFlight, queued].map(String)];
+  return [name, names || "none", ...[calls, failed, unanswered, inFlight, queued].map(String)];
 }
 
 function nodeRow(

@@ -2,6 +2,8 @@ import type { ServiceFigures } from "../../services/index.ts";
 import type { NodeReport, ServiceReport } from "../node-report.ts";
 
 const SERVICES_MAX = 128;
+/** The errors that no server counts. */
+const UNANSWERED = ["no-reply", "no-server", "overloaded"];
 
 /** The services of this node, once for each role that it has in them. */
 export function reportServices(
@@ -15,7 +17,7 @@ export function reportServices(
       all.push({ name, role: "server", calls, failed, inFlight: running, queued: 0 });
     }
     if (clients.length > 0) {
-      const failed = figures.callsFailed - (figures.callErrors.get("call-rejected") ?? 0);
+      const failed = UNANSWERED.reduce((total, code) => total + (figures.callErrors.get(code) ?? 0), 0);
       all.push({ name, role: "caller", calls: figures.calls, failed, inFlight: sent, queued: waiting });
     }
   }

@@ -5,6 +5,7 @@ const SHOWN = 12;
 const COUNTS = [
   ["Total calls", "calls"],
   ["Total failed", "failed"],
+  ["Unanswered", "unanswered"],
   ["In flight", "inFlight"],
   ["Queued", "queued"],
 ] as const;
