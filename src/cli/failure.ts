@@ -30,7 +30,7 @@ export function failureOf(error: unknown): CliFailure {
   if (cause instanceof Error && cause.name === "TicketObjection")
     return new CliFailure(EXIT.unreachable, "no-ticket", cause.message);
   const { message = String(error), code = "failed", outcome } = (error ?? {}) as Partial<CliFailure> & FromLibrary;
-  return new CliFailure(exitCodeOf(code, outcome), code, message);
+  return new CliFailure(exitCodeOf(code, outcome), code, message, outcome === undefined ? {} : { outcome });
 }
 
 interface FromLibrary {

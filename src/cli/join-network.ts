@@ -6,6 +6,11 @@ import { CliFailure, wrongUsage } from "./failure.ts";
 import type { Settings } from "./settings.ts";
 import { adviceIfRefused } from "./visit-network.ts";
 
+const ADVICE = {
+  "no-node": "start a node there, or check `--at` or MOSAIK_BOOTSTRAP",
+  "different-network": "check `--network` or MOSAIK_NETWORK",
+} as const;
+
 interface JoinOptions {
   /** The address where this process listens. Default: a free port, on loopback if all bootstrap addresses are there. */
   readonly listen?: string | undefined;
@@ -98,9 +103,12 @@ async function findPeer(
     const [problem] = [...problems.filter(({ code }) => code === "refused"), ...problems];
     // The library's message suggests options that the CLI does not have.
     const diagnosis = problem && diagnosisOf(problem);
-    const reason = diagnosis?.summary ?? problem?.message ?? `no node answered at ${addresses.join(", ")}`;
     if (diagnosis?.code === "not-admitted")
       throw new CliFailure(EXIT.unreachable, diagnosis.code, `${diagnosis.summary}. ${adviceIfRefused(hasTickets)}`);
+    const reason =
+      diagnosis === undefined
+        ? (problem?.message ?? `no node answered at ${addresses.join(", ")}: ${ADVICE["no-node"]}`)
+        : `${diagnosis.summary}: ${ADVICE[diagnosis.code]}`;
     throw new CliFailure(EXIT.unreachable, problem?.code ?? "no-answer", reason);
   }
 }

@@ -1,7 +1,7 @@
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { nearestName } from "../env/index.ts";
-import type { CliCommand, CliOptions } from "./cli-command.ts";
-import { wrongUsage } from "./failure.ts";
+import { type CliCommand, type CliOptions, EXIT } from "./cli-command.ts";
+import { CliFailure, wrongUsage } from "./failure.ts";
 import { JSON_OPTION, NETWORK_OPTIONS } from "./settings.ts";
 
 export interface Parsed {
@@ -46,6 +46,9 @@ export function parseCall(command: CliCommand, args: readonly string[]): Parsed 
   const runsProgram = command.parameters.endsWith("-- COMMAND");
   const given = runsProgram ? positionals : [...positionals, ...rest];
   checkCount(command, given.length);
+  const [named] = /^(SERVICE|STREAM)\b/.exec(command.parameters) ?? [];
+  if (named !== undefined && given[0] === "")
+    throw new CliFailure(EXIT.usage, "bad-option", `${named} is empty: ${usageOf(command)}`);
   if (runsProgram && rest.length === 0)
     throw wrongUsage(`specify the command to run after \`--\`: ${usageOf(command)}`);
   const defaults = Object.entries(options).map(([name, { type }]) => [name, type === "boolean" ? false : undefined]);
@@ -58,6 +61,13 @@ export function parseCall(command: CliCommand, args: readonly string[]): Parsed 
 
 export function usageOf({ name, parameters }: CliCommand): string {
   return `mosaik ${name} ${parameters}`.trimEnd();
+}
+
+function usageWithDashes(command: CliCommand): string {
+  const { name, parameters } = command;
+  return parameters === "" || parameters.includes("--")
+    ? usageOf(command)
+    : `mosaik ${name} [OPTIONS] -- ${parameters}`;
 }
 
 function readOptions(
@@ -93,7 +103,7 @@ function explain(
   return wrongUsage(
     isOption
       ? `\`mosaik ${command.name}\` has no option \`${unknown}\`: ${advice}`
-      : `an argument that starts with \`-\` needs \`--\` before it: ${usageOf(command)}`,
+      : `an argument that starts with \`-\` needs \`--\` before it: ${usageWithDashes(command)}`,
   );
 }
 

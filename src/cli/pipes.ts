@@ -17,6 +17,12 @@ export function isStandardInput(path: string): boolean {
   return path === "-" || descriptorOf(path) === 0;
 }
 
+/** Whether the shell has redirected a pipe or a file to standard input. */
+export function hasPipedInput(): boolean {
+  const stats = fstatSync(0);
+  return stats.isFIFO() || stats.isFile();
+}
+
 export function isStandardOutput(path: string): boolean {
   return path === "-" || descriptorOf(path) === 1;
 }

@@ -42,11 +42,12 @@ export function needsTags(value: unknown): boolean {
 
 /** Reads a value that a user typed. @throws `CliFailure`, without the value, which may be a secret */
 export function parseValue(what: string, text: string, isTyped: boolean): unknown {
+  const json = text.replace(/^\ufeff/, "");
   let value: unknown;
   try {
-    value = JSON.parse(text.replace(/^\ufeff/, ""));
-  } catch {
-    throw wrongUsage(`${what} is not valid JSON: write a string as '"text"', and an object as '{"key": 1}'`);
+    value = JSON.parse(json);
+  } catch (error) {
+    throw wrongUsage(`${what} is not valid JSON: ${adviceOnJson(json, error)}`);
   }
   // Without its escapes, a string ends at the next quote.
   for (const [token] of text.replace(/\\./g, "").matchAll(/"[^"]*"|-?\d[\d.eE+-]*/g)) {
@@ -55,6 +56,20 @@ export function parseValue(what: string, text: string, isTyped: boolean): unknow
     throw wrongUsage(`${what} contains a number that is too large or too precise for a JavaScript number: ${fix}`);
   }
   return isTyped ? untagged(what, value) : value;
+}
+
+/** Takes only the position from the parser's message, which may quote the text. */
+function adviceOnJson(text: string, error: unknown): string {
+  if (text.trim() === "") return `it is empty; write an empty string as '""'`;
+  if (text.includes("\0")) return "it contains NUL bytes, so it may be UTF-16; convert it to UTF-8";
+  if (/^\s*'.*'\s*$/s.test(text)) return `remove the single quotes around it; in cmd.exe, write "{\\"key\\": 1}"`;
+  if (text.startsWith("@")) return "`@FILE` is not supported; pass the content of the file";
+  const [, where, position] = /(in|after) JSON at position (\d+)(?: \(line.*\))?$/.exec(String(error)) ?? [];
+  const at = `character ${Number(position) + 1}`;
+  if (where === "after")
+    return `more text follows the first value, at ${at}; pass one value, and put a string in double quotes`;
+  const advice = `write a string as '"text"', and an object as '{"key": 1}'`;
+  return where === undefined ? advice : `${advice} (the error is at ${at})`;
 }
 
 /** The number that a decimal text stands for. Undefined for other texts, if digits would be lost, and for an integer that may be a 64-bit id. */

@@ -46,7 +46,7 @@ export type KeyedProblem = Problem & {
 
 /** Lets the CLI recognize a problem without parsing its message, and give its own advice. Not part of the public `Problem`, and never sent. */
 export interface Diagnosis {
-  readonly code: "not-admitted" | "no-listen";
+  readonly code: "not-admitted" | "no-node" | "different-network";
   /** The message without the advice that applies only to applications. */
   readonly summary: string;
 }

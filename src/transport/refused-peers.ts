@@ -35,7 +35,8 @@ export class RefusedPeers {
     const refused = close.by === "us" ? "was rejected by this node" : "rejected this node";
     if (close.code === CLOSE.differentNetwork) {
       const fix = "use the same network name in `Network.create` on both nodes, or remove the address from `bootstrap`";
-      this.report(ends, close, `the node at ${address} is in a different network: ${fix}`);
+      const summary = `the node at ${address} is in a different network`;
+      this.report(ends, close, `${summary}: ${fix}`, { code: "different-network", summary });
     } else if (close.code === CLOSE.invalidProof) {
       this.report(ends, close, `the node at ${address} ${refused} because ${differenceOf(close)}`);
     } else this.#onOther(ends, close, refused);

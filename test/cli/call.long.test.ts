@@ -30,6 +30,15 @@ describe("mosaik call", () => {
     deepEqual(requests.splice(0), [{ cents: 5n }]);
   });
 
+  it("reads UTF-16, and rejects Latin-1 instead of changing it", async () => {
+    const exitCodes = [Buffer.from('\ufeff"é"', "utf16le"), Buffer.from('"é"', "latin1")].map(async (input) => {
+      const child = startMosaik(["call", "echo", "-"], { env, stdio: "pipe" });
+      child.stdin?.end(input);
+      return (await endOf(child)).exitCode;
+    });
+    deepEqual([await Promise.all(exitCodes), requests.splice(0)], [[0, 2], ["é"]]);
+  });
+
   it("calls with no request, and prints nothing for no reply", async () => {
     const { exitCode, stdout, stderr } = await mosaik(["call", "echo"], env);
     deepEqual([exitCode, stdout, stderr, requests.splice(0)], [0, "", "", [undefined]]);
@@ -64,13 +73,14 @@ describe("mosaik call", () => {
     match(busy.stderr, /^mosaik: all servers of `full` are busy/);
     match(denied.stderr, /^mosaik: the servers of `private` do not allow this caller/);
     match(unserved.stderr, /^mosaik: no reachable node serves `ecko`/);
-    deepEqual([late.exitCode, JSON.parse(late.stdout).error.code], [4, "no-reply"]);
+    const { code, outcome } = JSON.parse(late.stdout).error;
+    deepEqual([late.exitCode, code, outcome], [4, "no-reply", "unknown"]);
   });
 });
 
 it("mosaik status lists the services", async () => {
   node.services.connect(defineService("missing\n\u001b[2J"));
   const { stdout } = await mosaik(["status"], env);
-  match(stdout, /^SERVICE +SERVERS +CALLS +FAILED +IN FLIGHT +QUEUED\necho +ada +\d+ +\d+ +0 +0$/m);
-  match(stdout, /^missing\\n\\u001b\[2J +none +0 +0 +0 +0$/m);
+  match(stdout, /^SERVICE +SERVERS +CALLS +FAILED +UNANSWERED +IN FLIGHT +QUEUED\necho +ada +\d+ +\d+ +0 +0 +0$/m);
+  match(stdout, /^missing\\n\\u001b\[2J +none +0 +0 +0 +0 +0$/m);
 });

@@ -90,6 +90,18 @@ describe("mosaik send", () => {
     deepEqual([await consumer.receive(), await consumer.receive()], [1, 2]);
   });
 
+  it("reads UTF-16, and stops at a line that is not UTF-8 even if its input stays open", async () => {
+    const consumer = service.streams.consume(defineStream<unknown>("encoded"));
+    const start = () => startMosaik(["send", "encoded"], { env, stdio: "pipe" });
+    const [wide, latin] = [start(), start()];
+    wide.stdin?.end(Buffer.from('\ufeff"é"\r\n', "utf16le"));
+    latin.stdin?.write(Buffer.concat([Buffer.from('"é"\n'), Buffer.from('"é"\n', "latin1")]));
+    const ends = await Promise.all([endOf(wide), endOf(latin)]);
+    deepEqual([ends[0].exitCode, ends[1].exitCode], [0, 2]);
+    match(ends[1].stderr, /line 2 is not valid UTF-8.*\n1 value was sent/);
+    deepEqual([await consumer.receive(), await consumer.receive()], ["é", "é"]);
+  });
+
   it("gives up after an explicit `--timeout` if a consumer stops reading", async () => {
     await using _unread = service.streams.consume(defineStream<unknown>("unread"));
     const child = startMosaik(["send", "unread", "--timeout", "1s"], { env, stdio: "pipe" });
@@ -119,7 +131,7 @@ describe("mosaik send", () => {
 describe("a network that cannot be asked", () => {
   const rows: readonly (readonly [what: string, change: object, code: string, said: RegExp])[] = [
     ["another secret", { MOSAIK_SECRET: "another secret of this test" }, "refused", /secret/],
-    ["another name", { MOSAIK_NETWORK: "shap" }, "refused", /a different network/],
+    ["another name", { MOSAIK_NETWORK: "shap" }, "refused", /a different network: check `--network`/],
   ];
   for (const [what, change, code, said] of rows) {
     it(`ends with 3 at once: ${what}`, async () => {
@@ -137,7 +149,7 @@ describe("a network that cannot be asked", () => {
     await beacon.close();
     const { exitCode, stderr } = await mosaik(["listen", "x", "--at", gone, "--timeout", "100ms"], env);
     equal(exitCode, 3);
-    match(stderr, /^mosaik: /);
+    match(stderr, /^mosaik: no node answered at .*`--at`/);
     equal((await mosaik(["listen", "x"], { MOSAIK_NETWORK: "shop" })).exitCode, 2);
     equal((await mosaik(["listen", "x"], { MOSAIK_BOOTSTRAP: address })).exitCode, 2);
   });

@@ -1,9 +1,12 @@
+import { buffer } from "node:stream/consumers";
 import { LIMITS, MosaikError } from "../../env/index.ts";
+import { HOW_TO_SHOW } from "../../settings/index.ts";
 import { defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
+import { fromUtf16, utf8Text } from "../input-text.ts";
 import { asPeer } from "../join-network.ts";
 import { jsonText } from "../output.ts";
-import { isStandardInput, readPipe } from "../pipes.ts";
+import { hasPipedInput, isStandardInput, readPipe } from "../pipes.ts";
 import { parseValue, TYPED_OPTION, tagged } from "../typed-json.ts";
 
 /** JSON takes more bytes than the encoded request, whose size the library checks. */
@@ -14,9 +17,9 @@ export const callService = defineCommand({
   parameters: "SERVICE [JSON]",
   summary: "calls a service and prints its reply",
   details: `
-JSON is the request, and \`-\` reads it from standard input. Without it, the call has no
-request. \`--timeout\` covers the wait for a server and for its reply. A call that may
-have started is never repeated.
+JSON is the request. Pass \`-\` to read it from standard input, or omit the argument to
+send no request. \`--timeout\` covers the wait for a server and for its reply. A call that
+may have started is never repeated. If the servers require tags, set MOSAIK_TAGS.
 
 Exit codes: 1 the service rejected the call, 2 the request is invalid, 3 no server took
 the call, 4 the handler failed or did not reply in time, so the outcome is unknown.`,
@@ -26,6 +29,8 @@ the call, 4 the handler failed or did not reply in time, so the outcome is unkno
   async run(call) {
     const { values, settings, signals, output } = call;
     const [name = "", text] = call.arguments;
+    if (text === undefined && hasPipedInput())
+      output.note("mosaik: standard input is ignored: pass `-` to read the request from it");
     const json = text !== undefined && isStandardInput(text) ? await readInput(signals.asked) : text;
     const request = json === undefined ? undefined : parseValue("the request", json, values.typed);
     const shown = (value: unknown): unknown => (values.typed ? tagged(value) : value);
@@ -54,7 +59,7 @@ async function readInput(signal: AbortSignal): Promise<string> {
       throw wrongUsage(`standard input has more than ${INPUT_BYTES_MAX} bytes: send a smaller request`);
     chunks.push(chunk);
   }
-  return Buffer.concat(chunks).toString();
+  return utf8Text("the request", await buffer(fromUtf16().end(Buffer.concat(chunks))));
 }
 
 /** The library's messages suggest options that the CLI does not have. */
@@ -63,20 +68,20 @@ function failureOfCall(error: unknown, name: string, shown: (value: unknown) => 
     const { reason, data } = error.details;
     const fields = data === undefined ? { reason } : { reason, data: shown(data) };
     const message = `\`${name}\` rejected the call: ${reason}${data === undefined ? "" : ` ${jsonText(shown(data))}`}`;
-    return new CliFailure(EXIT.no, error.code, message, fields);
+    return new CliFailure(EXIT.no, error.code, message, { ...fields, outcome: error.outcome });
   }
   if (MosaikError.is(error, "schema-rejected")) {
     const { issues } = error.details;
     const texts = issues.map(({ path = [], message }) => `${["request", ...path].join(".")}: ${message}`);
     const message = `the request does not match the schema of \`${name}\`: ${texts.join("; ")}`;
-    return new CliFailure(EXIT.usage, error.code, message, { issues });
+    return new CliFailure(EXIT.usage, error.code, message, { issues, outcome: error.outcome });
   }
   if (!MosaikError.is(error, "no-server")) return error;
   const { reason } = error.details;
   const messages = {
     none: `no reachable node serves \`${name}\`: check the name, which \`mosaik status\` lists, or raise \`--timeout\``,
     busy: `all servers of \`${name}\` are busy: try again, or raise \`--timeout\``,
-    "not-allowed": `the servers of \`${name}\` do not allow this caller: it needs the tickets or tags that their \`require\` asks for`,
+    "not-allowed": `the servers of \`${name}\` do not allow this caller: check their \`require\`, then set MOSAIK_TAGS to add tags, or ${HOW_TO_SHOW}`,
   };
-  return new CliFailure(EXIT.unreachable, error.code, messages[reason], { reason });
+  return new CliFailure(EXIT.unreachable, error.code, messages[reason], { reason, outcome: error.outcome });
 }

@@ -1,8 +1,10 @@
 import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
 import { LIMITS, realEnv, withTimeout } from "../../env/index.ts";
 import type { Network, Producer } from "../../index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
+import { fromUtf16, utf8Text } from "../input-text.ts";
 import { asPeer } from "../join-network.ts";
 import { isStandardInput } from "../pipes.ts";
 import { durationMs } from "../settings.ts";
@@ -62,19 +64,24 @@ interface LinesRead {
 }
 
 /** Values from standard input, up to the first invalid line. Each one is sent before the next line is read. */
-async function* linesOf(input: NodeJS.ReadableStream, isTyped: boolean, read: LinesRead): AsyncGenerator<unknown> {
+async function* linesOf(source: Readable, isTyped: boolean, read: LinesRead): AsyncGenerator<unknown> {
   let number = 0;
-  for await (const line of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY })) {
-    number++;
-    if (line.trim() === "") continue;
-    try {
-      yield parseValue(`line ${number}`, line, isTyped);
+  // Latin-1 preserves the bytes, so that each line is validated separately.
+  const input = source.pipe(fromUtf16()).setEncoding("latin1");
+  source.once("error", (error) => input.destroy(error));
+  try {
+    for await (const bytes of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY })) {
+      const what = `line ${++number}`;
+      const line = utf8Text(what, Buffer.from(bytes, "latin1"));
+      if (line.trim() === "") continue;
+      yield parseValue(what, line, isTyped);
       read.values++;
-    } catch (error) {
-      if (read.values === 0 || !(error instanceof CliFailure)) throw error;
-      read.invalid = error.message;
-      return;
     }
+  } catch (error) {
+    if (read.values === 0 || !(error instanceof CliFailure)) throw error;
+    read.invalid = error.message;
+  } finally {
+    source.unpipe(input);
   }
 }
 

@@ -367,9 +367,9 @@ export class BootstrapAddresses {
     bootstrap.problem = fields.problem;
     // The problem `refused` says what to do then.
     if (isRefusedWith(cause, CLOSE.notAdmitted)) return this.#right(bootstrap);
-    const summary = problemText(bootstrap, cause);
-    const diagnosis = this.#mayLackListen(cause) ? ({ code: "no-listen", summary } as const) : undefined;
-    const text = diagnosis === undefined ? summary : withoutListenText(bootstrap, cause);
+    const summary = `no node answered at ${bootstrap.text} (${describeFailure(cause)})`;
+    const diagnosis = isRefusedWith(cause, CLOSE.undecided) ? undefined : ({ code: "no-node", summary } as const);
+    const text = (this.#mayLackListen(cause) ? withoutListenText : problemText)(bootstrap, cause);
     this.#init.problems.begin("no-bootstrap", bootstrap.text, text, { quietMs: QUIET_MS, diagnosis });
   }
 
