@@ -11,7 +11,8 @@ type Reason = ErrorDetails["no-server"]["reason"];
 const NO_SERVER: Readonly<Record<Reason, string>> = {
   none: "no server is reachable; check that a node serves it, and `bootstrap`",
   busy: "the servers are at capacity; add servers, raise their `concurrency`, or look for handlers that never return",
-  "not-allowed": "the `require` of the servers or of this client rules them out; check tags and tickets",
+  "not-allowed":
+    "the `require` of the servers or of this client rules them out; check tags and tickets, and the network's `maxRttMs` on both nodes",
 };
 
 const FAILURES: Readonly<Record<number, string>> = {
