@@ -29,6 +29,18 @@ scenario("the rules of discovery and streams follow what a peer produces", async
   deepEqual(events, ["joined", "left", "joined", "left"]);
 });
 
+scenario("opening a stream emits no `changed`, and `discovery.get` has the current answer", async (nodes) => {
+  const [ada, bob] = [await nodes.start("ada"), await nodes.start("bob")];
+  await nodes.sleep(1_000);
+  const events: PeerEvent[] = [];
+  void (async () => {
+    for await (const event of ada.discovery.events()) events.push(event);
+  })();
+  bob.streams.produce(Prices);
+  await nodes.sleep(1_000);
+  deepEqual([events, hasPrices(ada.discovery.get(bob.peerId)!)], [[], true]);
+});
+
 scenario("a server's rule follows what its callers serve", async (nodes) => {
   const [Echo, Callback] = [defineService<string, string>("echo"), defineService("callback")];
   const [ada, bob] = [await nodes.start("ada"), await nodes.start("bob")];
@@ -73,5 +85,6 @@ scenario("a peer is still plain data, and shows neither the name nor the id of a
   deepEqual(structuredClone(peer), built);
   equal(JSON.stringify(peer), JSON.stringify(built));
   throws(() => Peer.hasJoined({ ...peer }, "vault"), { code: "bad-option", message: /discovery\.get/ });
+  throws(() => Peer.produces(undefined as never, "vault"), { code: "bad-option", message: /got undefined/ });
   throws(() => Peer.produces(peer, undefined as never), { code: "bad-option", details: { option: "stream" } });
 });

@@ -1,4 +1,4 @@
-import { badOption, checkName, type OneOrMore } from "../../env/index.ts";
+import { badOption, checkName, kindOf, type OneOrMore } from "../../env/index.ts";
 import { hash, type PeerId, UniqueId } from "../../identity/index.ts";
 import type { PeerEntry } from "../catalog/index.ts";
 import { asList } from "./options.ts";
@@ -21,6 +21,8 @@ export type Peer = Readonly<{
 /**
  * Tests what a peer runs, for use in `where` and `prefer`. Peers advertise only hashes of names, so you can test for a name but not list them. Like tags,
  * the answers are the peer's own claims, so use tickets for access control.
+ *
+ * The answers describe the moment at which the `Peer` object was created. `discovery.get(peer.id)` returns a current one.
  */
 export const Peer = {
   /** Whether the peer has a producer of this stream. @throws `bad-option` for a copy of a peer */
@@ -52,7 +54,9 @@ type ActivityKind = (typeof ACTIVITY_KINDS)[number];
 const ADVERTISES = Symbol.for("mosaik.peer/1");
 
 function advertises(peer: Peer, kind: ActivityKind, option: string, name: string): boolean {
-  const test: unknown = Reflect.get(Object(peer), ADVERTISES);
+  if (typeof peer !== "object" || peer === null)
+    throw badOption("peer", `must be a peer, got ${kindOf(peer)}: check that the peer was found before you test it`);
+  const test: unknown = Reflect.get(peer, ADVERTISES);
   if (typeof test !== "function")
     throw badOption(
       "peer",
