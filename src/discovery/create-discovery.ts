@@ -37,6 +37,8 @@ export interface DiscoveryOptions {
   readonly tickets?: readonly Ticket[];
   /** Which peers may join the network. Default: any peer that has the secret. */
   readonly require?: AdmissionRule;
+  /** The round-trip limit of the whole node. Default: `Infinity`. */
+  readonly maxRttMs?: number | undefined;
   /** Whether each link has proved a secret. Default: no. */
   readonly hasSecret?: () => boolean;
   readonly logger: Logger;
@@ -71,7 +73,7 @@ export interface DiscoveryService {
    * Applies `network.update`, after the endpoint has its new secrets and addresses. All rules check all peers again.
    * Resolves when their validators have answered or timed out.
    */
-  update(change: Options<Pick<DiscoveryOptions, "require" | "bootstrap">>): Promise<void>;
+  update(change: Options<Pick<DiscoveryOptions, "require" | "maxRttMs" | "bootstrap">>): Promise<void>;
   /** Announces the departure, closes all links, and cancels all waits. Resolves within a second. Idempotent. */
   close(): Promise<void>;
   /** The state as plain JSON, for debugging and tests. */
@@ -150,8 +152,8 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
   };
 }
 
-function start(driver: DiscoveryDriver, roundTrips: RoundTrips, { require }: DiscoveryOptions): void {
-  roundTrips.limit(require?.maxRttMs);
+function start(driver: DiscoveryDriver, roundTrips: RoundTrips, { maxRttMs }: DiscoveryOptions): void {
+  if (maxRttMs !== undefined) roundTrips.limit(maxRttMs);
   driver.start();
 }
 
@@ -160,7 +162,7 @@ async function update(
   roundTrips: RoundTrips,
   change: Parameters<DiscoveryService["update"]>[0],
 ): Promise<void> {
-  if (change.require !== undefined) roundTrips.limit(change.require.maxRttMs);
+  if (change.maxRttMs !== undefined) roundTrips.limit(change.maxRttMs);
   if (change.bootstrap !== undefined) driver.bootstrap.replace(checkBootstrap(change.bootstrap));
   driver.checkOwnAddresses();
   driver.retryRefused();

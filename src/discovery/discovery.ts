@@ -42,6 +42,9 @@ export type PeerCount = PeerRule & {
 /**
  * A change to a peer that matches the rule. `reset` means that the reader was too slow and missed events; call
  * `peers()` again.
+ *
+ * `changed` covers addresses, tags, attributes and `rttMs`, but not what the peer runs. To follow that, use
+ * `Peer.produces`, `serves` or `hasJoined` in the rule's `where`, which emits `joined` and `left`.
  */
 export type PeerEvent = Readonly<{ type: "joined" | "changed" | "left"; peer: Peer }> | Readonly<{ type: "reset" }>;
 
@@ -57,7 +60,7 @@ export interface Advertisement {
 export interface Discovery {
   /** This node, as others see it. */
   readonly self: Peer;
-  /** Returns the peer with this id, which may be this node, even if it exceeds the network's `require.maxRttMs`. */
+  /** Returns the peer with this id, which may be this node, even if it exceeds the network's `maxRttMs`. */
   get(id: PeerId): Peer | undefined;
   /**
    * Returns the other peers that match the rule, sorted by id. The lookup is local and synchronous, so `maxRttMs` only

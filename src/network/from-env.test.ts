@@ -115,12 +115,3 @@ test("a wrong variable is named, unless its option is overridden", async () => {
     equal((await optionsFromEnv({ secret: SECRET, require: {} }, variables)).options.secret, SECRET);
   }
 });
-
-test("a `require` with only `maxRttMs` keeps the admission rule of the variables", async () => {
-  const limit = { require: { maxRttMs: 20 } };
-  const keys = saved('{"kty":"oct","k":"MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY"}', "keys");
-  const { require } = (await optionsFromEnv(limit, { MOSAIK_REQUIRE_KEYS_FILE: keys })).options;
-  deepEqual([require?.maxRttMs, [require?.ticket ?? []].flat().length], [20, 1]);
-  deepEqual((await optionsFromEnv(limit, {})).options.require, limit.require);
-  await rejects(optionsFromEnv(limit, { MOSAIK_TICKET_PROGRAM: "get-token" }), /admit peers that have none/);
-});

@@ -10,8 +10,6 @@ import {
 } from "../settings/index.ts";
 import type { NetworkOptions } from "./options.ts";
 
-type Rule = NetworkOptions["require"];
-
 /**
  * The options of `Network.fromEnv`, and warnings for its logger. The variables of an overridden option are not read.
  *
@@ -22,7 +20,6 @@ export async function optionsFromEnv(
   variables?: Variables,
 ): Promise<{ readonly options: NetworkOptions; readonly warnings: readonly string[] }> {
   const settings = new NodeSettings(variables);
-  const hasOwnRule = isAdmissionRule(overrides.require);
   const options = {
     ...overrides,
     secret: overrides.secret ?? settings.secret,
@@ -32,25 +29,18 @@ export async function optionsFromEnv(
     workers: overrides.workers ?? settings.workers,
     tags: overrides.tags ?? tagsOf(settings),
     tickets: overrides.tickets ?? (await ticketSources(settings)),
-    require: hasOwnRule ? overrides.require : await ruleOf(settings, overrides.require),
+    require: overrides.require ?? (await ruleOf(settings)),
   };
   const hasTicketVariables = overrides.tickets === undefined && [options.tickets].flat().length > 0;
-  if (hasTicketVariables && !isAdmissionRule(options.require) && options.secret === undefined) {
+  if (hasTicketVariables && options.require === undefined && options.secret === undefined) {
     const danger = "this node would join with a ticket but admit peers that have none";
     throw wrongCall("require", `${danger}. Pass \`require\`, or ${HOW_TO_REQUIRE}`);
   }
   return { options, warnings: [...settings.warnings] };
 }
 
-/** False for a rule that has only `maxRttMs`. It keeps no peer out, so it must not replace the rule of the variables. */
-function isAdmissionRule(rule: Rule): boolean {
-  if (rule === undefined || rule === null) return false;
-  const { maxRttMs, ...rest } = rule;
-  return maxRttMs === undefined || Object.values(rest).some((value) => value !== undefined);
-}
-
-async function ruleOf(settings: NodeSettings, limit: Rule): Promise<Rule> {
+async function ruleOf(settings: NodeSettings): Promise<NetworkOptions["require"]> {
   const ticket = await ticketValidators(settings);
   refuseWholeIssuer(settings, "MOSAIK_REQUIRE");
-  return ticket.length === 0 ? (limit ?? undefined) : { ...limit, ticket };
+  return ticket.length === 0 ? undefined : { ticket };
 }

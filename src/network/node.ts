@@ -203,6 +203,7 @@ export class Node {
       endpoint: this.#endpoint,
       network: this.id,
       name: options.nodeName ?? host ?? "",
+      maxRttMs: options.maxRttMs,
       hasRandomPort: options.listen.endsWith(":0"),
       hasSecret: () => this.#endpoint.secrets.length > 0,
       onFailure: (cause) => this.#fail(cause),

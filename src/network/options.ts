@@ -83,12 +83,15 @@ export type NetworkOptions = Options<{
   tickets: OneOrMore<TicketSource>;
   /**
    * Which peers may join the network. Rejected peers are not told why. Use the same rule on all nodes. Default: any
-   * peer that has the `secret`.
-   *
-   * `maxRttMs` rejects no peer and does not affect groups. Instead, this node's streams, services and `discovery`
-   * queries skip a peer after three measurements in a row above the limit, until one is within it again.
+   * peer that has the `secret`. To limit the round-trip time, use the `maxRttMs` option next to `require`.
    */
   require: AdmissionRule;
+  /**
+   * This node's streams, services and `discovery` queries skip a peer after three round-trip times in a row above this
+   * limit, until one is within it again. The peer stays in the network, and groups ignore the limit. Default: `Infinity`,
+   * which also removes the limit in `update`.
+   */
+  maxRttMs: number;
   /**
    * The logger, such as `console` or pino. Default: warnings and errors to stderr, and more with `MOSAIK_LOG=debug`.
    * `false` disables logging.
@@ -114,12 +117,16 @@ export type NetworkOptions = Options<{
 }>;
 
 /** The options that `network.update` changes. An option that is missing or `undefined` keeps its value. */
-export type NetworkUpdate = Pick<NetworkOptions, "secret" | "require" | "tickets" | "advertise" | "bootstrap">;
+export type NetworkUpdate = Pick<
+  NetworkOptions,
+  "secret" | "require" | "maxRttMs" | "tickets" | "advertise" | "bootstrap"
+>;
 
 /** The checked options with their defaults. */
 export interface CheckedOptions {
   readonly secrets: readonly Secret[];
   readonly require: AdmissionRule;
+  readonly maxRttMs: number | undefined;
   readonly listen: string;
   readonly insecure: boolean;
   readonly advertise: readonly string[] | undefined;
@@ -168,6 +175,7 @@ const KNOWN = [
   "attributes",
   "tickets",
   "require",
+  "maxRttMs",
   "logger",
   "inspection",
   "workers",
@@ -194,7 +202,7 @@ export function checkArguments(name: string, options: NetworkOptions): void {
 export function checkNetworkOptions(name: string, options: NetworkOptions, defaultLogger: Logger): CheckedOptions {
   checkArguments(name, options);
   const secrets = secretsOf(options.secret);
-  const require = checkAdmissionRule("require", options.require, ["maxRttMs"]);
+  const require = checkAdmissionRule("require", options.require);
   const listen = asTyped(options.listen) ?? (keepsStrangersOut({ secrets, require }) ? "[::]:0" : "127.0.0.1:0");
   checkListen({ secrets, require, listen }, options.insecure);
   const advertise = checkAdvertise(options.advertise);
@@ -203,6 +211,7 @@ export function checkNetworkOptions(name: string, options: NetworkOptions, defau
     secrets,
     listen,
     require,
+    maxRttMs: checkMaxRtt(options.maxRttMs),
     insecure: options.insecure === true,
     advertise,
     bootstrap: checkBootstrapItems(options.bootstrap),
@@ -221,12 +230,12 @@ export function checkNetworkOptions(name: string, options: NetworkOptions, defau
 
 /** The part of the checked options that an update names. */
 export type CheckedUpdate = Options<
-  Pick<CheckedOptions, "secrets" | "require" | "tickets" | "advertise" | "bootstrap">
+  Pick<CheckedOptions, "secrets" | "require" | "maxRttMs" | "tickets" | "advertise" | "bootstrap">
 >;
 
 /** Checks the argument of `network.update` in isolation. @throws `bad-option` */
 export function checkNetworkUpdate(change: NetworkUpdate): CheckedUpdate {
-  const changeable = ["secret", "require", "tickets", "advertise", "bootstrap"];
+  const changeable = ["secret", "require", "maxRttMs", "tickets", "advertise", "bootstrap"];
   const fixed = KNOWN.filter((name) => !changeable.includes(name)).join(" ");
   checkFields(change, "change", changeable, {
     ...at(fixed, "changing it requires a restart"),
@@ -235,7 +244,8 @@ export function checkNetworkUpdate(change: NetworkUpdate): CheckedUpdate {
   const { secret, require, tickets, advertise, bootstrap } = change;
   return {
     secrets: secret === undefined ? undefined : secretsOf(secret),
-    require: require === undefined ? undefined : checkAdmissionRule("require", require, ["maxRttMs"]),
+    require: require === undefined ? undefined : checkAdmissionRule("require", require),
+    maxRttMs: checkMaxRtt(change.maxRttMs),
     tickets: tickets === undefined ? undefined : checkTicketSources(tickets),
     advertise: checkAdvertise(advertise),
     bootstrap: bootstrap === undefined ? undefined : checkBootstrapItems(bootstrap),
@@ -250,6 +260,12 @@ export function checkListen(options: Pick<CheckedOptions, "secrets" | "require" 
   const given = insecure === undefined ? "" : ` (got ${kindOf(insecure)})`;
   const message = `\`${listen}\` is reachable from other hosts; set a \`secret\`, or \`insecure: true\`${given}`;
   throw mosaikError("insecure-listen", message, { details: { address: listen } });
+}
+
+function checkMaxRtt(maxRttMs: unknown): number | undefined {
+  if (maxRttMs === undefined || (typeof maxRttMs === "number" && maxRttMs > 0)) return maxRttMs;
+  const given = typeof maxRttMs === "number" ? maxRttMs : kindOf(maxRttMs);
+  throw badOption("maxRttMs", `must be a positive number of milliseconds, or \`Infinity\` for no limit, got ${given}`);
 }
 
 /** Each node chooses its own tags, and a `where` may be a list of those to keep out. So only tickets count. */

@@ -313,9 +313,9 @@ scenario(
   "invalid rules are rejected immediately, and a node whose rule keeps outsiders out may listen anywhere",
   async (nodes) => {
     const validator = new Issuer(nodes).validator();
-    await rejects(nodes.start("ada", { require: { maxRttMs: 0 } }), {
+    await rejects(nodes.start("ada", { require: { maxRttMs: 5 } }), {
       code: "bad-option",
-      message: /require\.maxRttMs/,
+      message: /require\.maxRttMs.*the network's own `maxRttMs` option/,
     });
     await rejects(nodes.start("ada", { require: validator as never }), { message: /`\{ ticket: validator \}`/ });
     await rejects(nodes.start("ada", { require: { tickets: validator } as never }), {

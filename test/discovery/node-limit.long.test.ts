@@ -1,11 +1,11 @@
-// `require.maxRttMs` of a whole node.
-import { deepEqual, equal } from "node:assert/strict";
+// The `maxRttMs` of a whole node.
+import { deepEqual, equal, rejects } from "node:assert/strict";
 import { defineService, defineStream } from "../../src/index.ts";
 import { Counter, scenario } from "../groups/nodes.ts";
 
 const Words = defineStream<string>("words");
 const Echo = defineService<string, string>("echo");
-const NEAR = { require: { maxRttMs: 20 } };
+const NEAR = { maxRttMs: 20 };
 const SLOW_US = 30_000;
 
 scenario("a node skips a peer that stays slow, ignores a spike, and takes the peer back", async (nodes) => {
@@ -37,7 +37,7 @@ scenario("a node skips a peer that stays slow, ignores a spike, and takes the pe
   nodes.slownessUs = SLOW_US;
   await nodes.sleep(60_000);
   deepEqual([usesOfBob(), ada.status().peers, ada.discovery.get(bob.peerId)?.id], [0, 1, bob.peerId]);
-  equal(nodes.log.filter(({ message }) => message.includes("exceeds `require.maxRttMs`")).length, 1);
+  equal(nodes.log.filter(({ message }) => message.includes("exceeds the network's `maxRttMs`")).length, 1);
 
   nodes.slownessUs = 0;
   await nodes.sleep(90_000);
@@ -53,6 +53,51 @@ scenario("a group forms and writes among peers that are too far, and `update` li
   bob.groups.join("counter", { machine: Counter, expect: 2 });
   equal((await counter.execute({ add: 1 })).result, 1);
   const found = ada.discovery.when.found();
-  await ada.update({ require: {} });
+  await ada.update({ maxRttMs: Number.POSITIVE_INFINITY });
   equal((await nodes.within(100, found)).length, 1);
+});
+
+scenario("`update` changes the limit and the admission rule independently", async (nodes) => {
+  nodes.slownessUs = SLOW_US;
+  const ada = await nodes.start("ada", { require: { tags: "shop" }, tags: "shop" });
+  await nodes.start("bob", { tags: "shop" });
+  await nodes.start("eve");
+  await ada.update(NEAR);
+  await nodes.sleep(20_000);
+  deepEqual([ada.status().peers, ada.discovery.peers()], [1, []]);
+  await ada.update({ require: {} });
+  await nodes.sleep(60_000);
+  deepEqual([ada.status().peers, ada.discovery.peers()], [2, []]);
+  for (const maxRttMs of [0, Number.NaN, "20" as never]) {
+    await rejects(ada.update({ maxRttMs }), { details: { option: "maxRttMs" } });
+    await rejects(nodes.start("cy", { maxRttMs }), { details: { option: "maxRttMs" } });
+  }
+});
+
+scenario("a new limit applies without waiting for the next scheduled probe", async (nodes) => {
+  nodes.slownessUs = SLOW_US;
+  const ada = await nodes.start("ada", NEAR);
+  await nodes.start("bob");
+  await nodes.sleep(15_000);
+  const peersWith = async (maxRttMs: number): Promise<number> => {
+    await ada.update({ maxRttMs });
+    return ada.discovery.peers().length;
+  };
+  deepEqual([await peersWith(10), await peersWith(25), await peersWith(1_000)], [0, 0, 1]);
+  await nodes.sleep(1_000);
+  equal(await peersWith(20), 1);
+  await nodes.sleep(12_000);
+  deepEqual(ada.discovery.peers(), []);
+});
+
+scenario("`no-server` names the limit, whether the client or the server has it", async (nodes) => {
+  nodes.slownessUs = SLOW_US;
+  const [ada, bob] = [await nodes.start("ada", NEAR), await nodes.start("bob")];
+  const Other = defineService<string, string>("other");
+  bob.services.serve(Echo, (text) => text);
+  ada.services.serve(Other, (text) => text);
+  const clients = [ada.services.connect(Echo), bob.services.connect(Other)];
+  await nodes.sleep(15_000);
+  for (const client of clients)
+    await rejects(client.call("hi", { timeoutMs: 1_000 }), { code: "no-server", message: /network's `maxRttMs`/ });
 });

@@ -108,7 +108,7 @@ function isValidator(value: unknown): boolean {
 /**
  * Checks the rule of a network or a group, and copies it.
  *
- * @param more - further fields that it may have, which the caller checks. `maxRttMs` is rejected unless it is one of them
+ * @param more - further fields that it may have, which the caller checks
  * @throws `bad-option`
  */
 export function checkAdmissionRule(
@@ -118,14 +118,13 @@ export function checkAdmissionRule(
 ): AdmissionRule {
   if (isValidator(rule)) throw badOption(option, "must be a rule; pass a validator as `{ ticket: validator }`");
   const { tags, where, ticket, maxRttMs } = checkRule(option, rule, ["tags", "where", "ticket", "maxRttMs", ...more]);
-  if (maxRttMs !== undefined && !more.includes("maxRttMs")) {
+  if (maxRttMs !== undefined) {
     throw badOption(
       `${option}.maxRttMs`,
-      "is not supported for groups, because a latency spike would evict members: select them by `tags` instead",
+      "is only supported for streams and services, because a latency spike must not evict a peer: use the network's own `maxRttMs` option, or `tags`",
     );
   }
-  const copy = { tags: [...asList(tags)], where, ticket: [...asList(ticket)] };
-  return maxRttMs === undefined ? copy : { ...copy, maxRttMs };
+  return { tags: [...asList(tags)], where, ticket: [...asList(ticket)] };
 }
 
 /** Whether a rule can exclude a peer. */

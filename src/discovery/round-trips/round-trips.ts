@@ -58,9 +58,9 @@ export class RoundTrips {
   /** The round trips that were reported to users. Each is kept until the peer leaves. */
   readonly #toldMs = new Map<PeerId, number>();
   /** The `maxRttMs` of the whole node. */
-  #limitMs: number | undefined;
-  /** For each peer, how many of its latest measurements were above that limit. */
-  readonly #slowProbes = new Map<PeerId, number>();
+  #limitMs = Number.POSITIVE_INFINITY;
+  /** For each peer, how many of its latest measurements were above that limit, and the last of them. */
+  readonly #slowProbes = new Map<PeerId, { readonly count: number; readonly lastMs: number }>();
   #timer: Timer | undefined;
   #probes = 0;
   #failures = 0;
@@ -80,17 +80,24 @@ export class RoundTrips {
 
   /** Whether the peer's round trip has stayed above the node's limit. An unmeasured peer is not too far. */
   isTooFar(id: PeerId): boolean {
-    return (this.#slowProbes.get(id) ?? 0) >= SLOW_PROBES;
+    return (this.#slowProbes.get(id)?.count ?? 0) >= SLOW_PROBES;
   }
 
-  /** Sets the `maxRttMs` of the whole node. All peers are measured while there is one. A different limit discards the earlier verdicts. */
-  limit(maxRttMs: number | undefined): void {
+  /**
+   * Sets the `maxRttMs` of the whole node, and measures all peers now and for as long as it is finite. An excluded peer stays excluded if its last
+   * measurement also exceeds the new limit.
+   */
+  limit(maxRttMs: number): void {
     if (maxRttMs === this.#limitMs) return;
     this.#limitMs = maxRttMs;
     const far = this.#init.entries().filter(({ id }) => this.isTooFar(id));
-    this.#slowProbes.clear();
+    for (const [id, { lastMs }] of this.#slowProbes) {
+      if (!this.isTooFar(id) || lastMs <= maxRttMs) this.#slowProbes.delete(id);
+    }
+    // Dropping a peer discards its schedule, so the review probes it immediately.
+    for (const { id } of this.#init.entries()) this.#plan.drop(id);
     this.#review();
-    for (const entry of far) this.#init.onMeasured(entry);
+    for (const entry of far) if (!this.isTooFar(entry.id)) this.#init.onMeasured(entry);
   }
 
   measure(wants: (entry: PeerEntry) => boolean): () => void {
@@ -145,7 +152,7 @@ export class RoundTrips {
   }
 
   #judge(entry: PeerEntry): void {
-    if (this.#limitMs !== undefined) return this.#plan.want(entry.id, this.#nowMs);
+    if (Number.isFinite(this.#limitMs)) return this.#plan.want(entry.id, this.#nowMs);
     for (const { wants } of this.#needs) if (wants(entry)) return this.#plan.want(entry.id, this.#nowMs);
     this.#plan.drop(entry.id);
   }
@@ -190,8 +197,8 @@ export class RoundTrips {
   #note(id: PeerId, measuredMs: number): void {
     const entry = this.#init.entryOf(id);
     const wasTooFar = this.isTooFar(id);
-    const isSlow = entry !== undefined && measuredMs > (this.#limitMs ?? Number.POSITIVE_INFINITY);
-    if (isSlow) this.#slowProbes.set(id, (this.#slowProbes.get(id) ?? 0) + 1);
+    const isSlow = entry !== undefined && measuredMs > this.#limitMs;
+    if (isSlow) this.#slowProbes.set(id, { count: (this.#slowProbes.get(id)?.count ?? 0) + 1, lastMs: measuredMs });
     else this.#slowProbes.delete(id);
     const isTooFar = this.isTooFar(id);
     this.#plan.succeeded(id, this.#nowMs, isSlow && !isTooFar ? CONFIRM_MS : undefined);
@@ -206,8 +213,8 @@ export class RoundTrips {
     const { logger } = this.#init;
     const [peer, fields] = [describePeer(entry.id, entry), { rttMs, maxRttMs: this.#limitMs }];
     if (this.isTooFar(entry.id))
-      logger.warn(fields, `${peer} exceeds \`require.maxRttMs\`, so streams and services skip it`);
-    else logger.info(fields, `${peer} is within \`require.maxRttMs\` again`);
+      logger.warn(fields, `${peer} exceeds the network's \`maxRttMs\`, so streams and services skip it`);
+    else logger.info(fields, `${peer} is within the network's \`maxRttMs\` again`);
   }
 }
 
