@@ -1,17 +1,20 @@
 // An order book as a replicated state machine: orders arrive on one stream, a plain class matches them, and fills leave on another.
 //
-//   node --import tsx examples/order-book.ts
+//   node --import tsx examples/order-book.ts [TRADER]
+//
+// For a second member, set MOSAIK_EXPECT=2 for both. Start one with `--serve` and MOSAIK_LISTEN, and pass that address to the other in MOSAIK_BOOTSTRAP.
+import { randomUUID } from "node:crypto";
 import { command, defineMachine, defineStream, MosaikError, Network, Rejection } from "mosaik";
 import { z } from "zod";
 
 const Order = z.object({
-  id: z.number().int(),
+  id: z.string(),
   side: z.enum(["bid", "ask"]),
   price: z.number().int(),
   quantity: z.number().int().positive(),
 });
 type Order = z.output<typeof Order>;
-type Fill = Readonly<{ bid: number; ask: number; price: number; quantity: number }>;
+type Fill = Readonly<{ bid: string; ask: string; price: number; quantity: number }>;
 
 /** The matching logic. The state machine below is a thin wrapper around it. */
 class Book {
@@ -34,7 +37,7 @@ class Book {
     return fills;
   }
 
-  cancel(id: number): boolean {
+  cancel(id: string): boolean {
     const index = this.#open.findIndex((order) => order.id === id);
     return index >= 0 && this.#open.splice(index, 1).length === 1;
   }
@@ -56,63 +59,78 @@ const OrderBook = defineMachine("order-book", {
   state: () => new Book(),
   commands: {
     place: command(Order, (book, order) => book.place(order)),
-    cancel: (book, id: number) => book.cancel(id),
+    cancel: (book, id: string) => book.cancel(id),
   },
   queries: { top: (book) => ({ bid: book.best("bid"), ask: book.best("ask") }) },
 });
 
-// Streams deliver at most once, so a crash or a lost connection can drop an order or a fill. Only the book is replicated. A client that needs an
-// acknowledgement calls `book.execute` instead.
+// Streams deliver at most once, so a crash, a failover or a lost connection can drop an order or a fill. Only the book is replicated. A client that
+// needs an acknowledgement calls `book.execute` instead.
 const Orders = defineStream("orders", { schema: Order });
-const Fills = defineStream<Fill>("fills");
+/** `position` is that of the command that caused the fill. Together with the two order ids, it identifies the fill. */
+const Fills = defineStream<Fill & { readonly position: number }>("fills");
 
 const network = await Network.fromEnv("exchange");
-const book = network.groups.join("eth-usdc", { machine: OrderBook, expect: 1 });
+const book = network.groups.join("eth-usdc", { machine: OrderBook, expect: Number(process.env["MOSAIK_EXPECT"] ?? 1) });
 
-/** Places incoming orders in the book. Run it on one node, because every consumer of a stream gets every order. */
-async function placeOrders(): Promise<void> {
-  for await (const { value: order, missed } of network.streams.consume(Orders).messages()) {
+/** Places incoming orders in the book. */
+async function placeOrders(signal: AbortSignal): Promise<void> {
+  for await (const { value: order, missed } of network.streams.consume(Orders).messages({ signal })) {
     if (missed > 0) console.warn(`${missed} orders were lost`);
     try {
       await book.execute({ place: order });
     } catch (error) {
-      if (!MosaikError.is(error, "command-rejected")) throw error;
-      console.log(`order ${order.id} rejected: ${error.details.reason}`);
+      if (!MosaikError.is(error)) throw error;
+      if (error.code === "command-rejected") console.log(`order ${order.id} rejected: ${error.details.reason}`);
+      else console.warn(`order ${order.id} may be lost: ${error.message}`);
     }
   }
 }
 
 /** Publishes the fills of committed orders. Matching never waits for a subscriber: fills that no consumer can take are dropped. */
-async function publishFills(): Promise<void> {
-  const producer = network.streams.produce(Fills, { onlineWhen: { minimumOf: 0 }, lagging: "drop-oldest" });
-  for await (const entry of book.watch()) {
+async function publishFills(signal: AbortSignal): Promise<void> {
+  await using producer = network.streams.produce(Fills, { onlineWhen: { minimumOf: 0 }, lagging: "drop-oldest" });
+  for await (const entry of book.watch({ signal })) {
+    const { position } = entry;
     if (entry.type === "reset") console.warn("some fills were not published");
-    else if (entry.name === "place") await producer.sendMany(entry.result);
+    else if (entry.name === "place") await producer.sendMany(entry.result.map((fill) => ({ ...fill, position })));
   }
 }
 
-const exchange = Promise.all([placeOrders(), publishFills()]);
-
-// A trader. It needs only the two streams, so it could run on any node of the network.
-const fills = network.streams.consume(Fills);
-await fills.when.subscribed();
-await network.streams.produce(Orders).sendMany([
-  { id: 1, side: "ask", price: 101, quantity: 5 },
-  { id: 2, side: "ask", price: 100, quantity: 5 },
-  { id: 2, side: "ask", price: 100, quantity: 5 },
-  { id: 3, side: "bid", price: 101, quantity: 8 },
-]);
-
-let unfilled = 8;
-for await (const { bid, ask, quantity, price } of fills) {
-  console.log(`order ${bid} bought ${quantity} at ${price} from order ${ask}`);
-  unfilled -= quantity;
-  if (unfilled === 0) break;
+/** Only the leader uses the streams, because every member would get every order and see every fill. */
+async function runExchange(): Promise<void> {
+  await book.whileLeader(async ({ signal }) => {
+    // After a strong query, all earlier commands are applied. So `watch` sees neither the log replay of a restart nor the previous leader's fills.
+    await book.query("top", { consistency: "strong", signal });
+    await Promise.all([publishFills(signal), placeOrders(signal)]);
+  });
 }
 
-// Commands that are executed directly return their results.
-const { result } = await book.executeMany([{ cancel: 1 }, { place: { id: 4, side: "bid", price: 99, quantity: 10 } }]);
-console.log(`cancelled: ${result[0]}; fills: ${result[1].length}; top:`, (await book.query("top")).result);
+/** A trader, whose name makes its order ids unique. Sending orders and receiving fills needs only the streams, so it works on any node. */
+async function trade(name: string): Promise<void> {
+  const fills = network.streams.consume(Fills);
+  await fills.when.subscribed();
+  await network.streams.produce(Orders).sendMany([
+    { id: `${name}-1`, side: "ask", price: 101, quantity: 5 },
+    { id: `${name}-2`, side: "ask", price: 100, quantity: 5 },
+    { id: `${name}-2`, side: "ask", price: 100, quantity: 5 },
+    { id: `${name}-3`, side: "bid", price: 101, quantity: 8 },
+  ]);
 
-await network.close();
-await exchange;
+  let unfilled = 8;
+  for await (const { bid, ask, quantity, price } of fills) {
+    console.log(`order ${bid} bought ${quantity} at ${price} from order ${ask}`);
+    if (bid === `${name}-3`) unfilled -= quantity;
+    if (unfilled === 0) break;
+  }
+
+  // A member can also execute commands directly, and gets their results.
+  const order: Order = { id: `${name}-4`, side: "bid", price: 99, quantity: 10 };
+  const { result } = await book.executeMany([{ cancel: `${name}-1` }, { place: order }]);
+  console.log(`cancelled: ${result[0]}; fills: ${result[1].length}; top:`, (await book.query("top")).result);
+  await network.close();
+}
+
+process.once("SIGTERM", () => void network.close());
+const [argument = randomUUID().slice(0, 8)] = process.argv.slice(2);
+await Promise.all([runExchange(), argument === "--serve" ? undefined : trade(argument)]);

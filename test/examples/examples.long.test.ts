@@ -1,25 +1,40 @@
 import { deepEqual, equal, match } from "node:assert/strict";
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { connect } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { setTimeout } from "node:timers/promises";
-import { freePort, linesOf, spawnProgram } from "../children.ts";
+import { endOf, freePort, linesOf, spawnProgram } from "../children.ts";
 
 describe("the examples run as they are", () => {
-  it("order-book.ts matches a stream of orders, streams the fills, and ends", async () => {
-    const child = spawnProgram("examples/order-book.ts");
-    const closed = once(child, "close");
-    const lines: string[] = [];
-    for await (const line of linesOf(child)) lines.push(line);
-    deepEqual(lines, [
-      "order 2 rejected: duplicate-order",
-      "order 3 bought 5 at 100 from order 2",
-      "order 3 bought 3 at 101 from order 1",
-      "cancelled: true; fills: 0; top: { bid: 99, ask: undefined }",
-    ]);
-    deepEqual(await closed, [0, null]);
+  it("order-book.ts streams each fill once, also after a restart and with a second member", async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "mosaik-order-book-"));
+    t.after(() => rmSync(folder, { recursive: true, force: true }));
+    const trade = async (name: string, env: NodeJS.ProcessEnv): Promise<void> => {
+      const { exitCode, stdout, stderr } = await endOf(spawnProgram("examples/order-book.ts", [name], env));
+      equal(exitCode, 0, stderr);
+      // Only the leader reports the duplicate.
+      const lines = stdout.replace(`order ${name}-2 rejected: duplicate-order\n`, "").trim().split("\n");
+      deepEqual(lines, [
+        `order ${name}-3 bought 5 at 100 from order ${name}-2`,
+        `order ${name}-3 bought 3 at 101 from order ${name}-1`,
+        "cancelled: true; fills: 0; top: { bid: 99, ask: undefined }",
+      ]);
+    };
+    await trade("ada", { MOSAIK_DATA_DIR: folder });
+    await trade("bob", { MOSAIK_DATA_DIR: folder });
+
+    const address = `127.0.0.1:${await freePort()}`;
+    const member = spawnProgram("examples/order-book.ts", ["--serve"], { MOSAIK_EXPECT: "2", MOSAIK_LISTEN: address });
+    t.after(() => member.kill("SIGKILL"));
+    const ended = endOf(member);
+    await trade("cyd", { MOSAIK_EXPECT: "2", MOSAIK_BOOTSTRAP: address });
+    member.kill("SIGTERM");
+    equal((await ended).exitCode, 0);
   });
 
   it("cron-leader.ts runs its job while it leads, and ends when it is told to", async () => {

@@ -247,6 +247,9 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
   /**
    * Streams the commands that this member applies from now on. A `reset` event means that some were skipped, because
    * the consumer was slow or the member loaded a snapshot: query the state again.
+   *
+   * This includes old commands that the member replays from its log after a restart, or fetches to catch up. To skip
+   * them, await a strong `query` before you call `watch`. Every member sees every command.
    */
   watch(options?: Wait): Subscription<Applied<M> | Reset>;
   /**
