@@ -186,6 +186,21 @@ describe("mosaik beacon", () => {
     notEqual(await idOf(), id);
   });
 
+  it("rejects a `--data-dir` that holds groups or is a file", async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "mosaik-beacon-"));
+    t.after(() => rmSync(folder, { recursive: true, force: true }));
+    const voter = await Network.create("shop", { dataDir: folder, logger: false });
+    await voter.groups.join("orders", { expect: 1 }).when.online();
+    await voter.close();
+    const errorOf = async (dataDir: string): Promise<string> => {
+      const child = startMosaik(["beacon", "--listen", "127.0.0.1:0", "--data-dir", dataDir], { env });
+      child.stdout?.once("data", () => child.kill("SIGTERM"));
+      return (await endOf(child)).stderr;
+    };
+    match(await errorOf(folder), /holds the groups of another node/);
+    match(await errorOf(join(folder, "identity")), /^.*identity` is a directory/);
+  });
+
   it("lets nodes find each other, and ends in order", async () => {
     const child = startMosaik(["beacon", "--json"], {
       env: { ...env, MOSAIK_BOOTSTRAP: "", MOSAIK_LISTEN: "127.0.0.1:0" },

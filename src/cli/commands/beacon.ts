@@ -1,5 +1,8 @@
 import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { defineCommand, EXIT } from "../cli-command.ts";
+import { wrongUsage } from "../failure.ts";
 import { asPeer } from "../join-network.ts";
 
 export const beacon = defineCommand({
@@ -22,6 +25,12 @@ It ignores MOSAIK_DATA_DIR, which may belong to a service on the same host.`,
   },
   async run(call) {
     const dataDir = call.values["data-dir"];
+    const { GROUPS } = await import("../../storage/file/index.ts");
+    if (dataDir !== undefined && existsSync(join(dataDir, GROUPS))) {
+      throw wrongUsage(
+        `\`${dataDir}\` holds the groups of another node, and the beacon would take that node's id: pass a new directory as --data-dir`,
+      );
+    }
     return asPeer(call, { listen: call.settings.listen, dataDir, needsPeers: false }, async (network) => {
       const { addresses } = network.status();
       const lines = dataDir === undefined ? addresses : addresses.map((address) => `${network.peerId}@${address}`);

@@ -69,7 +69,8 @@ export async function openDataDirectory(env: Env, path: string): Promise<DataDir
   } catch (cause) {
     if (MosaikError.is(cause, "data-dir-locked")) throw cause;
     if (isNoRoom(cause)) throw startError(cause, directory);
-    throw mosaikError("storage-failed", "the data directory cannot be used", { details: { path: directory }, cause });
+    const message = `the data directory cannot be used: check that \`${directory}\` is a directory that this process may write to`;
+    throw mosaikError("storage-failed", message, { details: { path: directory }, cause });
   }
   return new LockedDirectory({ env, files, path: directory, lock, syncs });
 }

@@ -14,4 +14,5 @@ export { type FileSystem, isNoRoom, type OpenFile, type OpenMode, type Whereabou
 export { realFileSystem } from "./real-file-system.ts";
 export type { SegmentSizes } from "./segment-space.ts";
 export { type SocketFolder, socketFolder } from "./socket-folder.ts";
+export { GROUPS } from "./store-folder.ts";
 export { groupsIn, hasBegun } from "./stored-groups.ts";
