@@ -210,6 +210,9 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
   watch(options: WatchOptions<K> = {}): Subscription<PriorityQueueChange<K, V> | Reset> {
     checkOptions(this.#access, METHOD.watch, options);
     const { initial, where = () => true, signal } = options;
+    if (initial !== undefined && typeof initial !== "boolean")
+      throw badOption("initial", `must be a boolean, got ${kindOf(initial)}`);
+    if (typeof where !== "function") throw badOption("where", `must be a function, got ${kindOf(where)}`);
     // Also throws if this member cannot serve reads yet.
     const now = this.#read();
     const eventOf = ({ type, item, position }: RankingChange) => ({ type, ...this.#ranked(item), position });

@@ -1,6 +1,6 @@
 // Applying the events of a priority queue's `watch` in order yields the queue, including the order of equal priorities.
-import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { definePriorityQueue, type PriorityQueue, type Ranked } from "../../src/collections/index.ts";
+import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
+import { defineMap, definePriorityQueue, type PriorityQueue, type Ranked } from "../../src/collections/index.ts";
 import { LIMITS } from "../../src/env/index.ts";
 import { scenario } from "../groups/nodes.ts";
 import { snapshotsOf, three } from "./members.ts";
@@ -105,3 +105,11 @@ scenario(
   },
   [1],
 );
+
+scenario("`watch` rejects options of the wrong type, except those that maps have always ignored", async (nodes) => {
+  const [ada] = await three(nodes);
+  const [scores, map] = [ada.collection(Scores), ada.collection(defineMap<string, string>("map"))];
+  throws(() => scores.watch({ initial: "yes" as never }), { details: { option: "initial" } });
+  throws(() => scores.watch({ where: 1 as never }), { details: { option: "where" } });
+  map.watch({ initial: "yes" as never, where: 1 as never });
+});
