@@ -356,8 +356,10 @@ export const LIMITS = {
   openCallsBytesMax: 128 * MiB,
   /** The default of `concurrency`. */
   serviceConcurrency: 1_024,
-  /** A server starts no call while the requests of its running calls have this size. */
+  /** A server starts no call while the decoded requests of its running calls take this much memory. */
   runningCallsBytesMax: 128 * MiB,
+  /** A call in a reserved slot still starts up to this much above that. */
+  reservedCallsExtraBytes: 64 * MiB,
   /** Messages of the same tick share a frame, up to this size. */
   serviceChunkBytes: 32 * KiB,
   serviceFrameBytesMax: 4 * MiB + 64 * KiB,
@@ -373,6 +375,8 @@ export const LIMITS = {
   handlerStuckAfterMs: 10_000,
   /** A closing network waits this long for running calls. */
   serviceDrainTimeoutMs: 5_000,
+  /** The running calls of a peer that no longer matches a service's `require` end after this time. */
+  revokedCallsGraceMs: 1_000,
 
   // ── socket.io ──
   /** One encoded broadcast, request or reply. */

@@ -13,7 +13,17 @@ import {
 /** The part of a link that streams and services use. Links to other nodes and links within this node both have it. */
 export type PeerLink = Pick<
   Link,
-  "remoteId" | "isOpen" | "sentBytes" | "queuedBytes" | "start" | "send" | "sendEncoded" | "pause" | "resume" | "close"
+  | "remoteId"
+  | "isOpen"
+  | "sentBytes"
+  | "queuedBytes"
+  | "isMidFrame"
+  | "start"
+  | "send"
+  | "sendEncoded"
+  | "pause"
+  | "resume"
+  | "close"
 >;
 
 export interface LocalLinkOptions {
@@ -43,6 +53,7 @@ export function localLinks(options: LocalLinkOptions): readonly [PeerLink, PeerL
 class LocalEnd implements PeerLink {
   other!: LocalEnd;
   readonly remoteId: PeerId;
+  readonly isMidFrame = false;
   readonly #scope: Scope;
   readonly #onBug: (cause: unknown) => void;
   #handlers: LinkHandlers | undefined;

@@ -39,7 +39,7 @@ import {
 import { type Identity, type PeerId, UniqueId } from "../identity/index.ts";
 import { offerInspection, peersWithoutFirstSecret } from "../inspection/server/index.ts";
 import { OperatorDesk, performTask } from "../operate/index.ts";
-import { ServiceRegistry, type Services } from "../services/index.ts";
+import { giveUpOnAbort, ServiceRegistry, type Services } from "../services/index.ts";
 import type { DataDirectory, DiskFigures, StorageFactory } from "../storage/index.ts";
 import { StreamRegistry, type Streams } from "../streams/index.ts";
 import { type CountingEndpoint, createEndpoint, type Transport } from "../transport/index.ts";
@@ -390,7 +390,8 @@ export class Node {
   /** Transfers leadership, announces the departure, and flushes all links. */
   close(wait: Wait = {}): Promise<void> {
     this.#closing ??= this.#close(undefined);
-    return allowUnhandled(waitForClose(this.#closing, wait), wait.signal);
+    const signal = giveUpOnAbort(wait, this.#closing, () => this.#services.giveUp());
+    return allowUnhandled(waitForClose(this.#closing, wait), signal);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

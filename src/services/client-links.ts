@@ -1,5 +1,5 @@
 import { type AdmissionRule, asList, type Peer } from "../discovery/index.ts";
-import { LIMITS, type Scope } from "../env/index.ts";
+import { LIMITS, type Scope, type Timer } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import {
   type AdmissionEffect,
@@ -12,12 +12,12 @@ import { CLOSE } from "../wire/index.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, MessageOutbox, MessageReader } from "./messages.ts";
 import type { RunningCall } from "./running-call.ts";
+import type { SlotUser } from "./slots.ts";
 
 /** A server's link to one client. */
-export interface ClientLink {
+export interface ClientLink extends SlotUser {
   readonly link: PeerLink;
-  readonly outbox: MessageOutbox;
-  /** The calls whose handlers are running, by id. */
+  /** The calls that are queued or running, by id. */
   readonly calls: Map<number, RunningCall>;
   /** The number of `calls` that have not been aborted. */
   awaited: number;
@@ -25,6 +25,10 @@ export interface ClientLink {
   peer: Peer | undefined;
   /** Set once the link takes no more calls. It closes this way when `awaited` is 0. */
   end: { readonly code: number; readonly reason: string } | undefined;
+  /** Set once `drained` is sent. Calling it ends the wait for the client to read its replies. */
+  stopWaiting: (() => void) | undefined;
+  /** Set if the link has to close soon, even if its client is still reading replies. */
+  isHurried: boolean;
 }
 
 export interface ClientLinksOptions {
@@ -33,11 +37,13 @@ export interface ClientLinksOptions {
   readonly require: AdmissionRule;
   readonly concurrency: number;
   /** @throws DecodeError */
-  readonly onMessage: (client: ClientLink, message: MessageReader) => void;
+  readonly onFrame: (client: ClientLink, messages: MessageReader) => void;
   /** Called when a slow client has read its replies. */
   readonly onRoom: () => void;
   /** Called when a link stops taking calls. */
   readonly onDraining: (client: ClientLink) => void;
+  /** Called when a client that no longer matches the rule has had its time to finish. */
+  readonly onRevoked: (client: ClientLink) => void;
   readonly onClosed: (client: ClientLink) => void;
 }
 
@@ -62,7 +68,7 @@ export class ClientLinks {
       core: this.#admission,
       whose: { service: context.service.name, end: "server" },
       perform: (effect) =>
-        effect.type === "admit" ? this.#admit(effect.key) : this.drain(effect.key, effect.code, effect.reason),
+        effect.type === "admit" ? this.#admit(effect.key) : this.#revoke(effect.key, effect.code, effect.reason),
     });
     this.#unsubscribe = [
       directory.onChange(({ entry }) => this.#onPeer(entry.id)),
@@ -77,14 +83,21 @@ export class ClientLinks {
   }
 
   add(link: PeerLink): void {
-    const { context, onMessage, onRoom } = this.#o;
-    const outbox = new MessageOutbox(link);
-    const client: ClientLink = { link, outbox, calls: new Map(), awaited: 0, peer: undefined, end: undefined };
+    const { context, onFrame, onRoom } = this.#o;
+    const client: ClientLink = {
+      link,
+      outbox: new MessageOutbox(link),
+      calls: new Map(),
+      awaited: 0,
+      requestBytes: 0,
+      peer: undefined,
+      end: undefined,
+      stopWaiting: undefined,
+      isHurried: false,
+    };
     this.all.add(client);
     link.start({
-      onFrame: (kind, payload) => {
-        for (const message = new MessageReader(kind, payload); message.next(); ) onMessage(client, message);
-      },
+      onFrame: (kind, payload) => onFrame(client, new MessageReader(kind, payload)),
       onDrain: onRoom,
       onClose: () => this.#remove(client),
     });
@@ -98,7 +111,7 @@ export class ClientLinks {
   drain(client: ClientLink, code: number, reason: string): void {
     if (client.end !== undefined) return;
     client.end = { code, reason };
-    client.outbox.add(MESSAGE.draining);
+    client.outbox.add(MESSAGE.draining, 0, code);
     this.#o.onDraining(client);
     this.closeIfDrained(client);
   }
@@ -106,16 +119,42 @@ export class ClientLinks {
   /** Call it when `awaited` has decreased. */
   closeIfDrained(client: ClientLink): void {
     const { end, link, outbox } = client;
-    if (end === undefined || client.awaited > 0 || !link.isOpen) return;
+    if (end === undefined || client.awaited > 0 || client.stopWaiting !== undefined || !link.isOpen) return;
     // `drained` promises that unanswered calls did not start, so handlers that ignore their signal need an answer now.
     for (const id of client.calls.keys()) outbox.add(MESSAGE.aborted, id);
     outbox.add(MESSAGE.drained);
     outbox.flush();
-    const timeoutMs =
-      link.queuedBytes > LIMITS.serviceChunkBytes ? LIMITS.serviceDrainTimeoutMs : LIMITS.closeTimeoutMs;
-    const closing = link.close(end.code, end.reason, timeoutMs);
+    const closing = new Promise<void>((resolve) => this.#closeOnceRead(client, end, resolve));
     this.#closing.add(closing);
     void closing.then(() => this.#closing.delete(closing));
+  }
+
+  /** A client closes the link when it gets `drained`. One with a long way to go gets time while it keeps reading. */
+  #closeOnceRead(
+    client: ClientLink,
+    { code, reason }: NonNullable<ClientLink["end"]>,
+    resolve: (closed: Promise<void>) => void,
+  ): void {
+    const { link } = client;
+    const { serviceChunkBytes, serviceDrainTimeoutMs, closeTimeoutMs } = LIMITS;
+    let leftBytes = link.queuedBytes;
+    let timer: Timer | undefined;
+    const close = (): void => {
+      timer?.cancel();
+      resolve(link.close(code, reason, link.queuedBytes > serviceChunkBytes ? serviceDrainTimeoutMs : closeTimeoutMs));
+    };
+    client.stopWaiting = close;
+    if (client.isHurried || leftBytes <= serviceChunkBytes) return close();
+    timer = this.#o.scope.every(serviceDrainTimeoutMs, () => {
+      if (leftBytes - link.queuedBytes < serviceChunkBytes) close();
+      leftBytes = link.queuedBytes;
+    });
+  }
+
+  /** Limits the time that a client has to read its last replies. */
+  hurry(client: ClientLink): void {
+    client.isHurried = true;
+    client.stopWaiting?.();
   }
 
   /** Drains the links of other nodes, or all links. */
@@ -140,7 +179,16 @@ export class ClientLinks {
     client.outbox.add(MESSAGE.accept, 0, this.#o.concurrency);
   }
 
+  #revoke(client: ClientLink, code: number, reason: string): void {
+    this.drain(client, code, reason);
+    this.#o.scope.after(LIMITS.revokedCallsGraceMs, () => {
+      this.hurry(client);
+      this.#o.onRevoked(client);
+    });
+  }
+
   #remove(client: ClientLink): void {
+    client.stopWaiting?.();
     this.all.delete(client);
     this.#admission.leave(client, this.#driver.nowMs);
     this.#driver.settle();

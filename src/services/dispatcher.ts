@@ -1,6 +1,7 @@
 import type { AdmissionRule } from "../discovery/index.ts";
 import { LIMITS, mosaikError, type Scope } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
+import { CapturedContext } from "../tracing/index.ts";
 import { Alarm } from "./alarm.ts";
 import { errorOf, noReply, noServer } from "./call-errors.ts";
 import type { ServiceContext } from "./context.ts";
@@ -28,6 +29,8 @@ export class Dispatcher {
   readonly #queues = new Map<PeerId | undefined, CallQueue>();
   /** Links with open calls, or that may get some. */
   readonly #used = new Set<ServerLink>();
+  /** The reply schema runs in the async context of `connect`. A link has that of an unrelated caller. */
+  readonly #asyncContext = new CapturedContext();
   /** The number of calls that have not ended, and the size of their requests. */
   open = 0;
   openBytes = 0;
@@ -180,7 +183,8 @@ export class Dispatcher {
     }
     if (type === MESSAGE.aborted) {
       server.calls.delete(id);
-      if (call !== undefined) this.#onLost(server, call, "the server aborted it, at its deadline or to shut down");
+      if (call !== undefined)
+        this.#onLost(server, call, "the server aborted it: at its deadline, to shut down, or because of its `require`");
       return;
     }
     // Decoded first: if that throws, the link closes with the call still on it.
@@ -196,7 +200,8 @@ export class Dispatcher {
 
   #onReply(call: OutgoingCall, value: unknown): void {
     const { service } = this.#context;
-    const reply = checkReceived(service.reply, value);
+    if (service.reply === undefined) return this.#end(call, true, value);
+    const reply = this.#asyncContext.run(checkReceived, service.reply, value);
     if (reply.ok) return this.#end(call, true, reply.value);
     const message = `the reply of service \`${service.name}\` does not match this node's schema`;
     const init = { outcome: "applied", details: { issues: reply.issues }, hidden: { rejected: [value] } } as const;

@@ -8,12 +8,12 @@
  *
  * 1. `LocalClient` validates and encodes the request, and `Dispatcher` sends it to the least busy server, or queues it.
  * 2. `MessageOutbox` writes the messages of one event-loop tick as one frame.
- * 3. `Server` takes a slot (`Slots`) and runs the handler, or answers that the call did not start.
+ * 3. `Server` takes a slot (`Slots`) and runs the handler in its turn (`Backlog`), or answers that the call did not start.
  * 4. `Dispatcher` ends the call, or passes it on if that is safe.
  *
  * `ServerLinks` keeps a client's links, and `ServiceRegistry` opens clients and servers. docs/internals/services.md
  * describes the messages and why a call runs at most once.
  */
 export { defineService } from "./define.ts";
-export { type ServiceFigures, ServiceRegistry } from "./registry.ts";
+export { giveUpOnAbort, type ServiceFigures, ServiceRegistry } from "./registry.ts";
 export type { Call, ServiceClient, ServiceDefinition, Services } from "./types.ts";

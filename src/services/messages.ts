@@ -1,7 +1,7 @@
 import { atEndOfTurn, LIMITS } from "../env/index.ts";
 import type { UniqueId } from "../identity/index.ts";
 import type { PeerLink } from "../matching/index.ts";
-import { ByteReader, ByteWriter, DecodeError, inlineMessagePack } from "../wire/index.ts";
+import { ByteReader, ByteWriter, DecodeError, inlineMessagePack, memoryOfLastValue } from "../wire/index.ts";
 
 /** The protocol of the link between a client and a server. The client dials. */
 export const SERVICE_PROTOCOL = "mosaik/service/1";
@@ -31,7 +31,7 @@ export const MESSAGE = {
   rejected: 34,
   /** Server: the handler failed. `number` is a `FAILURE`. */
   failed: 35,
-  /** Server: the call was aborted after it had started. */
+  /** Server: the call was aborted or timed out, and may have started. */
   aborted: 36,
   /** Server: the request does not match the schema, so the call did not start. The value lists the issues. */
   invalid: 37,
@@ -39,7 +39,7 @@ export const MESSAGE = {
   notStarted: 38,
   /** Server: `number` slots are reserved for this client. */
   grant: 39,
-  /** Server: starts no more calls on this link, and answers the running ones. */
+  /** Server: starts no more calls on this link, and answers the running ones. `number` is the close code. */
   draining: 40,
   /** Server: the last message. Every call without an answer did not start, and never will. */
   drained: 41,
@@ -137,6 +137,11 @@ export class MessageReader {
   /** Decodes the value of the current message. Call it at most once. @throws DecodeError */
   value(): unknown {
     return inlineMessagePack.read(this.#reader, this.valueBytes);
+  }
+
+  /** The estimated memory of the decoded value. Read it right after `value`. */
+  get valueMemory(): number {
+    return Math.max(this.valueBytes, memoryOfLastValue());
   }
 
   unexpected(): DecodeError {

@@ -13,7 +13,7 @@ import {
   waitForClose,
   whenAborted,
 } from "../env/index.ts";
-import { checkTimeout } from "../groups/index.ts";
+import { checkTimeout, type Deadline } from "../groups/index.ts";
 import { hash, type PeerId, UniqueId } from "../identity/index.ts";
 import { ConnectionCap, checkCount, localLinks, type PeerLink, RULE_FIELDS } from "../matching/index.ts";
 import { type Endpoint, LinkRefused, type ProtocolHandler } from "../transport/index.ts";
@@ -42,6 +42,17 @@ export interface ServiceFigures extends Readonly<ServiceCounters> {
 }
 
 const NOT_SERVED = { code: CLOSE.streamNotFound, reason: "this node does not serve this service" };
+
+/** Calls `giveUp` if the signal of a `close` aborts before `closing` resolves. Returns that signal, if it is valid. */
+export function giveUpOnAbort(wait: Wait, closing: Promise<void>, giveUp: () => void): AbortSignal | undefined {
+  const signal = isSignal(wait?.signal) ? wait.signal : undefined;
+  if (signal?.aborted === true) giveUp();
+  else {
+    const stop = whenAborted(signal, giveUp);
+    closing.then(stop, stop);
+  }
+  return signal;
+}
 
 /** Opens the servers and clients of a network on this node, and passes incoming links to the servers. */
 export class ServiceRegistry implements Services {
@@ -148,10 +159,7 @@ export class ServiceRegistry implements Services {
   async drain(): Promise<void> {
     this.#state = "draining";
     const servers = [...this.#servers.keys()];
-    const timer = this.#scope.after(LIMITS.serviceDrainTimeoutMs, () => {
-      this.#serving.clear();
-      for (const server of servers) server.giveUp();
-    });
+    const timer = this.#scope.after(LIMITS.serviceDrainTimeoutMs, () => this.giveUp());
     const draining = servers.map((server) => server.drain("remote"));
     for (const id of this.#serving.keys()) this.#o.directory.withdrawService(id);
     await Promise.all(draining);
@@ -162,9 +170,16 @@ export class ServiceRegistry implements Services {
     await this.#scope.sleep(0);
   }
 
+  /** Aborts the running calls of all servers. Only for a network that is closing. */
+  giveUp(): void {
+    this.#serving.clear();
+    for (const server of this.#servers.keys()) server.giveUp();
+  }
+
   /** Closes all clients, and flushes the replies of the drained servers. */
   async close(): Promise<void> {
     this.#state = "closed";
+    this.giveUp();
     await Promise.all([...this.#servers.values(), ...this.#clients].map((handle) => handle.close()));
     await this.#scope.close();
   }
@@ -187,12 +202,19 @@ export class ServiceRegistry implements Services {
     let closing: Promise<void> | undefined;
     const close = (wait: Wait = {}): Promise<void> => {
       closing ??= shutDown();
-      const signal = isSignal(wait?.signal) ? wait.signal : undefined;
-      if (signal?.aborted === true) server.giveUp();
-      else void closing.then(whenAborted(signal, () => server.giveUp()));
-      return allowUnhandled(waitForClose(closing, wait), signal);
+      const signal = giveUpOnAbort(wait, closing, () => server.giveUp());
+      return allowUnhandled(waitForClose(this.#limit(closing, server, wait), wait), signal);
     };
     return { closed, close, [Symbol.asyncDispose]: () => close() };
+  }
+
+  /** Unlike other handles, a server has no bound on its `close`, so it obeys the `timeoutMs` that they all accept. */
+  async #limit(closing: Promise<void>, server: Server, wait: Deadline): Promise<void> {
+    if (wait?.timeoutMs === undefined) return closing;
+    const timeoutMs = checkTimeout(wait.timeoutMs);
+    const timer = Number.isFinite(timeoutMs) ? this.#scope.after(timeoutMs, () => server.giveUp()) : undefined;
+    await closing;
+    timer?.cancel();
   }
 
   /** The context of a new client or server. Call `#end` when it has closed. */

@@ -50,8 +50,10 @@ export interface RunningCall {
   readonly call: HandlerCall;
   /** The size of the request. */
   readonly bytes: number;
-  /** `stuck`: the handler is still running long after its call was aborted. */
-  state: "awaited" | "aborted" | "stuck";
+  /** The estimated memory of the decoded request. */
+  readonly memory: number;
+  /** `queued`: the handler has not started. `stuck`: it is still running long after its call was aborted. */
+  state: "queued" | "awaited" | "aborted" | "stuck";
   /** When the call moves to its next state. */
   dueMs: number;
   /** Only while tracing has subscribers. */

@@ -1,5 +1,5 @@
 import { type AdmissionRule, asList, type Peer } from "../discovery/index.ts";
-import { mosaikError, type Scope } from "../env/index.ts";
+import { LIMITS, mosaikError, type Scope, type Timer } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import {
   candidateOf,
@@ -61,6 +61,8 @@ export class ServerLinks {
   readonly #driver: MatchingDriver<ProducerSelectionEffect>;
   /** The dials and links, by peer. */
   readonly #linked = new Map<PeerId, { readonly dial: AbortController; server?: ServerLink }>();
+  /** Links that only wait for answers, so that their peers can be dialled again. Each has a timer that reviews it. */
+  readonly #draining = new Map<ServerLink, Timer>();
   readonly #unsubscribe: readonly (() => void)[];
   #stopMeasuring: (() => void) | undefined;
   #isUsed = true;
@@ -107,16 +109,17 @@ export class ServerLinks {
 
   /** Every known server, with or without a link. */
   inspect() {
-    return this.#selection
-      .inspect()
-      .map((view) => ({ ...view, open: this.#linked.get(view.peer)?.server?.calls.size ?? 0 }));
+    return this.#selection.inspect().map((view) => {
+      const links = [this.#linked.get(view.peer)?.server, ...this.#drainingOf(view.peer)];
+      return { ...view, open: links.reduce((sum, server) => sum + (server?.calls.size ?? 0), 0) };
+    });
   }
 
   /** Whether the rule of either side keeps this client from a server. @param to - default: any server */
   isDenied(to: PeerId | undefined): boolean {
-    return this.#selection.inspect().some(({ peer, fit, tickets, lastCode }) => {
-      const isDenied = fit === "unfit" || tickets === "refused" || lastCode === CLOSE.streamNotAllowed;
-      return isDenied && (to === undefined || to === peer);
+    return this.#selection.inspect().some((view) => {
+      const isDenied = isRejected(view) || view.lastCode === CLOSE.streamNotAllowed;
+      return isDenied && (to === undefined || to === view.peer);
     });
   }
 
@@ -136,9 +139,10 @@ export class ServerLinks {
     this.#driver.end();
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#endMeasuring();
-    await Promise.all(
-      [...this.#linked.keys()].map((id) => this.#disconnect(id, CLOSE.success, "the client is closed")),
-    );
+    await Promise.all([
+      ...[...this.#linked.keys()].map((id) => this.#disconnect(id, CLOSE.success, "the client is closed")),
+      ...[...this.#draining.keys()].map((server) => this.#endDraining(server)),
+    ]);
   }
 
   #endMeasuring(): void {
@@ -159,7 +163,8 @@ export class ServerLinks {
     const { directory, isServedBy } = this.#o.context;
     const candidate = candidateOf(directory, id);
     // A closing server withdraws its announcement before it has answered all calls, so it counts until its link ends.
-    if (!this.#linked.has(id) && !isServedBy(id)) this.#selection.onGone(id, this.#driver.nowMs);
+    const hasLink = this.#linked.has(id) || this.#drainingOf(id).length > 0;
+    if (!hasLink && !isServedBy(id)) this.#selection.onGone(id, this.#driver.nowMs);
     else if (candidate === undefined) this.#selection.onLost(id, this.#driver.nowMs);
     else this.#selection.onPeer(candidate, this.#driver.nowMs);
   }
@@ -175,6 +180,7 @@ export class ServerLinks {
     const linked: { readonly dial: AbortController; server?: ServerLink } = { dial: new AbortController() };
     const isCurrent = (): boolean => this.#linked.get(id) === linked;
     const onClose = (close: Pick<LinkClose, "code">): void => {
+      if (linked.server !== undefined) void this.#endDraining(linked.server);
       if (!isCurrent()) return;
       this.#forget(id);
       this.#selection.onClosed(id, close, this.#driver.nowMs);
@@ -198,7 +204,7 @@ export class ServerLinks {
       linked.server = server;
       const onFrame = (kind: number, payload: Uint8Array): void => {
         const message = new MessageReader(kind, payload);
-        while (isCurrent() && message.next()) this.#onMessage(server, message);
+        while ((isCurrent() || this.#draining.has(server)) && message.next()) this.#onMessage(server, message);
         onRoom();
       };
       link.start({ onFrame, onDrain: onRoom, onClose });
@@ -212,7 +218,7 @@ export class ServerLinks {
 
   #onMessage(server: ServerLink, message: MessageReader): void {
     if (message.type === MESSAGE.accept) {
-      if (server.concurrency > 0 || message.number === 0) throw message.unexpected();
+      if (server.concurrency > 0 || message.number === 0 || this.#draining.has(server)) throw message.unexpected();
       server.concurrency = message.number;
       this.ready = [...this.ready, server];
       if (this.#isUsed) this.use();
@@ -221,8 +227,38 @@ export class ServerLinks {
       this.#o.onChange();
       return;
     }
-    if (message.type === MESSAGE.draining || message.type === MESSAGE.drained) this.#retire(server);
-    if (message.type !== MESSAGE.draining) this.#o.onMessage(server, message);
+    const { type } = message;
+    if (type === MESSAGE.draining || type === MESSAGE.drained) this.#beginDraining(server, message.number);
+    if (type !== MESSAGE.draining) this.#o.onMessage(server, message);
+    if (type === MESSAGE.drained) void this.#endDraining(server);
+  }
+
+  #drainingOf(id: PeerId): readonly ServerLink[] {
+    return [...this.#draining.keys()].filter((server) => server.id === id);
+  }
+
+  /** The selection now treats the link as closed, so it no longer disconnects it if the server stops matching. A timer does. */
+  #beginDraining(server: ServerLink, code: number): void {
+    if (this.#draining.has(server)) return;
+    const review = (): void => {
+      const isNeeded = [...server.calls.values()].some((call) => call !== undefined);
+      const isTrusted = !this.#selection.inspect().some((view) => view.peer === server.id && isRejected(view));
+      if (!isNeeded || !isTrusted) void this.#endDraining(server);
+    };
+    this.#draining.set(server, this.#o.scope.every(LIMITS.revokedCallsGraceMs, review));
+    this.#linked.delete(server.id);
+    this.#retire(server);
+    this.#selection.onClosed(server.id, { code }, this.#driver.nowMs);
+    this.#onPeer(server.id);
+  }
+
+  async #endDraining(server: ServerLink): Promise<void> {
+    this.#draining.get(server)?.cancel();
+    if (!this.#draining.delete(server)) return;
+    const closed = server.link.close(CLOSE.success, "no longer needed");
+    this.#o.onClosed(server);
+    this.#onPeer(server.id);
+    await closed;
   }
 
   #retire(server: ServerLink): void {
@@ -245,4 +281,9 @@ export class ServerLinks {
     this.#retire(server);
     this.#o.onClosed(server);
   }
+}
+
+/** Whether this client's rule rejects a server. */
+function isRejected({ fit, tickets }: ReturnType<ProducerSelection["inspect"]>[number]): boolean {
+  return fit === "unfit" || tickets === "refused";
 }

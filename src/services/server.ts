@@ -1,10 +1,11 @@
 import type { AdmissionRule } from "../discovery/index.ts";
-import { ConditionWaits, LIMITS, MosaikError, Scope } from "../env/index.ts";
+import { ConditionWaits, isError, LIMITS, MosaikError, Scope } from "../env/index.ts";
 import { isRejection } from "../groups/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import type { PeerLink } from "../matching/index.ts";
 import { CapturedContext, handlerTracer, traceHandler, validTraceContext } from "../tracing/index.ts";
 import { Alarm } from "./alarm.ts";
+import { Backlog } from "./backlog.ts";
 import { type ClientLink, ClientLinks } from "./client-links.ts";
 import type { ServiceContext } from "./context.ts";
 import { type CallMetadata, FAILURE, MESSAGE, type MessageReader } from "./messages.ts";
@@ -30,6 +31,13 @@ export interface ServerReport {
   readonly clients: readonly { readonly peer: PeerId; readonly running: number }[];
 }
 
+/** What a queued call needs to start. */
+interface Arrival {
+  readonly client: ClientLink;
+  readonly value: unknown;
+  readonly metadata: CallMetadata;
+}
+
 /** Runs the handler of one service. Every call gets exactly one answer, and keeps its slot until its handler returns. */
 export class Server {
   readonly #context: ServiceContext;
@@ -38,10 +46,11 @@ export class Server {
   readonly #slots: Slots;
   readonly #links: ClientLinks;
   readonly #alarm: Alarm;
+  readonly #backlog: Backlog<RunningCall, Arrival>;
   /** Includes the calls of links that have closed. */
   readonly #running = new Map<RunningCall, ClientLink>();
   readonly #waits = new ConditionWaits("the server");
-  /** Handlers start in the async context of `serve`. A link has that of its opener, or of an unrelated caller on this node. */
+  /** Schemas, handlers and abort listeners run in the async context of `serve`. A link has that of an unrelated caller. */
   readonly #asyncContext = new CapturedContext();
   #stuck = 0;
   #isClosing = false;
@@ -54,14 +63,19 @@ export class Server {
     this.#scope = scope;
     this.#slots = new Slots(options.concurrency, scope);
     this.#alarm = new Alarm(context.env.clock, scope, (nowMs) => this.#onDue(nowMs));
+    this.#backlog = new Backlog(scope, this.#alarm, (running, arrival, nowMs) => this.#onTurn(running, arrival, nowMs));
     this.#links = new ClientLinks({
       ...{ context, scope, require: options.require, concurrency: options.concurrency },
-      onMessage: (client, message) => this.#onMessage(client, message),
+      onFrame: (client, messages) => this.#onFrame(client, messages),
       onRoom: () => this.#slots.grant(),
-      onDraining: (client) => this.#slots.leave(client),
+      onDraining: (client) => {
+        this.#slots.leave(client);
+        for (const running of client.calls.values()) if (running.state === "queued") this.#passOn(running, client);
+      },
+      onRevoked: (client) => this.#abortAll(client, "the caller no longer matches `require`"),
       onClosed: (client) => {
         this.#slots.leave(client);
-        for (const running of client.calls.values()) this.#abort(running, client, "the caller disconnected");
+        this.#abortAll(client, "the caller disconnected");
       },
     });
   }
@@ -88,8 +102,15 @@ export class Server {
 
   // ── Calls ──
 
-  #onMessage(client: ClientLink, message: MessageReader): void {
-    if (message.type === MESSAGE.call) this.#onCall(client, message);
+  /** Reads the whole frame before it starts a call, because the call's cancellation may follow. */
+  #onFrame(client: ClientLink, messages: MessageReader): void {
+    const { nowMs } = this.#alarm;
+    while (messages.next()) this.#onMessage(client, messages, nowMs);
+    this.#backlog.run(nowMs);
+  }
+
+  #onMessage(client: ClientLink, message: MessageReader, nowMs: number): void {
+    if (message.type === MESSAGE.call) this.#onCall(client, message, nowMs);
     else if (message.type === MESSAGE.cancel) {
       const running = client.calls.get(message.id);
       if (running === undefined) return;
@@ -100,34 +121,45 @@ export class Server {
     else if (client.peer !== undefined && client.end === undefined) this.#slots.join(client);
   }
 
-  #onCall(client: ClientLink, message: MessageReader): void {
-    const { id, number: leftMs, valueBytes: bytes } = message;
+  #onCall(client: ClientLink, message: MessageReader, nowMs: number): void {
+    const { id, number: leftMs, valueBytes: bytes, metadata } = message;
     const { peer, outbox, calls } = client;
-    const { service, counters } = this.#context;
     if (peer === undefined || calls.has(id)) throw message.unexpected();
-    if (client.end !== undefined || !this.#slots.take(client, bytes)) {
-      counters.passedOn++;
+    const value = message.value();
+    const memory = message.valueMemory;
+    if (client.end !== undefined || !this.#slots.take(client, memory)) {
+      this.#context.counters.passedOn++;
       return outbox.add(MESSAGE.notStarted, id);
     }
-    const dueMs = leftMs === 0 ? Number.POSITIVE_INFINITY : this.#alarm.nowMs + leftMs;
-    const running: RunningCall = { id, call: new HandlerCall(peer), bytes, state: "awaited", dueMs };
+    const dueMs = leftMs === 0 ? Number.POSITIVE_INFINITY : nowMs + leftMs;
+    const running: RunningCall = { id, call: new HandlerCall(peer), bytes, memory, state: "queued", dueMs };
     calls.set(id, running);
     client.awaited++;
-    let request: ReturnType<typeof checkReceived>;
-    try {
-      request = checkReceived(service.request, message.value());
-    } catch (cause) {
-      this.#release(running, client);
-      throw cause;
-    }
-    if (request.ok) return this.#asyncContext.run(this.#start, running, client, request.value, message.metadata);
-    outbox.add(MESSAGE.invalid, id, 0, encodeIssues(request.issues));
+    this.#backlog.add(running, { client, value, metadata });
+  }
+
+  #onTurn(running: RunningCall, arrival: Arrival, nowMs: number): void {
+    const { client } = arrival;
+    if (running.dueMs <= nowMs) this.#expire(running, client);
+    else if (client.outbox.isFull) this.#passOn(running, client);
+    else this.#asyncContext.run(this.#start, running, arrival);
+  }
+
+  /** Returns a queued call to its client. */
+  #passOn(running: RunningCall, client: ClientLink): void {
+    this.#context.counters.passedOn++;
+    client.outbox.add(MESSAGE.notStarted, running.id);
     this.#release(running, client);
   }
 
-  readonly #start = (running: RunningCall, client: ClientLink, request: unknown, metadata: CallMetadata): void => {
-    if (handlerTracer.isActive) this.#trace(running, client, request, metadata);
-    else this.#invoke(running, client, request);
+  readonly #start = (running: RunningCall, { client, value, metadata }: Arrival): void => {
+    running.state = "awaited";
+    const request = checkReceived(this.#context.service.request, value);
+    if (!request.ok) {
+      client.outbox.add(MESSAGE.invalid, running.id, 0, encodeIssues(request.issues));
+      this.#release(running, client);
+    } else if (handlerTracer.isActive) this.#trace(running, client, request.value, metadata);
+    else this.#invoke(running, client, request.value);
   };
 
   #trace(running: RunningCall, client: ClientLink, request: unknown, metadata: CallMetadata): void {
@@ -172,8 +204,10 @@ export class Server {
 
   #onThrown(running: RunningCall, client: ClientLink, cause: unknown): void {
     running.span?.fail(cause);
-    if (running.state !== "awaited") client.outbox.add(MESSAGE.aborted, running.id);
-    else if (isRejection(cause)) {
+    if (running.state !== "awaited") {
+      client.outbox.add(MESSAGE.aborted, running.id);
+      if (!isRejection(cause) && !isCausedBy(cause, running.call.reason)) this.#report(client, FAILURE.threw, cause);
+    } else if (isRejection(cause)) {
       this.#context.counters.handledRejected++;
       this.#answer(running, client, "rejection", cause);
     } else this.#fail(running, client, FAILURE.threw, cause);
@@ -202,34 +236,47 @@ export class Server {
     return link.queuedBytes + bytes > LIMITS.unreadRepliesBytesMax || total > LIMITS.unreadRepliesTotalBytesMax;
   }
 
-  #fail({ id, span }: RunningCall, { link, outbox }: ClientLink, failure: number, cause: unknown): void {
+  #fail({ id, span }: RunningCall, client: ClientLink, failure: number, cause: unknown): void {
+    span?.fail(cause);
+    this.#report(client, failure, cause);
+    client.outbox.add(MESSAGE.failed, id, failure);
+  }
+
+  #report({ link }: ClientLink, failure: number, cause: unknown): void {
     const { counters, logger, service } = this.#context;
     counters.handledFailed++;
-    span?.fail(cause);
     const message = failure === FAILURE.threw ? "a service's handler threw" : "a service's reply could not be sent";
     logger.warn({ service: service.name, peer: UniqueId.short(link.remoteId), cause }, message);
-    outbox.add(MESSAGE.failed, id, failure);
   }
 
   #release(running: RunningCall, client: ClientLink): void {
-    this.#running.delete(running);
+    if (running.state === "queued") this.#backlog.delete(running);
+    else this.#running.delete(running);
     client.calls.delete(running.id);
-    if (running.state === "awaited") client.awaited--;
+    if (running.state === "queued" || running.state === "awaited") client.awaited--;
     else if (running.state === "stuck") this.#countStuck(-1);
-    this.#slots.release(running.bytes);
+    this.#slots.release(running.memory);
     this.#links.closeIfDrained(client);
     if (this.#isClosing) this.#waits.notify();
   }
 
   // ── Deadlines ──
 
+  #abortAll(client: ClientLink, why: string): void {
+    for (const running of client.calls.values()) this.#abort(running, client, why);
+  }
+
   #abort(running: RunningCall, client: ClientLink, why: string, name = "AbortError"): void {
+    if (running.state === "queued") {
+      client.outbox.add(MESSAGE.aborted, running.id);
+      return this.#release(running, client);
+    }
     if (running.state !== "awaited") return;
     running.state = "aborted";
     running.dueMs = this.#alarm.nowMs + LIMITS.handlerStuckAfterMs;
     client.awaited--;
     this.#alarm.setBy(running.dueMs);
-    running.call.abort(new DOMException(why, name));
+    this.#asyncContext.run(() => running.call.abort(new DOMException(why, name)));
     this.#links.closeIfDrained(client);
   }
 
@@ -281,9 +328,10 @@ export class Server {
     });
   }
 
-  /** Aborts the running calls, and ends the wait for their handlers. */
+  /** Aborts the running calls, ends the wait for their handlers, and limits the wait for slow readers. */
   giveUp(): void {
     this.#isGivenUp = true;
+    for (const client of this.#links.all) this.#links.hurry(client);
     this.#links.drainAll("all");
     for (const [running, client] of this.#running) this.#abort(running, client, "the server is closed");
     this.#waits.notify();
@@ -291,7 +339,20 @@ export class Server {
 
   /** Call it after `drain("all")`. Resolves when the replies are flushed. */
   async close(): Promise<void> {
+    await this.#links.close();
     if (this.#stuck > 0) this.#context.problems.end("handler-stuck", this.#context.service.name);
-    await Promise.all([this.#links.close(), this.#scope.close()]);
+    await this.#scope.close();
   }
+}
+
+/** Whether an error is `reason`, or has it in its chain of causes. */
+function isCausedBy(error: unknown, reason: unknown): boolean {
+  let link = error;
+  try {
+    // A chain may be circular.
+    for (let left = 16; left > 0 && link !== reason && isError(link); left--) link = link.cause;
+  } catch {
+    return false;
+  }
+  return link === reason;
 }

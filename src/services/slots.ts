@@ -1,4 +1,5 @@
 import { LIMITS, type Scope, type Timer } from "../env/index.ts";
+import type { PeerLink } from "../matching/index.ts";
 import { MESSAGE, type MessageOutbox } from "./messages.ts";
 
 /** A client that has not used its reserved slots after this time loses them, because it may be frozen or dead. */
@@ -6,11 +7,16 @@ const RESERVED_MS = 1_000;
 
 /** A client's link, as `Slots` sees it. */
 export interface SlotUser {
+  readonly link: Pick<PeerLink, "isMidFrame">;
   readonly outbox: MessageOutbox;
+  /** The memory of its last request, as an estimate for the next ones. */
+  requestBytes: number;
 }
 
 interface Waiter {
   reserved: number;
+  /** The memory that is set aside for the reserved slots. */
+  reservedBytes: number;
   /** Runs while `reserved` is above 0. */
   timer: Timer | undefined;
   /** Its reservation expired, so it gets no slots until it sends a call. */
@@ -19,13 +25,14 @@ interface Waiter {
 
 /**
  * The capacity of a server. While there is room, any client may take a slot. Once it is exhausted, clients queue, and
- * each free slot is reserved for the next of them in turn. So no client polls, and a busy one cannot starve the others.
+ * each free slot is reserved for the next of them in turn, together with memory for its request. So no client polls, and
+ * a busy one cannot starve the others.
  */
 export class Slots {
   readonly #scope: Scope;
   /** Slots that are neither in use nor reserved. */
   #free: number;
-  /** The size of the requests of all running calls. */
+  /** The memory of the requests of all running calls, plus the reserved memory. */
   #bytes = 0;
   /** In the order of their turns. */
   readonly #waiters = new Map<SlotUser, Waiter>();
@@ -35,14 +42,18 @@ export class Slots {
     this.#scope = scope;
   }
 
-  /** Takes a slot for a request of this size. Returns false if the server is busy, or the client does not read its replies. */
+  /** Takes a slot for a request with this much memory. Returns false if the server is busy, or the client does not read its replies. */
   take(user: SlotUser, bytes: number): boolean {
     const waiter = this.#waiters.get(user);
-    if (waiter !== undefined) {
-      waiter.isStalled = false;
-      this.#unreserve(waiter, Math.min(1, waiter.reserved));
+    let bytesMax: number = LIMITS.runningCallsBytesMax;
+    user.requestBytes = bytes;
+    if (waiter !== undefined) waiter.isStalled = false;
+    if (waiter !== undefined && waiter.reserved > 0) {
+      // The reservation holds even if other requests turned out larger than their estimates.
+      bytesMax += LIMITS.reservedCallsExtraBytes;
+      this.#unreserve(waiter, 1);
     }
-    if (this.#free === 0 || this.#bytes >= LIMITS.runningCallsBytesMax || user.outbox.isFull) {
+    if (this.#free === 0 || this.#bytes >= bytesMax || user.outbox.isFull) {
       this.grant();
       return false;
     }
@@ -59,7 +70,8 @@ export class Slots {
 
   /** Adds a client to the queue. */
   join(user: SlotUser): void {
-    if (!this.#waiters.has(user)) this.#waiters.set(user, { reserved: 0, timer: undefined, isStalled: false });
+    if (!this.#waiters.has(user))
+      this.#waiters.set(user, { reserved: 0, reservedBytes: 0, timer: undefined, isStalled: false });
     this.grant();
   }
 
@@ -81,23 +93,37 @@ export class Slots {
       if (!waiter.isStalled && !user.outbox.isFull) next.push([user, waiter]);
     }
     for (const [index, [user, waiter]] of next.entries()) {
-      const count = Math.ceil(this.#free / (next.length - index));
+      const room = LIMITS.runningCallsBytesMax - this.#bytes;
+      if (room <= 0) return;
+      const each = Math.max(1, user.requestBytes);
+      const count = Math.ceil(Math.min(this.#free, room / each) / (next.length - index));
       this.#free -= count;
+      this.#bytes += count * each;
       waiter.reserved += count;
-      waiter.timer ??= this.#scope.after(RESERVED_MS, () => this.#expire(waiter));
+      waiter.reservedBytes += count * each;
+      waiter.timer ??= this.#expireLater(user, waiter);
       this.#waiters.delete(user);
       this.#waiters.set(user, waiter);
       user.outbox.add(MESSAGE.grant, 0, count);
     }
   }
 
-  #expire(waiter: Waiter): void {
-    waiter.isStalled = true;
-    this.#unreserve(waiter, waiter.reserved);
-    this.grant();
+  /** A client whose request is still arriving keeps one slot for it. Keep-alive ends the link if that request stops. */
+  #expireLater(user: SlotUser, waiter: Waiter): Timer {
+    return this.#scope.after(RESERVED_MS, () => {
+      const kept = user.link.isMidFrame ? 1 : 0;
+      waiter.isStalled = true;
+      this.#unreserve(waiter, waiter.reserved - kept);
+      if (kept > 0) waiter.timer = this.#expireLater(user, waiter);
+      this.grant();
+    });
   }
 
   #unreserve(waiter: Waiter, count: number): void {
+    if (count === 0) return;
+    const bytes = Math.round(waiter.reservedBytes * (count / waiter.reserved));
+    waiter.reservedBytes -= bytes;
+    this.#bytes -= bytes;
     waiter.reserved -= count;
     this.#free += count;
     if (waiter.reserved > 0) return;

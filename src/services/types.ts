@@ -25,7 +25,8 @@ export interface Call {
 export interface Services {
   /**
    * Answers calls on this node. `close` stops taking calls, so that they go to other servers, and waits for the running
-   * ones. If its signal aborts, so do they. `network.close()` does the same, and waits for up to five seconds.
+   * ones. If its signal aborts, so do they. `network.close()` does the same, and waits for up to five seconds. A handler
+   * must not await `close`, which waits for that handler.
    *
    * @param handler - throw a `Rejection` to give the caller a reason. Any other error is logged on this node, and the
    *   caller gets `call-failed`

@@ -102,4 +102,4 @@ export {
 } from "./types.ts";
 export type { ValueForm } from "./value-forms.ts";
 export { kindOf } from "./value-kinds.ts";
-export { readNamed } from "./value-reader.ts";
+export { memoryOfLastValue, readNamed } from "./value-reader.ts";

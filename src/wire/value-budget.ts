@@ -104,6 +104,11 @@ export class ValueBudget<Bytes extends Forms> {
     return this;
   }
 
+  /** The estimated memory of the current value, or of the last one. */
+  get memory(): number {
+    return this.#memory;
+  }
+
   /** Drops the reference to the reader or writer, so that its bytes can be collected. */
   end(): void {
     this.bytes = this.#none;

@@ -61,6 +61,11 @@ export function readNamed(reader: ByteReader): { readonly name: string; readonly
   }
 }
 
+/** The estimated memory of the value that was read last, in bytes. See `MEMORY` for what is counted. */
+export function memoryOfLastValue(): number {
+  return parts.memory;
+}
+
 function refusalOf(cause: unknown): unknown {
   return cause instanceof RefusedValue ? new DecodeError(cause.messageFor("a value")) : cause;
 }

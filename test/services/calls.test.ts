@@ -82,6 +82,23 @@ describe("a call", () => {
       equal((await failed).details.peer, ada.peerId);
     }));
 
+  it("logs a handler's error after an abort, unless the abort caused it", () =>
+    underSeeds(async (sim) => {
+      const { errors, logger } = errorLog();
+      const { network } = await sim.addNode("ada", { logger });
+      const own = new Error("the database is down");
+      network.services.serve(Work, async (kind, { signal }) => {
+        await network.clock.sleep(100);
+        throw [signal.reason, new Error("wrapped", { cause: signal.reason }), own][Number(kind)];
+      });
+      const client = network.services.connect(Work, { timeoutMs: 50 });
+      await Promise.all([0, 1, 2].map((kind) => failure(client.call(kind), "no-reply", "unknown")));
+      await sim.sleep(100);
+      equal(errors.length, 1);
+      match(String(Reflect.get(errors[0] ?? {}, "cause")?.message), /database is down/);
+      equal(figuresOf(sim.node("ada")).handledFailed, 1);
+    }));
+
   it("aborts its handler when the caller aborts, closes its client, or dies", () =>
     underSeeds(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");

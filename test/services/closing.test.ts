@@ -2,7 +2,7 @@ import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { defineCell, defineService } from "../../src/index.ts";
 import { simulate } from "../../src/sim/index.ts";
-import { failure, hold, nodes, Repeatable, serveName, times, underSeeds, Work } from "./kit.ts";
+import { failure, hold, nodes, Repeatable, serveName, throttle, times, underSeeds, Work } from "./kit.ts";
 
 describe("closing a server", () => {
   it("fails no call and runs none twice in a rolling restart", () =>
@@ -70,9 +70,67 @@ describe("closing a server", () => {
       equal(await server.closed, undefined);
       deepEqual(spare.requests, []);
     }));
+
+  it("aborts its calls after `timeoutMs`", () =>
+    underSeeds(async (sim) => {
+      const [ada] = await nodes(sim, "ada");
+      const { held, server } = hold(ada);
+      const failed = failure(ada.network.services.connect(Work).call(1), "no-reply", "unknown");
+      await sim.sleep(10);
+      await server.close({ timeoutMs: 500 } as never);
+      equal(held[0]?.call.signal.reason.message, "the server is closed");
+      await failed;
+    }));
+
+  it("lets clients reach its successor on the same node while a long call is still running", () =>
+    underSeeds(async (sim) => {
+      const [ada, bob] = await nodes(sim, "ada", "bob");
+      const { held, server } = hold(ada);
+      const clients = [ada, bob].map(({ network }) => network.services.connect(Work, { timeoutMs: 3_000 }));
+      const long = Promise.all(clients.map(({ call }) => call(1, { timeoutMs: 60_000 })));
+      await sim.sleep(1_000);
+      void server.close();
+      serveName(ada, 0);
+      deepEqual(await Promise.all(clients.map(({ call }) => call(2))), ["ada", "ada"]);
+      for (const { reply } of held) reply("old");
+      deepEqual(await long, ["old", "old"]);
+      await server.closed;
+      deepEqual(await Promise.all(clients.map(({ call }) => call(3))), ["ada", "ada"]);
+    }));
+
+  for (const isRead of [true, false]) {
+    it(isRead ? "waits while a slow client reads its replies" : "does not wait for replies that nobody reads", () =>
+      underSeeds(async (sim) => {
+        const [ada, bob] = await nodes(sim, "ada", "bob");
+        const { held, server } = hold(ada);
+        const call = bob.network.services.connect(Work).call(1, { timeoutMs: 60_000 });
+        const ended = isRead ? call : failure(call, "no-reply", "unknown");
+        await sim.sleep(1_000);
+        throttle(sim, ada, isRead ? 50_000 : 1_000);
+        held[0]?.reply(new Uint8Array(1_000_000));
+        const startMs = ada.network.clock.nowMs();
+        await server.close();
+        ok(isRead || ada.network.clock.nowMs() - startMs <= 15_000);
+        await ended;
+      }),
+    );
+  }
 });
 
 describe("closing the network", () => {
+  it("aborts handlers when its signal aborts", () =>
+    underSeeds(async (sim) => {
+      const [ada] = await nodes(sim, "ada");
+      const { held } = hold(ada);
+      const failed = failure(ada.network.services.connect(Work).call(1), "no-reply", "unknown");
+      await sim.sleep(10);
+      const controller = new AbortController();
+      const closing = ada.network.close({ signal: controller.signal });
+      controller.abort(new Error("enough"));
+      equal(held[0]?.call.signal.aborted, true);
+      await Promise.all([rejects(closing, /enough/), failed, ada.network.closed]);
+    }));
+
   it("lets running handlers use collections and other services, even on the same node", () =>
     underSeeds(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");

@@ -26,6 +26,39 @@ describe("a server's memory is bounded", () => {
       equal(held.length, 68);
     }));
 
+  it("when small requests decode to large values", () =>
+    once(async (sim) => {
+      const [ada] = await nodes(sim, "ada");
+      const { held } = hold(ada);
+      // 100 KB encoded, and 7.2 MB by the estimate.
+      const request = times(100_000, () => ({}));
+      const client = ada.network.services.connect(Work);
+      times(22, () => client.call(request));
+      await sim.sleep(100);
+      equal(held.length, 19);
+    }));
+
+  it("and a distant client still gets its turn", () =>
+    once(async (sim) => {
+      const [ada, far] = await nodes(sim, "ada", "far");
+      const delay = { fromUs: 25_000, toUs: 25_000 };
+      sim.networkFaults.begin({ kind: "delay", concerns: (from) => from === far.address, delay });
+      const { held } = hold(ada);
+      const distant = far.network.services.connect(Work);
+      await distant.when.online();
+      const request = new Uint8Array(4 * MiB - 5);
+      for (const client of times(2, () => ada.network.services.connect(Work))) times(19, () => client.call(request));
+      await sim.sleep(100);
+      void distant.call("small");
+      for (const { reply } of held.slice(0, 3)) {
+        await sim.sleep(200);
+        reply();
+      }
+      await sim.sleep(200);
+      ok(held.some((call) => call.request === "small"));
+      ok(figuresOf(ada).passedOn <= 8, `${figuresOf(ada).passedOn} calls were passed on`);
+    }));
+
   it("when a caller does not read its replies", () =>
     once(async (sim) => {
       const [ada, bob] = await nodes(sim, "ada", "bob");

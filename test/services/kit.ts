@@ -10,6 +10,7 @@ import {
 import type { ServiceRegistry } from "../../src/services/index.ts";
 import type { SimulatedNode, Simulation } from "../../src/sim/simulation.ts";
 
+export { blocker } from "../random/services/blocker.ts";
 export { underSeeds } from "../streams/scenario-kit.ts";
 
 export const Work = defineService<unknown, unknown>("work");
@@ -86,4 +87,10 @@ export function errorLog(): { readonly errors: object[]; readonly logger: Networ
 
 export function times<T>(count: number, make: (index: number) => T): T[] {
   return Array.from({ length: count }, (_, index) => make(index));
+}
+
+/** Limits the bandwidth of everything that a node sends. */
+export function throttle(sim: Simulation, node: SimulatedNode, bytesPerSecond: number): void {
+  const usual = sim.networkFaults.bytesPerSecond.bind(sim.networkFaults);
+  sim.networkFaults.bytesPerSecond = (from, to) => (from === node.address ? bytesPerSecond : usual(from, to));
 }

@@ -2,7 +2,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LIMITS } from "../../src/env/index.ts";
 import { MosaikError, Rejection } from "../../src/index.ts";
-import { failure, figuresOf, hold, nodes, serveName, times, underSeeds, Work } from "./kit.ts";
+import { failure, figuresOf, hold, nodes, serveName, throttle, times, underSeeds, Work } from "./kit.ts";
 
 describe("the choice of a server", () => {
   it("gives a slow server fewer calls", () =>
@@ -145,6 +145,18 @@ describe("a server at capacity", () => {
       await other.call(3, { timeoutMs: 1_500 });
       bob.resume();
       await late;
+    }));
+
+  it("keeps a reserved slot while its request is arriving", () =>
+    underSeeds(async (sim) => {
+      const [ada, bob] = await nodes(sim, "ada", "bob");
+      serveName(ada, 500, { concurrency: 2 });
+      const [near, slow] = [ada.network.services.connect(Work), bob.network.services.connect(Work)];
+      await slow.when.online();
+      throttle(sim, bob, 25_000);
+      const others = Promise.all(times(50, () => near.call(1, { timeoutMs: 60_000 })));
+      await slow.call(new Uint8Array(50_000), { timeoutMs: 6_000 });
+      await others;
     }));
 
   it("keeps the slot of a handler that never returns, and reports it", () =>

@@ -159,9 +159,12 @@ class ServiceRun {
       await node.restart();
       this.#start(node);
     } else {
-      await this.#expectEnd(`server.close of ${node.name}`, Promise.all(servers.map((server) => server.close())));
+      const closing = Promise.all(servers.map((server) => server.close()));
+      // Without a pause, the new servers start while the old ones are still draining.
+      if (downMs === 0) this.#serve(node);
+      await this.#expectEnd(`server.close of ${node.name}`, closing);
       await simulation.sleep(downMs);
-      this.#serve(node);
+      if (downMs > 0) this.#serve(node);
     }
     simulation.faults.count("close");
   }

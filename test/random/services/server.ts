@@ -2,6 +2,7 @@ import { type Call, type Handle, Rejection } from "../../../src/index.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { pauseOf } from "../streams/stage.ts";
+import { blocker } from "./blocker.ts";
 import type { HandlerRun } from "./ledger.ts";
 import type { Reply, Request, Service } from "./plan.ts";
 import type { ServiceRunContext } from "./stage.ts";
@@ -12,12 +13,14 @@ export class Server {
   readonly #node: SimulatedNode;
   readonly #service: Service;
   readonly #handle: Handle;
+  readonly #block: (ms: number) => void;
   #running = 0;
 
   constructor(stage: ServiceRunContext, node: SimulatedNode, service: Service) {
     this.#stage = stage;
     this.#node = node;
     this.#service = service;
+    this.#block = blocker(node);
     const { concurrency } = stage.plan;
     const handler = (request: Request, call: Call): Reply | Promise<Reply> => this.#handleCall(request, call);
     this.#handle = node.network.services.serve(service.definition, handler, { concurrency });
@@ -46,6 +49,8 @@ export class Server {
     }
     const finish = (): Reply => this.#finish(run, request, reply);
     if (request.behavior === "hang") return this.#untilAborted(call.signal).then(finish);
+    // Makes the server yield, so that calls queue there. Its timers do not follow the jump of its clock, which would delay its own calls.
+    if (request.workMs === 0 && !this.#stage.isCalm && !plan.callers.includes(server.name)) this.#block(5);
     return request.workMs === 0 ? finish() : pauseOf(server, request.workMs).then(finish);
   }
 
