@@ -255,7 +255,7 @@ export interface ErrorDetails {
   "snapshot-refused": { readonly reason: SnapshotRefusal };
   /**
    * No server took the call before the deadline, so it is safe to retry. `reason` is `none` if no server is reachable,
-   * `busy` if all are at capacity, and `not-allowed` if the `require` of either side rules them out.
+   * `busy` if all are at capacity, and `not-allowed` if one side does not match the other's `require`.
    *
    * @outcome `not-applied`
    */

@@ -1,6 +1,6 @@
 import { describePeer } from "../discovery/index.ts";
 import { type ErrorDetails, LIMITS, type MosaikError, mosaikError } from "../env/index.ts";
-import type { PeerId } from "../identity/index.ts";
+import { type PeerId, UniqueId } from "../identity/index.ts";
 import { DecodeError, plainIssue } from "../wire/index.ts";
 import type { ServiceContext } from "./context.ts";
 import { FAILURE, MESSAGE, type MessageReader } from "./messages.ts";
@@ -9,20 +9,25 @@ import type { OutgoingCall } from "./outgoing-call.ts";
 type Reason = ErrorDetails["no-server"]["reason"];
 
 const NO_SERVER: Readonly<Record<Reason, string>> = {
-  none: "no server is reachable; check that a node serves it, and `bootstrap`",
+  none: "no server is reachable; check that a node serves it, and that `bootstrap` is correct",
   busy: "the servers are at capacity; add servers, raise their `concurrency`, or look for handlers that never return",
   "not-allowed":
-    "the `require` of the servers or of this client rules them out; check tags and tickets, and the network's `maxRttMs` on both nodes",
+    "this client does not match the servers' `require`, or no server matches this client's; check tags and tickets, and the network's `maxRttMs` on both nodes",
 };
 
 const FAILURES: Readonly<Record<number, string>> = {
   [FAILURE.replyTooLarge]: `the reply is larger than ${LIMITS.callValueBytesMax} bytes`,
-  [FAILURE.replyInvalid]: "the reply does not match its schema or cannot be encoded",
+  [FAILURE.replyInvalid]: "the reply does not match its schema",
+  [FAILURE.replyNotEncodable]: "the reply cannot be encoded",
   [FAILURE.repliesUnread]: "too many replies were waiting to be sent, so make fewer calls at a time",
 };
 
-export function noServer({ service }: ServiceContext, reason: Reason): MosaikError {
-  const message = `no server took the call of \`${service.name}\` before its deadline: ${NO_SERVER[reason]}`;
+export function noServer({ service }: ServiceContext, reason: Reason, to: PeerId | undefined): MosaikError {
+  const why =
+    reason === "none" && to !== undefined
+      ? `the node in \`to\` (${UniqueId.short(to)}) is unreachable or does not serve it; use an id from \`client.servers\`, or omit \`to\``
+      : NO_SERVER[reason];
+  const message = `no server took the call to \`${service.name}\` before its deadline: ${why}`;
   return mosaikError("no-server", message, { outcome: "not-applied", details: { reason } });
 }
 
@@ -65,5 +70,5 @@ export function errorOf(
 }
 
 function describe({ service, directory }: ServiceContext, peer: PeerId): string {
-  return `the call of \`${service.name}\` to ${peer === directory.selfId ? "this node" : describePeer(peer, directory.get(peer))}`;
+  return `the call to \`${service.name}\` on ${peer === directory.selfId ? "this node" : describePeer(peer, directory.get(peer))}`;
 }

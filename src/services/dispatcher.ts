@@ -183,8 +183,8 @@ export class Dispatcher {
     }
     if (type === MESSAGE.aborted) {
       server.calls.delete(id);
-      if (call !== undefined)
-        this.#onLost(server, call, "the server aborted it: at its deadline, to shut down, or because of its `require`");
+      const why = "its deadline passed, the server shut down, or this client no longer matches the server's `require`";
+      if (call !== undefined) this.#onLost(server, call, why);
       return;
     }
     // Decoded first: if that throws, the link closes with the call still on it.
@@ -203,7 +203,7 @@ export class Dispatcher {
     if (service.reply === undefined) return this.#end(call, true, value);
     const reply = this.#asyncContext.run(checkReceived, service.reply, value);
     if (reply.ok) return this.#end(call, true, reply.value);
-    const message = `the reply of service \`${service.name}\` does not match this node's schema`;
+    const message = `the reply from service \`${service.name}\` does not match this node's schema`;
     const init = { outcome: "applied", details: { issues: reply.issues }, hidden: { rejected: [value] } } as const;
     this.#end(call, false, mosaikError("schema-rejected", message, init));
   }
@@ -249,7 +249,7 @@ export class Dispatcher {
     const { links } = this;
     this.abandon(call, call.server === undefined ? "the connection broke" : "its deadline passed", () => {
       const isBusy = links.ready.some(({ id }) => call.to === undefined || call.to === id);
-      return noServer(this.#context, isBusy ? "busy" : links.isDenied(call.to) ? "not-allowed" : "none");
+      return noServer(this.#context, isBusy ? "busy" : links.isDenied(call.to) ? "not-allowed" : "none", call.to);
     });
   }
 }

@@ -46,7 +46,7 @@ export const MESSAGE = {
 } as const;
 
 /** Why a call failed at its server. Clients treat unknown numbers as `threw`. */
-export const FAILURE = { threw: 0, replyTooLarge: 1, replyInvalid: 2, repliesUnread: 3 } as const;
+export const FAILURE = { threw: 0, replyTooLarge: 1, replyInvalid: 2, repliesUnread: 3, replyNotEncodable: 4 } as const;
 
 /** The W3C trace context of a call. */
 export interface CallMetadata {

@@ -219,7 +219,8 @@ export class Server {
     try {
       bytes = encodeValue(this.#context.service, part, value);
     } catch (cause) {
-      const failure = MosaikError.is(cause, "too-large") ? FAILURE.replyTooLarge : FAILURE.replyInvalid;
+      const invalid = MosaikError.is(cause, "schema-rejected") ? FAILURE.replyInvalid : FAILURE.replyNotEncodable;
+      const failure = MosaikError.is(cause, "too-large") ? FAILURE.replyTooLarge : invalid;
       return this.#fail(running, client, failure, cause);
     }
     if (this.#hasNoRoom(client, bytes.length)) {

@@ -27,7 +27,9 @@ export function encodeValue(
 ): Uint8Array {
   const checked = part === "rejection" ? undefined : tryValidate(service[part], value);
   if (checked?.ok === false) {
-    throw mosaikError("schema-rejected", `the ${part} of service \`${service.name}\` does not match its schema`, {
+    const path = checked.issues[0]?.path.join(".");
+    const where = path ? ` at ${JSON.stringify(shorten(path))}` : "";
+    throw mosaikError("schema-rejected", `${describe(service, part)} does not match its schema${where}`, {
       outcome: "not-applied",
       details: { issues: checked.issues },
       hidden: { rejected: [value] },
@@ -38,17 +40,21 @@ export function encodeValue(
     bytes = encodeMessagePack(part === "rejection" ? contentOf(value as Rejection) : value, 2, part).bytes;
   } catch (cause) {
     const reason = MosaikError.is(cause, "not-encodable") ? `: ${cause.message.replace(" (not-encodable)", "")}` : "";
-    const message = `the ${part} of service \`${service.name}\` cannot be encoded${reason}`;
+    const message = `${describe(service, part)} cannot be encoded${reason}`;
     throw mosaikError("not-encodable", message, { outcome: "not-applied", hidden: { rejected: [value] }, cause });
   }
   const bytesMax = LIMITS.callValueBytesMax;
   if (bytes.length <= bytesMax) return bytes;
-  const message = `the ${part} of service \`${service.name}\` is too large: got ${bytes.length} bytes, but the limit is ${bytesMax}; split it, or store it elsewhere and send a reference`;
+  const message = `${describe(service, part)} is too large: got ${bytes.length} bytes, but the limit is ${bytesMax}; split it, or store it elsewhere and send a reference`;
   throw mosaikError("too-large", message, {
     outcome: "not-applied",
     details: { bytesMax },
     hidden: { rejected: [value] },
   });
+}
+
+function describe({ name }: ServiceRuntime, part: string): string {
+  return `the ${part} ${part === "request" ? "to" : "from"} service \`${name}\``;
 }
 
 function contentOf({ reason, data }: Rejection): [string, unknown] {

@@ -27,7 +27,8 @@ export type ServiceInvariantName =
   | "call-concurrency"
   | "call-succeeds"
   | "call-progress"
-  | "call-leaks";
+  | "call-leaks"
+  | "call-overload";
 
 /** Names of the invariants of access. */
 export type AccessInvariantName =

@@ -34,7 +34,7 @@ describe("the format of services", () => {
       ...{ call: 1, cancel: 2, wait: 3, idle: 4, accept: 32, reply: 33, rejected: 34, failed: 35, aborted: 36 },
       ...{ invalid: 37, notStarted: 38, grant: 39, draining: 40, drained: 41 },
     });
-    deepEqual(FAILURE, { threw: 0, replyTooLarge: 1, replyInvalid: 2, repliesUnread: 3 });
+    deepEqual(FAILURE, { threw: 0, replyTooLarge: 1, replyInvalid: 2, repliesUnread: 3, replyNotEncodable: 4 });
     equal(hex(encodeHello(SERVICE)), SERVICE);
     equal(decodeHello(bytesOf(`${SERVICE} 01`)), SERVICE);
   });

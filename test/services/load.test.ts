@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LIMITS } from "../../src/env/index.ts";
 import { MosaikError, Rejection } from "../../src/index.ts";
@@ -47,7 +47,7 @@ describe("the choice of a server", () => {
       deepEqual(await Promise.all([client.call(1), client.call(2)]), ["near", "far"]);
       const absent = failure(client.call(1, { to: cyd.network.peerId, timeoutMs: 500 }), "no-server", "not-applied");
       equal(await client.call(1, { to: far.network.peerId, timeoutMs: 100 }), "far");
-      await absent;
+      match((await absent).message, /the node in `to` .* does not serve it/);
       serveName(cyd, 1);
       await client.when.online({ minimumOf: 3 });
       equal(await client.call(1), "cyd");

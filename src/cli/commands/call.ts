@@ -1,6 +1,5 @@
 import { buffer } from "node:stream/consumers";
 import { LIMITS, MosaikError } from "../../env/index.ts";
-import { HOW_TO_SHOW } from "../../settings/index.ts";
 import { defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
 import { fromUtf16, utf8Text } from "../input-text.ts";
@@ -81,7 +80,7 @@ function failureOfCall(error: unknown, name: string, shown: (value: unknown) => 
   const messages = {
     none: `no reachable node serves \`${name}\`: check the name, which \`mosaik status\` lists, or raise \`--timeout\``,
     busy: `all servers of \`${name}\` are busy: try again, or raise \`--timeout\``,
-    "not-allowed": `the servers of \`${name}\` do not allow this caller: check their \`require\`, then set MOSAIK_TAGS to add tags, or ${HOW_TO_SHOW}`,
+    "not-allowed": `the servers of \`${name}\` do not allow this caller: it needs the tickets or tags (MOSAIK_TAGS) that their \`require\` asks for`,
   };
   return new CliFailure(EXIT.unreachable, error.code, messages[reason], { reason, outcome: error.outcome });
 }

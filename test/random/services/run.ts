@@ -69,6 +69,8 @@ class ServiceRun {
     await this.#stopLoops();
     await this.#expectRecovery();
     for (const caller of this.#allCallers) await this.#expectNoLeak(caller);
+    // Overloading a larger server takes too many calls.
+    if (plan.concurrency <= 2) await this.#expectOverloadSurvived();
     this.stage.isOver = false;
     for (const caller of this.#allCallers) this.#runLoops(caller);
     await simulation.sleep(CALM_MS);
@@ -201,6 +203,26 @@ class ServiceRun {
       throw new RunViolation("call-progress", `of ${plan.servers.length} servers, ${texts.join(", ")}`, cause);
     }
     this.stage.isCalm = true;
+  }
+
+  /** Offers one server twice its capacity for five seconds, and checks the calls of the third and fourth. */
+  async #expectOverloadSurvived(): Promise<void> {
+    const { simulation, plan } = this.stage;
+    const caller = this.#random.pick(this.#allCallers);
+    const perSecond = (2 * plan.concurrency * 1_000) / PROBE.workMs;
+    const calls: ReturnType<Caller["start"]>[] = [];
+    while (calls.length < 5 * perSecond) {
+      calls.push(caller.start({ ...PROBE, timeoutMs: 1_000, to: plan.servers[0] }));
+      await simulation.sleep(1_000 / perSecond);
+    }
+    await Promise.all(calls.map(({ ended }) => ended));
+    const endings = calls.slice(2 * perSecond, 4 * perSecond).map(({ call }) => call.ending);
+    const answered = endings.filter((ending) => ending === "ok").length;
+    if (answered < 0.8 * perSecond || endings.some((ending) => ending !== "ok" && ending !== "no-server"))
+      throw new RunViolation(
+        "call-overload",
+        `${answered} of ${endings.length} calls succeeded: ${[...new Set(endings)]}`,
+      );
   }
 
   /** A slot that leaked on a server delays one of these calls. A call that a client still counts as open makes it avoid that server. */
