@@ -1,7 +1,10 @@
+import { isUtf8 } from "node:buffer";
 import { constants, createReadStream, createWriteStream, fstatSync, openSync, type Stats, statSync } from "node:fs";
 import { Socket } from "node:net";
-import { addAbortSignal, type Readable, type Writable } from "node:stream";
+import { addAbortSignal, type Readable, Transform, type Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
+import { TextDecoder } from "node:util";
+import { wrongUsage } from "./failure.ts";
 
 const LOOK_FOR_READER_MS = 50;
 const STANDARD = ["/dev/stdin", "/dev/stdout", "/dev/stderr"];
@@ -45,6 +48,26 @@ function isPolled(stats: Stats): boolean {
 /** Reads a path for which `isPipe` is true. @throws errors of the file system; an `AbortError` */
 export async function* readPipe(path: string, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
   yield* addAbortSignal(signal, isStandardInput(path) ? process.stdin : openToRead(path));
+}
+
+/** Converts UTF-16 with a byte order mark, which Windows PowerShell writes, to UTF-8. Leaves other input unchanged. */
+export function fromUtf16(): Transform {
+  let decoder: TextDecoder | null | undefined;
+  return new Transform({
+    transform(chunk: Buffer, _encoding, done) {
+      // Neither byte occurs in UTF-8, so the first byte of the mark is enough.
+      if (decoder === undefined)
+        decoder = (chunk[0] ?? 0) < 0xfe ? null : new TextDecoder(chunk[0] === 0xff ? "utf-16le" : "utf-16be");
+      done(null, decoder === null ? chunk : decoder.decode(chunk, { stream: true }));
+    },
+    flush: (done) => done(null, decoder?.decode()),
+  });
+}
+
+/** @throws `CliFailure`, because decoding would silently replace the invalid bytes */
+export function utf8Text(what: string, bytes: Buffer): string {
+  if (isUtf8(bytes)) return bytes.toString();
+  throw wrongUsage(`${what} is not valid UTF-8: convert it, for example with \`iconv -f latin1 -t utf-8\``);
 }
 
 function openToRead(path: string): Readable {

@@ -1,11 +1,9 @@
-import { buffer } from "node:stream/consumers";
 import { LIMITS, MosaikError } from "../../env/index.ts";
 import { defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
-import { fromUtf16, utf8Text } from "../input-text.ts";
 import { asPeer } from "../join-network.ts";
 import { jsonText } from "../output.ts";
-import { hasPipedInput, isStandardInput, readPipe } from "../pipes.ts";
+import { fromUtf16, hasPipedInput, isStandardInput, readPipe, utf8Text } from "../pipes.ts";
 import { parseValue, TYPED_OPTION, tagged } from "../typed-json.ts";
 
 /** JSON takes more bytes than the encoded request, whose size the library checks. */
@@ -58,7 +56,7 @@ async function readInput(signal: AbortSignal): Promise<string> {
       throw wrongUsage(`standard input has more than ${INPUT_BYTES_MAX} bytes: send a smaller request`);
     chunks.push(chunk);
   }
-  return utf8Text("the request", await buffer(fromUtf16().end(Buffer.concat(chunks))));
+  return utf8Text("the request", Buffer.concat(await fromUtf16().end(Buffer.concat(chunks)).toArray()));
 }
 
 /** The library's messages suggest options that the CLI does not have. */

@@ -1,12 +1,10 @@
 import { createInterface } from "node:readline";
-import type { Readable } from "node:stream";
 import { LIMITS, realEnv, withTimeout } from "../../env/index.ts";
 import type { Network, Producer } from "../../index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
-import { fromUtf16, utf8Text } from "../input-text.ts";
 import { asPeer } from "../join-network.ts";
-import { isStandardInput } from "../pipes.ts";
+import { fromUtf16, isStandardInput, utf8Text } from "../pipes.ts";
 import { durationMs } from "../settings.ts";
 import { parseValue, TYPED_OPTION } from "../typed-json.ts";
 
@@ -64,7 +62,7 @@ interface LinesRead {
 }
 
 /** Values from standard input, up to the first invalid line. Each one is sent before the next line is read. */
-async function* linesOf(source: Readable, isTyped: boolean, read: LinesRead): AsyncGenerator<unknown> {
+async function* linesOf(source: NodeJS.ReadableStream, isTyped: boolean, read: LinesRead): AsyncGenerator<unknown> {
   let number = 0;
   // Latin-1 preserves the bytes, so that each line is validated separately.
   const input = source.pipe(fromUtf16()).setEncoding("latin1");
