@@ -72,6 +72,8 @@ export class Nodes {
   readonly log: LogLine[] = [];
   /** The additional delay of each message. */
   slownessUs = 0;
+  /** Limits the rate at which each connection delivers to these nodes, in bytes per second. */
+  readonly rates = new Map<string, number>();
   readonly #addresses = new Map<string, string>();
   readonly #names = new Map<string, string>();
   readonly #networks = new Map<string, Network>();
@@ -86,6 +88,7 @@ export class Nodes {
     this.wire = new MemoryNetwork({
       conditions: {
         delayUs: () => this.slownessUs + 100 + random.below(400),
+        bytesPerSecond: (_, to) => [...this.rates].find(([name]) => this.#addresses.get(name) === to)?.[1],
         isBlocked: (from, to) => this.#blocked.has(`${from}>${to}`),
       },
     });

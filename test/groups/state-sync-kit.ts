@@ -17,7 +17,7 @@ export class Table {
   query(_: "all"): string[] {
     return [...this.rows];
   }
-  snapshot(_version: number): string[] {
+  snapshot(_version: number): Iterable<string> {
     return this.rows;
   }
   restore(chunks: Iterable<unknown>): void {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { LIMITS } from "../../src/env/index.ts";
 import { GROUP_FEATURE } from "../../src/groups/bonds/index.ts";
 import { runtimeOf, THIS_CODE } from "../../src/groups/index.ts";
-import { defineMachine, defineStateMachine } from "../../src/index.ts";
+import { defineMachine, defineStateMachine, type StateSync } from "../../src/index.ts";
 import { scenario } from "./nodes.ts";
 import {
   countsOf,
@@ -69,6 +69,27 @@ scenario("a session ends once it has transferred more than the snapshot, even if
     for (;;) await ask("echo", new Uint8Array(300_000)).catch(() => {});
   };
   return fallsBack(nodes, { session: endless }, /transferred more than \d+ bytes/);
+});
+
+scenario("a member that passes two inputs to `ask` is told so", (nodes) => {
+  const two: Sync["session"] = (_, { ask }) => Reflect.apply(ask, undefined, ["echo", 1, 2]);
+  return fallsBack(nodes, { session: two }, /`ask` takes one input, got 2/);
+});
+
+scenario("the end of a session rejects none of the promises that it derived from `ask`", async (nodes) => {
+  const seen: string[] = [];
+  const { caughtUp } = await fallBehind(nodes, {
+    providers: [withMissing(() => Promise.reject(new Error("oops")))],
+    session: async (_, { ask, signal }) => {
+      const helper = (): Promise<unknown> => ask("missing", []).catch(() => seen.push("rejected"));
+      signal.addEventListener("abort", () => void helper().then(() => seen.push("settled late")));
+      signal.addEventListener("abort", () => seen.push("aborted"));
+      for (const reply of Array.from({ length: 2 * LIMITS.syncRequestsInFlightMax }, helper)) await reply;
+    },
+  });
+  await caughtUp();
+  deepEqual(seen, ["aborted"]);
+  ok(nodes.log.some(({ level, message }) => level === "info" && message.includes("skipped: no member")));
 });
 
 scenario("a provider that throws is replaced by another", (nodes) =>
@@ -143,6 +164,21 @@ test("`sync` is validated", () => {
   const bare = defineStateMachine("m", { create: () => ({ apply: () => {}, query: () => {} }), sync });
   throws(() => runtimeOf(bare).create(), /`sync` requires a state machine with `snapshot` and `restore`/);
 });
+
+interface Requests {
+  hash(key: number): Buffer;
+}
+
+/** Only compiled: an interface can describe the handlers. */
+export const declared: StateSync<Table, Requests> = {
+  provider: (table) => ({ hash: (key) => Buffer.from(table.rows[key] ?? "") }),
+  async session(_, { ask }) {
+    const hash = await ask("hash", 0);
+    // @ts-expect-error: a Buffer arrives as a Uint8Array
+    hash.equals(hash);
+  },
+};
+export const withInterface = defineStateMachine("table", { create: () => new Table(), sync: declared });
 
 /** Only compiled: the state, the requests and the replies are inferred. */
 export const inferred = defineStateMachine("table", {

@@ -54,7 +54,7 @@ interface NamedCommand {
 }
 
 /** The options of `defineMachine` other than `state` and `commands`. */
-export interface MachineParts<State, Queries, Chunk, Requests extends SyncHandlers = SyncHandlers> {
+export interface MachineParts<State, Queries, Chunk, Requests extends SyncHandlers<keyof Requests> = SyncHandlers> {
   /** The state machine's version: a positive integer, 1 by default. Increase it when a command's behavior changes, and branch on `context.version` there. */
   readonly version?: number | undefined;
   /**
@@ -92,7 +92,7 @@ export function defineMachine<
   Commands extends Record<string, Command<State>>,
   Queries extends Record<string, Query<State>>,
   Chunk = unknown,
-  Requests extends SyncHandlers = SyncHandlers,
+  Requests extends SyncHandlers<keyof Requests> = SyncHandlers,
 >(
   name: string,
   machine: { readonly state: () => State; readonly commands: Commands } & MachineParts<State, Queries, Chunk, Requests>,

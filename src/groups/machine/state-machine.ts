@@ -35,7 +35,14 @@ export interface StateMachine<C, Q, R, A> {
   restore?(chunks: Iterable<unknown>, version: number): void;
 }
 
-export interface StateMachineOptions<C, Q, R, A, State = unknown, Handlers extends SyncHandlers = SyncHandlers> {
+export interface StateMachineOptions<
+  C,
+  Q,
+  R,
+  A,
+  State = unknown,
+  Handlers extends SyncHandlers<keyof Handlers> = SyncHandlers,
+> {
   /**
    * Creates a state machine in its initial state. Each call must return an independent state, sharing no object, file or
    * database with another: exports, rebuilds and state transfers create further instances while the live one runs.
@@ -85,7 +92,7 @@ export function defineStateMachine<
   R extends NotAsync,
   A extends NotAsync,
   State = unknown,
-  Handlers extends SyncHandlers = SyncHandlers,
+  Handlers extends SyncHandlers<keyof Handlers> = SyncHandlers,
 >(name: string, options: StateMachineOptions<C, Q, R, A, State, Handlers>): StateMachineDefinition<C, Q, R, A> {
   checkName("name", name);
   checkFields(options, "options", ["create", "codec", "version", "signature", "batchAcrossCalls", "sync"]);

@@ -1,8 +1,11 @@
 import { badOption, checkFields, kindOf } from "../../env/index.ts";
 
-/** The requests that a provider answers, by name. Inputs and replies are plain data, at most 1 MiB each. */
+/** The requests that a provider answers, by name. Each takes at most one input. Inputs and replies are plain data, at most 1 MiB each. */
 // biome-ignore lint/suspicious/noExplicitAny: a parameter's type is inferred from the annotation in the application; `unknown` would reject it
-export type SyncHandlers = Readonly<Record<string, (input: any) => unknown>>;
+export type SyncHandlers<Name extends PropertyKey = string> = Readonly<Record<Name, (input: any) => unknown>>;
+
+/** A `Buffer` arrives as a `Uint8Array`. */
+type Received<Reply> = Reply extends Uint8Array ? Uint8Array : Reply;
 
 /** The state that a custom sync must reach. */
 export interface SyncTarget {
@@ -15,15 +18,15 @@ export interface SyncTarget {
 }
 
 /** What the `session` of a custom sync can use. */
-export interface SyncSession<Handlers extends SyncHandlers> extends SyncTarget {
+export interface SyncSession<Handlers extends SyncHandlers<keyof Handlers>> extends SyncTarget {
   /**
-   * Calls one of the provider's handlers. Concurrent calls are pipelined, and answered in order. If a call fails, the
-   * session is over, so there is no need to catch the error.
+   * Calls one of the provider's handlers. Concurrent calls are pipelined, and answered in order. It never rejects: if a call
+   * fails or the session is over, `signal` aborts and the promise stays pending, so `finally` blocks around it do not run.
    */
   readonly ask: <Name extends keyof Handlers & string>(
     name: Name,
     ...input: Parameters<Handlers[Name]>
-  ) => Promise<Awaited<ReturnType<Handlers[Name]>>>;
+  ) => Promise<Received<Awaited<ReturnType<Handlers[Name]>>>>;
   /** Ends the session and fetches the whole snapshot instead, for example because the state is empty. */
   readonly decline: () => void;
 }
@@ -34,7 +37,7 @@ export interface SyncSession<Handlers extends SyncHandlers> extends SyncTarget {
  * The result is verified against the hashes of that snapshot, so `snapshot` must return exactly the same chunks for it
  * as for the provider's state, in the same order. If it does not, or if the sync fails, the member fetches the snapshot.
  */
-export interface StateSync<State, Handlers extends SyncHandlers = SyncHandlers> {
+export interface StateSync<State, Handlers extends SyncHandlers<keyof Handlers> = SyncHandlers> {
   /**
    * Runs on a member that has the snapshot, and returns an object with a handler for each request. `state` is restored
    * from the snapshot and shared by all sessions, so handlers must not change it. They may be asynchronous.
@@ -50,7 +53,7 @@ export interface StateSync<State, Handlers extends SyncHandlers = SyncHandlers> 
  * @param stateOf - returns what the application's functions take as the state
  * @throws `bad-option`
  */
-export function checkSync<State, Handlers extends SyncHandlers>(
+export function checkSync<State, Handlers extends SyncHandlers<keyof Handlers>>(
   sync: StateSync<State, Handlers> | undefined,
   stateOf: (machine: object) => State,
 ): StateSync<object> | undefined {
@@ -61,7 +64,7 @@ export function checkSync<State, Handlers extends SyncHandlers>(
       throw badOption(`sync.${name}`, `must be a function, got ${kindOf(sync[name])}`);
   }
   return {
-    provider: (machine, target) => sync.provider(stateOf(machine), target),
+    provider: (machine, target) => sync.provider(stateOf(machine), target) as SyncHandlers | Promise<SyncHandlers>,
     session: (machine, session) => sync.session(stateOf(machine), session as SyncSession<Handlers>),
   };
 }

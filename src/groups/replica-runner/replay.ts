@@ -172,7 +172,10 @@ export async function copyState(
       const { done, value } = pieces.next();
       if (done !== true) decoder.feed(value);
       return done === true;
-    }).finally(resume);
+    })
+      // Runs the `finally` blocks of a `snapshot` generator that was not read to its end.
+      .finally(() => pieces.return?.())
+      .finally(resume);
     copy.restore(place, decoder.end());
   }
   const hasRest = raft.base.index <= copy.index;

@@ -6,7 +6,7 @@ import type { MemberContext } from "../context/index.ts";
 import type { RaftDriver } from "../driver/index.ts";
 import type { MachineInstance } from "../machine/index.ts";
 import { type Replica, Snapshotter } from "../replica/index.ts";
-import { SnapshotFetcher, SnapshotServer, StateSyncer, SyncProvider } from "../snapshots/index.ts";
+import { LeaderPin, SnapshotFetcher, SnapshotServer, StateSyncer, SyncProvider } from "../snapshots/index.ts";
 
 /** Takes snapshots of this member's state, sends them to others, and fetches one if this member needs it. */
 export class Snapshots {
@@ -16,6 +16,10 @@ export class Snapshots {
   readonly #provider: SyncProvider;
   /** Undefined if the state machine has no custom sync. */
   readonly #syncer: StateSyncer | undefined;
+  /** Undefined for an observer, which can get the log from any member. */
+  readonly #leaderPin: LeaderPin | undefined;
+  readonly #bonds: MemberContext["bonds"];
+  readonly #leader: () => Bond | undefined;
   /** The store may be quarantined by now, so its failures do not matter. */
   #isStopped = false;
 
@@ -48,13 +52,20 @@ export class Snapshots {
     const { runtime, logger, name } = context;
     this.#provider = new SyncProvider({ ...common, runtime, logger, name, server: this.#server });
     this.#syncer = runtime.sync && new StateSyncer({ ...common, runtime, logger, name, sync: runtime.sync });
+    this.#bonds = context.bonds;
+    this.#leader = () => {
+      const peer = leader();
+      return peer && context.bonds.get(peer);
+    };
+    const commit = (): Index => driver.raft.commit;
+    this.#leaderPin = context.isObserver ? undefined : new LeaderPin({ ...common, leader: this.#leader, commit });
     this.#fetcher = new SnapshotFetcher({
       ...common,
       runtime,
       syncer: this.#syncer,
       bonds: () => context.bonds.all,
       leader,
-      commit: () => driver.raft.commit,
+      commit,
       onFetched: (fetched) => driver.install(fetched),
     });
   }
@@ -77,6 +88,7 @@ export class Snapshots {
       case "snapshot-fetch":
         return this.#server.onFetch(bond, frame);
       case "snapshot-offer":
+        this.#leaderPin?.onOffer(bond, frame.snapshot);
         return this.#fetcher.onOffer(bond, frame);
       case "snapshot-chunk":
         return this.#fetcher.onChunk(bond, frame);
@@ -96,6 +108,11 @@ export class Snapshots {
 
   tick(): void {
     this.#fetcher.tick();
+    this.#leaderPin?.tick(this.#fetcher.arriving);
+    const leader = this.#fetcher.isFetching ? this.#leader() : undefined;
+    // Otherwise an observer would close this connection as idle.
+    if (leader !== undefined && (this.#syncer?.provider === leader || this.#fetcher.dependsOn(leader)))
+      this.#bonds.connectToLeader(leader.peer);
     this.#provider.tick();
     this.#server.tick();
   }

@@ -155,10 +155,15 @@ export class Snapshotter {
       return isLast;
     };
     try {
-      while (!readSlice()) {
-        if (!(await nextTurn(this.#o.scope))) return false;
-        if (out.waitingBytes > WAITING_BYTES_MAX) await out.flushed();
-        if (build.isCancelled) return false;
+      try {
+        while (!readSlice()) {
+          if (!(await nextTurn(this.#o.scope))) return false;
+          if (out.waitingBytes > WAITING_BYTES_MAX) await out.flushed();
+          if (build.isCancelled) return false;
+        }
+      } finally {
+        // Runs the `finally` blocks of a `snapshot` generator that was not read to its end.
+        iterator.return?.();
       }
     } catch (cause) {
       if (MosaikError.is(cause, "storage-full", "storage-failed", "closed")) throw cause;

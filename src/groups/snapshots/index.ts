@@ -3,6 +3,7 @@
  * custom sync, the syncer produces those chunks instead, from this member's state and a provider's replies. Also loads the content of a store.
  */
 
+export { LeaderPin } from "./leader-pin.ts";
 export { loadSnapshot, loadStore, loadStoreInUse, loadStoreOrClose, type StoreContent } from "./load-store.ts";
 export { SnapshotFetcher, type SnapshotFetcherOptions } from "./snapshot-fetcher.ts";
 export { SnapshotServer } from "./snapshot-server.ts";

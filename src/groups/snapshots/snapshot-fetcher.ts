@@ -14,6 +14,8 @@ import type { StateSyncer } from "./state-syncer.ts";
 const ASKED_MAX = 8;
 /** Offers are compared after this time. If there are none yet, the first one to arrive is used. */
 const OFFERS_WITHIN_MS = 100;
+/** A member hashes its snapshot before it offers it. A custom sync waits for a provider's offer for this long, depending on the snapshot's size. */
+const PROVIDER_WAIT = { minMs: 400, bytesPerMs: 10_000, maxMs: 5_000 };
 const ASK_AGAIN_AFTER_MS = 1_000;
 /** A source that is unresponsive for this long is replaced. */
 const CHUNK_SILENT_MS = 1_500;
@@ -32,7 +34,7 @@ export interface SnapshotFetcherOptions {
   /** This member's state machine, which may not understand a snapshot from a later version. */
   readonly runtime: Pick<MachineRuntime, "version" | "intake">;
   /** Tried before any chunk is downloaded. */
-  readonly syncer?: Pick<StateSyncer, "run"> | undefined;
+  readonly syncer?: Pick<StateSyncer, "run" | "canUse" | "hasTried"> | undefined;
   readonly bonds: () => readonly Bond[];
   readonly leader: () => PeerId | undefined;
   /** The commit index of this member. A snapshot that does not go further is not needed. */
@@ -54,6 +56,7 @@ export class SnapshotFetcher {
   #offers = new Map<Bond, SnapshotOffer>();
   #timer: Timer | undefined;
   #takesFirst = false;
+  #askedUs = 0;
   #transfer: SnapshotTransfer | undefined;
   /** Peers that sent a chunk with a wrong hash. */
   readonly #dishonestPeers = new Set<PeerId>();
@@ -72,6 +75,19 @@ export class SnapshotFetcher {
   /** A transfer is in progress. */
   get isFetching(): boolean {
     return this.#transfer !== undefined;
+  }
+
+  /** The index of the snapshot that is being transferred, unless it has lost all its sources. */
+  get arriving(): Index | undefined {
+    const transfer = this.#transfer;
+    return transfer !== undefined && (transfer.sources.size > 0 || transfer.sync !== undefined)
+      ? transfer.offer.index
+      : undefined;
+  }
+
+  /** True if a transfer is in progress, and only this member offers it. */
+  dependsOn(bond: Bond): boolean {
+    return this.#transfer?.sources.size === 1 && this.#transfer.sources.has(bond);
   }
 
   /**
@@ -140,6 +156,7 @@ export class SnapshotFetcher {
   #ask(): void {
     this.#offers = new Map();
     this.#takesFirst = false;
+    this.#askedUs = this.#o.env.clock.monotonicUs();
     this.#asked = new Set(this.#candidates());
     const index = this.#transfer?.offer.index ?? this.#wanted;
     for (const bond of this.#asked) {
@@ -182,30 +199,57 @@ export class SnapshotFetcher {
     return last === undefined || first.includes(last) ? first : [...first, last];
   }
 
-  /** Chooses the snapshot that most members offer. Ties go to the leader's snapshot, then to the latest. */
-  #choose(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
-    const groups = new Map<string, { offer: SnapshotOffer; bonds: Bond[]; hasLeader: boolean }>();
+  /**
+   * The snapshot that most members offer. Ties go to the leader's snapshot, then to the latest. A provider whose custom sync has just failed does not count,
+   * so that another gets its turn.
+   */
+  #best(): { key: string; offer: SnapshotOffer; bonds: Bond[] } | undefined {
+    const groups = new Map<
+      string,
+      { key: string; offer: SnapshotOffer; bonds: Bond[]; votes: number; hasLeader: boolean }
+    >();
     const leader = this.#o.leader();
     for (const [bond, offer] of this.#offers) {
       const key = snapshotKeyOf(offer);
       if (offer.index <= this.#o.commit() || this.#refused.has(key)) continue;
-      const group = groups.get(key) ?? { offer, bonds: [], hasLeader: false };
+      const group = groups.get(key) ?? { key, offer, bonds: [], votes: 0, hasLeader: false };
       group.bonds.push(bond);
+      if (this.#o.syncer?.hasTried(bond) !== true) group.votes++;
       group.hasLeader ||= bond.peer === leader;
       groups.set(key, group);
     }
-    const [best] = [...groups].sort(([, a], [, b]) => {
-      const byCount = b.bonds.length - a.bonds.length;
-      return byCount || Number(b.hasLeader) - Number(a.hasLeader) || b.offer.index - a.offer.index;
-    });
+    return [...groups.values()].sort((a, b) => {
+      return b.votes - a.votes || Number(b.hasLeader) - Number(a.hasLeader) || b.offer.index - a.offer.index;
+    })[0];
+  }
+
+  /** How much longer to wait for an offer from a member that would be a better provider for a custom sync than these. */
+  #providerWaitMs(offer: SnapshotOffer, bonds: readonly Bond[]): number {
+    const { syncer, leader, env } = this.#o;
+    const rankOf = (bond: Bond): number => (syncer?.canUse(bond) !== true ? 0 : bond.peer === leader() ? 1 : 2);
+    const rank = Math.max(...bonds.map(rankOf));
+    if (![...this.#asked].some((bond) => !this.#offers.has(bond) && rankOf(bond) > rank)) return 0;
+    const { minMs, bytesPerMs, maxMs } = PROVIDER_WAIT;
+    const waitedMs = (env.clock.monotonicUs() - this.#askedUs) / 1_000;
+    return Math.floor(Math.min(maxMs, minMs + offer.bytes / bytesPerMs) - waitedMs);
+  }
+
+  #choose(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    const best = this.#best();
     if (best === undefined) {
       this.#timer = this.#o.scope.after(ASK_AGAIN_AFTER_MS, () => this.#askAgain());
       return;
     }
-    const [key, { offer, bonds }] = best;
+    const { key, offer, bonds } = best;
     const isNew = this.#transfer?.key !== key;
+    const waitMs = isNew ? this.#providerWaitMs(offer, bonds) : 0;
+    if (waitMs > 0) {
+      this.#takesFirst = true;
+      this.#timer = this.#o.scope.after(waitMs, () => this.#choose());
+      return;
+    }
     if (isNew) {
       this.#drop();
       this.#begin(key, offer);

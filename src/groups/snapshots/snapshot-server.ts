@@ -1,12 +1,17 @@
 import { createHash } from "node:crypto";
 import { type Env, LIMITS, MosaikError } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
 import type { IncarnationId, SnapshotReader, Storage } from "../../storage/index.ts";
 import { type Bond, chunksOf, HASH_BYTES, type SnapshotFrame } from "../bonds/index.ts";
 
 /** A snapshot is closed when no member has asked for it for this long. */
 const IDLE_US = 10_000_000;
-/** Maximum snapshots open for other members. Beyond that, the oldest is closed. */
+/** A snapshot that was used this recently counts as being in use. */
+const IN_USE_US = 5_000_000;
+/** No snapshot has this chunk. A request for it gets no reply, and means: keep the log after this index for `IDLE_US`. */
+export const KEEP_LOG_CHUNK: number = LIMITS.snapshotChunksMax;
+/** Maximum snapshots open for other members. Beyond that, the least recently used is closed. */
 const OPEN_SNAPSHOTS_MAX = 2;
 /** Maximum concurrent chunk reads per peer. Further requests are ignored, and the peer must repeat them. */
 const READS_PER_PEER_MAX = 4;
@@ -33,6 +38,8 @@ export class SnapshotServer {
   readonly #o: SnapshotServerOptions;
   readonly #openSnapshots = new Map<Index, OpenSnapshot>();
   readonly #reads = new Map<Bond, number>();
+  /** Members that fetch a snapshot from others, and will need the log after it from this one. */
+  readonly #logPins = new Map<PeerId, { readonly index: Index; readonly sinceUs: number }>();
   /** Members that wait for the snapshot that is being opened. */
   #waiting: Bond[] | undefined;
   #isStopped = false;
@@ -43,7 +50,8 @@ export class SnapshotServer {
 
   /** The lowest index of the snapshots that are being fetched. The members will need the log after it. */
   get pinned(): Index | undefined {
-    return this.#openSnapshots.size === 0 ? undefined : Math.min(...this.#openSnapshots.keys());
+    const indexes = [...this.#openSnapshots.keys(), ...Array.from(this.#logPins.values(), ({ index }) => index)];
+    return indexes.length === 0 ? undefined : Math.min(...indexes);
   }
 
   /** The snapshot of this index, if it was offered and is still open. */
@@ -60,7 +68,7 @@ export class SnapshotServer {
   onAsk(bond: Bond, { incarnation, index }: SnapshotFrame & { type: "snapshot-ask" }): void {
     const place = this.#o.storage.snapshot?.index ?? 0;
     if (incarnation !== this.#o.incarnation || place < index || place === 0 || this.#isStopped) return;
-    const shelved = this.#openSnapshots.get(place);
+    const shelved = this.#openSnapshots.get(place) ?? this.#sharedWith(bond);
     if (shelved !== undefined) this.#offer(bond, shelved);
     else if (this.#waiting === undefined) {
       this.#waiting = [bond];
@@ -71,6 +79,7 @@ export class SnapshotServer {
   onFetch(bond: Bond, frame: SnapshotFrame & { type: "snapshot-fetch" }): void {
     const { incarnation, index, chunk } = frame;
     if (incarnation !== this.#o.incarnation) return;
+    if (chunk === KEEP_LOG_CHUNK) return void this.#logPins.set(bond.peer, { index, sinceUs: this.#nowUs() });
     const shelved = this.#openSnapshots.get(index);
     if (shelved === undefined || chunk >= chunksOf(shelved.reader.head.bytes)) {
       bond.send({ type: "snapshot-chunk", incarnation, index, chunk, data: new Uint8Array(0) });
@@ -92,6 +101,7 @@ export class SnapshotServer {
 
   /** Called every tick. Closes snapshots that no member fetches any more. */
   tick(): void {
+    for (const [peer, { sinceUs }] of this.#logPins) if (this.#nowUs() - sinceUs > IDLE_US) this.#logPins.delete(peer);
     for (const [index, shelved] of this.#openSnapshots) {
       if (this.#nowUs() - shelved.lastUsedUs > IDLE_US) this.#closeSnapshot(index, shelved);
     }
@@ -100,6 +110,17 @@ export class SnapshotServer {
   stop(): void {
     this.#isStopped = true;
     for (const [index, shelved] of this.#openSnapshots) this.#closeSnapshot(index, shelved);
+  }
+
+  /**
+   * The latest open snapshot, if opening another would close one that is in use. This member still has the log after it. A voter cannot use it,
+   * because it needs the leader to have that log.
+   */
+  #sharedWith({ status }: Bond): OpenSnapshot | undefined {
+    const inUse = [...this.#openSnapshots.values()].filter(({ lastUsedUs }) => this.#nowUs() - lastUsedUs < IN_USE_US);
+    if (inUse.length < OPEN_SNAPSHOTS_MAX || status.role === "voter") return undefined;
+    const latest = Math.max(...this.#openSnapshots.keys());
+    return latest > status.index ? this.#openSnapshots.get(latest) : undefined;
   }
 
   async #open(): Promise<void> {
@@ -118,11 +139,9 @@ export class SnapshotServer {
     const shelved: OpenSnapshot = { reader, hashes, lastUsedUs: this.#nowUs() };
     const known = this.#openSnapshots.get(reader.head.index);
     if (known !== undefined) this.#closeSnapshot(reader.head.index, known);
+    const [leastUsed] = [...this.#openSnapshots].sort(([, a], [, b]) => a.lastUsedUs - b.lastUsedUs);
+    if (leastUsed !== undefined && this.#openSnapshots.size >= OPEN_SNAPSHOTS_MAX) this.#closeSnapshot(...leastUsed);
     this.#openSnapshots.set(reader.head.index, shelved);
-    if (this.#openSnapshots.size > OPEN_SNAPSHOTS_MAX) {
-      const oldest = Math.min(...this.#openSnapshots.keys());
-      this.#closeSnapshot(oldest, this.#openSnapshots.get(oldest) as OpenSnapshot);
-    }
     for (const bond of asking) if (bond.isOpen) this.#offer(bond, shelved);
   }
 

@@ -15,7 +15,10 @@ import { encodeSnapshot, endWithoutChunks, type ReplicaState, runInSlices, Snaps
 import { SyncChannel, SyncEnd } from "./sync-channel.ts";
 import { decodeSyncMessage, encodeSyncMessage } from "./sync-messages.ts";
 
-/** After a failed sync, snapshots are fetched whole for this long. Otherwise each one would be delayed, and a busy group could stay ahead forever. */
+/**
+ * After a sync, snapshots are fetched whole for this long. Otherwise a sync that fails, or that is too slow for the member to reach the log, would repeat
+ * while a busy group stays ahead forever.
+ */
 const REST_US = 60_000_000;
 const MISMATCH =
   "the session's result differs from the snapshot: the session must reproduce the provider's state, and `snapshot` must return equal states as equal chunks in the same order";
@@ -69,7 +72,7 @@ export class StateSyncer {
    * @returns false if the provider failed. The fetcher should ask for offers again, because the other sources may have closed the snapshot by now
    */
   async run(job: SyncJob): Promise<boolean> {
-    if (this.#nowUs() < this.#restUntilUs) return true;
+    const synced = this.counts.synced;
     let end: SyncEnd | undefined;
     for (let bond = this.#providerFor(job); bond !== undefined; bond = this.#providerFor(job)) {
       this.#tried.add(bond);
@@ -77,10 +80,36 @@ export class StateSyncer {
       if (end?.kind !== "unsupported") break;
     }
     if (end?.kind === "provider" && ++this.#attempts < LIMITS.syncAttemptsMax) return false;
-    if (end?.kind === "provider" || end?.kind === "session") this.#restUntilUs = this.#nowUs() + REST_US;
+    if (this.counts.synced > synced || end?.kind === "provider" || end?.kind === "session")
+      this.#restUntilUs = this.#nowUs() + REST_US;
+    else if (end === undefined) {
+      const reason = this.#isResting
+        ? "the last one ended less than a minute ago"
+        : "no member that offers the snapshot can provide it";
+      this.#o.logger.info(
+        { group: this.#o.name, index: job.offer.index },
+        `the custom state sync was skipped: ${reason}`,
+      );
+    }
     this.#attempts = 0;
     this.#tried = new WeakSet();
     return true;
+  }
+
+  /** The member that the current session talks to. */
+  get provider(): Bond | undefined {
+    return this.#channel?.bond;
+  }
+
+  /** True if the next session may use this member. Whether it has `sync` is only known once it is asked. */
+  canUse(bond: Bond): boolean {
+    const hasFeature = (bond.link.features & GROUP_FEATURE.stateSync) !== 0;
+    const isAble = bond.isOpen && hasFeature && bond.machine?.version === this.#o.runtime.version;
+    return isAble && !this.hasTried(bond) && !this.#isResting;
+  }
+
+  hasTried(bond: Bond): boolean {
+    return this.#tried.has(bond);
   }
 
   onFrame(bond: Bond, frame: SyncFrame & { type: "sync-reply" | "sync-refused" }): void {
@@ -91,15 +120,15 @@ export class StateSyncer {
     if (this.#channel?.bond === bond) this.#channel.end(new SyncEnd("provider", "the provider disconnected"));
   }
 
+  get #isResting(): boolean {
+    return this.#nowUs() < this.#restUntilUs;
+  }
+
   /** The leader is the last choice, because it has other work. */
   #providerFor({ sources, signal }: SyncJob): Bond | undefined {
     if (signal.aborted) return undefined;
-    const { runtime, leader } = this.#o;
-    const able = [...sources].filter((bond) => {
-      const hasFeature = (bond.link.features & GROUP_FEATURE.stateSync) !== 0;
-      return bond.isOpen && hasFeature && bond.machine?.version === runtime.version && !this.#tried.has(bond);
-    });
-    return able.find(({ peer }) => peer !== leader()) ?? able[0];
+    const able = [...sources].filter((bond) => this.canUse(bond));
+    return able.find(({ peer }) => peer !== this.#o.leader()) ?? able[0];
   }
 
   /** @returns undefined on success */
@@ -115,7 +144,8 @@ export class StateSyncer {
       const copy = await this.#o.copyState(channel.signal);
       await this.#runSession(channel, copy, head);
       // The channel stays open, so that the provider keeps the snapshot and the log after it. Losing it no longer matters.
-      await this.#deliver(job, copy, head);
+      const pieces = encodeSnapshot(head, head.sessions, copy.snapshot?.(head.machine.version) ?? []);
+      await this.#deliver(job, pieces).finally(() => pieces.return());
     } catch (cause) {
       if (job.signal.aborted || scope.isClosed) end = over;
       else if (cause instanceof SyncEnd) end = cause;
@@ -148,8 +178,9 @@ export class StateSyncer {
   /** Fetches the library's own parts of the snapshot. */
   async #fetchHead(channel: SyncChannel): Promise<ReplicaState> {
     const decoder = new SnapshotDecoder(new ChunkList());
+    const nextPart = (): Promise<Uint8Array> => orAborted(channel.call(), channel.signal);
     try {
-      for (let part = await channel.call(); part.length > 0; part = await channel.call()) decoder.push(part);
+      for (let part = await nextPart(); part.length > 0; part = await nextPart()) decoder.push(part);
       decoder.feed(endWithoutChunks());
       await runInSlices(this.#o.env, channel.signal, () => !decoder.decodeNext());
       return decoder.end();
@@ -165,12 +196,7 @@ export class StateSyncer {
     if (version > runtime.version || (version < runtime.version && !copy.hasVersionedSnapshots))
       throw new SyncEnd("declined", `the snapshot is from version ${version} of the state machine`);
     const decline = (): void => channel.end(new SyncEnd("declined", "the session declined"));
-    const ask = (name: string, input: unknown): Promise<unknown> => {
-      const reply = askProvider(channel, name, input);
-      // A session may start many requests, and stop waiting when the first one fails.
-      reply.catch(() => undefined);
-      return reply;
-    };
+    const ask = (name: string, ...inputs: unknown[]): Promise<unknown> => askProvider(channel, name, inputs);
     signal.throwIfAborted();
     channel.isSessionRunning = true;
     try {
@@ -183,9 +209,8 @@ export class StateSyncer {
     signal.throwIfAborted();
   }
 
-  /** Encodes the result, and passes it to the fetcher in chunks of the offered lengths. */
-  async #deliver({ offer, signal, accept }: SyncJob, copy: MachineInstance, head: ReplicaState): Promise<void> {
-    const pieces = encodeSnapshot(head, head.sessions, copy.snapshot?.(head.machine.version) ?? []);
+  /** Passes the encoded result to the fetcher in chunks of the offered lengths. */
+  async #deliver({ offer, signal, accept }: SyncJob, pieces: Iterator<Uint8Array, void>): Promise<void> {
     let rest: Uint8Array = new Uint8Array(0);
     for (let from = 0; from < offer.bytes; from += LIMITS.snapshotChunkBytes) {
       const chunk = new Uint8Array(LIMITS.snapshotChunkBytes);
@@ -207,10 +232,13 @@ export class StateSyncer {
   }
 }
 
-/** Any failure ends the session. */
-async function askProvider(channel: SyncChannel, name: string, input: unknown): Promise<unknown> {
+/** Any failure ends the session, and leaves the result pending. */
+async function askProvider(channel: SyncChannel, name: string, inputs: readonly unknown[]): Promise<unknown> {
+  const [input] = inputs;
   let request: Uint8Array | undefined;
   try {
+    if (inputs.length > 1)
+      throw new TypeError(`\`ask\` takes one input, got ${inputs.length}: pass an array or an object`);
     request = encodeSyncMessage(input === undefined ? [name] : [name, input], "request");
   } catch (cause) {
     channel.end(new SyncEnd("session", `request \`${name}\` cannot be sent`, { cause }));
@@ -220,6 +248,6 @@ async function askProvider(channel: SyncChannel, name: string, input: unknown): 
     return decodeSyncMessage(reply);
   } catch {
     channel.end(new SyncEnd("provider", `the reply to \`${name}\` cannot be decoded`));
-    throw channel.signal.reason;
+    return new Promise(() => {});
   }
 }

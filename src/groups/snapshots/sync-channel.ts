@@ -3,9 +3,6 @@ import type { IncarnationId } from "../../storage/index.ts";
 import type { Bond, SnapshotOffer, SyncFrame, SyncRefusal } from "../bonds/index.ts";
 import { bytesOf, sessionBytesMax } from "./sync-messages.ts";
 
-/** After the end, this many calls are rejected. Later ones never settle, because a session that catches and retries would block the event loop forever. */
-const LATE_CALLS_MAX = 100;
-
 const REFUSALS: Readonly<Record<SyncRefusal, string>> = {
   failed: "the provider failed; see its log",
   unsupported: "the provider has no `sync` for this version of the state machine",
@@ -34,7 +31,6 @@ export class SyncEnd extends Error {
 interface Call {
   readonly frame: SyncFrame;
   readonly resolve: (reply: Uint8Array) => void;
-  readonly reject: (end: SyncEnd) => void;
 }
 
 export interface SyncChannelOptions {
@@ -59,7 +55,6 @@ export class SyncChannel {
   #next = 0;
   #idleTimer: Timer | undefined;
   #isSessionRunning = false;
-  #lateCalls = 0;
 
   constructor(options: SyncChannelOptions) {
     const { scope, bond, session, incarnation, offer } = options;
@@ -82,17 +77,19 @@ export class SyncChannel {
     this.#watch();
   }
 
-  /** Sends a request, or asks for the next part of the snapshot's head if there is no data. @throws SyncEnd */
+  /**
+   * Sends a request, or asks for the next part of the snapshot's head if there is no data. After the end, calls never settle: a rejection would reach
+   * promises that the application derived from them and no longer awaits, and end the process.
+   */
   call(data?: Uint8Array): Promise<Uint8Array> {
     const { session } = this.#o;
     const frame: SyncFrame =
       data === undefined ? { type: "sync-head", session } : { type: "sync-request", session, data };
-    return new Promise((resolve, reject) => {
-      if (this.#count(frame)) {
-        this.#queue.push({ frame, resolve, reject });
-        this.#send();
-        if (this.#inFlight.length === 1) this.#watch();
-      } else if (this.#lateCalls++ < LATE_CALLS_MAX) reject(this.signal.reason);
+    return new Promise((resolve) => {
+      if (!this.#count(frame)) return;
+      this.#queue.push({ frame, resolve });
+      this.#send();
+      if (this.#inFlight.length === 1) this.#watch();
     });
   }
 
@@ -114,8 +111,9 @@ export class SyncChannel {
     this.#deadline.cancel();
     this.#idleTimer?.cancel();
     if (this.bond.isOpen) this.bond.send({ type: "sync-close", session: this.#o.session });
+    this.#inFlight.length = 0;
+    this.#queue = [];
     this.#controller.abort(end);
-    for (const { reject } of [...this.#inFlight.splice(0), ...this.#queue.splice(0)]) reject(end);
   }
 
   /** @returns false if the session has ended, possibly because of this frame */

@@ -69,7 +69,7 @@ function withBench(title: string, play: (bench: Bench) => Promise<void>): void {
 
 const BAD: Record<string, [(member: ReturnType<Bench["open"]>) => void, RegExp]> = {
   "undecodable bytes": [({ send }) => send(Uint8Array.of(0xc1)), /DecodeError/],
-  "an inherited name": [({ ask }) => ask("toString"), /no handler named `toString`/],
+  "an inherited name": [({ ask }) => ask("toString"), /no handler named `toString`: inherited methods/],
   "an input that makes the handler throw": [({ ask }) => ask("zeros", -1), /RangeError/],
   "a request for too large a reply": [({ ask }) => ask("zeros", LIMITS.syncMessageBytesMax), /must be at most/],
   "too many requests at a time": [

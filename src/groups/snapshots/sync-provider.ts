@@ -136,8 +136,10 @@ export class SyncProvider {
     const [name, input] = Array.isArray(request) ? (request as unknown[]) : [];
     const handlers = await this.#stateOf(reader).handlers;
     const handler = typeof name === "string" && Object.hasOwn(handlers, name) ? handlers[name] : undefined;
-    if (typeof handler !== "function")
-      throw new TypeError(`the provider has no handler named \`${String(name).slice(0, 80)}\``);
+    if (typeof handler !== "function") {
+      const hint = String(name) in handlers ? ": inherited methods are not handlers, so return an object literal" : "";
+      throw new TypeError(`the provider has no handler named \`${String(name).slice(0, 80)}\`${hint}`);
+    }
     return encodeSyncMessage(await handler.call(handlers, input), "reply");
   }
 
