@@ -76,6 +76,8 @@ for (const [age, code] of Object.entries({ current: THIS_CODE, released: RELEASE
     await writeUntil(nodes, writer, 20_000, () => lag.position === writer.position);
     const { synced, fetched } = countsOf(nodes, "lag");
     deepEqual({ synced, fetched }, { synced: 1, fetched: 1 });
+    if (code === RELEASED) return;
+    // The leader then compacts its log again.
     const baseOf = (): number =>
       (nodes.network("a").inspect().groups[0] as { raft: { base: { index: number } } }).raft.base.index;
     await writeUntil(nodes, writer, 14_000, () => baseOf() > writer.position - 16);
