@@ -3,6 +3,7 @@ import type { Rejection } from "../groups/index.ts";
 import {
   cutText,
   encodeMessagePack,
+  encodeMessagePackPooled,
   type PlainIssue,
   type Schema,
   tryValidate,
@@ -37,7 +38,7 @@ export function encodeValue(
   }
   let bytes: Uint8Array;
   try {
-    bytes = encodeMessagePack(part === "rejection" ? contentOf(value as Rejection) : value, 2, part).bytes;
+    bytes = encodeMessagePackPooled(part === "rejection" ? contentOf(value as Rejection) : value, 2, part);
   } catch (cause) {
     const reason = MosaikError.is(cause, "not-encodable") ? `: ${cause.message.replace(" (not-encodable)", "")}` : "";
     const message = `${describe(service, part)} cannot be encoded${reason}`;

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { assert } from "../env/index.ts";
 import { ID_BYTES, type UniqueId } from "../identity/index.ts";
-import { copyBytes } from "./copies.ts";
+import { copyBytes, copyOf, SHARED_BYTES_MAX } from "./copies.ts";
 import type { ValueForm } from "./value-forms.ts";
 
 const INITIAL_BYTES = 256;
@@ -235,6 +235,14 @@ export class ByteWriter {
     const text = this.#buffer.toString("latin1", 0, this.#length);
     this.reset();
     return text;
+  }
+
+  /** Like `finish`, but a short result may share its buffer with other values. */
+  finishPooled(): Uint8Array {
+    if (this.#length > SHARED_BYTES_MAX) return this.finish();
+    const bytes = copyOf(this.#buffer, 0, this.#length);
+    this.reset();
+    return bytes;
   }
 
   /** Returns everything that was written. The bytes belong to the caller, and the writer is empty again. */

@@ -85,6 +85,11 @@ export function encodeMessagePackText(value: unknown, formMax: ValueForm, name?:
   return written(value, formMax, name, (writer) => writer.finishLatin1());
 }
 
+/** Like `encodeMessagePack`, but short results share a pooled buffer, which is much cheaper. Use it for bytes that are soon dropped. */
+export function encodeMessagePackPooled(value: unknown, formMax: ValueForm, name?: string): Uint8Array {
+  return written(value, formMax, name, (writer) => writer.finishPooled());
+}
+
 /** @param take - takes the bytes out of the writer */
 function written<T>(value: unknown, formMax: ValueForm, name: string | undefined, take: (writer: ByteWriter) => T): T {
   // A getter in the value may call this function again, so the shared writer is checked out meanwhile.

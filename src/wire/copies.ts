@@ -7,7 +7,7 @@ import { markAsUntransferable } from "node:worker_threads";
  * applications start to transfer buffers instead of copying them.
  */
 const SHARED_BYTES_MIN = 65;
-const SHARED_BYTES_MAX = 256;
+export const SHARED_BYTES_MAX = 256;
 const POOL_BYTES = 8 * 1024;
 let pool = newPool();
 let used = 0;

@@ -44,6 +44,7 @@ export {
   checkCodec,
   decodeMessagePack,
   encodeMessagePack,
+  encodeMessagePackPooled,
   encodeMessagePackText,
   type InlineCodec,
   inlineCodec,
