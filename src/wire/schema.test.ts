@@ -52,7 +52,7 @@ describe("parse", () => {
   it("keeps a library's issues readable, but leaves the values in them out of JSON and logs", () => {
     const input = { user: 1, password: "secret" };
     const issues = [{ type: "number", message: "no", input: "secret", path: [{ input, key: "password" }] }];
-    const valibot: Schema<unknown> = { "~standard": { version: 1, vendor: "test", validate: () => ({ issues }) } };
+    const valibot: Schema<unknown> = { "~standard": { version: 1, vendor: "valibot", validate: () => ({ issues }) } };
     throws(
       () => parseWithSchema(valibot, input, "a login"),
       (error) => {
@@ -70,6 +70,13 @@ describe("parse", () => {
         return true;
       },
     );
+  });
+
+  it("leaves the issues of zod as they are", () => {
+    const schema = z.strictObject({ size: z.enum(["small", "large"]) });
+    const value = { size: "huge", colour: "red" };
+    const result = validate(schema, value);
+    equal(JSON.stringify(!result.ok && result.issues), JSON.stringify(schema.safeParse(value).error?.issues));
   });
 
   it("gives the output, or throws with the issues and the caller's value, which no log prints", () => {

@@ -29,7 +29,8 @@ export function validate<Out>(schema: Schema<Out>, value: unknown): Validated<Ou
   }
   const settled = result as Exclude<typeof result, Promise<unknown>>;
   if (settled.issues === undefined) return { ok: true, value: settled.value };
-  return { ok: false, issues: hideValues(settled.issues) };
+  const { issues } = settled;
+  return { ok: false, issues: QUOTING_VENDORS.includes(schema["~standard"].vendor) ? hideValues(issues) : issues };
 }
 
 /** Like `validate`, but never throws: a schema that fails rejects the value. The issues are plain data. */
@@ -37,7 +38,7 @@ export function tryValidate(schema: Schema<unknown> | undefined, value: unknown)
   if (schema === undefined) return { ok: true, value };
   try {
     const result = validate(schema, value);
-    return result.ok ? result : { ok: false, issues: result.issues.map(plainIssue) };
+    return result.ok ? result : { ok: false, issues: Array.from(result.issues, plainIssue) };
   } catch (cause) {
     return { ok: false, issues: [{ message: `the schema threw: ${messageOf(cause)}`, path: [] }] };
   }
@@ -62,17 +63,22 @@ function messageOf(cause: unknown): string {
   }
 }
 
-/** The fields in which libraries repeat the value that they rejected. */
+/** The libraries whose issues repeat the value that they rejected, and the fields in which they do. */
+const QUOTING_VENDORS = ["valibot", "arktype"];
 const VALUE_FIELDS = ["input", "data", "value", "received", "actual"];
 
-/** The issues of valibot and arktype refer to the whole value. Programs can still read it, but JSON and logs leave it out. */
+/** Applications can still read the value in the issues, but JSON and logs leave it out. */
 function hideValues(issues: readonly StandardSchemaV1.Issue[]): readonly StandardSchemaV1.Issue[] {
-  const list = [...issues];
   const isShown = ([name, value]: [string, unknown]): boolean =>
     ["string", "number", "boolean"].includes(typeof value) && !VALUE_FIELDS.includes(name);
   const shown = (): object[] =>
-    list.map((issue) => ({ ...Object.fromEntries(Object.entries(issue).filter(isShown)), ...plainIssue(issue) }));
-  return Object.defineProperties(list, { toJSON: { value: shown }, [inspect.custom]: { value: shown } });
+    Array.from(issues, (issue) => ({
+      ...Object.fromEntries(Object.entries(issue).filter(isShown)),
+      ...plainIssue(issue),
+    }));
+  // The list itself is kept, because arktype's has further members, such as `summary`.
+  for (const key of ["toJSON", inspect.custom]) Reflect.defineProperty(issues, key, { value: shown });
+  return issues;
 }
 
 /**
