@@ -153,7 +153,7 @@ export const METRICS = {
   serviceHandlersFailed: counter(
     "service_handlers_failed_total",
     "service",
-    "Handlers that threw something other than a `Rejection`, or whose reply could not be sent.",
+    "Handlers that threw anything but a `Rejection`, or whose reply was not sent.",
   ),
   serviceHandlersRunning: gauge("service_handlers_running", "service", "Handlers that are running on this node."),
 } as const satisfies Readonly<Record<string, NetworkMetric>>;
