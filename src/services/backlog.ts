@@ -1,8 +1,10 @@
-import type { Scope } from "../env/index.ts";
+import { atEndOfTurn, type Scope } from "../env/index.ts";
 import type { Alarm } from "./alarm.ts";
 
 /** Handlers may block the event loop for this long, plus the time of one of them. */
 const SLICE_MS = 4;
+/** The work that a handler does after an `await` cannot be timed immediately, so it is timed after this many such handlers. */
+const UNTIMED_MAX = 16;
 
 /**
  * The calls that a server has accepted and not started yet, oldest first. They normally start right after their frame
@@ -16,6 +18,7 @@ export class Backlog<Call, Entry> {
   readonly #start: (call: Call, entry: Entry, nowMs: number) => void;
   /** Adds up across frames, because many of them may arrive in one tick. */
   #spentMs = 0;
+  #untimed = 0;
 
   constructor(scope: Scope, alarm: Alarm, start: (call: Call, entry: Entry, nowMs: number) => void) {
     this.#scope = scope;
@@ -31,9 +34,14 @@ export class Backlog<Call, Entry> {
     this.#entries.delete(call);
   }
 
+  /** Call it when a handler has returned a promise. */
+  countAsync(): void {
+    this.#untimed++;
+  }
+
   /** Starts calls until none is left, or the slice is used up. */
   run(nowMs: number): void {
-    if (this.#spentMs >= SLICE_MS) return;
+    if (this.#spentMs >= SLICE_MS || this.#untimed >= UNTIMED_MAX) return;
     let lastMs = nowMs;
     for (const [call, entry] of this.#entries) {
       this.#entries.delete(call);
@@ -42,7 +50,18 @@ export class Backlog<Call, Entry> {
       this.#spentMs += endMs - lastMs;
       lastMs = endMs;
       if (this.#spentMs >= SLICE_MS) return this.#rest();
+      if (this.#untimed >= UNTIMED_MAX) return this.#timeMicrotasks(endMs);
     }
+  }
+
+  #timeMicrotasks(startMs: number): void {
+    atEndOfTurn(() => {
+      const { nowMs } = this.#alarm;
+      this.#spentMs += nowMs - startMs;
+      this.#untimed = 0;
+      if (this.#spentMs >= SLICE_MS) this.#rest();
+      else this.run(nowMs);
+    });
   }
 
   /** Takes two ticks, because the first may come before Node has polled its sockets again. */
@@ -50,6 +69,7 @@ export class Backlog<Call, Entry> {
     this.#scope.after(0, () =>
       this.#scope.after(0, () => {
         this.#spentMs = 0;
+        this.#untimed = 0;
         this.run(this.#alarm.nowMs);
       }),
     );

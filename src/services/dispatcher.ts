@@ -2,13 +2,13 @@ import type { AdmissionRule } from "../discovery/index.ts";
 import { LIMITS, mosaikError, type Scope } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { CapturedContext } from "../tracing/index.ts";
+import { tryValidate } from "../wire/index.ts";
 import { Alarm } from "./alarm.ts";
 import { errorOf, noReply, noServer } from "./call-errors.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, type MessageReader } from "./messages.ts";
 import { CallQueue, type OutgoingCall } from "./outgoing-call.ts";
 import { type ServerLink, ServerLinks } from "./server-links.ts";
-import { checkReceived } from "./values.ts";
 
 /** How often an idempotent call is sent again after its link broke. */
 const REPEATS_MAX = 2;
@@ -201,7 +201,7 @@ export class Dispatcher {
   #onReply(call: OutgoingCall, value: unknown): void {
     const { service } = this.#context;
     if (service.reply === undefined) return this.#end(call, true, value);
-    const reply = this.#asyncContext.run(checkReceived, service.reply, value);
+    const reply = this.#asyncContext.run(tryValidate, service.reply, value);
     if (reply.ok) return this.#end(call, true, reply.value);
     const message = `the reply from service \`${service.name}\` does not match this node's schema`;
     const init = { outcome: "applied", details: { issues: reply.issues }, hidden: { rejected: [value] } } as const;

@@ -42,7 +42,7 @@ export class CallQueue {
   pick(nowMs: number, typicalMs: number): OutgoingCall | undefined {
     let call = this.#skipped === undefined ? this.first : this.#skipped.next;
     for (; call !== undefined; call = call.next) {
-      const neededMs = Math.min(Math.max(2 * typicalMs, 0.1 * call.timeoutMs), 0.75 * call.timeoutMs);
+      const neededMs = Math.min(Math.max(1.25 * typicalMs, 0.1 * call.timeoutMs), 0.75 * call.timeoutMs);
       if (call.deadlineMs - nowMs >= neededMs) return call;
       this.#skipped = call;
     }

@@ -4,6 +4,7 @@ import { isRejection } from "../groups/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import type { PeerLink } from "../matching/index.ts";
 import { CapturedContext, handlerTracer, traceHandler, validTraceContext } from "../tracing/index.ts";
+import { tryValidate } from "../wire/index.ts";
 import { Alarm } from "./alarm.ts";
 import { Backlog } from "./backlog.ts";
 import { type ClientLink, ClientLinks } from "./client-links.ts";
@@ -12,7 +13,7 @@ import { type CallMetadata, FAILURE, MESSAGE, type MessageReader } from "./messa
 import { HandlerCall, type RunningCall } from "./running-call.ts";
 import { Slots } from "./slots.ts";
 import type { Call } from "./types.ts";
-import { checkReceived, encodeIssues, encodeValue } from "./values.ts";
+import { encodeIssues, encodeValue } from "./values.ts";
 
 export interface ServerOptions {
   readonly handler: (request: unknown, call: Call) => unknown;
@@ -36,6 +37,8 @@ interface Arrival {
   readonly client: ClientLink;
   readonly value: unknown;
   readonly metadata: CallMetadata;
+  /** The call is passed on if it has not started by then. Otherwise, under overload, each would start too late to finish. */
+  readonly startByMs: number;
 }
 
 /** Runs the handler of one service. Every call gets exactly one answer, and keeps its slot until its handler returns. */
@@ -135,13 +138,13 @@ export class Server {
     const running: RunningCall = { id, call: new HandlerCall(peer), bytes, memory, state: "queued", dueMs };
     calls.set(id, running);
     client.awaited++;
-    this.#backlog.add(running, { client, value, metadata });
+    this.#backlog.add(running, { client, value, metadata, startByMs: nowMs + 0.9 * (dueMs - nowMs) });
   }
 
   #onTurn(running: RunningCall, arrival: Arrival, nowMs: number): void {
     const { client } = arrival;
     if (running.dueMs <= nowMs) this.#expire(running, client);
-    else if (client.outbox.isFull) this.#passOn(running, client);
+    else if (arrival.startByMs < nowMs || client.outbox.isFull) this.#passOn(running, client);
     else this.#asyncContext.run(this.#start, running, arrival);
   }
 
@@ -154,7 +157,7 @@ export class Server {
 
   readonly #start = (running: RunningCall, { client, value, metadata }: Arrival): void => {
     running.state = "awaited";
-    const request = checkReceived(this.#context.service.request, value);
+    const request = tryValidate(this.#context.service.request, value);
     if (!request.ok) {
       client.outbox.add(MESSAGE.invalid, running.id, 0, encodeIssues(request.issues));
       this.#release(running, client);
@@ -179,6 +182,7 @@ export class Server {
       reply = handler(request, running.call.argument);
       if (typeof (reply as PromiseLike<unknown> | undefined)?.then === "function") {
         this.#running.set(running, client);
+        this.#backlog.countAsync();
         this.#alarm.setBy(running.dueMs);
         Promise.resolve(reply)
           .then(

@@ -1,14 +1,6 @@
 import { LIMITS, MosaikError, mosaikError } from "../env/index.ts";
 import type { Rejection } from "../groups/index.ts";
-import {
-  cutText,
-  encodeMessagePack,
-  encodeMessagePackPooled,
-  type PlainIssue,
-  type Schema,
-  tryValidate,
-  type Validated,
-} from "../wire/index.ts";
+import { cutText, encodeMessagePack, encodeMessagePackPooled, type PlainIssue, tryValidate } from "../wire/index.ts";
 import type { ServiceRuntime } from "./define.ts";
 
 /** How much of a schema's complaint goes back to the caller. */
@@ -60,11 +52,6 @@ function describe({ name }: ServiceRuntime, part: string): string {
 
 function contentOf({ reason, data }: Rejection): [string, unknown] {
   return [String(reason), data];
-}
-
-/** Applies a schema to a peer's value. Never throws. */
-export function checkReceived(schema: Schema<unknown> | undefined, value: unknown): Validated<unknown, PlainIssue> {
-  return tryValidate(schema, value);
 }
 
 /** The value of an `invalid` message. Never throws. */

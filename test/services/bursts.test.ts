@@ -40,6 +40,30 @@ describe("a burst of synchronous handlers", () => {
       deepEqual(started, [0, 1, 2, 3, "next"]);
     }));
 
+  it("also yields if the handlers block after an `await`", () =>
+    underSeeds(async (sim) => {
+      const [ada] = await nodes(sim, "ada");
+      const block = blocker(ada);
+      let started = 0;
+      ada.network.services.serve(Work, async () => {
+        await started++;
+        block(10);
+      });
+      const client = ada.network.services.connect(Work, { timeoutMs: 500 });
+      await client.when.online();
+      const results = await Promise.allSettled(times(200, (index) => client.call(index)));
+      const answered = results.filter(({ status }) => status === "fulfilled").length;
+      ok(answered >= 32 && started <= 64, `${started} started, ${answered} answered`);
+    }));
+
+  it("starts a newer call before one whose time is nearly up", () =>
+    underSeeds(async (sim) => {
+      const { started, client } = await blocking(sim);
+      const burst = times(20, (index) => client.call(index, { timeoutMs: 1_030 }));
+      await Promise.allSettled([...burst, client.call("newer")]);
+      deepEqual(started.slice(18, 20), [18, "newer"]);
+    }));
+
   it("passes on the calls that have not started when the server closes", () =>
     underSeeds(async (sim) => {
       const { ada, started, server, client } = await blocking(sim);

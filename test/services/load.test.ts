@@ -130,6 +130,19 @@ describe("a server at capacity", () => {
       );
     }));
 
+  it("fails no call if each can finish in its turn with little time to spare", () =>
+    underSeeds(async (sim) => {
+      const [ada] = await nodes(sim, "ada");
+      serveName(ada, 300, { concurrency: 1 });
+      const client = ada.network.services.connect(Work, { timeoutMs: 1_000 });
+      let count = 0;
+      await Promise.all(
+        times(3, async () => {
+          while (count < 60) equal(await client.call(count++), "ada");
+        }),
+      );
+    }));
+
   it("takes back the slots that it reserved for a frozen client", () =>
     underSeeds(async (sim) => {
       const [ada, bob, cyd] = await nodes(sim, "ada", "bob", "cyd");
