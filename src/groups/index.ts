@@ -65,6 +65,7 @@ export {
 } from "./entries/index.ts";
 export { pairText } from "./health/index.ts";
 export * from "./machine/index.ts";
+export { ResultCountError } from "./machine/index.ts";
 export { FailedCommands, Replica } from "./replica/index.ts";
 export { recordedIn } from "./replica-runner/index.ts";
 export { type NoLeaderReason, noLeaderBeforeDeadline, writeRefused } from "./requests/index.ts";

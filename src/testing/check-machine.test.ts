@@ -206,16 +206,49 @@ const withFirstContext: Batch = (apply, ns, at) => ns.map((n) => apply(n, at[0] 
 
 test("an `applyBatch` that differs from `apply` is found", () => {
   const firstThree: Batch = (apply, ns, at) => [...each(apply, ns.slice(0, 3), at), ...ns.slice(3)];
-  throws(sumWith(false, firstThree), /`applyBatch` and `apply` (had different effects|returned different results)/);
+  throws(sumWith(true, firstThree), /`applyBatch` and `apply` (had different effects|returned different results)/);
   throws(
-    sumWith(false, (...args) => each(...args).reverse()),
+    sumWith(true, (...args) => each(...args).reverse()),
     /`applyBatch` and `apply` returned different results for commands \d+ to \d+: results\[0\]/,
   );
   throws(sumWith(true, withFirstContext), /`applyBatch` and `apply` had different effects/);
 });
 
-test("an `applyBatch` may throw, read `Date` and `Math.random`, and rely on one `executeMany` having one time", () => {
-  for (const batchAcrossCalls of [false, true])
-    for (const noise of [undefined, () => Date.now(), () => Math.random()]) sumWith(batchAcrossCalls, each, noise)();
-  sumWith(false, withFirstContext)();
+test("an `applyBatch` may throw, read `Date` and `Math.random`", () => {
+  for (const noise of [undefined, () => Date.now(), () => Math.random()]) sumWith(true, each, noise)();
+});
+
+test("an `applyBatch` that cannot be compared is found, but only with `batchAcrossCalls`", () => {
+  const tooFew: Batch = (...args) => each(...args).slice(1);
+  const broken: Batch = () => {
+    throw new Error("oops");
+  };
+  throws(sumWith(true, tooFew), /must return one result for each of \d+ commands/);
+  throws(sumWith(true, broken), /`applyBatch` threw for every batch that `apply` accepts: Error: oops/);
+  for (const batch of [tooFew, broken, withFirstContext, (() => [0, 0]) as Batch]) sumWith(false, batch)();
+});
+
+test("a rejection may carry part of the state, and `applyBatch` may change the order of chunks", () => {
+  const create = () => {
+    let keys = new Set<number>();
+    const apply = (key: number): void => {
+      if (key === 0) throw new Rejection("zero", total);
+      keys.add(key);
+      total.count++;
+    };
+    const total = { count: 0 };
+    return {
+      apply,
+      applyBatch: (batch: readonly number[]) => batch.toReversed().map(apply),
+      query: () => total.count,
+      snapshot: () => [total.count, ...keys],
+      restore(chunks: Iterable<unknown>): void {
+        const [count = 0, ...rest] = chunks as Iterable<number>;
+        total.count = count;
+        keys = new Set(rest);
+      },
+    };
+  };
+  const machine = defineStateMachine("keys", { create, batchAcrossCalls: true });
+  checkMachine(machine, { runs: 60, commands: (random) => Math.floor(random() * 8) });
 });

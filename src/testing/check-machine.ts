@@ -6,6 +6,7 @@ import {
   type CommandOutcome,
   copyOf,
   PlainStateBuilder,
+  ResultCountError,
   runtimeOf,
 } from "../groups/index.ts";
 import { differenceOf } from "./difference.ts";
@@ -26,7 +27,7 @@ interface Step {
   readonly number: number;
   readonly command: unknown;
   readonly logged: LoggedCommand;
-  readonly outcome: CommandOutcome;
+  readonly result: unknown;
   readonly state: readonly Uint8Array[] | undefined;
 }
 
@@ -34,7 +35,9 @@ interface Step {
  * Checks that a state machine is deterministic: runs random commands on two replicas, and compares results and states
  * after each. Halfway through, one replica is restored from a snapshot. Both get the same commands, group times and
  * `context.random`, but different system clocks, time zones, default locales and platform random numbers. If the
- * state machine has `applyBatch`, the first 500 commands also run in batches of various sizes, which must match `apply`.
+ * state machine sets `batchAcrossCalls`, the first 500 commands also run through `applyBatch`, which must match `apply`.
+ * That comparison skips batches that throw or read `Math.random`, or `Date` across different times, and ignores the order
+ * of snapshot chunks unless there is a `sync`.
  *
  * @param options.commands - generates a command; `random` returns numbers in [0, 1)
  * @param options.runs - the number of commands. Default: 500
@@ -57,6 +60,8 @@ export function checkMachine<M extends AnyMachine>(
 class MachineCheck {
   readonly #machine: AnyMachine;
   readonly #batched: LoggedCommand[] = [];
+  /** The batches without a rejected command, and what `applyBatch` threw for them. */
+  readonly #batches = { count: 0, thrown: [] as unknown[] };
   readonly #seed: number;
   readonly #random: SeededRandom;
   readonly #log: LocalLog;
@@ -90,27 +95,50 @@ class MachineCheck {
         if (done === half) this.#restart(done);
       });
     }
-    if (this.#first.hasApplyBatch) for (const sizeMax of BATCH_SIZES_MAX) this.#compareBatches(sizeMax);
+    if (runtimeOf(this.#machine).batchAcrossCalls !== true) return;
+    for (const sizeMax of BATCH_SIZES_MAX) this.#compareBatches(sizeMax);
+    const { count, thrown } = this.#batches;
+    if (count > 0 && thrown.length === count)
+      throw this.#error(
+        `\`applyBatch\` threw for every batch that \`apply\` accepts: ${inspect(thrown[0])}`,
+        thrown[0],
+      );
   }
 
   #compareBatches(sizeMax: number): void {
     const [single, batching] = [new MachineCopy(this.#machine), new MachineCopy(this.#machine)];
-    const mayShare = runtimeOf(this.#machine).batchAcrossCalls === true;
+    // Like a group's own comparison, this one ignores the order of chunks. Only a custom sync depends on it.
+    const stateOf = (copy: MachineCopy) =>
+      runtimeOf(this.#machine).sync === undefined ? copy.snapshot()?.toSorted(Buffer.compare) : copy.snapshot();
     for (let done = 0; done < this.#batched.length; ) {
       const next = this.#batched.slice(done, done + 1 + this.#random.below(sizeMax));
-      const batch = mayShare && this.#random.below(2) === 0 ? next : asOneCall(next);
+      const batch = this.#random.below(2) === 0 ? next : asOneCall(next);
       const which = `commands ${done + 1} to ${done + batch.length}`;
       done += batch.length;
-      const expected = batch.map((command) => single.apply(command));
+      const types = new Set<CommandOutcome["type"]>();
+      const expected = batch.map((command) => {
+        const outcome = single.apply(command);
+        types.add(outcome.type);
+        return resultOf(outcome);
+      });
       // A group passes neither a single command nor one that is known to fail to `applyBatch`.
-      const isApart = batch.length === 1 || expected.some(({ type }) => type === "failed");
-      const outcomes = isApart ? batch.map((command) => batching.apply(command)) : batching.applyBatch(batch);
-      const results = [outcomes.map(resultOf), expected.map(resultOf)];
+      const isApart = batch.length === 1 || types.has("failed");
+      // A correct `applyBatch` may pass on a `Rejection` from `apply`.
+      const isAccepted = !isApart && !types.has("rejected");
+      if (isAccepted) this.#batches.count++;
+      const onThrow = (cause: unknown): void => {
+        if (cause instanceof ResultCountError) throw this.#error(`${cause.message} (${which})`);
+        if (isAccepted) this.#batches.thrown.push(cause);
+      };
+      const results = isApart
+        ? batch.map((command) => resultOf(batching.apply(command)))
+        : batching.applyBatch(batch, resultOf, onThrow);
       const both = "`applyBatch` and `apply`";
-      if (!isDeepStrictEqual(results[0], results[1]))
+      if (!isDeepStrictEqual(results, expected))
         throw this.#error(
-          `${both} returned different results for ${which}: ${differenceOf("results", results[0], results[1])}`,
+          `${both} returned different results for ${which}: ${differenceOf("results", results, expected)}`,
         );
+      if (isDeepStrictEqual(stateOf(batching), stateOf(single))) continue;
       this.#compareStates(batching.snapshot(), single.snapshot(), `${both} had different effects for ${which}`);
     }
   }
@@ -126,7 +154,7 @@ class MachineCheck {
     const before = this.#state;
     const outcome = this.#first.apply(logged);
     this.#state = this.#first.snapshot();
-    const step = { number, command, logged, outcome, state: this.#state };
+    const step = { number, command, logged, result: resultOf(outcome), state: this.#state };
     if (outcome.type === "failed") throw this.#errorOf(step, `threw ${inspect(outcome.cause)}`, outcome.cause);
     if (outcome.type === "rejected") {
       this.#compareStates(before, this.#state, `${this.#nameOf(step)} changed the state before it was rejected`);
@@ -138,7 +166,7 @@ class MachineCheck {
     const outcome = this.#second.apply(step.logged);
     if (outcome.type === "failed")
       throw this.#errorOf(step, `threw on only one of two replicas: ${inspect(outcome.cause)}`, outcome.cause);
-    const results = [resultOf(step.outcome), resultOf(outcome)];
+    const results = [step.result, resultOf(outcome)];
     if (!isDeepStrictEqual(results[0], results[1])) {
       throw this.#errorOf(
         step,
@@ -197,9 +225,19 @@ function asOneCall(commands: readonly LoggedCommand[]): LoggedCommand[] {
   }));
 }
 
+/** The data of a rejection may be part of the state, so this must be called before the next command runs. */
 function resultOf(outcome: CommandOutcome): unknown {
-  if (outcome.type === "rejected") return { rejected: outcome.rejection.reason, data: outcome.rejection.data };
+  if (outcome.type === "rejected")
+    return { rejected: outcome.rejection.reason, data: copyIfPossible(outcome.rejection.data) };
   return outcome.type === "applied" ? outcome.result : undefined;
+}
+
+function copyIfPossible(value: unknown): unknown {
+  try {
+    return copyOf(value);
+  } catch {
+    return value;
+  }
 }
 
 /** Waits until the clock advances, so that a state machine that reads the system clock sees a different time on the second copy. */

@@ -85,15 +85,18 @@ export class MachineCopy {
     return withOwnResult(outcome);
   }
 
-  get hasApplyBatch(): boolean {
-    return this.#instance.applyBatch !== undefined;
-  }
-
   /**
    * Runs commands in one `applyBatch`. As in a group, they run separately if it throws. They also do if it reads a value from `Math.random` or
    * `Date` that `apply` would not get.
+   *
+   * @param read - called for each outcome before a later command can change it
+   * @param onThrow - receives what `applyBatch` threw
    */
-  applyBatch(commands: readonly LoggedCommand[]): readonly CommandOutcome[] {
+  applyBatch<T>(
+    commands: readonly LoggedCommand[],
+    read: (outcome: CommandOutcome) => T,
+    onThrow: (cause: unknown) => void,
+  ): T[] {
     const contexts = commands.map(({ context }) => context);
     const before = globalReads();
     let outcomes: readonly CommandOutcome[] | undefined;
@@ -102,17 +105,17 @@ export class MachineCopy {
         commands.map((command) => this.#decode(command)),
         contexts,
       );
-    } catch {
-      // A correct `applyBatch` may throw, for example by passing on a `Rejection` from `apply`.
+    } catch (cause) {
+      onThrow(cause);
     }
     const after = globalReads();
     const hasWrongTime = after.time > before.time && contexts[0]?.timeMs !== contexts.at(-1)?.timeMs;
     if (outcomes === undefined || after.random > before.random || hasWrongTime) {
       this.#rebuild();
-      return commands.map((command) => this.apply(command));
+      return commands.map((command) => read(this.apply(command)));
     }
     this.#tail.push(...commands);
-    return outcomes.map(withOwnResult);
+    return outcomes.map((outcome) => read(withOwnResult(outcome)));
   }
 
   /** The state machine's result, not a copy, so the caller must not modify it. */

@@ -36,6 +36,7 @@ export {
   type MachineInstance,
   type MachineRuntime,
   makeRuntime,
+  ResultCountError,
   runtimeOf,
 } from "./runtime.ts";
 export {

@@ -392,7 +392,9 @@ function applyBatch(
   const values = commands.map((command) => command.value);
   const results = checkNotPromise("applyBatch", applyTogether(machine, values, contexts));
   if (!Array.isArray(results) || results.length !== commands.length) {
-    throw new TypeError(`applyBatch of \`${name}\` must return one result for each of ${commands.length} commands`);
+    throw new ResultCountError(
+      `applyBatch of \`${name}\` must return one result for each of ${commands.length} commands`,
+    );
   }
   return results.map((result: unknown) =>
     isRejection(result)
@@ -434,3 +436,6 @@ export function runtimeOf(machine: AnyMachine): MachineRuntime {
     );
   return runtime as MachineRuntime;
 }
+
+/** `applyBatch` did not return one result for each command. */
+export class ResultCountError extends TypeError {}
