@@ -30,8 +30,13 @@ export async function stateDigest(
     if (done !== true) sum = (sum + digestOfChunk(value)) >>> 0;
     return done === true;
   };
-  while (!workSlice(env, addNext)) {
-    if (!(await nextTurn(scope)) || !isWanted() || env.clock.monotonicUs() > endUs) return undefined;
+  try {
+    while (!workSlice(env, addNext)) {
+      if (!(await nextTurn(scope)) || !isWanted() || env.clock.monotonicUs() > endUs) return undefined;
+    }
+  } finally {
+    // Runs the `finally` blocks of a `snapshot` generator that was not read to its end.
+    chunks.return?.();
   }
   return sum;
 }
