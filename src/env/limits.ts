@@ -178,6 +178,8 @@ export const LIMITS = {
   snapshotChunksMax: 65_536,
   /** A snapshot is taken after this much applied data, regardless of the entry count. The same amount of log is kept before it. */
   snapshotEveryBytes: 64 * MiB,
+  /** The additional log that is kept for members that are catching up is at most this plus twice the size of the snapshot. */
+  pinnedLogBytesBase: 64 * MiB,
   /** One encoded value that a state machine's `snapshot` yields. */
   snapshotPartBytesMax: 16 * MiB,
   /**

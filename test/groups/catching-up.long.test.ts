@@ -7,7 +7,7 @@ import { type Nodes, scenario } from "./nodes.ts";
 import { countsOf, fallBehind, machineOf, provider, type Sync, session, Table, warningsOf } from "./state-sync-kit.ts";
 
 type Machine = ReturnType<typeof machineOf>;
-const tuning = { snapshotEveryEntries: 8 };
+const tuning = { snapshotEveryEntries: 8, heartbeatIntervalMs: 500, electionTimeoutMs: 2_000 };
 const RELEASED: GroupCode = { ...THIS_CODE, features: THIS_CODE.features & ~GROUP_FEATURE.stateSync };
 
 const slowSession =
@@ -16,6 +16,9 @@ const slowSession =
     await nodes.sleep(ms);
     await session(table, sync);
   };
+
+const baseOf = (nodes: Nodes): number =>
+  (nodes.network("a").inspect().groups[0] as { raft: { base: { index: number } } }).raft.base.index;
 
 /** Writes enough to compact the log about every two seconds, until the condition holds. */
 async function writeUntil(
@@ -66,7 +69,7 @@ async function voterBehind(nodes: Nodes, machine: Machine, { code = THIS_CODE, r
     nodes.heal();
     return lag;
   };
-  return { writer, restart };
+  return { writer, restart, disk };
 }
 
 for (const [age, code] of Object.entries({ current: THIS_CODE, released: RELEASED })) {
@@ -78,11 +81,26 @@ for (const [age, code] of Object.entries({ current: THIS_CODE, released: RELEASE
     deepEqual({ synced, fetched }, { synced: 1, fetched: 1 });
     if (code === RELEASED) return;
     // The leader then compacts its log again.
-    const baseOf = (): number =>
-      (nodes.network("a").inspect().groups[0] as { raft: { base: { index: number } } }).raft.base.index;
-    await writeUntil(nodes, writer, 14_000, () => baseOf() > writer.position - 16);
+    await writeUntil(nodes, writer, 14_000, () => baseOf(nodes) > writer.position - 16);
   });
 }
+
+scenario("the leader compacts its log again if a voter's disk stalls its transfer", async (nodes) => {
+  const { writer, restart, disk } = await voterBehind(nodes, machineOf(undefined));
+  const attach = disk.attach.bind(disk);
+  disk.attach = (storage) => {
+    const create = storage.createSnapshot.bind(storage);
+    storage.createSnapshot = (place) => nodes.sleep(50_000).then(() => create(place));
+    attach(storage);
+  };
+  const lag = await restart();
+  await nodes.sleep(45_000);
+  const before = baseOf(nodes);
+  await compact(nodes, writer);
+  await compact(nodes, writer);
+  ok(lag.position < writer.position, "the transfer is still stalled");
+  ok(baseOf(nodes) > before + 24, `the log starts at ${baseOf(nodes)}, and started at ${before}`);
+});
 
 scenario("the leader keeps its log while a voter downloads a snapshot slowly from a follower", async (nodes) => {
   const { writer, restart } = await voterBehind(nodes, machineOf(undefined), { rowBytes: 200_000 });

@@ -44,9 +44,10 @@ export class Snapshots {
       ...common,
       raft: driver.raft,
       logger: context.logger,
+      name: context.name,
       everyEntries: context.snapshotEveryEntries,
       written: () => driver.written(),
-      pinned: () => this.#server.pinned,
+      pins: () => this.#server.pins,
       onSaved: (snapshot, upTo) => driver.compact(snapshot, upTo),
     });
     const { runtime, logger, name } = context;
@@ -58,7 +59,10 @@ export class Snapshots {
       return peer && context.bonds.get(peer);
     };
     const commit = (): Index => driver.raft.commit;
-    this.#leaderPin = context.isObserver ? undefined : new LeaderPin({ ...common, leader: this.#leader, commit });
+    const progress = (): number => this.#fetcher.progress + (this.#syncer?.progress ?? 0);
+    this.#leaderPin = context.isObserver
+      ? undefined
+      : new LeaderPin({ ...common, leader: this.#leader, commit, progress });
     this.#fetcher = new SnapshotFetcher({
       ...common,
       runtime,

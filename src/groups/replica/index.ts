@@ -6,6 +6,7 @@ export { Applier } from "./applier.ts";
 export { Chunker } from "./chunker.ts";
 export { digestOf } from "./digest.ts";
 export { FailedCommands } from "./failed-commands.ts";
+export type { LogPin } from "./log-pins.ts";
 export {
   type AppliedBatch,
   type AppliedCommand,

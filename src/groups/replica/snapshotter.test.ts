@@ -107,7 +107,8 @@ class Bench {
       everyEntries,
       written: () => Promise.resolve(),
       settled: () => Promise.resolve(),
-      pinned: () => this.pinned,
+      name: "test",
+      pins: () => (this.pinned === undefined ? [] : [{ index: this.pinned }]),
       onSaved: (snapshot, upTo) => {
         this.saved.push([snapshot, upTo]);
         this.base = upTo;

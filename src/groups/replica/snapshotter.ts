@@ -3,6 +3,7 @@ import type { Entry, Index, LogPosition, Raft } from "../../raft/index.ts";
 import type { SnapshotPlace, SnapshotWriter, Storage } from "../../storage/index.ts";
 import { encodeConfiguration } from "../entries/index.ts";
 import { Chunker } from "./chunker.ts";
+import { applyPins, type LogPin } from "./log-pins.ts";
 import type { Replica } from "./replica.ts";
 import { nextTurn, workSlice } from "./slices.ts";
 
@@ -22,6 +23,8 @@ export interface SnapshotterOptions {
   readonly replica: Replica;
   readonly raft: Raft;
   readonly logger: Logger;
+  /** The name of the group. */
+  readonly name: string;
   readonly everyEntries: number;
   /** True while no snapshot may be taken. */
   readonly keepsLog?: () => boolean;
@@ -31,8 +34,8 @@ export interface SnapshotterOptions {
    * Resolves when the log records all commands up to this index that failed. Until then the outcome of a command may change, and with it the state.
    */
   readonly settled: (index: Index) => Promise<void>;
-  /** The index of a snapshot that another member is fetching from this one. The log after it is kept. */
-  readonly pinned: () => Index | undefined;
+  /** The snapshots that other members are fetching. The log after them is kept, up to a limit. */
+  readonly pins: () => readonly LogPin[];
   /** The snapshot is durable, and the log up to `upTo` is no longer needed. */
   readonly onSaved: (snapshot: Index, upTo: Index) => void;
   readonly onFailure: (cause: unknown) => void;
@@ -199,12 +202,18 @@ export class Snapshotter {
 
   /** The index up to which the log can be compacted. Some entries that the snapshot covers are kept for members that were briefly disconnected. */
   #tailStart(snapshot: Index): Index {
-    const { raft, everyEntries, pinned } = this.#o;
+    const { raft, everyEntries, pins, storage, logger, name } = this.#o;
     const earliest = Math.max(raft.base.index, snapshot - everyEntries);
     let bytes = 0;
     let upTo = snapshot;
     while (upTo > earliest && bytes < LIMITS.snapshotEveryBytes) bytes += raft.entry(upTo--)?.data.length ?? 0;
-    return Math.max(raft.base.index, Math.min(upTo, pinned() ?? upTo));
+    const kept = applyPins(raft, { upTo, pins: pins(), snapshotBytes: storage.snapshot?.bytes ?? 0 });
+    for (const pin of kept.exceeded) {
+      const message =
+        "a member is catching up too slowly, so the log is no longer kept for it: check its disk and network";
+      logger.warn({ group: name, ...pin }, message);
+    }
+    return kept.upTo;
   }
 
   #onFailed(cause: unknown): void {

@@ -6,6 +6,8 @@ import { KEEP_LOG_CHUNK } from "./snapshot-server.ts";
 
 /** Well within the ten seconds after which the leader forgets the request. */
 const RENEW_US = 3_000_000;
+/** The request is not renewed while this member has made no progress for this long. */
+const STALLED_US = 30_000_000;
 
 interface Pin {
   readonly index: Index;
@@ -19,17 +21,20 @@ export interface LeaderPinOptions {
   readonly incarnation: IncarnationId;
   readonly leader: () => Bond | undefined;
   readonly commit: () => Index;
+  /** A number that changes whenever the transfer advances. */
+  readonly progress: () => number;
 }
 
 /**
  * Makes the leader keep its log while this member gets a snapshot from others, because a voter gets the entries after it only from the leader.
- * After the transfer it continues until this member has caught up, but for no longer than the transfer took.
+ * After the transfer it continues until this member has caught up, but for no longer than the transfer took. It pauses while this member is stalled.
  */
 export class LeaderPin {
   readonly #o: LeaderPinOptions;
   /** The last chunk of each member's latest offer. */
   readonly #offers = new WeakMap<Bond, { readonly index: Index; readonly chunk: number }>();
   #pin: Pin | undefined;
+  #progress = { value: 0, atUs: 0 };
 
   constructor(options: LeaderPinOptions) {
     this.#o = options;
@@ -52,6 +57,9 @@ export class LeaderPin {
       this.#pin = undefined;
       return;
     }
+    const value = this.#o.progress() + this.#o.commit();
+    if (value !== this.#progress.value) this.#progress = { value, atUs: nowUs };
+    if (nowUs - Math.max(pin.sinceUs, this.#progress.atUs) > STALLED_US) return;
     if (leader === undefined || (pin.renewed?.leader === leader && nowUs - pin.renewed.atUs < RENEW_US)) return;
     pin.renewed = { leader, atUs: nowUs };
     this.#renew(leader, pin.index);
@@ -62,7 +70,12 @@ export class LeaderPin {
     const { incarnation } = this.#o;
     const offered = this.#offers.get(leader);
     if ((leader.link.features & GROUP_FEATURE.stateSync) !== 0)
-      leader.send({ type: "snapshot-fetch", incarnation, index, chunk: KEEP_LOG_CHUNK });
+      leader.send({
+        type: "snapshot-fetch",
+        incarnation,
+        index: Math.max(index, this.#o.commit()),
+        chunk: KEEP_LOG_CHUNK,
+      });
     else if (offered !== undefined && offered.index >= index)
       leader.send({ type: "snapshot-fetch", incarnation, ...offered });
     else leader.send({ type: "snapshot-ask", incarnation, index });

@@ -85,6 +85,11 @@ export class SnapshotFetcher {
       : undefined;
   }
 
+  /** Changes whenever a chunk is downloaded or decoded. */
+  get progress(): number {
+    return this.counts.fetchedBytes + (this.#transfer?.next ?? 0);
+  }
+
   /** True if a transfer is in progress, and only this member offers it. */
   dependsOn(bond: Bond): boolean {
     return this.#transfer?.sources.size === 1 && this.#transfer.sources.has(bond);

@@ -4,6 +4,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
 import type { IncarnationId, SnapshotReader, Storage } from "../../storage/index.ts";
 import { type Bond, chunksOf, HASH_BYTES, type SnapshotFrame } from "../bonds/index.ts";
+import type { LogPin } from "../replica/index.ts";
 
 /** A snapshot is closed when no member has asked for it for this long. */
 const IDLE_US = 10_000_000;
@@ -32,7 +33,7 @@ export interface SnapshotServerOptions {
 
 /**
  * Sends snapshots to other members: first a description, then the chunks that they ask for. A snapshot that is being fetched stays readable after
- * there is a newer one. The log after it is kept too (`pinned`).
+ * there is a newer one. The log after it is kept too (`pins`).
  */
 export class SnapshotServer {
   readonly #o: SnapshotServerOptions;
@@ -48,10 +49,10 @@ export class SnapshotServer {
     this.#o = options;
   }
 
-  /** The lowest index of the snapshots that are being fetched. The members will need the log after it. */
-  get pinned(): Index | undefined {
-    const indexes = [...this.#openSnapshots.keys(), ...Array.from(this.#logPins.values(), ({ index }) => index)];
-    return indexes.length === 0 ? undefined : Math.min(...indexes);
+  /** The snapshots that are being fetched. The members will need the log after them. */
+  get pins(): LogPin[] {
+    const own = Array.from(this.#openSnapshots.keys(), (index) => ({ index }));
+    return [...Array.from(this.#logPins, ([peer, { index }]) => ({ index, peer })), ...own];
   }
 
   /** The snapshot of this index, if it was offered and is still open. */

@@ -101,6 +101,11 @@ export class StateSyncer {
     return this.#channel?.bond;
   }
 
+  /** Changes whenever a session exchanges data. */
+  get progress(): number {
+    return this.counts.syncBytes + (this.#channel?.bytes ?? 0);
+  }
+
   /** True if the next session may use this member. Whether it has `sync` is only known once it is asked. */
   canUse(bond: Bond): boolean {
     const hasFeature = (bond.link.features & GROUP_FEATURE.stateSync) !== 0;
