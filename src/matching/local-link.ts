@@ -21,6 +21,7 @@ export type PeerLink = Pick<
   | "start"
   | "send"
   | "sendEncoded"
+  | "flush"
   | "pause"
   | "resume"
   | "close"
@@ -106,6 +107,9 @@ class LocalEnd implements PeerLink {
     this.#awaitsDrain = other.#bytes >= LIMITS.consumerLinkBytes;
     return !this.#awaitsDrain;
   }
+
+  /** Frames are always delivered in the next tick. */
+  flush(): void {}
 
   pause(): void {
     this.#isPaused = true;

@@ -1,5 +1,6 @@
 import { atEndOfTurn, type Scope } from "../env/index.ts";
 import type { Alarm } from "./alarm.ts";
+import { CallMap } from "./call-map.ts";
 
 /** Handlers may block the event loop for this long, plus the time of one of them. */
 const SLICE_MS = 4;
@@ -12,7 +13,7 @@ const UNTIMED_MAX = 16;
  * cancellations, and run its timers.
  */
 export class Backlog<Call, Entry> {
-  readonly #entries = new Map<Call, Entry>();
+  readonly #entries = new CallMap<Call, Entry>();
   readonly #scope: Scope;
   readonly #alarm: Alarm;
   readonly #start: (call: Call, entry: Entry, nowMs: number) => void;

@@ -1,5 +1,5 @@
 import { type AdmissionRule, asList, type Peer } from "../discovery/index.ts";
-import { LIMITS, type Scope, type Timer } from "../env/index.ts";
+import { atEndOfTurn, LIMITS, type Scope, type Timer } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import {
   type AdmissionEffect,
@@ -9,6 +9,7 @@ import {
   type PeerLink,
 } from "../matching/index.ts";
 import { CLOSE } from "../wire/index.ts";
+import { CallMap } from "./call-map.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, MessageOutbox, MessageReader } from "./messages.ts";
 import type { RunningCall } from "./running-call.ts";
@@ -18,7 +19,7 @@ import type { SlotUser } from "./slots.ts";
 export interface ClientLink extends SlotUser {
   readonly link: PeerLink;
   /** The calls that are queued or running, by id. */
-  readonly calls: Map<number, RunningCall>;
+  readonly calls: CallMap<number, RunningCall>;
   /** The number of `calls` that have not been aborted. */
   awaited: number;
   /** Undefined until the client is admitted. */
@@ -87,7 +88,7 @@ export class ClientLinks {
     const client: ClientLink = {
       link,
       outbox: new MessageOutbox(link),
-      calls: new Map(),
+      calls: new CallMap(),
       awaited: 0,
       requestBytes: 0,
       peer: undefined,
@@ -98,7 +99,8 @@ export class ClientLinks {
     this.all.add(client);
     link.start({
       onFrame: (kind, payload) => onFrame(client, new MessageReader(kind, payload)),
-      onDrain: onRoom,
+      // A link may drain while a message is being added to it.
+      onDrain: () => atEndOfTurn(onRoom),
       onClose: () => this.#remove(client),
     });
     const decision = this.#admission.enter(client, candidateOf(context.directory, link.remoteId), this.#driver.nowMs);

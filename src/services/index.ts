@@ -7,7 +7,7 @@
  * The path of a call:
  *
  * 1. `LocalClient` validates and encodes the request, and `Dispatcher` sends it to the least busy server, or queues it.
- * 2. `MessageOutbox` writes the messages of one event-loop tick as one frame.
+ * 2. `MessageOutbox` collects the messages of one event-loop tick into frames.
  * 3. `Server` takes a slot (`Slots`) and runs the handler in its turn (`Backlog`), or answers that the call did not start.
  * 4. `Dispatcher` ends the call, or passes it on if that is safe.
  *

@@ -149,13 +149,19 @@ export class MessageReader {
   }
 }
 
-/** Collects the messages of one event-loop tick for one link, and sends them as one frame. */
+type OutboxLink = Pick<PeerLink, "send" | "flush" | "queuedBytes">;
+
+/** This many messages leave before the tick ends, so that the peer works on them while this node prepares the rest. */
+const MESSAGES_PER_FRAME = 32;
+
+/** Collects the messages of one event-loop tick for one link, and sends them in few frames. */
 export class MessageOutbox {
-  readonly #link: Pick<PeerLink, "send" | "queuedBytes">;
+  readonly #link: OutboxLink;
   #writer = new ByteWriter(1_024);
+  #count = 0;
   #isScheduled = false;
 
-  constructor(link: Pick<PeerLink, "send" | "queuedBytes">) {
+  constructor(link: OutboxLink) {
     this.#link = link;
   }
 
@@ -166,7 +172,7 @@ export class MessageOutbox {
 
   add(type: number, id = 0, number = 0, value: Uint8Array = NOTHING, metadata: Uint8Array = NOTHING): void {
     this.#writer.u8(type).varint(id).varint(number).bytes(metadata).bytes(value);
-    if (this.#writer.length >= LIMITS.serviceChunkBytes) this.flush();
+    if (++this.#count === MESSAGES_PER_FRAME || this.#writer.length >= LIMITS.serviceChunkBytes) this.flush();
     else if (!this.#isScheduled) {
       this.#isScheduled = true;
       atEndOfTurn(this.#atEndOfTurn);
@@ -176,10 +182,12 @@ export class MessageOutbox {
   flush(): void {
     const writer = this.#writer;
     if (writer.length === 0) return;
+    this.#count = 0;
     // A writer keeps its size, and an idle link must not hold megabytes.
     const isLarge = writer.length > 2 * LIMITS.serviceChunkBytes;
     if (isLarge) this.#writer = new ByteWriter(1_024);
     this.#link.send(SERVICE_FRAME, isLarge ? writer.view() : writer.finish());
+    this.#link.flush();
   }
 
   readonly #atEndOfTurn = (): void => {

@@ -1,5 +1,5 @@
 import { type AdmissionRule, asList, type Peer } from "../discovery/index.ts";
-import { LIMITS, mosaikError, type Scope, type Timer } from "../env/index.ts";
+import { atEndOfTurn, LIMITS, mosaikError, type Scope, type Timer } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import {
   candidateOf,
@@ -11,6 +11,7 @@ import {
   type ProducerSelectionEffect,
 } from "../matching/index.ts";
 import { CLOSE, type LinkClose } from "../wire/index.ts";
+import { CallMap } from "./call-map.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, MessageOutbox, MessageReader } from "./messages.ts";
 import type { OutgoingCall } from "./outgoing-call.ts";
@@ -24,7 +25,7 @@ export interface ServerLink {
   readonly link: PeerLink;
   readonly outbox: MessageOutbox;
   /** The calls that the server has not answered, by id. One whose caller gave up is `undefined`, and still counts as open. */
-  readonly calls: Map<number, OutgoingCall | undefined>;
+  readonly calls: CallMap<number, OutgoingCall | undefined>;
   /** 0 until the server has admitted this client. */
   concurrency: number;
   /** The slots that the server has reserved. Undefined unless this client is in the server's queue. */
@@ -193,7 +194,7 @@ export class ServerLinks {
         id,
         link,
         outbox,
-        calls: new Map(),
+        calls: new CallMap(),
         concurrency: 0,
         granted: undefined,
         rttMs,
@@ -207,7 +208,8 @@ export class ServerLinks {
         while ((isCurrent() || this.#draining.has(server)) && message.next()) this.#onMessage(server, message);
         onRoom();
       };
-      link.start({ onFrame, onDrain: onRoom, onClose });
+      // A link may drain while a message is being added to it.
+      link.start({ onFrame, onDrain: () => atEndOfTurn(onRoom), onClose });
       if (!isCurrent()) void link.close(CLOSE.cancelled, "no longer needed");
     };
     this.#linked.set(id, linked);

@@ -7,6 +7,7 @@ import { CapturedContext, handlerTracer, traceHandler, validTraceContext } from 
 import { tryValidate } from "../wire/index.ts";
 import { Alarm } from "./alarm.ts";
 import { Backlog } from "./backlog.ts";
+import { CallMap } from "./call-map.ts";
 import { type ClientLink, ClientLinks } from "./client-links.ts";
 import type { ServiceContext } from "./context.ts";
 import { type CallMetadata, FAILURE, MESSAGE, type MessageReader } from "./messages.ts";
@@ -51,7 +52,7 @@ export class Server {
   readonly #alarm: Alarm;
   readonly #backlog: Backlog<RunningCall, Arrival>;
   /** Includes the calls of links that have closed. */
-  readonly #running = new Map<RunningCall, ClientLink>();
+  readonly #running = new CallMap<RunningCall, ClientLink>();
   readonly #waits = new ConditionWaits("the server");
   /** Schemas, handlers and abort listeners run in the async context of `serve`. A link has that of an unrelated caller. */
   readonly #asyncContext = new CapturedContext();

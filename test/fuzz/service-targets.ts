@@ -22,7 +22,7 @@ export const serviceTargets: readonly FuzzTarget[] = [
         frame = payload;
         return true;
       };
-      const outbox = new MessageOutbox({ queuedBytes: 0, send });
+      const outbox = new MessageOutbox({ queuedBytes: 0, send, flush: () => {} });
       for (let left = 1 + chance.below(5); left > 0; left--) {
         const type = chance.pick([...Object.values(MESSAGE), 200]);
         const value = chance.isOneIn(3)

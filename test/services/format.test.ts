@@ -43,6 +43,7 @@ describe("the format of services", () => {
     const recorded = "01 07 904e 0b 010430302d61 0203613d62 04 a3746561   02 07 00 00 00";
     const frames: [number, string][] = [];
     const outbox = new MessageOutbox({
+      flush: () => {},
       queuedBytes: 0,
       send: (kind, payload) => frames.push([kind, hex(payload)]) > 0,
     });
