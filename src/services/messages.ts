@@ -186,7 +186,7 @@ export class MessageOutbox {
     // A writer keeps its size, and an idle link must not hold megabytes.
     const isLarge = writer.length > 2 * LIMITS.serviceChunkBytes;
     if (isLarge) this.#writer = new ByteWriter(1_024);
-    this.#link.send(SERVICE_FRAME, isLarge ? writer.view() : writer.finish());
+    this.#link.send(SERVICE_FRAME, isLarge ? writer.view() : writer.finishPooled());
     this.#link.flush();
   }
 

@@ -111,6 +111,8 @@ export class Server {
     const { nowMs } = this.#alarm;
     while (messages.next()) this.#onMessage(client, messages, nowMs);
     this.#backlog.run(nowMs);
+    // The replies of synchronous handlers need not wait for the end of the tick.
+    client.outbox.flush();
   }
 
   #onMessage(client: ClientLink, message: MessageReader, nowMs: number): void {
