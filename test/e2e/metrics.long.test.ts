@@ -1,11 +1,19 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { defineLocks, defineMachine, defineMap, defineStream, Network, type NetworkOptions } from "../../src/index.ts";
+import {
+  defineLocks,
+  defineMachine,
+  defineMap,
+  defineService,
+  defineStream,
+  Network,
+  type NetworkOptions,
+} from "../../src/index.ts";
 import { METRICS } from "../../src/metrics/index.ts";
 import { issueJwt, jwtValidator } from "../../src/tickets/index.ts";
 
@@ -17,6 +25,7 @@ const Counter = defineMachine("counter", {
   commands: { add: (state, by: number) => (state.value += by) },
 });
 const Prices = defineStream<number>("prices");
+const Half = defineService<number, number>("half");
 const Carts = defineMap<string, number>("carts");
 
 /** What a 0.1.0 node with a group and a stream exports, with the type that `promtool` accepts for that name. */
@@ -70,6 +79,10 @@ describe("the metrics of a live node", () => {
     await orders.execute({ add: 1 }, within());
     await carts.set("ada", 1);
     await shelf.collection(defineLocks("doors")).acquire("front", within());
+    ada.services.serve(Half, (even) => (even % 2 === 0 ? even / 2 : Promise.reject(new Error("odd"))));
+    const half = ada.services.connect(Half);
+    equal(await half.call(4), 2);
+    await rejects(half.call(3), { code: "call-failed" });
     // The sizes of files are measured every few seconds.
     while (!ada.metrics().includes("mosaik_group_storage_bytes")) await sleep(50, undefined, within());
     text = ada.metrics();
