@@ -9,7 +9,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 export type GroupState = "joining" | "online" | "offline" | "no-quorum" | "closed";
 
 /** The `PeerId` of src/identity, which this layer cannot import. */
-type PeerId = string & { readonly "~id": true } & { readonly "~peer": true };
+type RemotePeerId = string & { readonly "~id": true } & { readonly "~peer": true };
 
 /** Identifies a sent command, for `outcomeOf`. It is a string, so you can store it. */
 export type Receipt = string & { readonly "~receipt": true };
@@ -266,7 +266,7 @@ export interface ErrorDetails {
    *
    * @outcome `unknown`
    */
-  "no-reply": { readonly peer: PeerId };
+  "no-reply": { readonly peer: RemotePeerId };
   /**
    * The service's handler threw a `Rejection` with this `reason` and `data`. Its earlier effects are not rolled back, and
    * mosaik cannot know them, so validate first.
@@ -280,7 +280,7 @@ export interface ErrorDetails {
    *
    * @outcome `unknown`
    */
-  "call-failed": { readonly peer: PeerId };
+  "call-failed": { readonly peer: RemotePeerId };
   /** No peer of this network was reachable at any of the addresses. `cause` is the last failure. */
   "dial-failed": { readonly address: string };
 }

@@ -72,10 +72,14 @@ type Tagged<Handlers, Name extends keyof Handlers, Input> = [Input] extends [nev
 // biome-ignore lint/suspicious/noConfusingVoidType: an input may be declared as `void`, and is then none
 type Given<Input> = Exclude<Input, undefined | void>;
 /** An input that may be `undefined` can be omitted, or passed as a possibly undefined variable. */
-type Call<Handlers, Name extends keyof Handlers & string, Input = InputOf<Handlers[Name]>> = undefined extends Input
+type Invocation<
+  Handlers,
+  Name extends keyof Handlers & string,
+  Input = InputOf<Handlers[Name]>,
+> = undefined extends Input
   ? Name | Tagged<Handlers, Name, [Given<Input>] extends [never] ? never : Given<Input> | undefined>
   : Tagged<Handlers, Name, Input>;
-type Calls<Handlers> = { [Name in keyof Handlers & string]: Call<Handlers, Name> }[keyof Handlers & string];
+type Invocations<Handlers> = { [Name in keyof Handlers & string]: Invocation<Handlers, Name> }[keyof Handlers & string];
 type Result<Handlers, X> = X extends string
   ? ReturnOf<Handlers, X>
   : X extends object
@@ -94,7 +98,7 @@ type Entries<Handlers> = {
  * `defineStateMachine`, it is your own command type.
  */
 export type CommandOf<M extends AnyMachine> =
-  M extends StateMachineDefinition<infer C, infer _Q, infer _R, infer _A> ? C : Calls<M["commands"]>;
+  M extends StateMachineDefinition<infer C, infer _Q, infer _R, infer _A> ? C : Invocations<M["commands"]>;
 /** The type of a command's result. */
 export type CommandResult<M extends AnyMachine, X> =
   M extends StateMachineDefinition<infer _C, infer _Q, infer R, infer _A> ? R : Result<M["commands"], X>;
@@ -102,7 +106,7 @@ export type CommandResult<M extends AnyMachine, X> =
 export type CommandResults<M extends AnyMachine, X> = { -readonly [I in keyof X]: CommandResult<M, X[I]> };
 /** The type of a state machine's queries, in the same form as `CommandOf`. */
 export type QueryOf<M extends AnyMachine> =
-  M extends StateMachineDefinition<infer _C, infer Q, infer _R, infer _A> ? Q : Calls<M["queries"]>;
+  M extends StateMachineDefinition<infer _C, infer Q, infer _R, infer _A> ? Q : Invocations<M["queries"]>;
 /** The type of a query's result. */
 export type QueryResult<M extends AnyMachine, X> =
   M extends StateMachineDefinition<infer _C, infer _Q, infer _R, infer A> ? A : Result<M["queries"], X>;
