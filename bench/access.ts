@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Certificate } from "../test/access/authority.ts";
-import { type Case, measure, type Plan, type Row, WrongResult } from "./harness.ts";
+import { type Case, isChosen, measure, type Plan, type Row, WrongResult } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 
 export const JOSE = "jose";
@@ -19,23 +19,23 @@ const LINKS = { usual: 100, quick: 10 };
 
 export async function* access(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   const folder = mkdtempSync(join(tmpdir(), "mosaik-bench-"));
-  const isChosen = (name: string, layout: Case["layout"], hasJose: boolean): boolean =>
-    (plan.only ?? name) === name && plan.layouts.includes(layout) && (plan.peer === undefined || hasJose);
+  const isIncluded = (name: string, layout: Case["layout"], hasJose: boolean): boolean =>
+    isChosen(plan, name) && plan.layouts.includes(layout) && (plan.peers === undefined || hasJose);
   try {
     await writeCertificates(folder);
     for (const [kind, targetUs] of Object.entries(CHECK_US)) {
-      if (!isChosen(`check-${kind}`, "one-process", kind !== CERTIFICATE)) continue;
+      if (!isIncluded(`check-${kind}`, "one-process", kind !== CERTIFICATE)) continue;
       const checks = await hosts.start().make("access", "Checks", { kind, folder });
       const what = checkCase(plan, kind, checks, targetUs);
       yield await warmAndMeasure(what, plan);
-      if (CURVE_KINDS.includes(kind) && plan.peer === undefined) {
+      if (CURVE_KINDS.includes(kind) && plan.peers === undefined) {
         const peer = (): Promise<number> => checks.call("signature", durationOf(plan));
         yield await warmAndMeasure({ ...what, peerName: BARE, target: undefined, peer }, plan);
       }
       await hosts.stop();
     }
     for (const kind of LINK_KINDS) {
-      if (!isChosen(`links-${kind}`, "processes", false)) continue;
+      if (!isIncluded(`links-${kind}`, "processes", false)) continue;
       yield await warmAndMeasure(await linkCase(plan, hosts, kind, folder), plan);
       await hosts.stop();
     }

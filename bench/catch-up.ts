@@ -1,6 +1,6 @@
 /** Measures how fast a new learner catches up from the log. The baseline sends the same number of messages over one raw connection. */
 import { makeCluster, rolesOf } from "./cluster.ts";
-import { type Case, measure, type Plan, type Row, WrongResult } from "./harness.ts";
+import { type Case, isChosen, measure, type Plan, type Row, WrongResult } from "./harness.ts";
 import type { Hosts } from "./hosts.ts";
 import { RAW_TLS, rawPair } from "./peers.ts";
 
@@ -12,7 +12,7 @@ const BATCH = 1_000;
 
 export async function* catchUp(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   const name = "log-481k";
-  if (!plan.layouts.includes("processes") || (plan.only !== undefined && plan.only !== name)) return;
+  if (!plan.layouts.includes("processes") || !isChosen(plan, name)) return;
   const count = plan.isQuick ? COMMANDS / 100 : COMMANDS;
   const cluster = await makeCluster(hosts.places(MEMBERS, "processes"), () => ({
     module: "store",

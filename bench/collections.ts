@@ -1,10 +1,9 @@
 /** Compares collections with the usual alternatives: Redis, Redlock and etcd. */
-import { type Case, type Plan, type Row, warmUpMs } from "./harness.ts";
+import { type Case, isChosen, measure, type Plan, type Row, warmUpMs } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
-import { type KeyedSide, keyedGroup, persistenceOf, type Role, startPeers } from "./keyed-sides.ts";
+import { type KeyedSide, keyedGroup, type Role, startPeers } from "./keyed-sides.ts";
 import { join, memory } from "./keyed-size.ts";
-import { ETCD, isWanted, REDIS, REDIS_FSYNC, REDLOCK } from "./peers.ts";
-import { measured } from "./processor.ts";
+import { ETCD, isWanted, REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK } from "./peers.ts";
 import type { Persistence } from "./redis.ts";
 
 const WARM_UP_IN_FLIGHT = 64;
@@ -16,18 +15,28 @@ interface Operation {
   readonly case: string;
   readonly metric: string;
   /** The method of `nodes/keyed.mjs`. */
-  readonly call: "gets" | "sets" | "increments" | "transfers" | "locks" | "publishTimes";
+  readonly call: "gets" | "sets" | "mixes" | "increments" | "transfers" | "locks" | "publishTimes";
+  /** The share of writes in `mixes`. */
+  readonly writeShare?: number;
   /** One: the row has the median time of an operation. Several: their rate. */
   readonly inFlight: number;
   readonly roles: readonly Role[];
-  /** The peers, with the ratio that the leader should reach. */
-  readonly peers: ReadonlyMap<string, number | undefined>;
+  /** The peers of a group in memory and of one on disk, each with the ratio that the leader should reach. */
+  readonly peers: { readonly [persistence in Persistence]?: Readonly<Record<string, number | undefined>> };
 }
 
 const LEADER = ["leader"] as const;
 const BOTH = ["leader", "follower"] as const;
-const beside = (peers: Readonly<Record<string, number | undefined>>): Operation["peers"] =>
-  new Map(Object.entries(peers));
+
+const mix = (reads: number, writes: number, ratio?: number): Operation => ({
+  case: `mix-${reads}-${writes}`,
+  metric: `${reads}% get (local in mosaik), ${writes}% set`,
+  call: "mixes",
+  writeShare: writes / 100,
+  inFlight: 256,
+  roles: LEADER,
+  peers: { memory: { [REDIS]: ratio } },
+});
 
 const OPERATIONS: readonly Operation[] = [
   {
@@ -36,7 +45,7 @@ const OPERATIONS: readonly Operation[] = [
     call: "gets",
     inFlight: 1,
     roles: LEADER,
-    peers: beside({ [REDIS]: 100, [ETCD]: 100 }),
+    peers: { memory: { [REDIS]: 100 }, disk: { [ETCD]: 100 } },
   },
   {
     case: "watch",
@@ -44,25 +53,34 @@ const OPERATIONS: readonly Operation[] = [
     call: "publishTimes",
     inFlight: 1,
     roles: LEADER,
-    peers: beside({ [REDIS]: undefined, [ETCD]: undefined }),
+    peers: { memory: { [REDIS]: undefined }, disk: { [ETCD]: undefined } },
   },
-  { case: "set-1", metric: "set", call: "sets", inFlight: 1, roles: BOTH, peers: beside({ [REDIS]: undefined }) },
-  { case: "set-256", metric: "set", call: "sets", inFlight: 256, roles: BOTH, peers: beside({ [REDIS]: 1 }) },
+  { case: "set-1", metric: "set", call: "sets", inFlight: 1, roles: BOTH, peers: { memory: { [REDIS]: undefined } } },
+  {
+    case: "set-256",
+    metric: "set",
+    call: "sets",
+    inFlight: 256,
+    roles: BOTH,
+    peers: { memory: { [REDIS_REPLICATED]: 0.7, [REDIS]: 0.4 } },
+  },
   {
     case: "set-256-durable",
     metric: "set",
     call: "sets",
     inFlight: 256,
     roles: BOTH,
-    peers: beside({ [REDIS_FSYNC]: 3, [ETCD]: 3 }),
+    peers: { disk: { [REDIS_REPLICATED]: 0.9, [REDIS_FSYNC]: undefined, [ETCD]: 3 } },
   },
+  mix(95, 5, 2),
+  mix(50, 50),
   {
     case: "increment-256",
     metric: "increment one of 1,000 numbers",
     call: "increments",
     inFlight: 256,
     roles: LEADER,
-    peers: beside({ [REDIS]: undefined, [ETCD]: 3 }),
+    peers: { memory: { [REDIS]: 0.3 }, disk: { [ETCD]: 3 } },
   },
   {
     case: "transaction-64",
@@ -70,7 +88,7 @@ const OPERATIONS: readonly Operation[] = [
     call: "transfers",
     inFlight: 64,
     roles: LEADER,
-    peers: beside({ [REDIS]: undefined, [ETCD]: 3 }),
+    peers: { memory: { [REDIS]: undefined }, disk: { [ETCD]: 3 } },
   },
   {
     case: "lock",
@@ -78,7 +96,7 @@ const OPERATIONS: readonly Operation[] = [
     call: "locks",
     inFlight: 1,
     roles: BOTH,
-    peers: beside({ [REDLOCK]: 3, [ETCD]: 3 }),
+    peers: { memory: { [REDLOCK]: 0.3 }, disk: { [ETCD]: 3 } },
   },
   {
     case: "lock",
@@ -86,19 +104,18 @@ const OPERATIONS: readonly Operation[] = [
     call: "locks",
     inFlight: 64,
     roles: LEADER,
-    peers: beside({ [REDLOCK]: 3, [ETCD]: 3 }),
+    peers: { memory: { [REDLOCK]: 2 }, disk: { [ETCD]: 3 } },
   },
 ];
 
 export async function* collections(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   if (!plan.layouts.includes("processes")) return;
-  const isChosen = (name: string): boolean => plan.only === undefined || plan.only === name;
-  const operations = OPERATIONS.filter((operation) => isChosen(operation.case));
+  const operations = OPERATIONS.filter((operation) => isChosen(plan, operation.case));
   for (const persistence of ["memory", "disk"] as const) yield* compare(plan, hosts, persistence, operations);
   if (plan.otherBuild !== undefined) return;
-  if (isChosen("hundred-maps") && plan.peer === undefined) yield* hundredMaps(plan, hosts);
-  if (isChosen("memory") && isWanted(plan, REDIS)) yield* memory(plan, hosts);
-  if (isChosen("join")) yield* join(plan, hosts);
+  if (isChosen(plan, "hundred-maps", plan.peers === undefined)) yield* hundredMaps(plan, hosts);
+  if (isChosen(plan, "memory")) yield* memory(plan, hosts);
+  if (isChosen(plan, "join")) yield* join(plan, hosts);
 }
 
 /** Measures a group in memory or on disk, beside the peers that keep their data in the same way. */
@@ -108,21 +125,26 @@ async function* compare(
   persistence: Persistence,
   all: readonly Operation[],
 ): AsyncGenerator<Row> {
-  const hasPeer = ({ peers }: Operation): boolean =>
-    [...peers.keys()].some((name) => persistenceOf(name) === persistence && isWanted(plan, name));
-  const operations = all.filter(hasPeer);
+  const namesOf = ({ peers }: Operation): string[] =>
+    Object.keys(peers[persistence] ?? {}).filter((name) => isWanted(plan, name));
+  const operations = all.filter((operation) => namesOf(operation).length > 0);
   if (operations.length === 0) return;
-  const names = new Set(operations.flatMap(({ peers }) => [...peers.keys()]));
+  const names = new Set(operations.flatMap(namesOf));
   const peers = await peersOf(plan, hosts, persistence, names);
   const group = await keyedGroup(hosts, persistence);
   const sides = [group, ...peers.values()];
   try {
     for (const side of sides) await prepare(side, plan);
     for (const operation of operations) {
-      for (const what of casesOf(operation, plan, group, peers)) {
+      const compared = [...peers].filter(
+        ([name]) => plan.otherBuild !== undefined || namesOf(operation).includes(name),
+      );
+      if (compared.length === 0) continue;
+      for (const side of [group, ...compared.map(([, peer]) => peer)]) await warmUp(side, operation, plan);
+      for (const what of casesOf(operation, persistence, plan, group, compared)) {
         await what.ours(); // to warm up
         await what.peer();
-        yield* measured(what, plan, hosts);
+        yield await measure(what, plan.repeats);
       }
     }
   } finally {
@@ -139,13 +161,7 @@ async function peersOf(
   names: Iterable<string>,
 ): Promise<ReadonlyMap<string, KeyedSide>> {
   const { otherBuild } = plan;
-  if (otherBuild === undefined) {
-    return startPeers(
-      plan,
-      hosts,
-      [...names].filter((name) => persistenceOf(name) === persistence),
-    );
-  }
+  if (otherBuild === undefined) return startPeers(plan, hosts, persistence, names);
   const group = await keyedGroup(otherBuild.hosts, persistence);
   return new Map([[otherBuild.name, { ...group, name: otherBuild.name }]]);
 }
@@ -155,36 +171,44 @@ async function prepare({ clients, watcher }: KeyedSide, plan: Plan): Promise<voi
   await watcher?.call("watch");
 }
 
+/** `prepare` only warms up `set` and the code below it, so every other operation gets a shorter run for its own code. */
+async function warmUp({ clients }: KeyedSide, { call, roles, writeShare }: Operation, plan: Plan): Promise<void> {
+  if (call === "sets" || call === "publishTimes") return;
+  for (const client of new Set(roles.map((role) => clients[role]))) {
+    await client.call(call, WARM_UP_IN_FLIGHT, warmUpMs(plan) / 4, writeShare);
+  }
+}
+
 function casesOf(
-  { call, inFlight, roles, peers: ratios, ...operation }: Operation,
-  { isQuick, otherBuild }: Plan,
+  { call, writeShare, inFlight, roles, peers: ratios, ...operation }: Operation,
+  persistence: Persistence,
+  { isQuick }: Plan,
   group: KeyedSide,
-  peers: ReadonlyMap<string, KeyedSide>,
+  peers: readonly (readonly [name: string, side: KeyedSide])[],
 ): Case[] {
   const durationMs = isQuick ? 200 : 800;
   const figureOf = async ({ clients, watcher }: KeyedSide, role: Role): Promise<number> => {
-    if (call !== "publishTimes") return clients[role].call(call, inFlight, durationMs);
+    if (call !== "publishTimes") return clients[role].call(call, inFlight, durationMs, writeShare);
     return (watcher as Part).call("delayUntil", await clients[role].call(call, durationMs));
   };
   const figure =
     inFlight === 1 ? ({ unit: "us", better: "lower" } as const) : ({ unit: "1/s", better: "higher" } as const);
   return roles.flatMap((role) =>
-    [...peers]
-      .filter(([name]) => otherBuild !== undefined || ratios.has(name))
-      .map(([name, peer]): Case => {
-        const ratio = role === "leader" ? ratios.get(name) : undefined;
-        return {
-          ...operation,
-          ...figure,
-          bench: "collections",
-          metric: `${operation.metric}${inFlight === 1 ? ", p50" : ""}, ${role}`,
-          peerName: peer.name,
-          layout: "processes",
-          target: ratio === undefined ? undefined : { ratio },
-          ours: () => figureOf(group, role),
-          peer: () => figureOf(peer, role),
-        };
-      }),
+    peers.map(([name, peer]): Case => {
+      const ratio = role === "leader" ? ratios[persistence]?.[name] : undefined;
+      return {
+        ...operation,
+        ...figure,
+        bench: "collections",
+        metric: `${operation.metric}${inFlight === 1 ? ", p50" : ""}, ${role}`,
+        peerName: peer.name,
+        layout: "processes",
+        target: ratio === undefined ? undefined : { ratio },
+        meters: { ours: group.meter, peer: peer.meter },
+        ours: () => figureOf(group, role),
+        peer: () => figureOf(peer, role),
+      };
+    }),
   );
 }
 
@@ -204,12 +228,13 @@ async function* hundredMaps(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
     layout: "processes",
     // Equal figures differ by some percent from one run to the next.
     target: { ratio: 0.95 },
+    meters: { ours: group.meter, peer: group.meter },
     ours: () => rateIn(MAPS),
     peer: () => rateIn(1),
   };
   await what.ours(); // to warm up
   await what.peer();
-  yield* measured(what, plan, hosts);
+  yield await measure(what, plan.repeats);
   await group.close();
   await hosts.stop();
 }

@@ -1,8 +1,8 @@
 /** Starts many nodes in one process from one bootstrap address. Measures the time to full discovery, and idle CPU time. */
 import { randomBytes } from "node:crypto";
-import { type Case, measure, type Plan, type Row, WrongResult } from "./harness.ts";
+import { type Case, isChosen, measure, type Plan, type Row, WrongResult } from "./harness.ts";
 import type { Host, Hosts, Part } from "./hosts.ts";
-import { measured } from "./processor.ts";
+import { meterOf } from "./processor.ts";
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -34,11 +34,11 @@ export async function* discovery(plan: Plan, hosts: Hosts): AsyncGenerator<Row> 
   if (!plan.layouts.includes("one-process")) return;
   for (const { count, targetMs } of SIZES) {
     const name = `nodes-${count}`;
-    if (plan.only === undefined ? !(plan.isQuick && count > 30) : plan.only === name) {
+    if (isChosen(plan, name, !(plan.isQuick && count > 30))) {
       yield* formation(plan, hosts, { name, count, targetMs });
     }
   }
-  if (plan.only === undefined ? !plan.isQuick : plan.only === IDLE_CASE) yield await idle(plan, hosts);
+  if (isChosen(plan, IDLE_CASE, !plan.isQuick)) yield await idle(plan, hosts);
 }
 
 async function* formation(
@@ -56,6 +56,7 @@ async function* formation(
     metric: "first node made, to all know all",
     unit: "ms",
     target: { ours: targetMs },
+    meters: { ours: meterOf([{ host: place }]), peer: otherPlace && meterOf([{ host: otherPlace }]) },
     ours: async () => {
       const crowd = await makeCrowd(place);
       const formed = await form(crowd, count);
@@ -79,7 +80,7 @@ async function* formation(
     await what.ours();
     await what.peer();
   }
-  yield* measured(what, plan, hosts);
+  yield await measure(what, plan.repeats);
   await hosts.stop([place]);
   if (otherPlace !== undefined) await otherBuild?.hosts.stop([otherPlace]);
 }

@@ -1,8 +1,8 @@
 /** Measures durable 256-byte writes and linearizable reads on three processes, compared with etcd and a raw round trip. */
-import { type Case, type Plan, type Row, type Target, warmUpMs } from "./harness.ts";
+import { type Case, isChosen, type Meter, measure, type Plan, type Row, type Target, warmUpMs } from "./harness.ts";
 import type { Hosts } from "./hosts.ts";
 import { RAW_TLS, rawPingPong } from "./peers.ts";
-import { measured } from "./processor.ts";
+import { meterOf } from "./processor.ts";
 import { type DurableGroup, durableGroup, type Peers, startPeers } from "./stores.ts";
 
 interface Operation {
@@ -26,7 +26,7 @@ const WRITES: Operation = {
   name: "writes of 256 B",
   call: "puts",
   durationMs: 800,
-  targets: [{ inFlight: 1, leader: { ratio: 2 } }, { inFlight: 64 }, { inFlight: 256, leader: { ratio: 10 } }],
+  targets: [{ inFlight: 1, leader: { ratio: 1.5 } }, { inFlight: 64 }, { inFlight: 256, leader: { ratio: 15 } }],
 };
 
 const READS: Operation = {
@@ -52,10 +52,10 @@ async function* run(operation: Operation, plan: Plan, hosts: Hosts): AsyncGenera
     await peers.etcd?.client.call("puts", WARM_UP_IN_FLIGHT, warmUpMs(plan));
     if (peers.raw !== undefined) await rawPingPong(peers.raw, warmUpMs(plan));
     for (const what of cases(operation, plan, peers, group)) {
-      if (plan.only !== undefined && plan.only !== what.case) continue;
+      if (!isChosen(plan, what.case)) continue;
       await what.ours(); // to warm up
       await what.peer();
-      yield* measured(what, plan, hosts);
+      yield await measure(what, plan.repeats);
     }
   } finally {
     await group.close();
@@ -76,18 +76,24 @@ function cases(operation: Operation, { isQuick }: Plan, { raw, etcd, other }: Pe
         metric: `${name}, ${role}`,
         ours: () => sides[role].call<number>(call, inFlight, durationMs),
       };
+      const metered = (peer: Meter) => ({ ...ours, meters: { ours: sides.meter, peer } });
       const beside: Case[] = [];
       if (other !== undefined) {
         const peer = (): Promise<number> => other[role].call(call, inFlight, durationMs);
-        beside.push({ ...ours, peerName: other.name, target: undefined, peer });
+        beside.push({ ...metered(other.meter), peerName: other.name, target: undefined, peer });
       }
       if (etcd !== undefined) {
         const peer = (): Promise<number> => etcd.client.call(call, inFlight, durationMs);
-        beside.push({ ...ours, peerName: etcd.name, target: targets[role], peer });
+        beside.push({
+          ...metered(meterOf([etcd.client], etcd.servers)),
+          peerName: etcd.name,
+          target: targets[role],
+          peer,
+        });
       }
       if (raw !== undefined && role === "leader") {
         const peer = async (): Promise<number> => 1_000_000 / (await rawPingPong(raw, durationMs / 4));
-        beside.push({ ...ours, peerName: `${RAW_TLS} ping-pong`, target: undefined, peer });
+        beside.push({ ...metered(raw.meter), peerName: `${RAW_TLS} ping-pong`, target: undefined, peer });
       }
       return beside;
     }),

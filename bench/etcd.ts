@@ -2,6 +2,7 @@
  * The etcd baseline: three servers from the Debian package `etcd-server`, and the npm client `etcd3`. Neither is a dependency of this package. If
  * one is missing, it is unpacked into a separate folder for this checkout rather than installed.
  */
+import type { ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,6 +20,7 @@ export interface Etcd {
   /** The name, with the versions of server and client. */
   readonly name: string;
   readonly client: Part;
+  readonly servers: readonly ChildProcess[];
   /** Starts a client for the collection operations in a separate process. */
   keys(): Promise<Part>;
   stop(): Promise<void>;
@@ -50,7 +52,7 @@ export async function startEtcd(hosts: Hosts): Promise<Etcd> {
     const client = await hosts.start().make("etcd", "EtcdClient", options);
     await client.call("ready");
     const keys = (): Promise<Part> => hosts.start().make("etcd", "EtcdKeys", options);
-    return { name: `etcd ${server.version} + etcd3 ${CLIENT_VERSION}`, client, keys, stop };
+    return { name: `etcd ${server.version} + etcd3 ${CLIENT_VERSION}`, client, servers: members, keys, stop };
   } catch (error) {
     await stop();
     throw error;

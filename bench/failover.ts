@@ -2,7 +2,7 @@
  * Measures the time from losing the leader until another member's write is acknowledged. The baseline is a raw client that switches to a second server.
  */
 import { makeCluster, nowUs, rolesOf } from "./cluster.ts";
-import { type Case, measure, type Plan, type Row } from "./harness.ts";
+import { type Case, isChosen, measure, type Plan, type Row } from "./harness.ts";
 import type { Host, Hosts, Part } from "./hosts.ts";
 import { RAW_TLS } from "./peers.ts";
 
@@ -28,7 +28,7 @@ const FAULTS: readonly Fault[] = [
 /** Each node runs in a separate process, because a signal affects the whole process. */
 export async function* failover(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   for (const { name, metric, targetMs, strike } of FAULTS) {
-    if (plan.only !== undefined && plan.only !== name) continue;
+    if (!isChosen(plan, name)) continue;
     const what: Case = {
       bench: "failover",
       case: name,

@@ -1,6 +1,6 @@
 /** Measures the time until a new group accepts commands. The baseline opens as many raw connections as the members need. */
 import { closeCluster, makeCluster, nowUs } from "./cluster.ts";
-import { type Case, measure, type Plan, type Row } from "./harness.ts";
+import { type Case, isChosen, measure, type Plan, type Row } from "./harness.ts";
 import type { Host, Hosts } from "./hosts.ts";
 import { RAW_TLS } from "./peers.ts";
 
@@ -15,7 +15,7 @@ export async function* formation(plan: Plan, hosts: Hosts): AsyncGenerator<Row> 
       // A single node is in one process in any layout.
       if (expect === 1 && layout === "processes" && plan.layouts.includes("one-process")) continue;
       const name = `expect-${expect}`;
-      if (plan.only !== undefined && plan.only !== name) continue;
+      if (!isChosen(plan, name)) continue;
       const places = hosts.places(expect, layout);
       const what: Case = {
         bench: "formation",

@@ -2,7 +2,10 @@
 import { type Cluster, closeCluster, makeCluster, rolesOf } from "./cluster.ts";
 import {
   type Case,
+  isChosen,
   type Layout,
+  type Meter,
+  measure,
   type OtherBuild,
   type Plan,
   type Row,
@@ -12,7 +15,7 @@ import {
 } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { RAW_TLS, rawPair, rawPingPong } from "./peers.ts";
-import { measured } from "./processor.ts";
+import { meterOf } from "./processor.ts";
 
 const MEMBERS = 3;
 const MANY = 1_000;
@@ -29,6 +32,7 @@ interface Group extends Record<Role, Part> {
 /** The peer of our figures. */
 interface Peer {
   readonly name: string;
+  readonly meter: Meter;
   /** Measures the same operation in a group of another build, or the raw round trip in the operation's unit. */
   measure(role: Role, operation: Operation): Promise<number>;
   close(): Promise<void>;
@@ -48,7 +52,7 @@ export async function* groupMemory(plan: Plan, hosts: Hosts): AsyncGenerator<Row
       : groupPeer(plan, plan.otherBuild, layout));
     for (const role of ["leader", "follower"] as const) {
       for (const operation of operations(plan)) {
-        if (plan.only !== undefined && plan.only !== operation.case) continue;
+        if (!isChosen(plan, operation.case)) continue;
         const what: Case = {
           ...operation,
           bench: "group-memory",
@@ -56,12 +60,13 @@ export async function* groupMemory(plan: Plan, hosts: Hosts): AsyncGenerator<Row
           peerName: peer.name,
           layout,
           target: plan.otherBuild === undefined ? operation.targets?.[role] : undefined,
+          meters: { ours: meterOf(group.cluster.members), peer: peer.meter },
           ours: () => operation.run(group[role]),
           peer: () => peer.measure(role, operation),
         };
         await what.ours(); // to warm up
         await what.peer();
-        yield* measured(what, plan, hosts);
+        yield await measure(what, plan.repeats);
       }
     }
     await endGroup(group);
@@ -129,6 +134,7 @@ async function rawPeer(plan: Plan, hosts: Hosts, layout: Layout): Promise<Peer> 
   await rawPingPong(raw, warmUpMs(plan));
   return {
     name: `${RAW_TLS} ping-pong`,
+    meter: raw.meter,
     measure: async (_, { unit }) => {
       const us = await rawPingPong(raw, sampleMs(plan.isQuick) / 2);
       return unit === "us" ? us : 1_000_000 / us;
@@ -141,6 +147,7 @@ async function groupPeer(plan: Plan, { name, hosts }: OtherBuild, layout: Layout
   const group = await warmGroup(plan, hosts, layout);
   return {
     name,
+    meter: meterOf(group.cluster.members),
     measure: (role, operation) => operation.run(group[role]),
     close: async () => {
       await endGroup(group);

@@ -17,16 +17,33 @@ export interface Plan {
   readonly repeats: number;
   /** Samples are shorter, too. The figures show only that the bench works. */
   readonly isQuick: boolean;
-  /** Only cases with this name. Undefined: all cases. */
-  readonly only: string | undefined;
+  /** Only cases with these names. Undefined: all cases. */
+  readonly only: readonly string[] | undefined;
   readonly layouts: readonly Layout[];
-  /** Only rows against this peer. Undefined: all peers that are available. */
-  readonly peer: string | undefined;
+  /** Only rows against these peers. Undefined: all peers that are available. */
+  readonly peers: readonly string[] | undefined;
   /** The only peer, if there is another build. */
   readonly otherBuild: OtherBuild | undefined;
   /** Reports a missing peer that was not asked for by name. */
   readonly leaveOut: (what: string) => void;
 }
+
+/** @param byDefault - whether the case runs if `--case` is absent */
+export function isChosen({ only }: Pick<Plan, "only">, name: string, byDefault = true): boolean {
+  return only?.includes(name) ?? byDefault;
+}
+
+/** What all processes of one side have used. */
+export interface Usage {
+  /** CPU time since they started. Undefined if the system does not report it for one of them. */
+  readonly processorUs: number | undefined;
+  /** The number of measured operations since they started. */
+  readonly operations: number;
+  /** The p99 latency of the operations since the previous reading. Undefined if none was timed. */
+  readonly p99Us?: number | undefined;
+}
+
+export type Meter = () => Promise<Usage>;
 
 /** One case in one layout, with a function for each side that measures it once. */
 export interface Case {
@@ -39,6 +56,8 @@ export interface Case {
   readonly layout: Layout;
   /** The goal for this case, set by the benchmark that defines it. Undefined if there is none. */
   readonly target: Target | undefined;
+  /** A side with a meter also reports its p99 latency and its CPU time per operation. */
+  readonly meters?: { readonly ours: Meter; readonly peer?: Meter | undefined };
   ours(): Promise<number>;
   peer(): Promise<number>;
 }
@@ -46,8 +65,12 @@ export interface Case {
 /** The ratio that a case should reach, or the figure that our side should reach in the metric's unit. The figure does not depend on the peer. */
 export type Target = { readonly ratio: number } | { readonly ours: number };
 
-/** One line of `--json`. The fields are a contract, so none may be added or removed. */
-export interface Row {
+/** p99 latency and CPU time per operation, in microseconds. A figure that was not measured is absent. */
+const COSTS = ["oursP99Us", "peerP99Us", "oursCpuUs", "peerCpuUs"] as const;
+type Costs = { readonly [name in (typeof COSTS)[number]]?: number | undefined };
+
+/** One line of `--json`. The fields are a contract, so none may be renamed or removed. */
+export interface Row extends Costs {
   readonly bench: string;
   readonly case: string;
   readonly metric: string;
@@ -87,11 +110,40 @@ export function warmUpMs({ isQuick }: Plan): number {
 export async function measure(what: Case, repeats: number): Promise<Row> {
   const ours: number[] = [];
   const peer: number[] = [];
+  const costs: Costs[] = [];
   for (let repeat = 0; repeat < repeats; repeat++) {
-    ours.push(await what.ours());
-    peer.push(await what.peer());
+    const own = await sample(what.ours, what.meters?.ours);
+    const other = await sample(what.peer, what.meters?.peer);
+    ours.push(own.figure);
+    peer.push(other.figure);
+    costs.push({ oursP99Us: own.p99Us, peerP99Us: other.p99Us, oursCpuUs: own.cpuUs, peerCpuUs: other.cpuUs });
   }
-  return rowOf(what, ours, peer);
+  return { ...rowOf(what, ours, peer), ...medianCosts(costs) };
+}
+
+interface Sample {
+  readonly figure: number;
+  readonly p99Us?: number | undefined;
+  readonly cpuUs?: number | undefined;
+}
+
+async function sample(run: () => Promise<number>, meter: Meter | undefined): Promise<Sample> {
+  if (meter === undefined) return { figure: await run() };
+  const before = await meter();
+  const figure = await run();
+  const { processorUs, operations, p99Us } = await meter();
+  const count = operations - before.operations;
+  if (processorUs === undefined || before.processorUs === undefined || count === 0) return { figure, p99Us };
+  return { figure, p99Us, cpuUs: (processorUs - before.processorUs) / count };
+}
+
+function medianCosts(samples: readonly Costs[]): Costs {
+  return Object.fromEntries(
+    COSTS.flatMap((name) => {
+      const values = samples.flatMap((costs) => costs[name] ?? []);
+      return values.length === 0 ? [] : [[name, rounded(median(values))]];
+    }),
+  );
 }
 
 export function rowOf(what: Omit<Case, "ours" | "peer">, ours: readonly number[], peer: readonly number[]): Row {
@@ -126,6 +178,7 @@ export function acrossStarts(rows: readonly [Row, ...Row[]]): Row {
     ratio: middle((row) => row.ratio),
     target: rows[0].target === null ? null : middle((row) => row.target ?? Number.NaN),
     repeats: rows.reduce((sum, row) => sum + row.repeats, 0),
+    ...medianCosts(rows),
   };
 }
 
@@ -152,8 +205,10 @@ export function rounded(value: number): number {
   return Number(value.toPrecision(4));
 }
 
-const HEADS = ["case", "metric", "layout", "ours", "peer", "unit", "ratio", "target", ""] as const;
-const NUMBERS = new Set<(typeof HEADS)[number]>(["ours", "peer", "ratio", "target"]);
+const P99 = "p99 us (ours / peer)";
+const CPU = "CPU us/op";
+const HEADS = ["case", "metric", "layout", "ours", "peer", "unit", "ratio", P99, CPU, "target", ""] as const;
+const NUMBERS = new Set<(typeof HEADS)[number]>(["ours", "peer", "ratio", P99, CPU, "target"]);
 
 /** Formats a human-readable table. The last column shows whether the target was met. */
 export function table(rows: readonly Row[]): string {
@@ -165,10 +220,16 @@ export function table(rows: readonly Row[]): string {
     figure(row.peer),
     row.unit,
     row.ratio.toString(),
+    pair(row.oursP99Us, row.peerP99Us),
+    pair(row.oursCpuUs, row.peerCpuUs),
     row.target?.toString() ?? "-",
     row.target === null ? "" : row.ratio >= row.target ? "met" : "missed",
   ]);
-  const widths = HEADS.map((head, column) => Math.max(head.length, ...lines.map((line) => line[column]?.length ?? 0)));
+  // A column without any content gets no width, and is left out.
+  const widths = HEADS.map((head, column) => {
+    const longest = Math.max(0, ...lines.map((line) => line[column]?.length ?? 0));
+    return longest === 0 ? 0 : Math.max(head.length, longest);
+  });
   const format = (cells: readonly string[]): string =>
     cells
       .map((cell, column) => {
@@ -176,9 +237,15 @@ export function table(rows: readonly Row[]): string {
         const head = HEADS[column];
         return head !== undefined && NUMBERS.has(head) ? cell.padStart(width) : cell.padEnd(width);
       })
+      .filter((_, column) => widths[column] !== 0)
       .join("  ")
       .trimEnd();
   return [format(HEADS), ...lines.map(format)].join("\n");
+}
+
+function pair(...values: readonly (number | undefined)[]): string {
+  if (values.every((value) => value === undefined)) return "";
+  return values.map((value) => (value === undefined ? "-" : figure(value))).join(" / ");
 }
 
 function figure(value: number): string {

@@ -1,5 +1,6 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import type { Usage } from "./harness.ts";
 
 const HOST = fileURLToPath(new URL("./nodes/host.mjs", import.meta.url));
 const CALL_TIMEOUT_MS = 60_000;
@@ -14,11 +15,9 @@ export interface HostOptions {
   readonly callTimeoutMs?: number;
 }
 
-/** The resources that a process has used since it began. */
-export interface Usage {
+/** A Node process always knows its own CPU time. */
+export interface HostUsage extends Usage {
   readonly processorUs: number;
-  /** The number of operations that its parts measured. */
-  readonly operations: number;
 }
 
 interface Waiting {
@@ -60,8 +59,8 @@ export class Host {
     };
   }
 
-  usage(): Promise<Usage> {
-    return this.#send("usage", []) as Promise<Usage>;
+  usage(): Promise<HostUsage> {
+    return this.#send("usage", []) as Promise<HostUsage>;
   }
 
   /** Ends the process in order, so that it writes its profile. After a second it is killed. Idempotent. */
@@ -128,13 +127,6 @@ export class Hosts {
     if (layout === "processes") return Array.from({ length: count }, () => this.start());
     const host = this.start();
     return Array.from({ length: count }, () => host);
-  }
-
-  /** The usage of all these processes together. */
-  async usage(): Promise<Usage> {
-    const usages = await Promise.all([...this.#hosts].map((host) => host.usage()));
-    const sum = (what: keyof Usage): number => usages.reduce((all, usage) => all + usage[what], 0);
-    return { processorUs: sum("processorUs"), operations: sum("operations") };
   }
 
   async stop(hosts: Iterable<Host> = this.#hosts): Promise<void> {

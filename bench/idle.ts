@@ -1,6 +1,6 @@
 /** Three nodes in one process share many groups. Measures how long the groups take to form, and their idle cost. */
 import { randomBytes } from "node:crypto";
-import { type Case, measure, type Plan, type Row } from "./harness.ts";
+import { type Case, isChosen, measure, type Plan, type Row } from "./harness.ts";
 import type { Host, Hosts, Part } from "./hosts.ts";
 
 const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
@@ -32,8 +32,7 @@ interface Side {
 export async function* idle(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   if (!plan.layouts.includes("one-process")) return;
   for (const size of SIZES) {
-    const isChosen = plan.only === undefined ? size.count <= (plan.isQuick ? 1 : 100) : plan.only === nameOf(size);
-    if (isChosen) yield* measureSize(plan, hosts, size);
+    if (isChosen(plan, nameOf(size), size.count <= (plan.isQuick ? 1 : 100))) yield* measureSize(plan, hosts, size);
   }
 }
 

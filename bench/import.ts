@@ -1,5 +1,5 @@
 /** Measures the CPU time of `import "mosaik"` and of creating the first network, in otherwise idle processes. */
-import { type Case, measure, type Plan, type Row } from "./harness.ts";
+import { type Case, isChosen, measure, type Plan, type Row } from "./harness.ts";
 import type { Hosts } from "./hosts.ts";
 
 const TARGET = "the target";
@@ -38,7 +38,7 @@ export async function* importing(plan: Plan, hosts: Hosts): AsyncGenerator<Row> 
     });
   }
   for (const what of cases) {
-    if (plan.only !== undefined && plan.only !== what.case) continue;
+    if (!isChosen(plan, what.case)) continue;
     // The first run reads the files from the disk.
     await what.ours();
     await what.peer();

@@ -6,7 +6,7 @@ import { realEnv } from "../src/env/index.ts";
 import { Identity, UniqueId } from "../src/identity/index.ts";
 import { TOPIC, Visitor } from "../src/inspection/index.ts";
 import { tlsTransport } from "../src/transport/index.ts";
-import { type Case, measure, type Plan, type Row } from "./harness.ts";
+import { type Case, isChosen, measure, type Plan, type Row } from "./harness.ts";
 import type { Host, Hosts, Part } from "./hosts.ts";
 import { writeUnbundled } from "./unbundled.ts";
 
@@ -44,7 +44,7 @@ export async function* inspection(plan: Plan, hosts: Hosts): AsyncGenerator<Row>
     },
   ];
   for (const what of cases) {
-    if (plan.only !== undefined && plan.only !== what.case) continue;
+    if (!isChosen(plan, what.case)) continue;
     // The first run reads the files from the disk, and compiles.
     await what.ours();
     await what.peer();

@@ -4,10 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Cluster, closeCluster, makeCluster, rolesOf } from "./cluster.ts";
 import { startEtcd } from "./etcd.ts";
-import { type Plan, WrongResult } from "./harness.ts";
+import { type Meter, type Plan, WrongResult } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
-import { ETCD, ifAvailable, REDIS, REDIS_FSYNC, REDLOCK } from "./peers.ts";
-import { type Persistence, startRedis, startRedlock } from "./redis.ts";
+import { ETCD, ifAvailable, REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK } from "./peers.ts";
+import { meterOf } from "./processor.ts";
+import { type Persistence, type RedisServers, startRedis, startRedlock, startReplicatedRedis } from "./redis.ts";
 
 const MEMBERS = 3;
 
@@ -19,6 +20,7 @@ export interface KeyedSide {
   readonly clients: Readonly<Record<Role, Part>>;
   /** Another process, which watches. Undefined if the side has nothing to watch. */
   readonly watcher: Part | undefined;
+  readonly meter: Meter;
   close(): Promise<void>;
 }
 
@@ -43,6 +45,7 @@ export async function keyedGroup(hosts: Hosts, persistence: Persistence, joining
     cluster,
     clients: { leader, follower },
     watcher,
+    meter: meterOf(cluster.members),
     close: async () => {
       try {
         await checkContent(cluster);
@@ -66,51 +69,40 @@ async function checkContent({ members }: Cluster): Promise<void> {
   }
 }
 
-/** A server, or several. Each has the persistence of the group with which it is compared. */
-interface PeerKind {
-  readonly persistence: Persistence;
-  start(hosts: Hosts): Promise<KeyedSide>;
-}
+/** Starts a peer with the persistence of the group with which it is compared. */
+type StartPeer = (hosts: Hosts, persistence: Persistence) => Promise<KeyedSide>;
 
-const PEERS: Readonly<Record<string, PeerKind>> = {
-  [REDIS]: { persistence: "memory", start: (hosts) => redisSide(hosts, "memory") },
-  [REDIS_FSYNC]: { persistence: "disk", start: (hosts) => redisSide(hosts, "disk") },
-  [REDLOCK]: {
-    persistence: "memory",
-    start: async (hosts) => {
-      const { name, client, stop } = await startRedlock(hosts);
-      return { name, clients: { leader: client, follower: client }, watcher: undefined, close: stop };
-    },
-  },
-  [ETCD]: {
-    persistence: "disk",
-    start: async (hosts) => {
-      const { name, keys, stop } = await startEtcd(hosts);
-      const client = await keys();
-      return { name, clients: { leader: client, follower: client }, watcher: await keys(), close: stop };
-    },
+const singleRedis: StartPeer = async (hosts, persistence) => {
+  const redis = await startRedis(hosts, persistence);
+  return sideOf(redis, await redis.connect());
+};
+
+const PEERS: Readonly<Record<string, StartPeer>> = {
+  [REDIS]: singleRedis,
+  [REDIS_FSYNC]: singleRedis,
+  [REDIS_REPLICATED]: async (hosts, persistence) => sideOf(await startReplicatedRedis(hosts, persistence)),
+  [REDLOCK]: async (hosts) => sideOf(await startRedlock(hosts)),
+  [ETCD]: async (hosts) => {
+    const etcd = await startEtcd(hosts);
+    return sideOf({ ...etcd, client: await etcd.keys() }, await etcd.keys());
   },
 };
 
-async function redisSide(hosts: Hosts, persistence: Persistence): Promise<KeyedSide> {
-  const { name, client, connect, stop } = await startRedis(hosts, persistence);
-  return { name, clients: { leader: client, follower: client }, watcher: await connect(), close: stop };
-}
-
-/** The persistence of the group with which a peer is compared. */
-export function persistenceOf(peer: string): Persistence | undefined {
-  return PEERS[peer]?.persistence;
+function sideOf({ name, client, servers, stop }: RedisServers, watcher?: Part): KeyedSide {
+  const meter = meterOf(watcher === undefined ? [client] : [client, watcher], servers);
+  return { name, clients: { leader: client, follower: client }, watcher, meter, close: stop };
 }
 
 /** Starts those of the named peers that are wanted and available. */
 export async function startPeers(
   plan: Plan,
   hosts: Hosts,
+  persistence: Persistence,
   names: Iterable<string>,
 ): Promise<ReadonlyMap<string, KeyedSide>> {
   const sides = new Map<string, KeyedSide>();
   for (const name of names) {
-    const side = await ifAvailable(plan, name, async () => PEERS[name]?.start(hosts));
+    const side = await ifAvailable(plan, name, async () => PEERS[name]?.(hosts, persistence));
     if (side !== undefined) sides.set(name, side);
   }
   return sides;

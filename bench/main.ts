@@ -1,8 +1,8 @@
 /**
  * Runs a benchmark, which compares mosaik with a baseline (the "peer") measured in the same run.
  *
- *     npm run bench -- NAME [--json] [--quick] [--case CASE] [--layout processes|one-process] [--peer PEER] [--against FOLDER] [--repeats N]
- *                           [--starts N] [--dist FOLDER] [--profile FOLDER]
+ *     npm run bench -- NAME [--json] [--quick] [--case CASE,...] [--layout processes|one-process] [--peer PEER,...] [--against FOLDER]
+ *                           [--repeats N] [--starts N] [--dist FOLDER] [--profile FOLDER]
  *
  * NAME: see BENCHES. Exit codes: 0 success; 1 wrong result; 2 invalid usage or unavailable peer; 3 the harness failed. A missed target shows in the
  * output but not in the exit code, because hosts differ.
@@ -33,7 +33,7 @@ import { Hosts } from "./hosts.ts";
 import { idle } from "./idle.ts";
 import { importing } from "./import.ts";
 import { inspection } from "./inspection.ts";
-import { ETCD, NATS, RAW_TLS, REDIS, REDIS_FSYNC, REDLOCK } from "./peers.ts";
+import { ETCD, NATS, RAW_TLS, REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK } from "./peers.ts";
 import { rpc } from "./rpc.ts";
 import { snapshot } from "./snapshot.ts";
 import { streams } from "./streams.ts";
@@ -56,7 +56,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["formation", { run: formation, peers: [RAW_TLS] }],
   ["streams", { run: streams, peers: [NATS, RAW_TLS], takesBuild: true }],
   ["rpc", { run: rpc, peers: [NATS, RAW_TLS] }],
-  ["collections", { run: collections, peers: [REDIS, REDIS_FSYNC, REDLOCK, ETCD], takesBuild: true }],
+  ["collections", { run: collections, peers: [REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK, ETCD], takesBuild: true }],
   ["failover", { run: failover, peers: [RAW_TLS] }],
   ["discovery", { run: discovery, peers: [], takesBuild: true }],
   ["idle", { run: idle, peers: [], takesBuild: true }],
@@ -66,7 +66,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
 ]);
 const LAYOUTS: readonly Layout[] = ["processes", "one-process"];
 const REPEATS = 5;
-const USAGE = `usage: npm run bench -- NAME [--json] [--quick] [--case CASE] [--layout ${LAYOUTS.join("|")}] [--peer PEER]
+const USAGE = `usage: npm run bench -- NAME [--json] [--quick] [--case CASE,...] [--layout ${LAYOUTS.join("|")}] [--peer PEER,...]
        [--against FOLDER] [--repeats N] [--starts N]
 NAME: ${[...BENCHES.keys()].join(", ")}`;
 
@@ -91,9 +91,11 @@ function options() {
   if (bench === undefined || more.length > 0) throw new TypeError("which bench?");
   const layouts = LAYOUTS.filter((layout) => values.layout === undefined || values.layout === layout);
   if (layouts.length === 0) throw new TypeError(`no such layout: ${values.layout}`);
-  const { peer, quick: isQuick } = values;
-  if (peer !== undefined && !bench.peers.includes(peer)) {
-    throw new MissingPeer(`the peer ${peer} is unavailable; choose from: ${bench.peers.join(", ")}`);
+  const { quick: isQuick } = values;
+  const peers = values.peer?.split(",");
+  const unknown = peers?.find((peer) => !bench.peers.includes(peer));
+  if (unknown !== undefined) {
+    throw new MissingPeer(`the peer ${unknown} is unavailable; choose from: ${bench.peers.join(", ")}`);
   }
   const repeats = values.repeats === undefined ? (isQuick ? 1 : REPEATS) : countOf("--repeats", values.repeats);
   const starts = countOf("--starts", values.starts);
@@ -101,7 +103,7 @@ function options() {
   const otherBuild = values.against === undefined ? undefined : buildIn(values.against, bench);
   const leftOut = new Set<string>();
   const leaveOut = (what: string): void => void leftOut.add(what);
-  const plan: Plan = { repeats, isQuick, only: values.case, layouts, peer, otherBuild, leaveOut };
+  const plan: Plan = { repeats, isQuick, only: values.case?.split(","), layouts, peers, otherBuild, leaveOut };
   return { bench, plan, starts, leftOut, isJson: values.json, host };
 }
 
@@ -151,12 +153,12 @@ async function run(): Promise<number> {
     await endAll();
   }
   const rows = [...measured.values()].map(acrossStarts);
-  if (rows.length === 0) {
-    if (code !== 0) return code;
-    console.error(`no such case: ${plan.only ?? "in this layout"}\n${USAGE}`);
-    return 2;
-  }
   for (const what of leftOut) console.error(`left out: ${what}`);
+  const missing = plan.only?.filter((name) => !rows.some((row) => row.case === name)) ?? [];
+  if (code === 0 && (rows.length === 0 || missing.length > 0)) {
+    console.error(`no such case for this layout and these peers: ${missing.join(", ") || "any"}\n${USAGE}`);
+    code = 2;
+  }
   if (isJson) {
     for (const row of rows) console.log(JSON.stringify(row));
   } else {

@@ -1,6 +1,7 @@
 /**
  * The NATS baseline: a server with default settings over plain TCP, from the Debian package `nats-server`, and the npm client `nats`.
  */
+import type { ChildProcess } from "node:child_process";
 import { freePorts, kill } from "../test/children.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { debianProgram, npmPackage, startProgram } from "./installed.ts";
@@ -12,6 +13,7 @@ export interface Nats {
   readonly name: string;
   readonly near: Part;
   readonly far: Part;
+  readonly servers: readonly ChildProcess[];
   stop(): Promise<void>;
 }
 
@@ -31,7 +33,13 @@ export async function startNats(hosts: Hosts, client: object = {}): Promise<Nats
     const end = async (): Promise<Part> => hosts.start().make("nats", "NatsEnd", { folder, port, client });
     const near = await end();
     const far = await end();
-    return { name: `nats-server ${program.version} + nats ${CLIENT_VERSION}`, near, far, stop: () => kill(server) };
+    return {
+      name: `nats-server ${program.version} + nats ${CLIENT_VERSION}`,
+      near,
+      far,
+      servers: [server],
+      stop: () => kill(server),
+    };
   } catch (error) {
     await kill(server);
     throw error;

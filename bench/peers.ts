@@ -1,5 +1,6 @@
-import { type Layout, MissingPeer, type Plan } from "./harness.ts";
+import { type Layout, type Meter, MissingPeer, type Plan } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
+import { meterOf } from "./processor.ts";
 
 /** The baseline of every network benchmark: a program that uses only `node:tls`. */
 export const RAW_TLS = "node:tls";
@@ -11,11 +12,13 @@ export const NATS = "nats";
 export const REDIS = "redis";
 /** A Redis server that syncs each write. */
 export const REDIS_FSYNC = "redis-fsync";
+/** A Redis primary with two replicas, whose client waits for one of them. It syncs each write in the durable cases. */
+export const REDIS_REPLICATED = "redis-replicated";
 /** Locks on three Redis servers, with a client from npm. */
 export const REDLOCK = "redlock";
 
-export function isWanted({ peer }: Pick<Plan, "peer">, name: string): boolean {
-  return peer === undefined || peer === name;
+export function isWanted({ peers }: Pick<Plan, "peers">, name: string): boolean {
+  return peers?.includes(name) ?? true;
 }
 
 /** Starts a peer. Returns undefined if it is not wanted, or not available. A peer that was asked for by name must be available. */
@@ -24,7 +27,7 @@ export async function ifAvailable<P>(plan: Plan, name: string, start: () => Prom
   try {
     return await start();
   } catch (error) {
-    if (!(error instanceof MissingPeer) || plan.peer === name) throw error;
+    if (!(error instanceof MissingPeer) || plan.peers !== undefined) throw error;
     plan.leaveOut(`${name}: ${error.message}`);
     return undefined;
   }
@@ -34,13 +37,15 @@ export async function ifAvailable<P>(plan: Plan, name: string, start: () => Prom
 export interface RawPair {
   readonly client: Part;
   readonly port: number;
+  readonly meter: Meter;
 }
 
 export async function rawPair(hosts: Hosts, layout: Layout): Promise<RawPair> {
   const [near, far] = hosts.places(2, layout);
   if (near === undefined || far === undefined) throw new RangeError("two places");
   const server = await far.make("raw", "RawServer");
-  return { client: await near.make("raw", "RawClient"), port: await server.call<number>("port") };
+  const client = await near.make("raw", "RawClient");
+  return { client, port: await server.call<number>("port"), meter: meterOf([client, server]) };
 }
 
 export const MESSAGE_BYTES = 100;

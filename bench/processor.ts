@@ -1,39 +1,39 @@
-/** Reports the CPU time of both sides when comparing two builds. Other load on the host barely affects it. */
-import { type Case, measure, type Row, rowOf } from "./harness.ts";
-import type { Hosts } from "./hosts.ts";
+/** Reads the CPU time of the processes of a side. Other load on the host affects it much less than it affects a rate. */
+import type { ChildProcess } from "node:child_process";
+import { readdirSync, readFileSync } from "node:fs";
+import type { Meter } from "./harness.ts";
+import type { Part } from "./hosts.ts";
 
-type Watched = Pick<Hosts, "usage">;
-
-interface Sides {
-  readonly repeats: number;
-  readonly otherBuild: { readonly hosts: Watched } | undefined;
-}
-
-/**
- * Measures one row for the case. Against another build there is a second row, with the processor time of one operation in all processes of each side.
- */
-export async function* measured(what: Case, { repeats, otherBuild }: Sides, hosts: Watched): AsyncGenerator<Row> {
-  if (otherBuild === undefined) {
-    yield await measure(what, repeats);
-    return;
+/** The CPU time of all threads of a process, from Linux's nanosecond counters. Reading it does not wake the process. Undefined on other systems. */
+export function processorUsOf({ pid }: Pick<ChildProcess, "pid">): number | undefined {
+  const nsOf = (task: string): number =>
+    Number.parseInt(readFileSync(`/proc/${pid}/task/${task}/schedstat`, "latin1"), 10);
+  try {
+    return readdirSync(`/proc/${pid}/task`).reduce((sum, task) => sum + nsOf(task), 0) / 1_000;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
   }
-  const ours: number[] = [];
-  const peer: number[] = [];
-  const watched: Case = {
-    ...what,
-    ours: () => watch(hosts, what.ours, ours),
-    peer: () => watch(otherBuild.hosts, what.peer, peer),
-  };
-  yield await measure(watched, repeats);
-  const metric = `${what.metric}: processor time`;
-  yield rowOf({ ...what, metric, unit: "us", better: "lower", target: undefined }, ours, peer);
 }
 
-/** @param costs - gets the microseconds of processor time for each operation of this sample */
-async function watch(hosts: Watched, sample: () => Promise<number>, costs: number[]): Promise<number> {
-  const before = await hosts.usage();
-  const figure = await sample();
-  const after = await hosts.usage();
-  costs.push((after.processorUs - before.processorUs) / (after.operations - before.operations));
-  return figure;
+/** Meters one side: the processes of these parts, each counted once, and the servers that they use. */
+export function meterOf(
+  parts: readonly Pick<Part, "host">[],
+  servers: readonly Pick<ChildProcess, "pid">[] = [],
+): Meter {
+  const hosts = [...new Set(parts.map(({ host }) => host))];
+  return async () => {
+    const usages = await Promise.all(hosts.map((host) => host.usage()));
+    const times = [...usages.map(({ processorUs }) => processorUs), ...servers.map(processorUsOf)];
+    return {
+      processorUs: times.every((us) => us !== undefined) ? sumOf(times) : undefined,
+      operations: sumOf(usages.map(({ operations }) => operations)),
+      // Only one process of a side times its operations in a sample.
+      p99Us: usages.find(({ p99Us }) => p99Us !== undefined)?.p99Us,
+    };
+  };
+}
+
+export function sumOf(values: readonly number[]): number {
+  return values.reduce((sum, value) => sum + value, 0);
 }

@@ -10,7 +10,7 @@ import { freePorts, kill } from "../test/children.ts";
 import { nowUs } from "./cluster.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { debianProgram, npmPackage, type Program, startProgram } from "./installed.ts";
-import { REDIS, REDIS_FSYNC, REDLOCK } from "./peers.ts";
+import { REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK } from "./peers.ts";
 
 const CLIENT = { name: "redis", version: "6.4.0" } as const;
 const LOCKS = { name: "redlock", version: "4.2.0" } as const;
@@ -18,6 +18,7 @@ const LOCKS = { name: "redlock", version: "4.2.0" } as const;
 const LOCKS_CLIENT = { name: "ioredis", version: "6.2.0" } as const;
 /** Redlock needs a majority of independent servers. */
 const LOCK_SERVERS = 3;
+const REPLICAS = 2;
 
 /** `disk`: each write is synced before the answer. */
 export type Persistence = "memory" | "disk";
@@ -27,17 +28,22 @@ const ARGUMENTS: Readonly<Record<Persistence, readonly string[]>> = {
   disk: ["--appendonly", "yes", "--appendfsync", "always"],
 };
 
-export interface Redis {
+/** Redis servers and a client. */
+export interface RedisServers {
   /** The name, with the versions of server and client. */
   readonly name: string;
   readonly client: Part;
+  readonly servers: readonly ChildProcess[];
+  stop(): Promise<void>;
+}
+
+export interface Redis extends RedisServers {
   /** Starts another client in a separate process. */
   connect(): Promise<Part>;
   /** Ends the server, starts it again with its data, and waits until it has so many keys. @returns the milliseconds of the start */
   restart(keys: number): Promise<number>;
   /** Starts a replica, waits until it has so many keys, and ends it. @returns the milliseconds until then */
   replicate(keys: number): Promise<number>;
-  stop(): Promise<void>;
 }
 
 /** @throws MissingPeer */
@@ -54,6 +60,9 @@ export async function startRedis(hosts: Hosts, persistence: Persistence): Promis
   return {
     name: `${persistence === "disk" ? REDIS_FSYNC : REDIS} ${program.version} + ${CLIENT.name} ${CLIENT.version}`,
     client,
+    get servers() {
+      return [server];
+    },
     connect: () => clientOf(port),
     async restart(keys) {
       await kill(server);
@@ -76,14 +85,40 @@ export async function startRedis(hosts: Hosts, persistence: Persistence): Promis
   };
 }
 
-export interface Redlock {
-  readonly name: string;
-  readonly client: Part;
-  stop(): Promise<void>;
+/** Starts a primary and two replicas, all with the same persistence. @throws MissingPeer */
+export async function startReplicatedRedis(hosts: Hosts, persistence: Persistence): Promise<RedisServers> {
+  const program = serverProgram();
+  const folder = npmPackage(CLIENT.name, CLIENT.version);
+  const data = mkdtempSync(join(tmpdir(), "mosaik-bench-redis-"));
+  const ports = await freePorts(1 + REPLICAS);
+  const [primary] = ports;
+  const servers = ports.map((port) => {
+    const role = port === primary ? [] : ["--replicaof", "127.0.0.1", String(primary)];
+    return startServer(program, port, [
+      "--dir",
+      mkdtempSync(join(data, "server-")),
+      ...ARGUMENTS[persistence],
+      ...role,
+    ]);
+  });
+  const stop = async (): Promise<void> => {
+    await Promise.all(servers.map((child) => kill(child)));
+    rmSync(data, { recursive: true, force: true });
+  };
+  try {
+    const client = await hosts.start().make("redis", "ReplicatedRedisClient", { folder, port: primary });
+    await client.call("replicated", REPLICAS);
+    const syncing = persistence === "disk" ? ", appendfsync always" : "";
+    const name = `${REDIS_REPLICATED} ${program.version}${syncing} + ${CLIENT.name} ${CLIENT.version}`;
+    return { name, client, servers, stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
 }
 
 /** Starts the servers of one set of locks, all in memory. @throws MissingPeer */
-export async function startRedlock(hosts: Hosts): Promise<Redlock> {
+export async function startRedlock(hosts: Hosts): Promise<RedisServers> {
   const program = serverProgram();
   const redlockFolder = npmPackage(LOCKS.name, LOCKS.version);
   const redisFolder = npmPackage(LOCKS_CLIENT.name, LOCKS_CLIENT.version);
@@ -93,6 +128,7 @@ export async function startRedlock(hosts: Hosts): Promise<Redlock> {
   return {
     name: `${REDLOCK} ${LOCKS.version} + redis ${program.version} (${LOCK_SERVERS})`,
     client,
+    servers,
     stop: async () => void (await Promise.all(servers.map((child) => kill(child)))),
   };
 }

@@ -1,5 +1,5 @@
 /** Calls to a service in another process, compared with NATS request/reply and with an echo over plain `node:tls`. */
-import { measure, type Plan, type Row, WrongResult, warmUpMs } from "./harness.ts";
+import { isChosen, measure, type Plan, type Row, WrongResult, warmUpMs } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { startNats } from "./nats.ts";
 import { ifAvailable, isWanted, MESSAGE_BYTES, NATS, RAW_TLS, rawPair } from "./peers.ts";
@@ -23,7 +23,7 @@ interface Peer {
 }
 
 export async function* rpc(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
-  const cases = CASES.filter(({ name }) => plan.only === undefined || plan.only === name);
+  const cases = CASES.filter(({ name }) => isChosen(plan, name));
   if (cases.length === 0 || !plan.layouts.includes("processes")) return;
   const ours = await startOurs(hosts);
   const nats = await ifAvailable(plan, NATS, () => startNats(hosts, NATS_CLIENT));

@@ -1,6 +1,6 @@
 /** Measures how fast a new learner receives a large map as a snapshot. The baseline sends the same number of bytes over one raw connection. */
 import { closeCluster, makeCluster, rolesOf } from "./cluster.ts";
-import { type Case, measure, type Plan, type Row, WrongResult } from "./harness.ts";
+import { type Case, isChosen, measure, type Plan, type Row, WrongResult } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { RAW_TLS, rawPair } from "./peers.ts";
 
@@ -15,7 +15,7 @@ const SNAPSHOT_EVERY = 8;
 
 export async function* snapshot(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   if (!plan.layouts.includes("processes")) return;
-  const wants = (name: string): boolean => plan.only === undefined || plan.only === name;
+  const wants = (name: string): boolean => isChosen(plan, name);
   if (wants("map-100k")) yield* toReader(plan, hosts);
   if (wants("map-1m")) yield* held(plan, hosts, "map-1m", 1);
   if (wants("maps-1m")) yield* held(plan, hosts, "maps-1m", MANY_MAPS);

@@ -4,9 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Cluster, closeCluster, makeCluster, rolesOf } from "./cluster.ts";
 import { type Etcd, startEtcd } from "./etcd.ts";
-import { type Plan, WrongResult } from "./harness.ts";
+import { type Meter, type Plan, WrongResult } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { ETCD, ifAvailable, isWanted, RAW_TLS, type RawPair, rawPair } from "./peers.ts";
+import { meterOf } from "./processor.ts";
 
 const MEMBERS = 3;
 
@@ -14,6 +15,7 @@ const MEMBERS = 3;
 export interface DurableGroup {
   readonly leader: Part;
   readonly follower: Part;
+  readonly meter: Meter;
   /** Checks that each acknowledged write counts once at every member, and ends the group. */
   close(): Promise<void>;
 }
@@ -29,6 +31,7 @@ export async function durableGroup(hosts: Hosts): Promise<DurableGroup> {
   return {
     leader,
     follower: followers[0] as Part,
+    meter: meterOf(cluster.members),
     close: async () => {
       try {
         await checkPuts(cluster);

@@ -1,9 +1,9 @@
 /** Streams between two processes, compared with a NATS server and its npm client, and with `node:tls` alone. */
-import { type Case, type Plan, type Row, type Target, WrongResult } from "./harness.ts";
+import { type Case, isChosen, type Meter, measure, type Plan, type Row, type Target, WrongResult } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { type Nats, startNats } from "./nats.ts";
 import { ifAvailable, isWanted, MESSAGE_BYTES, NATS, RAW_TLS, type RawPair, rawPair, rawPingPong } from "./peers.ts";
-import { measured } from "./processor.ts";
+import { meterOf } from "./processor.ts";
 
 const LARGE_BYTES = 64 * 1024;
 const MB = 1_000_000;
@@ -16,6 +16,7 @@ const LATENCY_RATIO = 1 / 0.65;
 interface Ends {
   readonly near: Part;
   readonly far: Part;
+  readonly servers?: Nats["servers"];
 }
 
 interface Sides {
@@ -37,11 +38,11 @@ export async function* streams(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   const sides = await start(plan, hosts);
   try {
     for (const { name, prepare, rows } of [latency(sides, plan), ...throughputs(sides, plan)]) {
-      if (plan.only !== undefined && plan.only !== name) continue;
+      if (!isChosen(plan, name)) continue;
       await prepare();
       for (const row of rows) {
         await warmUp(row);
-        yield* measured(row, plan, hosts);
+        yield await measure(row, plan.repeats);
       }
     }
   } finally {
@@ -80,6 +81,11 @@ async function endsOf(hosts: Hosts): Promise<Ends> {
   return { near, far };
 }
 
+function metersOf(ours: Ends, peer: Ends | RawPair): NonNullable<Case["meters"]> {
+  const meter = ({ near, far, servers }: Ends): Meter => meterOf([near, far], servers);
+  return { ours: meter(ours), peer: "meter" in peer ? peer.meter : meter(peer) };
+}
+
 /** The rows of one case. `prepare` connects both sides first. */
 interface Group {
   readonly name: string;
@@ -95,11 +101,19 @@ function latency({ ours, other, nats, raw }: Sides, { isQuick }: Plan): Group {
   const row = { ...common, metric: "one way, p50", ours: () => oneWay(ours) };
   const rows: Case[] = [];
   for (const peer of [other, nats]) {
-    if (peer !== undefined) rows.push({ ...row, peerName: peer.name, target: undefined, peer: () => oneWay(peer) });
+    if (peer === undefined) continue;
+    const target = peer === nats ? { ratio: 2 } : undefined;
+    rows.push({ ...row, peerName: peer.name, target, meters: metersOf(ours, peer), peer: () => oneWay(peer) });
   }
   if (raw !== undefined) {
     const peer = (): Promise<number> => rawPingPong(raw, shape.durationMs);
-    rows.push({ ...row, peerName: `${RAW_TLS} ping-pong`, target: { ratio: LATENCY_RATIO }, peer });
+    rows.push({
+      ...row,
+      peerName: `${RAW_TLS} ping-pong`,
+      target: { ratio: LATENCY_RATIO },
+      meters: metersOf(ours, raw),
+      peer,
+    });
   }
   const prepare = async (): Promise<void> => {
     for (const ends of [ours, other, nats]) await ends?.far.call("echo");
@@ -118,11 +132,11 @@ function throughputs(sides: Sides, plan: Plan): Group[] {
       sides,
       "throughput-100B",
       { bytes: MESSAGE_BYTES, count: 400_000 * times, consumers: 1 },
-      { ratio: 2 },
+      { ratio: 4 },
       { ours: 1_500_000 },
     ),
     // These are fewer bytes than a NATS server keeps for a consumer (64 MB) before it cuts the consumer off.
-    throughput(sides, "throughput-64KiB", { bytes: LARGE_BYTES, count: 800 * times, consumers: 1 }, { ratio: 1.9 }),
+    throughput(sides, "throughput-64KiB", { bytes: LARGE_BYTES, count: 800 * times, consumers: 1 }, { ratio: 1.5 }),
     ...[1, 10, 50].map(fanOut),
   ];
 }
@@ -144,17 +158,17 @@ function throughput(
   const rows: Case[] = [];
   if (other !== undefined) {
     const peer = async (): Promise<number> => figure(await rateOf(other, name, shape));
-    rows.push({ ...row, peerName: other.name, target: undefined, peer });
+    rows.push({ ...row, peerName: other.name, target: undefined, meters: metersOf(ours, other), peer });
   }
   if (nats !== undefined) {
     const peer = async (): Promise<number> => figure(await rateOf(nats, name, shape));
-    rows.push({ ...row, peerName: nats.name, target: natsTarget, peer });
+    rows.push({ ...row, peerName: nats.name, target: natsTarget, meters: metersOf(ours, nats), peer });
   }
   if (raw !== undefined && consumers === 1) {
     const perTurn = isLarge ? 16 : 512;
     const peer = async (): Promise<number> =>
       figure(await raw.client.call<number>("stream", raw.port, { bytes, count, perTurn }));
-    rows.push({ ...row, peerName: RAW_TLS, target: rawTarget, peer });
+    rows.push({ ...row, peerName: RAW_TLS, target: rawTarget, meters: metersOf(ours, raw), peer });
   }
   const prepare = async (): Promise<void> => {
     for (const ends of [ours, other]) {

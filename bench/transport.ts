@@ -1,5 +1,5 @@
 /** Links over TLS, compared with `node:tls` alone. Measures the cost of identity, hello, frames, batching and keep-alive. */
-import { type Case, type Layout, measure, type Plan, type Row, WrongResult } from "./harness.ts";
+import { type Case, isChosen, type Layout, measure, type Plan, type Row, WrongResult } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { MESSAGE_BYTES, RAW_TLS, type RawPair, rawPair, rawPingPong } from "./peers.ts";
 
@@ -16,7 +16,7 @@ export async function* transport(plan: Plan, hosts: Hosts): AsyncGenerator<Row> 
   for (const layout of plan.layouts) {
     const sides = await makeSides(hosts, layout);
     for (const what of cases(sides, layout, plan)) {
-      if (plan.only !== undefined && plan.only !== what.case) continue;
+      if (!isChosen(plan, what.case)) continue;
       await what.ours(); // to warm up
       await what.peer();
       yield await measure(what, plan.repeats);

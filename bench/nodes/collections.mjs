@@ -68,9 +68,10 @@ export class CollectionsNode extends Keyed {
     return this.#texts.set(key, value);
   }
 
-  async increment(key) {
-    await this.#counts.increment(key);
+  /** Counts the call up front, because the peers have no extra `await` either. A call that fails ends the benchmark. */
+  increment(key) {
     this.#increments++;
+    return this.#counts.increment(key);
   }
 
   transfer(from, to) {

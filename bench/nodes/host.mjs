@@ -1,5 +1,5 @@
 // A measured process. It creates objects and calls their methods on IPC requests from its parent, and exits with the parent.
-import { operationsDone } from "./measure.mjs";
+import { operationsDone, takeP99Us } from "./measure.mjs";
 
 const parts = [];
 const KINDS = { make, call, usage };
@@ -27,7 +27,7 @@ function call(part, method, args) {
 
 function usage() {
   const { user, system } = process.cpuUsage();
-  return { processorUs: user + system, operations: operationsDone() };
+  return { processorUs: user + system, operations: operationsDone(), p99Us: takeP99Us() };
 }
 
 /** Answers a request, unless the parent is gone. */

@@ -1,5 +1,5 @@
 // The workloads of the collections benchmark. Each compared system only implements the individual operations.
-import { medianOf, middleOf, nowUs, rateOf } from "./measure.mjs";
+import { countLatency, countOperations, medianOf, middleOf, nowUs, rateOf } from "./measure.mjs";
 
 const KEYS = 1_000;
 /** So many that two transfers seldom meet. */
@@ -23,11 +23,17 @@ export class Keyed {
   }
 
   gets(inFlight, durationMs) {
-    return figureOf(() => this.get(`key-${this.#next++ % KEYS}`), inFlight, durationMs);
+    return figureOf(() => this.#get(), inFlight, durationMs);
   }
 
   sets(inFlight, durationMs) {
     return figureOf(() => this.#set(), inFlight, durationMs);
+  }
+
+  /** Reads and writes the same keys in random order. */
+  mixes(inFlight, durationMs, writeShare) {
+    const readOrWrite = () => (Math.random() < writeShare ? this.#set() : this.#get());
+    return figureOf(readOrWrite, inFlight, durationMs);
   }
 
   increments(inFlight, durationMs) {
@@ -50,11 +56,10 @@ export class Keyed {
   /** Publishes the time, over and over. @returns the last one */
   async publishTimes(durationMs) {
     let lastUs = 0;
-    const once = () => {
+    for (const endUs = nowUs() + durationMs * 1000; lastUs < endUs; countOperations(1)) {
       lastUs = nowUs();
-      return this.publish(String(lastUs));
-    };
-    await medianOf(once, { durationMs });
+      await this.publish(String(lastUs));
+    }
     return lastUs;
   }
 
@@ -73,7 +78,12 @@ export class Keyed {
         this.#awaited = { lastUs, resolve };
       });
     }
+    for (const us of this.#delays) countLatency(us / 1000);
     return middleOf(this.#delays.splice(0));
+  }
+
+  #get() {
+    return this.get(`key-${this.#next++ % KEYS}`);
   }
 
   #set() {

@@ -134,17 +134,49 @@ export function countOperations(count) {
   operations += count;
 }
 
-/** Repeats `operation` for so long, one at a time. @returns the median of its times, in microseconds */
-export async function medianOf(operation, { durationMs, count = Number.POSITIVE_INFINITY }) {
+// A histogram of latencies. The bucket is the exponent and the top 7 bits of a float's mantissa, so it is less than 1% wide, and counting a call
+// takes a few nanoseconds and allocates nothing.
+const BUCKET_SHIFT = 16;
+const latencies = new Uint32Array(2 ** (31 - BUCKET_SHIFT));
+const float = new Float32Array(1);
+const floatBits = new Uint32Array(float.buffer);
+let timed = 0;
+
+export function countLatency(ms) {
+  float[0] = ms;
+  latencies[floatBits[0] >>> BUCKET_SHIFT]++;
+  timed++;
+}
+
+/** Returns the p99 of the latencies that were counted since the last call, in microseconds, or undefined if there were none. */
+export function takeP99Us() {
+  if (timed === 0) return undefined;
+  let left = Math.ceil(timed * 0.99);
+  let bucket = -1;
+  while (left > 0) left -= latencies[++bucket];
+  latencies.fill(0);
+  timed = 0;
+  floatBits[0] = bucket << BUCKET_SHIFT;
+  return float[0] * 1000;
+}
+
+/**
+ * Repeats `operation` for so long, one at a time.
+ *
+ * @param shape.legs - 2 counts a round trip as two one-way operations
+ * @returns the median of its times, in microseconds
+ */
+export async function medianOf(operation, { durationMs, count = Number.POSITIVE_INFINITY, legs = 1 }) {
   const times = [];
   const end = performance.now() + durationMs;
   for (let now = performance.now(); now < end && times.length < count; ) {
     await operation();
     const after = performance.now();
-    times.push(after - now);
+    times.push((after - now) / legs);
     now = after;
   }
-  operations += times.length;
+  operations += times.length * legs;
+  for (const ms of times) countLatency(ms);
   return middleOf(times) * 1000;
 }
 
@@ -158,9 +190,12 @@ export async function rateOf(operation, { durationMs, inFlight }) {
   const begin = performance.now();
   const end = begin + durationMs;
   const worker = async () => {
-    while (performance.now() < end) {
+    // One clock reading per call serves as the end of this call, the start of the next, and the check of the deadline.
+    for (let now = performance.now(); now < end; count++) {
       await operation();
-      count++;
+      const after = performance.now();
+      countLatency(after - now);
+      now = after;
     }
   };
   await Promise.all(Array.from({ length: inFlight }, worker));

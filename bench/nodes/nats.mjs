@@ -71,9 +71,9 @@ export class NatsEnd {
       this.#own.publish("ping", value);
       return pongs.next();
     };
-    const us = await medianOf(once, { durationMs });
+    const us = await medianOf(once, { durationMs, legs: 2 });
     subscription.unsubscribe();
-    return us / 2;
+    return us;
   }
 
   /** Answers requests as a member of a queue group. A callback has less overhead than an iterator. */

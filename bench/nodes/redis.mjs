@@ -45,6 +45,11 @@ export class RedisClient extends Keyed {
     return this.#client.set(key, value);
   }
 
+  /** @returns the number of replicas that have all earlier writes of this client */
+  waitFor(replicas, timeoutMs) {
+    return this.#client.wait(replicas, timeoutMs);
+  }
+
   increment(key) {
     return this.#client.incr(key);
   }
@@ -80,6 +85,31 @@ export class RedisClient extends Keyed {
   /** The memory that the server uses for its data, in bytes. */
   async memoryBytes() {
     return Number(/^used_memory:(\d+)/m.exec(await this.#client.info("memory"))[1]);
+  }
+}
+
+/** A client of a primary with replicas. A write is done once a replica has it, which makes a majority of three. */
+export class ReplicatedRedisClient extends RedisClient {
+  #wait;
+
+  /** Resolves once so many replicas follow the primary. */
+  async replicated(replicas) {
+    await super.set("first", "1");
+    while ((await this.waitFor(replicas, 200)) < replicas);
+  }
+
+  /** The reply to `SET` precedes that to `WAIT`. If it is an error, the unhandled rejection ends the benchmark. */
+  set(key, value) {
+    void super.set(key, value);
+    this.#wait ??= this.#waitAfterTurn();
+    return this.#wait;
+  }
+
+  /** Queues one `WAIT` behind all writes of this event-loop turn, in time to leave in the same socket write. */
+  async #waitAfterTurn() {
+    await new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
+    this.#wait = undefined;
+    return this.waitFor(1, 0);
   }
 }
 

@@ -63,9 +63,9 @@ export class StreamEnd {
       await pings.send(value);
       await pongs.receive();
     };
-    const us = await medianOf(once, { durationMs });
+    const us = await medianOf(once, { durationMs, legs: 2 });
     await Promise.all([pings.close(), pongs.close()]);
-    return us / 2;
+    return us;
   }
 }
 
