@@ -92,7 +92,7 @@ export class Replicas {
 
   /** Key, value and position of each entry, in order. */
   entries(collection: string): readonly (readonly [Key, unknown, number])[] {
-    const items = (this.state.find(collection)?.items() ?? []) as readonly StoredEntry[];
+    const items = [...(this.state.find(collection)?.items() ?? [])] as readonly StoredEntry[];
     return items.map(({ key, value, position }) => [key, decoded(value), position] as const);
   }
 

@@ -43,8 +43,8 @@ export interface Collection {
   dueOf(key: Key, subject: object, clients: Clients): number | undefined;
   /** A copy that a transaction may change. It costs little, however large the collection is. */
   fork(): Collection;
-  /** The items of this moment, for a snapshot. */
-  items(): readonly object[];
+  /** The current items, for a snapshot. Later changes do not show, and the result can be iterated repeatedly. */
+  items(): Iterable<object>;
   writeItem(writer: ByteWriter, item: object): void;
   /**
    * Adds an item of a snapshot.

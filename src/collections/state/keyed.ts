@@ -82,8 +82,9 @@ export class KeyedCollection implements Collection {
     return copy;
   }
 
-  items(): readonly StoredEntry[] {
-    return [...this.entries.values()];
+  items(): Iterable<StoredEntry> {
+    const { entries } = this;
+    return entries instanceof KeyMap ? entries.capture() : [...entries.values()];
   }
 
   writeItem(writer: ByteWriter, { key, value, position, lifetime }: StoredEntry): void {

@@ -92,7 +92,7 @@ export class Lapses {
 export function captureLapses({ completeFrom, all }: Lapses, type: number, partBytes: number): Iterable<Uint8Array> {
   if (completeFrom === undefined) return [];
   const lapses = [...all];
-  return (function* encode(): Generator<Uint8Array, void, void> {
+  const encode = function* (): Generator<Uint8Array, void, void> {
     const writer = new ByteWriter().u8(type).varint(completeFrom);
     for (const { collection, kind, key, value, lease, position } of lapses) {
       writeKey(writer.text(collection).u8(kind), key);
@@ -103,7 +103,8 @@ export function captureLapses({ completeFrom, all }: Lapses, type: number, partB
       writer.u8(type).varint(completeFrom);
     }
     yield writer.finish();
-  })();
+  };
+  return { [Symbol.iterator]: encode };
 }
 
 /** Adds one part of a snapshot to `lapses`. @throws DecodeError */

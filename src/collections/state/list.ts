@@ -56,8 +56,15 @@ export class ListCollection implements Collection {
     return copy;
   }
 
-  items(): readonly (ListFacts | ListItem)[] {
-    return [{ droppedAt: this.droppedAt }, ...this.sequence.toArray()];
+  items(): Iterable<ListFacts | ListItem> {
+    const { droppedAt } = this;
+    const sequence = this.sequence.fork();
+    return {
+      *[Symbol.iterator](): Generator<ListFacts | ListItem, void, void> {
+        yield { droppedAt };
+        yield* sequence;
+      },
+    };
   }
 
   writeItem(writer: ByteWriter, item: ListFacts | ListItem): void {

@@ -26,7 +26,7 @@ const plain = (answer: unknown): Plain | undefined => {
 
 function itemsOf(replicas: Replicas): readonly Plain[] {
   const ranking = replicas.state.find("scores") as RankingCollection | undefined;
-  return (ranking?.items() ?? []).map(({ key, value, priority }) => [key, decoded(value), priority]);
+  return [...(ranking?.items() ?? [])].map(({ key, value, priority }) => [key, decoded(value), priority]);
 }
 
 /** What a ranking should do, with an array that is sorted after each change. */

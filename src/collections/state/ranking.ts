@@ -104,8 +104,8 @@ export class RankingCollection implements Collection {
     return copy;
   }
 
-  items(): readonly RankedItem[] {
-    return this.#sequence.toArray();
+  items(): Iterable<RankedItem> {
+    return this.#sequence.fork();
   }
 
   writeItem(writer: ByteWriter, { key, value, priority, position }: RankedItem): void {

@@ -23,7 +23,7 @@ test("a sequence does what an array does, and its copies stay as they were", () 
         equal(sequence.at(at), array[at]);
       }
       deepEqual([...sequence], array);
-      deepEqual(sequence.toArray(), array);
+      deepEqual([...sequence], array);
       for (const index of [0, array.length >> 1, array.length]) {
         equal(sequence.at(index), array[index]);
         deepEqual([...sequence.from(index)], array.slice(index));

@@ -94,10 +94,6 @@ export class Sequence<T> implements Iterable<T> {
     return downwards(this.#share(), this.#search(isBefore));
   }
 
-  toArray(): readonly T[] {
-    return ([] as T[]).concat(...this.#chunks.map(({ items }) => items));
-  }
-
   [Symbol.iterator](): Iterator<T> {
     return this.from(0)[Symbol.iterator]();
   }

@@ -21,6 +21,7 @@ const PART_BYTES = 64 * 1024;
 
 /**
  * Captures the current state, and encodes it lazily in parts. Commands may be applied meanwhile, because items are immutable and everything else is copied.
+ * Each iteration of the result yields the same bytes.
  */
 export function captureState(state: CollectionsState): Iterable<Uint8Array> {
   const { timeMs, position, bytes } = state;
@@ -33,7 +34,7 @@ export function captureState(state: CollectionsState): Iterable<Uint8Array> {
     changedAt: collection.changedAt,
     items: collection.items(),
   }));
-  return (function* encode(): Generator<Uint8Array, void, void> {
+  function* encode(): Generator<Uint8Array, void, void> {
     const writer = new ByteWriter(2 * PART_BYTES);
     writer.u8(PART.facts).varint(position).varint(timeMs).varint(bytes).varint(bounds.length);
     for (const [peer, bytesMax] of bounds) writer.id(peer).varint(bytesMax);
@@ -43,7 +44,8 @@ export function captureState(state: CollectionsState): Iterable<Uint8Array> {
     yield* lapses;
     for (const { collection, changedAt, items } of collections)
       yield* encodeItems(writer, collection, changedAt, items);
-  })();
+  }
+  return { [Symbol.iterator]: encode };
 }
 
 /** True if an entry has `expiresAt`, the only data that a snapshot of version 1 cannot hold. */
@@ -137,7 +139,7 @@ function* encodeItems(
   writer: ByteWriter,
   collection: Collection,
   changedAt: number,
-  items: readonly object[],
+  items: Iterable<object>,
 ): Generator<Uint8Array, void, void> {
   const begin = (): ByteWriter => writer.u8(PART.items).u8(collection.kind).text(collection.name).varint(changedAt);
   begin();

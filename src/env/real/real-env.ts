@@ -36,6 +36,12 @@ export function memoryBytes(): number {
   return memoryUsage.rss();
 }
 
+/** A secret seed for hash tables. Like V8's own seed, it is not injected, because it affects only speed. */
+export function hashSeed(): readonly [number, number] {
+  const bytes = randomBytes(8);
+  return [bytes.readInt32LE(0), bytes.readInt32LE(4)];
+}
+
 /** The environment of a real process: system clock, timers, randomness and thread pool. */
 export function realEnv(): Env {
   return {
