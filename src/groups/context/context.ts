@@ -53,6 +53,8 @@ export interface MemberContext {
   readonly diskSpace: DiskSpace;
   /** The group has been idle for a second. */
   isResting(): boolean;
+  /** This leader has no lease, or has just gained one. */
+  onLease(): void;
   /** The leader, the term, or this member's role or progress may have changed. */
   onChange(): void;
   /** The group is no longer idle. */

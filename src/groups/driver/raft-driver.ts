@@ -170,12 +170,21 @@ export class RaftDriver {
     return this.raft.role === "leader";
   }
 
-  /** This member is the leader, and no other can act for the group. False one tick before the lease expires, so that checking once per tick is safe. */
+  /** This member is the leader, and no other can act for the group. False one tick before the lease expires, which leaves time for a late timer. */
   get hasLease(): boolean {
     const { lease } = this.raft;
     if (lease === undefined) return false;
     const nowMs = this.#nowMs;
     return lease.fromMs <= nowMs && nowMs + TICK_MS < lease.untilMs;
+  }
+
+  /** When `hasLease` will change unless Raft gets an input, on the monotonic clock. `Infinity` if it will not. */
+  get leaseChangeMs(): number {
+    const { lease } = this.raft;
+    if (lease === undefined) return Number.POSITIVE_INFINITY;
+    const nowMs = this.#nowMs;
+    if (nowMs < lease.fromMs) return lease.fromMs;
+    return nowMs + TICK_MS < lease.untilMs ? lease.untilMs - TICK_MS : Number.POSITIVE_INFINITY;
   }
 
   /** Why writes are waiting for disk space, or undefined if they are not. */

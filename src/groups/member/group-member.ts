@@ -116,10 +116,10 @@ export class GroupMember implements MemberView {
       ...options,
       scope: this.#scope,
       member: this,
-      onTicks: (count) => this.#onTicks(count),
+      onDuties: (count, seenCount) => this.#runDuties(count, seenCount),
+      onFailure: (cause) => this.shutdown.stop(cause),
     });
-    const onChange = (): void => this.#onChange();
-    this.diskSpace = new DiskSpace({ scope: this.#scope, onChange });
+    this.diskSpace = new DiskSpace({ scope: this.#scope, onChange: () => this.#onDiskSpace() });
     const nowUs = (): number => env.clock.monotonicUs();
     this.figures = new MemberFigures(nowUs);
     const drawKey = (): string => Buffer.from(env.random.bytes(16)).toString("hex");
@@ -276,8 +276,8 @@ export class GroupMember implements MemberView {
   sendSoon(): void {
     if (this.#isSendingSoon) return;
     this.#isSendingSoon = true;
-    this.#ticker.stir();
     queueMicrotask(() => {
+      this.#ticker.wake();
       this.#isSendingSoon = false;
       this.#raftNode?.duties.wantOpen();
       this.bonds.connectToLeader(this.leader);
@@ -395,6 +395,10 @@ export class GroupMember implements MemberView {
       },
       onChange: () => this.#onChange(),
       stir: () => this.#ticker.stir(),
+      onLease: () => {
+        this.#ticker.onLease();
+        this.conditions.notify();
+      },
       isResting: () => this.#ticker.isResting,
       onApplied: () => this.#onApplied(),
       onRestored: () => this.#onRestored(),
@@ -473,6 +477,11 @@ export class GroupMember implements MemberView {
     });
   }
 
+  #onDiskSpace(): void {
+    this.#ticker.stir();
+    this.#onChange();
+  }
+
   #onBondDown(bond: Bond): void {
     this.#ticker.stir();
     this.#raftNode?.onBondDown(bond);
@@ -481,8 +490,13 @@ export class GroupMember implements MemberView {
   }
 
   #onFrame(bond: Bond, frame: BondFrame): void {
-    if (frame.type !== "raft") this.#ticker.stir();
+    if (frame.type === "status") this.#ticker.stir();
+    else if (frame.type !== "raft") this.#ticker.wake();
     switch (frame.type) {
+      case "raft":
+        this.#ticker.catchUp();
+        this.#raftNode?.onFrame(bond, frame);
+        return this.#ticker.plan();
       case "status":
         this.#lost.noteStatus(bond);
         this.#raftNode?.onBond(bond);
@@ -520,14 +534,15 @@ export class GroupMember implements MemberView {
     }
   }
 
-  #onTicks(count: number): void {
+  #runDuties(count: number, seenCount: number): void {
     this.#ticks += count;
-    this.#raftNode?.tick(count);
+    this.#raftNode?.runDuties(count, seenCount);
     this.leaveProtocol.tick();
     this.proposer.sweep();
     this.reads.sweep();
     this.#resume();
-    if (this.#ticks < TICKS_PER_SECOND) return;
+    // A member that sleeps for a second may wake a little early.
+    if (this.#ticks < TICKS_PER_SECOND && count < TICKS_PER_SECOND / 2) return;
     const isStoreSilent = this.#customCalls?.unanswered !== undefined;
     if (this.#storage === undefined && !isStoreSilent && !this.diskSpace.isFull) return;
     this.#ticks = 0;
@@ -546,6 +561,13 @@ export class GroupMember implements MemberView {
   get isBusy(): boolean {
     if (this.proposer.isBusy || this.reads.pending > 0 || this.leaveProtocol.isLeaving) return true;
     return this.#raftNode?.isUnsettled === true;
+  }
+
+  /** Something may change with time alone, so an idle member must check it every second. */
+  get isWatching(): boolean {
+    if (!this.isReady || this.roles.bits !== 0 || this.diskSpace.isFull) return true;
+    // An observer closes connections that it no longer needs.
+    return this.#o.isObserver || this.#customCalls !== undefined || this.#raftNode?.hasAbsentOwner === true;
   }
 
   /** Resends pending calls. Without any, an observer would connect to the leader needlessly. */

@@ -4,98 +4,219 @@ import { TICK_MS, ticks } from "../driver/index.ts";
 import type { GroupMember } from "./group-member.ts";
 
 /** A group counts as idle after this time without an event. */
-const RESTLESS_TICKS = 1_000 / TICK_MS;
-/** How often a member that is waiting for others checks on them. Less often on a node with many groups. */
-const LOOK_MS = 1_000;
+const IDLE_TICKS = 1_000 / TICK_MS;
+/** What an event started, such as a comparison of replicas, is over after this time. */
+const SETTLED_TICKS = 5_000 / TICK_MS;
+/** How often an idle member runs its duties while it watches something, and once it has nothing to watch. */
+const DUTIES_MS = { watching: 1_000, settled: 5_000 } as const;
 /** How many of a node's groups run in one tick. More would saturate a small host. */
 const TURNS_A_TICK = 16;
 
-export interface TickerOptions extends Pick<MemberOptions, "env" | "timers" | "groupCount" | "timing"> {
+/** What a member wakes up for, on the monotonic clock. A part that does not apply is `Infinity`. */
+interface Deadlines {
+  /** The next tick of an active member. */
+  readonly tick: number;
+  /** The leader's next heartbeat. */
+  readonly heartbeat: number;
+  /** The follower's leader is overdue, so the follower counts the rest of its election timeout tick by tick. */
+  readonly election: number;
+  /** The leader's lease starts or ends. */
+  readonly lease: number;
+  /** Everything outside Raft: voters, sessions, comparison, health. */
+  readonly duties: number;
+}
+
+export interface TickerOptions
+  extends Pick<MemberOptions, "env" | "timers" | "groupCount" | "timing" | "compareEveryMs"> {
   readonly scope: Scope;
-  readonly member: Pick<GroupMember, "raftNode" | "conditions" | "isBusy">;
-  /** Receives the ticks that have passed. */
-  readonly onTicks: (count: number) => void;
+  readonly member: Pick<GroupMember, "raftNode" | "conditions" | "isBusy" | "isWatching">;
+  /**
+   * Runs the duties.
+   *
+   * @param count - the ticks since the last call
+   * @param seenCount - those of them for which the connections and roles are known to have been as they are now
+   */
+  readonly onDuties: (count: number, seenCount: number) => void;
+  readonly onFailure: (cause: unknown) => void;
 }
 
 /**
- * Drives a member's timers in ticks. A busy group runs on every tick. An idle group gets a whole heartbeat interval of
- * ticks in one batch, together with the node's other groups, so that hundreds of groups stay cheap.
+ * A member's only timer. An active member runs on every tick. An idle one sleeps until the earliest of its `Deadlines`, and counts the elapsed ticks when it
+ * wakes. Time past the deadline is never counted, so a process that was blocked or frozen reads its pending input before any timeout expires.
  */
 export class Ticker {
   readonly #o: TickerOptions;
-  readonly #ticksMax: number;
+  readonly #heartbeatTicks: number;
   #timer: Timer | undefined;
-  /** The size and time of the next batch of ticks. */
-  #next = { count: 0, atMs: 0 };
-  #restlessTicks = RESTLESS_TICKS;
+  #dueMs = 0;
+  /** The time up to which ticks have been counted. */
+  #countedMs = 0;
+  #isAsleep = false;
+  /** Ticks since the last event. */
+  #quietTicks = 0;
+  /** Ticks that Raft has received, and the duties have not. */
+  #dutyTicks = 0;
+  #lastDutiesMs = 0;
 
   constructor(options: TickerOptions) {
     this.#o = options;
-    this.#ticksMax = ticks(options.timing.heartbeatIntervalMs);
+    this.#heartbeatTicks = ticks(options.timing.heartbeatIntervalMs);
   }
 
-  /** The group has been idle for a second. */
+  /** The group has been idle for a second, and the application does not depend on this member's lease. */
   get isResting(): boolean {
-    return this.#restlessTicks === 0 && !this.#o.member.isBusy && !this.#isWorking;
+    const { raftNode, conditions } = this.#o.member;
+    return this.#isIdle && !(raftNode?.isLeader === true && conditions.isAwaited);
   }
 
   /** Restarts the count. */
   restart(): void {
-    this.#restlessTicks = RESTLESS_TICKS;
-    this.#begin(1, TICK_MS);
+    this.#quietTicks = 0;
+    this.#dutyTicks = 0;
+    this.#isAsleep = false;
+    this.#countedMs = this.#nowMs;
+    this.#arm(this.#countedMs + TICK_MS);
   }
 
-  /** Marks the group as no longer idle. */
+  /** Marks the group as active, because something has changed. The duties catch up on the next tick. */
   stir(): void {
-    this.#restlessTicks = RESTLESS_TICKS;
-    const { count, atMs } = this.#next;
-    // The next batch is already only one tick away.
-    if (count === 1) return;
-    const left = Math.ceil((atMs - this.#nowMs) / TICK_MS);
-    const soon = this.#shortTurn;
-    if (this.#timer === undefined || left <= soon) return;
-    this.#begin(count - left + soon, soon * TICK_MS);
+    this.#quietTicks = 0;
+    if (!this.#isAsleep) return;
+    this.#isAsleep = false;
+    if (this.#uncountedTicks > this.#heartbeatTicks) this.#tickRaft(this.#takeTicks());
+    const soonMs = this.#nowMs + this.#shortTurnMs;
+    if (soonMs < this.#dueMs) this.#arm(soonMs);
   }
 
-  /** This member is running leader-only work, which must be stopped as soon as leadership is lost. */
-  get #isWorking(): boolean {
-    const { raftNode, conditions } = this.#o.member;
-    return raftNode?.isLeader === true && conditions.isAwaited;
+  /** Like `stir`, but the duties catch up first, so that a timeout that starts now is not charged with the sleep. Never call it during a Raft step. */
+  wake(): void {
+    if (this.#isAsleep && this.#dutyTicks + this.#uncountedTicks > this.#heartbeatTicks) {
+      this.#run(this.#takeTicks(), true);
+    }
+    this.stir();
   }
 
-  /** The number of ticks per batch in a busy group. */
-  get #shortTurn(): number {
-    if (this.#isWorking) return 1;
-    return Math.max(1, Math.min(Math.ceil(this.#o.groupCount() / TURNS_A_TICK), this.#ticksMax));
+  /** Counts the ticks that a sleeping member has missed, and runs the duties if they are due. Call `plan` once the input is handled. */
+  catchUp(): void {
+    if (this.#isAsleep && this.#uncountedTicks > 0) this.#run(this.#takeTicks(), this.#areDutiesDue);
+  }
+
+  /** Moves the timer of a sleeping member, because a deadline may have changed. */
+  plan(): void {
+    if (this.#isAsleep && this.#nowMs < this.#dueMs) this.#plan();
+  }
+
+  /** The lease has started or ended. An active member of a node with many groups may not tick before its next change. */
+  onLease(): void {
+    const atMs = this.#o.member.raftNode?.driver.leaseChangeMs ?? Number.POSITIVE_INFINITY;
+    if (atMs < this.#dueMs) this.#arm(atMs);
+  }
+
+  get #isIdle(): boolean {
+    return this.#quietTicks >= IDLE_TICKS && !this.#o.member.isBusy;
+  }
+
+  /** The time between two turns of an active member. */
+  get #shortTurnMs(): number {
+    return TICK_MS * Math.max(1, Math.min(Math.ceil(this.#o.groupCount() / TURNS_A_TICK), this.#heartbeatTicks));
   }
 
   get #nowMs(): number {
     return this.#o.env.clock.monotonicUs() / 1_000;
   }
 
-  #begin(count: number, delayMs: number): void {
+  get #uncountedTicks(): number {
+    return Math.floor((Math.min(this.#nowMs, this.#dueMs) - this.#countedMs) / TICK_MS);
+  }
+
+  get #areDutiesDue(): boolean {
+    return this.#countedMs >= this.#nextDutiesMs;
+  }
+
+  get #nextDutiesMs(): number {
+    return nextMultiple(this.#lastDutiesMs, this.#dutiesIntervalMs);
+  }
+
+  get #dutiesIntervalMs(): number {
+    const { member, compareEveryMs = Number.POSITIVE_INFINITY } = this.#o;
+    // This member is waiting for other members or for its store.
+    if (member.raftNode === undefined) return DUTIES_MS.watching * Math.ceil(this.#shortTurnMs / TICK_MS / 2);
+    const heartbeatMs = this.#heartbeatTicks * TICK_MS;
+    if (!member.raftNode.isSteady) return heartbeatMs;
+    const isWatching = this.#quietTicks < SETTLED_TICKS || member.isWatching;
+    return Math.max(heartbeatMs, Math.min(isWatching ? DUTIES_MS.watching : DUTIES_MS.settled, compareEveryMs));
+  }
+
+  get #deadlines(): Deadlines {
+    const { raftNode } = this.#o.member;
+    const never = Number.POSITIVE_INFINITY;
+    const lease = raftNode?.driver.leaseChangeMs ?? never;
+    if (!this.#isAsleep) {
+      return { tick: this.#nowMs + this.#shortTurnMs, heartbeat: never, election: never, lease, duties: never };
+    }
+    const nowMs = Math.max(this.#nowMs, this.#countedMs);
+    const heartbeatMs = this.#heartbeatTicks * TICK_MS;
+    const heartbeat = raftNode?.sendsHeartbeats === true ? nextMultiple(nowMs, heartbeatMs) : never;
+    const overdueMs = raftNode?.leaderOverdueMs ?? never;
+    const election = overdueMs > nowMs ? overdueMs : nowMs + this.#shortTurnMs;
+    // A member that heartbeats wake anyway runs its duties along with the next one.
+    const slackMs = Math.min(heartbeat, election) === never ? 0 : 2 * heartbeatMs;
+    return { tick: never, heartbeat, election, lease, duties: this.#nextDutiesMs + slackMs };
+  }
+
+  #plan(): void {
+    this.#isAsleep = this.#isIdle;
+    const { tick, heartbeat, election, lease, duties } = this.#deadlines;
+    const atMs = Math.min(tick, heartbeat, election, lease, duties);
+    if (atMs !== this.#dueMs || this.#timer === undefined) this.#arm(atMs);
+  }
+
+  #arm(atMs: number): void {
     const { scope, timers } = this.#o;
     this.#timer?.cancel();
-    this.#next = { count, atMs: this.#nowMs + delayMs };
-    this.#timer = scope.after(delayMs, () => this.#turn(), timers);
+    this.#dueMs = atMs;
+    // The small term keeps a rounding error from adding a millisecond.
+    this.#timer = scope.after(Math.max(1, Math.ceil(atMs - this.#nowMs - 1e-6)), () => this.#turn(), timers);
   }
 
   #turn(): void {
-    const { count } = this.#next;
-    this.#restlessTicks = Math.max(0, this.#restlessTicks - count);
-    try {
-      this.#o.onTicks(count);
-    } finally {
-      if (this.isResting) this.#rest();
-      else this.#begin(this.#shortTurn, this.#shortTurn * TICK_MS);
-    }
+    const count = Math.max(1, Math.round((this.#dueMs - this.#countedMs) / TICK_MS));
+    this.#timer = undefined;
+    // A timer may fire slightly early.
+    this.#countedMs = Math.max(this.#nowMs, this.#dueMs);
+    this.#run(count, !this.#isAsleep || this.#areDutiesDue);
+    this.#plan();
   }
 
-  #rest(): void {
-    // This member has no heartbeats yet, because it is waiting for other members or for its store.
-    const isWaiting = this.#o.member.raftNode === undefined;
-    const intervalMs = isWaiting ? LOOK_MS * Math.ceil(this.#shortTurn / 2) : this.#ticksMax * TICK_MS;
-    const delayMs = Math.ceil(intervalMs - (this.#nowMs % intervalMs));
-    this.#begin(Math.max(1, Math.round(delayMs / TICK_MS)), delayMs);
+  /** Counts the whole ticks that have elapsed between two turns. */
+  #takeTicks(): number {
+    const count = Math.max(0, this.#uncountedTicks);
+    this.#countedMs += count * TICK_MS;
+    return count;
   }
+
+  #tickRaft(count: number): void {
+    this.#dutyTicks += count;
+    this.#o.member.raftNode?.tickRaft(count);
+  }
+
+  #run(count: number, hasDuties: boolean): void {
+    if (this.#o.scope.isClosed) return;
+    this.#quietTicks += count;
+    try {
+      this.#tickRaft(count);
+      if (!hasDuties) return;
+      const dutyTicks = this.#dutyTicks;
+      this.#dutyTicks = 0;
+      this.#lastDutiesMs = this.#countedMs;
+      this.#o.onDuties(dutyTicks, this.#isAsleep ? dutyTicks : Math.min(dutyTicks, this.#heartbeatTicks));
+    } catch (cause) {
+      this.#o.onFailure(cause);
+    }
+  }
+}
+
+/** All groups of a node use the same multiples, so that they wake up together. */
+function nextMultiple(afterMs: number, intervalMs: number): number {
+  return (Math.floor(afterMs / intervalMs) + 1) * intervalMs;
 }

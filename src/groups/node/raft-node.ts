@@ -40,6 +40,7 @@ import {
 import type { FailedCommands, Replica } from "../replica/index.ts";
 import { ReplicaRunner } from "../replica-runner/index.ts";
 import type { StoreContent } from "../snapshots/index.ts";
+import { votersTarget } from "../voters/index.ts";
 
 /** The most elections that a member can have missed. A larger jump is invalid, because a peer could use it to exhaust all terms. */
 const TERM_STEP_MAX = 2 ** 20;
@@ -83,6 +84,9 @@ export class RaftNode {
   #standing: Standing | undefined;
   /** Bytes received from the leader as of the last check. */
   #leaderBytes = 0;
+  #leaderHeardMs = 0;
+  #hadLease = false;
+  #hasRunDuties = false;
   #hasOpenEntry = false;
   readonly #use = new LogUse();
   readonly #wasOpen: boolean;
@@ -279,6 +283,43 @@ export class RaftNode {
     return this.leader === undefined || this.driver.raft.isHandingOver || !this.isSound;
   }
 
+  /** This member is online and no change of voters or leader is in sight, so its duties need not run with every heartbeat. */
+  get isSteady(): boolean {
+    if (!this.isOnline || this.replica.index < this.commit) return false;
+    let eligible = 1;
+    for (const { status } of this.#c.bonds.all) {
+      if (status.incarnation !== this.incarnation || status.isLeaving || status.leader === undefined) return false;
+      if (status.isEligible) eligible++;
+    }
+    if (!this.isLeader) return true;
+    if (!this.duties.mayLead || this.voters.length !== votersTarget(eligible, this.#c.maxVoters)) return false;
+    const silentTicksMax = 2 * ticks(this.#c.timing.heartbeatIntervalMs);
+    return this.driver.raft.progress().every(({ silentTicks }) => silentTicks <= silentTicksMax);
+  }
+
+  /** This leader has a session that will expire unless its owner reconnects. */
+  get hasAbsentOwner(): boolean {
+    if (!this.isLeader) return false;
+    const { selfId, bonds } = this.#c;
+    for (const { owner } of this.replica.sessions.open.values()) {
+      if (owner !== selfId && bonds.get(owner) === undefined) return true;
+    }
+    return false;
+  }
+
+  get sendsHeartbeats(): boolean {
+    return this.isLeader && (this.voters.length > 1 || this.role !== "voter");
+  }
+
+  /**
+   * When this follower's leader is overdue, on the monotonic clock. `Infinity` if it expects no heartbeats. This is half of the election timeout, because
+   * the follower may have slept through a pause of its own process, and then needs the other half to read what has arrived.
+   */
+  get leaderOverdueMs(): number {
+    const isFollower = !this.isLeader && (this.driver.raft.leader !== undefined || this.role === "voter");
+    return isFollower ? this.#leaderHeardMs + this.#c.timing.electionTimeoutMs / 2 : Number.POSITIVE_INFINITY;
+  }
+
   /** Handles a frame that concerns the log or the state. */
   onFrame(bond: Bond, frame: BondFrame): void {
     switch (frame.type) {
@@ -378,14 +419,19 @@ export class RaftNode {
     await this.driver.written().catch(() => undefined);
   }
 
-  /** Advances time and runs the work that is due. */
-  tick(count: number): void {
+  /** Advances Raft's time. */
+  tickRaft(count: number): void {
     this.#listenToLeader(count);
     this.driver.tick(count);
-    this.duties.tick(count);
+  }
+
+  /** Runs the work outside Raft that is due. Always follows `tickRaft`. See `TickerOptions.onDuties` for the counts. */
+  runDuties(count: number, seenCount: number): void {
+    this.#hasRunDuties = true;
+    this.duties.tick(seenCount);
     this.#runner.tick(count);
-    this.#offerToLead(count);
-    this.#takeCare(count);
+    this.#offerToLead(seenCount);
+    this.#takeCare(seenCount);
   }
 
   #takeCare(count: number): void {
@@ -522,6 +568,8 @@ export class RaftNode {
       // The message is dropped, as if the network had lost it. The leader sends it again.
       if (message.type === "append" && message.entries.length > 0 && this.driver.isOverfull) continue;
       this.driver.enqueue({ type: "message", from: bond.member, message });
+      const isFromLeader = message.type === "append" && message.term >= this.driver.raft.term;
+      if (isFromLeader) this.#leaderHeardMs = this.#c.env.clock.monotonicUs() / 1_000;
     }
   }
 
@@ -600,10 +648,15 @@ export class RaftNode {
     if (hasMoved) this.#followLog();
     const isNews = this.#isNews();
     if (isNews || hasMoved) this.#c.stir();
+    const hasRunDuties = hasTicked && this.#hasRunDuties;
+    if (hasTicked) this.#hasRunDuties = false;
     // Fetched entries are in the log now, so the next request can be sent.
-    if (isNews || hasTicked || hasCommitted) this.#updateFetcher();
+    if (isNews || hasRunDuties || hasCommitted) this.#updateFetcher();
     // Nearly all steps are commands or heartbeats, which change nothing here: a call is notified when its command is applied.
-    if (isNews || hasTicked) this.#c.onChange();
+    if (isNews || hasRunDuties) this.#c.onChange();
+    const { hasLease } = this.driver;
+    if (this.isLeader && !(hasLease && this.#hadLease)) this.#c.onLease();
+    this.#hadLease = hasLease;
   }
 
   /** True if the role of this member has changed since the last step. */
