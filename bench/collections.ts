@@ -2,7 +2,7 @@
 import { type Case, isChosen, measure, type Plan, type Row, warmUpMs } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { type KeyedSide, keyedGroup, type Role, startPeers } from "./keyed-sides.ts";
-import { join, memory } from "./keyed-size.ts";
+import { eventLoop, join, memory } from "./keyed-size.ts";
 import { ETCD, isWanted, REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK } from "./peers.ts";
 import type { Persistence } from "./redis.ts";
 
@@ -116,6 +116,7 @@ export async function* collections(plan: Plan, hosts: Hosts): AsyncGenerator<Row
   if (isChosen(plan, "hundred-maps", plan.peers === undefined)) yield* hundredMaps(plan, hosts);
   if (isChosen(plan, "memory")) yield* memory(plan, hosts);
   if (isChosen(plan, "join")) yield* join(plan, hosts);
+  if (isChosen(plan, "event-loop", plan.peers === undefined)) yield* eventLoop(plan, hosts);
 }
 
 /** Measures a group in memory or on disk, beside the peers that keep their data in the same way. */

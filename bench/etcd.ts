@@ -23,6 +23,8 @@ export interface Etcd {
   readonly servers: readonly ChildProcess[];
   /** Starts a client for the collection operations in a separate process. */
   keys(): Promise<Part>;
+  /** Asks each of `servers` whether it is the leader. */
+  leaders(): Promise<boolean[]>;
   stop(): Promise<void>;
 }
 
@@ -52,11 +54,17 @@ export async function startEtcd(hosts: Hosts): Promise<Etcd> {
     const client = await hosts.start().make("etcd", "EtcdClient", options);
     await client.call("ready");
     const keys = (): Promise<Part> => hosts.start().make("etcd", "EtcdKeys", options);
-    return { name: `etcd ${server.version} + etcd3 ${CLIENT_VERSION}`, client, servers: members, keys, stop };
+    const leaders = (): Promise<boolean[]> => Promise.all(options.hosts.map(isLeader));
+    return { name: `etcd ${server.version} + etcd3 ${CLIENT_VERSION}`, client, servers: members, keys, leaders, stop };
   } catch (error) {
     await stop();
     throw error;
   }
+}
+
+async function isLeader(url: string): Promise<boolean> {
+  const response = await fetch(`${url}/metrics`, { signal: AbortSignal.timeout(10_000) });
+  return /^etcd_server_is_leader 1$/m.test(await response.text());
 }
 
 interface Member {

@@ -1,115 +1,213 @@
-/** Three nodes in one process share many groups. Measures how long the groups take to form, and their idle cost. */
+/**
+ * Measures what three idle nodes cost: many groups compared with one, and a member compared with an etcd member. All sides run at the same time and
+ * are sampled in the same windows, from outside, so that the harness does not wake them.
+ */
+import type { ChildProcess } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { type Case, isChosen, measure, type Plan, type Row } from "./harness.ts";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { nowUs } from "./cluster.ts";
+import { type Etcd, startEtcd } from "./etcd.ts";
+import { isChosen, type Layout, MissingPeer, type Plan, type Row, rowOf, WrongResult } from "./harness.ts";
 import type { Host, Hosts, Part } from "./hosts.ts";
+import { ETCD, ifAvailable } from "./peers.ts";
+import { processorUsOf, sumOf } from "./processor.ts";
 
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
-
-/** The name of the peer if there is no other build. Its figures are the targets. */
-const TARGET = "the target";
-interface Size {
-  readonly count: number;
-  readonly wanted: { readonly percent: number; readonly seconds: number };
-}
-
-const SIZES: readonly Size[] = [
-  { count: 1, wanted: { percent: 0.9, seconds: 0.2 } },
-  { count: 10, wanted: { percent: 1.5, seconds: 0.5 } },
-  { count: 100, wanted: { percent: 5, seconds: 2 } },
-  { count: 1_000, wanted: { percent: 50, seconds: 30 } },
-];
+const NODES = 3;
+const COUNTS = [1, 10, 100, 1_000];
+const ONE_GROUP = "one idle group";
+const ETCD_TARGET = { ratio: 1.2 };
+const HUNDRED_GROUPS_TARGET = { ratio: 0.6 };
 const FORM_DEADLINE_MS = 55_000;
-const SETTLE_MS = 5_000;
-const IDLE_MS = 5_000;
+/** V8 compiles and shrinks its heap for about 20 s after a start, and leaders may still move. */
+const SETTLE_MS = { usual: 30_000, quick: 2_000 };
+const WINDOW_MS = { usual: 8_000, quick: 1_000 };
+const PERCENT = "processor-percent";
+const UNITS = { [PERCENT]: "% of a core", "seconds-to-form": "s", "heap-mib": "MiB", sockets: "ends" } as const;
 
-/** One side: its process, the groups in it, and the time in which they formed. */
-interface Side {
-  readonly place: Host;
-  readonly groups: Part;
+/** Three nodes that share `count` groups. */
+interface Fleet {
+  readonly count: number;
+  readonly nodes: readonly Part[];
   readonly seconds: number;
 }
 
+/** The fleets of one build. */
+interface Build {
+  /** One for each size, starting with a single group. */
+  readonly fleets: readonly [Fleet, ...Fleet[]];
+  /** A single group whose members are inside `whileLeader`. Undefined if members are not measured individually. */
+  readonly working: Fleet | undefined;
+}
+
+/** The processes that have each role. */
+type Roles = Readonly<Record<"leader" | "follower" | "leader in whileLeader", readonly ChildProcess[]>>;
+
+/** The CPU use of these processes together, in percent of a core, for each window. */
+type Percents = (processes: readonly ChildProcess[]) => number[];
+
 export async function* idle(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
-  if (!plan.layouts.includes("one-process")) return;
-  for (const size of SIZES) {
-    if (isChosen(plan, nameOf(size), size.count <= (plan.isQuick ? 1 : 100))) yield* measureSize(plan, hosts, size);
+  const counts = COUNTS.filter((count) => isChosen(plan, `groups-${count}`, count <= (plan.isQuick ? 1 : 100)));
+  if (counts.length === 0) return;
+  for (const layout of plan.layouts) {
+    const folder = mkdtempSync(join(tmpdir(), "mosaik-bench-"));
+    const hasRoles = layout === "processes" && counts.includes(1);
+    let etcd: Etcd | undefined;
+    try {
+      if (hasRoles && plan.otherBuild === undefined) etcd = await ifAvailable(plan, ETCD, () => idleEtcd(hosts));
+      const shape = { counts, layout, hasRoles, folder };
+      const ours = await startBuild(hosts, shape);
+      const other = plan.otherBuild && (await startBuild(plan.otherBuild.hosts, shape));
+      yield* compare(plan, shape, ours, other, etcd);
+    } finally {
+      await Promise.all([hosts.stop(), plan.otherBuild?.hosts.stop(), etcd?.stop()]);
+      rmSync(folder, { recursive: true, force: true });
+    }
   }
 }
 
-async function* measureSize(plan: Plan, hosts: Hosts, size: Size): AsyncGenerator<Row> {
-  const ours = await begin(hosts, size);
-  const peer = plan.otherBuild === undefined ? undefined : await begin(plan.otherBuild.hosts, size);
-  await sleep(SETTLE_MS);
-  const { percent, seconds } = size.wanted;
-  yield await row(
-    plan,
-    size,
-    { metric: "seconds-to-form", unit: "s", wanted: seconds },
-    ours,
-    peer,
-    (side) => side.seconds,
-  );
-  yield await row(
-    plan,
-    size,
-    { metric: "processor-percent", unit: "% of a core", wanted: percent },
-    ours,
-    peer,
-    percentOf,
-  );
-  const heapOf = (side: Side): Promise<number> => side.groups.call<number>("heapMib");
-  yield await row(plan, size, { metric: "heap-mib", unit: "MiB" }, ours, peer, heapOf);
-  const socketsOf = (side: Side): Promise<number> => side.groups.call<number>("sockets");
-  yield await row(plan, size, { metric: "sockets", unit: "ends" }, ours, peer, socketsOf);
-  await hosts.stop([ours.place]);
-  if (peer !== undefined) await plan.otherBuild?.hosts.stop([peer.place]);
+/** Starts etcd, and stops the client that waited for it. */
+async function idleEtcd(hosts: Hosts): Promise<Etcd> {
+  if (processorUsOf(process) === undefined) throw new MissingPeer("reading the CPU time of etcd needs /proc");
+  const etcd = await startEtcd(hosts);
+  await hosts.stop([etcd.client.host]);
+  return etcd;
 }
 
-async function begin(hosts: Hosts, { count }: Size): Promise<Side> {
-  const place = hosts.start();
-  const groups = await place.make("groups", "Groups", { secret: randomBytes(24).toString("base64url") });
-  const seconds = (await groups.call<number>("form", count, FORM_DEADLINE_MS)) / 1_000;
-  return { place, groups, seconds };
+interface Shape {
+  readonly counts: readonly number[];
+  readonly layout: Layout;
+  readonly hasRoles: boolean;
+  readonly folder: string;
 }
 
-async function percentOf({ place }: Side): Promise<number> {
-  const before = await place.usage();
-  const beganMs = performance.now();
-  await sleep(IDLE_MS);
-  const after = await place.usage();
-  return (after.processorUs - before.processorUs) / 10 / (performance.now() - beganMs);
+async function startBuild(hosts: Hosts, shape: Shape): Promise<Build> {
+  const fleets: [Fleet, ...Fleet[]] = [await startFleet(hosts, shape, 1)];
+  for (const count of shape.counts) if (count > 1) fleets.push(await startFleet(hosts, shape, count));
+  const working = shape.hasRoles ? await startFleet(hosts, shape, 1) : undefined;
+  for (const node of working?.nodes ?? []) await node.call("workWhileLeader");
+  return { fleets, working };
 }
 
-interface Metric {
-  readonly metric: string;
-  readonly unit: string;
-  readonly wanted?: number;
+async function startFleet(hosts: Hosts, { layout, folder }: Shape, count: number): Promise<Fleet> {
+  const secret = randomBytes(24).toString("base64url");
+  // A node in a separate process stores its groups on disk, as etcd does.
+  const dataDir = (): string | undefined => (layout === "processes" ? mkdtempSync(join(folder, "node-")) : undefined);
+  const make = (host: Host): Promise<Part> => host.make("groups", "Groups", { secret, dataDir: dataDir() });
+  const nodes = await Promise.all(hosts.places(NODES, layout).map(make));
+  const beganUs = nowUs();
+  const addresses: string[] = [];
+  for (const node of nodes) addresses.push(await node.call("create", addresses.slice(0, 1)));
+  await Promise.all(nodes.map((node) => node.call("join", count, NODES, FORM_DEADLINE_MS)));
+  return { count, nodes, seconds: (nowUs() - beganUs) / 1e6 };
 }
 
-/** Measures one row. Without another build, the peer's figure is the target, or our own if there is none. */
-function row(
-  { otherBuild, repeats }: Plan,
-  size: Size,
-  { metric, unit, wanted }: Metric,
-  ours: Side,
-  peer: Side | undefined,
-  figureOf: (side: Side) => number | Promise<number>,
-): Promise<Row> {
-  const what: Case = {
-    bench: "idle",
-    case: nameOf(size),
-    metric,
-    unit,
-    better: "lower",
-    peerName: otherBuild?.name ?? TARGET,
-    layout: "one-process",
-    target: wanted === undefined ? undefined : { ours: wanted },
-    ours: async () => figureOf(ours),
-    peer: async () => (peer === undefined ? (wanted ?? figureOf(ours)) : figureOf(peer)),
+async function* compare(
+  plan: Plan,
+  { counts, layout }: Shape,
+  ours: Build,
+  other: Build | undefined,
+  etcd: Etcd | undefined,
+): AsyncGenerator<Row> {
+  const fleets = [ours, other].flatMap((build) => [...(build?.fleets ?? []), build?.working ?? []].flat());
+  const hosts = fleets.flatMap((fleet) => onePerProcess(fleet).map(({ host }) => host));
+  const percents = await watch(plan, hosts, etcd?.servers ?? []);
+  const common = { bench: "idle", better: "lower", layout } as const;
+  const ourRoles = await rolesOf(ours);
+  const peerRoles = other === undefined ? etcd && (await etcdRoles(etcd)) : await rolesOf(other);
+  if (ourRoles !== undefined && peerRoles !== undefined) {
+    const peerName = plan.otherBuild?.name ?? etcd?.name ?? ETCD;
+    const target = etcd && ETCD_TARGET;
+    for (const role of Object.keys(ourRoles) as (keyof Roles)[]) {
+      const each = (roles: Roles): number[] => percents(roles[role]).map((sum) => sum / roles[role].length);
+      const what = {
+        ...common,
+        case: "groups-1",
+        metric: `${PERCENT}, ${role}`,
+        unit: UNITS[PERCENT],
+        peerName,
+        target,
+      };
+      yield rowOf(what, each(ourRoles), each(peerRoles));
+    }
+  }
+  for (const [index, fleet] of ours.fleets.entries()) {
+    if (!counts.includes(fleet.count)) continue;
+    const own = await figuresOf(fleet, percents);
+    const peer = await figuresOf(other?.fleets[index] ?? ours.fleets[0], percents);
+    const peerName = plan.otherBuild?.name ?? ONE_GROUP;
+    for (const metric of Object.keys(UNITS) as (keyof typeof UNITS)[]) {
+      const hasTarget = metric === PERCENT && fleet.count === 100 && other === undefined;
+      const what = { ...common, case: `groups-${fleet.count}`, metric, unit: UNITS[metric], peerName };
+      yield rowOf({ ...what, target: hasTarget ? HUNDRED_GROUPS_TARGET : undefined }, own[metric], peer[metric]);
+    }
+  }
+}
+
+/** Lets all processes settle, and then reads their CPU time at the edges of consecutive windows. */
+async function watch(
+  { isQuick, repeats }: Plan,
+  hosts: readonly Host[],
+  servers: readonly ChildProcess[],
+): Promise<Percents> {
+  const read = async () => {
+    const used = new Map(servers.map((server) => [server, processorUsOf(server) ?? Number.NaN]));
+    // Without /proc a process has to be asked, which wakes it.
+    for (const host of hosts) used.set(host.process, processorUsOf(host.process) ?? (await host.usage()).processorUs);
+    return { atUs: nowUs(), used };
   };
-  return measure(what, repeats);
+  const pace = isQuick ? "quick" : "usual";
+  await sleep(SETTLE_MS[pace]);
+  const windows: Record<"from" | "to", Awaited<ReturnType<typeof read>>>[] = [];
+  for (let from = await read(); windows.length < repeats; ) {
+    await sleep(WINDOW_MS[pace]);
+    const to = await read();
+    windows.push({ from, to });
+    from = to;
+  }
+  return (processes) =>
+    windows.map(({ from, to }) => {
+      const usedUs = processes.map((one) => (to.used.get(one) ?? Number.NaN) - (from.used.get(one) ?? Number.NaN));
+      return (100 * sumOf(usedUs)) / (to.atUs - from.atUs);
+    });
 }
 
-function nameOf({ count }: Size): string {
-  return `groups-${count}`;
+/** The samples of each metric, for the three nodes together. */
+async function figuresOf(fleet: Fleet, percents: Percents): Promise<Record<keyof typeof UNITS, number[]>> {
+  const nodes = onePerProcess(fleet);
+  const total = async (method: string): Promise<number> =>
+    sumOf(await Promise.all(nodes.map((node) => node.call<number>(method))));
+  return {
+    [PERCENT]: percents(nodes.map(({ host }) => host.process)),
+    "seconds-to-form": [fleet.seconds],
+    "heap-mib": [await total("heapMib")],
+    sockets: [await total("sockets")],
+  };
+}
+
+function onePerProcess({ nodes }: Fleet): Part[] {
+  return [...new Map(nodes.map((node) => [node.host, node])).values()];
+}
+
+async function rolesOf({ fleets: [single], working }: Build): Promise<Roles | undefined> {
+  if (working === undefined) return undefined;
+  const split = async ({ nodes }: Fleet, method: string) =>
+    splitAtLeader(
+      nodes.map(({ host }) => host.process),
+      await Promise.all(nodes.map((node) => node.call<boolean>(method))),
+    );
+  return { ...(await split(single, "isLeader")), "leader in whileLeader": (await split(working, "isWorking")).leader };
+}
+
+async function etcdRoles({ servers, leaders }: Etcd): Promise<Roles> {
+  const roles = splitAtLeader(servers, await leaders());
+  return { ...roles, "leader in whileLeader": roles.leader };
+}
+
+function splitAtLeader(processes: readonly ChildProcess[], leads: readonly boolean[]) {
+  const leader = processes.filter((_, index) => leads[index]);
+  if (leader.length !== 1) throw new WrongResult(`an idle group must have one leader, got ${leader.length}`);
+  return { leader, follower: processes.filter((_, index) => !leads[index]) };
 }

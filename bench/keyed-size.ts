@@ -1,4 +1,4 @@
-/** Measures the cost of a map entry: memory, and the time it adds to a join or restart. */
+/** Measures the cost of a map entry: memory, the time it adds to a join or restart, and how long a large map holds the event loop. */
 import { type Case, measure, type Plan, type Row, rowOf, WrongResult } from "./harness.ts";
 import type { Hosts, Part } from "./hosts.ts";
 import { type KeyedGroup, keyedGroup } from "./keyed-sides.ts";
@@ -7,6 +7,10 @@ import { type Persistence, type Redis, startRedis } from "./redis.ts";
 
 const ENTRIES = 100_000;
 const TIMES = 10;
+/** The most that a cost may grow with ten times the entries. */
+const MAX_GROWTH = 11;
+const MAX_HOLD_MS = 50;
+const MAX_REWRITES = 20;
 /** `setMany` puts thousands of entries into one command, so the log is short. */
 const SNAPSHOT_EVERY = 64;
 const JOINING = { tuning: { snapshotEveryEntries: SNAPSHOT_EVERY }, maxBytes: 2 ** 30 };
@@ -16,20 +20,25 @@ export async function* memory(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   if (redis === undefined) return;
   const group = await keyedGroup(hosts, "memory", JOINING);
   const count = plan.isQuick ? ENTRIES / 10 : ENTRIES;
-  const what: Case = {
-    bench: "collections",
-    case: "memory",
-    metric: `an entry of 100 B, of ${count.toLocaleString("en-US")}`,
-    unit: "B",
-    better: "lower",
-    peerName: redis.name,
-    layout: "processes",
-    target: undefined,
-    ours: () => bytesOf(group.clients.leader, count),
-    peer: () => bytesOf(redis.client, count),
-  };
-  await what.ours(); // to warm up
-  yield await measure(what, plan.repeats);
+  const common = { ...COMMON, case: "memory", unit: "B", peerName: redis.name, target: { ratio: 0.7 } };
+  await bytesOf(group.clients.leader, count); // to warm up
+  const totals: number[][] = [];
+  // The large map takes long to fill, and its size hardly varies, so one sample is enough.
+  for (const [entries, repeats] of [
+    [count, plan.repeats],
+    [TIMES * count, 1],
+  ] as const) {
+    const what: Case = {
+      ...common,
+      metric: `an entry of 100 B, of ${entries.toLocaleString("en-US")}`,
+      ours: () => bytesOf(group.clients.leader, entries),
+      peer: () => bytesOf(redis.client, entries),
+    };
+    const row = await measure(what, repeats);
+    totals.push([row.ours * entries]);
+    yield row;
+  }
+  yield growthOf("memory", "times the memory", totals);
   await group.close();
   await redis.stop();
   await hosts.stop();
@@ -107,7 +116,7 @@ export async function* join(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
       yield await measure(what, plan.repeats);
       samples.push(taken);
     }
-    yield growthOf(start, samples);
+    yield growthOf("join", `${start.metric}: times as long`, samples);
     await group.close();
     await redis.stop();
     await hosts.stop();
@@ -116,20 +125,74 @@ export async function* join(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
 
 const COMMON = { bench: "collections", case: "join", better: "lower", layout: "processes" } as const;
 
-/** Compares the times for few entries with those for ten times as many. */
-function growthOf({ metric }: Start, [few = [], many = []]: readonly (readonly number[])[]): Row {
+/** Compares the samples for few entries with those for ten times as many. */
+function growthOf(name: string, metric: string, [few = [], many = []]: readonly (readonly number[])[]): Row {
   const what = {
     ...COMMON,
-    metric: `${metric}: times as long for ${TIMES} times the entries`,
+    case: name,
+    metric: `${metric} for ${TIMES} times the entries`,
     unit: "times",
-    peerName: `${TIMES} times`,
+    peerName: `the limit of ${MAX_GROWTH} times`,
     target: { ratio: 1 },
   };
   return rowOf(
     what,
     many.map((ms, sample) => ms / (few[sample] as number)),
-    many.map(() => TIMES),
+    many.map(() => MAX_GROWTH),
   );
+}
+
+/** Measures the longest hold of the event loop in each phase of the life of a large map on disk. Each row is the maximum of a single run. */
+export async function* eventLoop(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
+  const count = plan.isQuick ? ENTRIES / 2 : TIMES * ENTRIES;
+  // The quick map is too small for a snapshot with the default tuning.
+  const joining = plan.isQuick ? JOINING : { maxBytes: JOINING.maxBytes };
+  const group = await keyedGroup(hosts, "disk", joining);
+  const { members, address, secret } = group.cluster;
+  const { leader, follower } = group.clients;
+  const held = async (phase: string, watched: readonly Part[], work: () => Promise<unknown>): Promise<Row> => {
+    for (const part of watched) await part.call("watchHolds");
+    await work();
+    const holds = await Promise.all(watched.map((part) => part.call<number>("longestHoldMs")));
+    const metric = `longest hold, ${count.toLocaleString("en-US")} entries ${phase}`;
+    const what = { ...COMMON, case: "event-loop", metric, unit: "ms of CPU", target: { ratio: 1 } };
+    return rowOf({ ...what, peerName: `the limit of ${MAX_HOLD_MS} ms` }, [Math.max(...holds)], [MAX_HOLD_MS]);
+  };
+  const fill = async (entries: number): Promise<void> => {
+    await leader.call("fill", entries);
+    // A strong read, so that the followers have applied everything.
+    for (const member of members) await member.call("holds");
+  };
+  try {
+    yield await held("filled", members, () => fill(count));
+    yield await held("snapshotted", members, () => untilSnapshot(members, () => fill(count / 4)));
+    const reader = await hosts.start().make("collections", "CollectionsNode", { ...joining, secret });
+    // The first node of a process loads modules, which has nothing to do with the entries.
+    await reader.call("create");
+    await reader.call("close");
+    const position = await leader.call<number>("position");
+    const observe = async () => checked(await reader.call("observe", address, position), count);
+    yield await held("restored by a new member", [reader, ...members], observe);
+    // Less than the next snapshot needs, so the restart has a log to replay.
+    await fill(count / 5);
+    const restart = async () => checked(await follower.call("restart", await leader.call("address")), count);
+    yield await held("restored and replayed in a restart", [follower], restart);
+  } finally {
+    await group.close();
+    await hosts.stop();
+  }
+}
+
+/** Writes until every member has saved a snapshot of all that it has applied so far. */
+async function untilSnapshot(members: readonly Part[], write: () => Promise<void>): Promise<void> {
+  const logs = () =>
+    Promise.all(members.map((member) => member.call<{ applied: number; snapshotIndex: number }>("log")));
+  const filledTo = Math.max(...(await logs()).map(({ applied }) => applied));
+  for (let round = 0; round < MAX_REWRITES; round++) {
+    await write();
+    if ((await logs()).every(({ snapshotIndex }) => snapshotIndex >= filledTo)) return;
+  }
+  throw new Error(`no snapshot after ${MAX_REWRITES} rounds of writes`);
 }
 
 function checked({ ms, entries }: { readonly ms: number; readonly entries: number }, expected: number): number {

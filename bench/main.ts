@@ -59,7 +59,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["collections", { run: collections, peers: [REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK, ETCD], takesBuild: true }],
   ["failover", { run: failover, peers: [RAW_TLS] }],
   ["discovery", { run: discovery, peers: [], takesBuild: true }],
-  ["idle", { run: idle, peers: [], takesBuild: true }],
+  ["idle", { run: idle, peers: [ETCD], takesBuild: true }],
   ["import", { run: importing, peers: [], takesBuild: true }],
   ["inspection", { run: inspection, peers: [] }],
   ["access", { run: access, peers: [JOSE] }],

@@ -1,6 +1,6 @@
 // Our side: one node with its member of a group of collections, with or without a data directory. It uses only the public API.
 import { Keyed } from "./keyed.mjs";
-import { built, memoryWithoutGarbage, nowUs, rateOf } from "./measure.mjs";
+import { built, memoryWithoutGarbage, nowUs, rateOf, watchHolds } from "./measure.mjs";
 
 const { defineLocks, defineMap, Network } = await built("index.js");
 
@@ -20,6 +20,7 @@ export class CollectionsNode extends Keyed {
   #accounts;
   #locks;
   #increments = 0;
+  #stopWatch;
 
   constructor({ secret, dataDir, ...joining }) {
     super();
@@ -121,7 +122,10 @@ export class CollectionsNode extends Keyed {
     await this.#texts.clear();
   }
 
-  /** The memory of this process in bytes, without the part of the log that the next snapshot replaces. */
+  /**
+   * The V8 heap and the buffers of this process in bytes, without garbage and without the part of the log that the next snapshot replaces. A member
+   * without a data directory keeps its snapshot in memory, so that counts too.
+   */
   async memoryBytes() {
     const filledTo = this.#inside().applied;
     while (this.#inside().raft.base.index < filledTo) await this.#counts.set("latest", 0);
@@ -138,6 +142,21 @@ export class CollectionsNode extends Keyed {
 
   incremented() {
     return this.#increments;
+  }
+
+  /** The last applied log index, and that of the latest snapshot. */
+  log() {
+    const { applied, raft } = this.#inside();
+    return { applied, snapshotIndex: raft.snapshotIndex };
+  }
+
+  watchHolds() {
+    this.#stopWatch = watchHolds();
+  }
+
+  /** Stops the watch. @returns the longest hold of the event loop, in milliseconds of CPU time */
+  longestHoldMs() {
+    return this.#stopWatch();
   }
 
   // ── Coming and going ──

@@ -1,47 +1,59 @@
-// Our side: three nodes in this process, and many groups with a member on each node.
-import { built, countOperations, memoryWithoutGarbage, nowUs } from "./measure.mjs";
+// Our side: one node that is a member of many groups.
+import { built, memoryWithoutGarbage } from "./measure.mjs";
 
 const { Network } = await built("index.js");
 
-const NODES = 3;
-
 export class Groups {
-  #secret;
-  #networks = [];
+  #options;
+  #network;
+  #groups = [];
+  #working = 0;
 
-  constructor({ secret }) {
-    this.#secret = secret;
+  constructor({ secret, dataDir }) {
+    this.#options = { secret, listen: "127.0.0.1:0", logger: false, ...(dataDir === undefined ? {} : { dataDir }) };
   }
 
-  /** Makes the nodes, and joins so many groups on each. @returns the milliseconds until all groups were online on all nodes */
-  async form(count, deadlineMs) {
-    const beganUs = nowUs();
-    const options = { secret: this.#secret, listen: "127.0.0.1:0", logger: false };
-    for (let left = NODES; left > 0; left--) {
-      const bootstrap = this.#networks.slice(0, 1).flatMap((first) => first.status().addresses);
-      this.#networks.push(await Network.create("groups", { ...options, bootstrap }));
-    }
-    const signal = AbortSignal.timeout(deadlineMs);
-    const online = this.#networks.flatMap(({ groups }) =>
-      Array.from({ length: count }, (_, i) => groups.join(`group ${i}`, { expect: NODES }).when.online({ signal })),
-    );
-    await Promise.all(online);
-    countOperations(1);
-    return (nowUs() - beganUs) / 1000;
+  /** Creates the node. @returns the address at which others reach it */
+  async create(bootstrap = []) {
+    this.#network = await Network.create("groups", { ...this.#options, bootstrap });
+    return this.#network.status().addresses[0];
   }
 
-  /** The size of the heap without garbage. */
+  /** Joins so many groups, and resolves once all are online. */
+  async join(count, expect, deadlineMs) {
+    // A timeout signal would wake the process later, while it is measured.
+    const deadline = new AbortController();
+    const timer = setTimeout(() => deadline.abort(), deadlineMs);
+    this.#groups = Array.from({ length: count }, (_, i) => this.#network.groups.join(`group ${i}`, { expect }));
+    await Promise.all(this.#groups.map(({ when }) => when.online({ signal: deadline.signal })));
+    clearTimeout(timer);
+  }
+
+  /** Runs work that only waits, whenever this node leads a group. */
+  workWhileLeader() {
+    const work = async ({ signal }) => {
+      this.#working++;
+      await new Promise((resolve) => signal.addEventListener("abort", resolve));
+      this.#working--;
+    };
+    for (const group of this.#groups) void group.whileLeader(work);
+  }
+
+  isLeader() {
+    return this.#groups.some((group) => group.isLeader);
+  }
+
+  isWorking() {
+    return this.#working > 0;
+  }
+
+  /** The heap of this process without garbage. */
   heapMib() {
     return memoryWithoutGarbage().heapUsed / 1_048_576;
   }
 
-  /** The number of sockets. Both ends of each connection are in this process. */
+  /** The number of sockets of this process. */
   sockets() {
     return process.getActiveResourcesInfo().filter((type) => type === "TCPSocketWrap").length;
-  }
-
-  async close() {
-    await Promise.all(this.#networks.map((network) => network.close()));
-    this.#networks = [];
   }
 }

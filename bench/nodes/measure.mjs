@@ -96,6 +96,26 @@ function workIn({ from, to, usedMs }, pauses) {
   return usedMs - paused.reduce((sum, ms) => sum + Math.max(0, ms), 0);
 }
 
+/**
+ * Watches the main thread's CPU time between two runs of a 1 ms timer, including garbage collection. Unlike `watchLoop` it does not spin, so several
+ * processes can use it at the same time. The returned function stops the watch, and returns the longest time in milliseconds.
+ */
+export function watchHolds() {
+  let usedMs = processorMs();
+  let longestMs = 0;
+  const check = () => {
+    const nowMs = processorMs();
+    longestMs = Math.max(longestMs, nowMs - usedMs);
+    usedMs = nowMs;
+  };
+  const timer = setInterval(check, 1);
+  return () => {
+    clearInterval(timer);
+    check();
+    return longestMs;
+  };
+}
+
 const SAMPLE_MS = 250;
 
 /** Samples the memory of this process and the delays of its event loop, until `end`. */
