@@ -13,6 +13,7 @@ export type ProblemCode =
   | "not-enforced"
   | "rival"
   | "replicas-differ"
+  | "not-compared"
   | "command-in-doubt"
   | "storage-full"
   | "group-full"

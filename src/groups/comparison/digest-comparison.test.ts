@@ -183,3 +183,35 @@ describe("differences of replicas", () => {
     equal(bench.found.length, 0);
   });
 });
+
+describe("digests of a large state", () => {
+  const state = (digest: number) => ({ position: 1, isState: true, digest });
+
+  it("are compared even if thousands of results follow before the last one arrives", () => {
+    const bench = new Bench([ADA, BOB, CYD]);
+    bench.own.add({ ...state(10), name: "(state)" });
+    bench.differences.onReport(BOB, 0, [state(10)]);
+    for (let position = 2; position < 10_000; position++) {
+      bench.apply(position, 1);
+      bench.report(BOB, position, 1);
+    }
+    bench.differences.onReport(CYD, 0, [state(99)]);
+    bench.pass(4);
+    deepEqual(bench.found[0]?.sides, [[ADA, BOB], [CYD]]);
+  });
+
+  it("wait for a slower voter whose digest decides, but not forever", () => {
+    const [decided, open] = [new Bench([ADA, BOB, CYD]), new Bench([ADA, BOB, CYD])];
+    for (const bench of [decided, open]) {
+      bench.own.add({ ...state(10), name: "(state)", tookMs: 1_000 });
+      bench.differences.onReport(BOB, 0, [state(99)]);
+      bench.pass(10);
+      equal(bench.found.length, 0);
+    }
+    decided.differences.onReport(CYD, 0, [state(99)]);
+    decided.pass(1);
+    deepEqual(decided.found[0]?.sides, [[BOB, CYD], [ADA]]);
+    open.pass(15);
+    equal(open.found[0]?.isOpen, true);
+  });
+});

@@ -5,6 +5,8 @@ import { Digests } from "./digests.ts";
 
 /** Members report once per second, so all connected members report within this time. */
 const WAIT_TICKS = 2_500 / TICK_MS;
+/** An undecided difference of states stays open for this multiple of the time that the leader's digest took, because other members may be slower. */
+const SLOWER_FACTOR = 20;
 /** A member reported as diverged is not reported again for this long, unless it has repaired its state. */
 const QUIET_TICKS = 600_000 / TICK_MS;
 /** Maximum positions listed per difference. */
@@ -13,6 +15,8 @@ const POSITIONS_MAX = 8;
 /** A digest, and the command that led to it. */
 export interface OwnDigest extends Digest {
   readonly name: string;
+  /** How long the digest of a state took. */
+  readonly tookMs?: number;
 }
 
 /** Replicas that produced different results. */
@@ -102,8 +106,19 @@ export class DigestComparison {
     this.#tick += count;
     const finding = this.#finding;
     if (finding === undefined || this.#tick - finding.sinceTick < WAIT_TICKS) return;
+    if (this.#awaitsSlowVoter(finding)) return;
     this.#finding = undefined;
     this.#judge(finding.digests);
+  }
+
+  /** True while no majority agrees on a state, and a voter may still be computing its digest. */
+  #awaitsSlowVoter({ digests, sinceTick }: Finding): boolean {
+    const own = digests.findLast(({ isState }) => isState);
+    if (own?.tookMs === undefined) return false;
+    if (this.#tick - sinceTick >= WAIT_TICKS + (SLOWER_FACTOR * own.tookMs) / TICK_MS) return false;
+    const voters = this.#voters();
+    const votes = this.#sidesOf(own).map((side) => side.filter((peer) => voters.includes(peer)).length);
+    return Math.max(...votes) * 2 <= voters.length && votes.reduce((sum, count) => sum + count) < voters.length;
   }
 
   /** Compares new digests. Those beyond the leader's applied position wait for the next call. */

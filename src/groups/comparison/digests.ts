@@ -16,7 +16,11 @@ export class Digests<D extends Digest = Digest> {
   add(digest: D): void {
     this.#digests.push(digest);
     this.#count++;
-    if (this.#digests.length >= 2 * DIGESTS_KEPT) this.#digests = this.#digests.slice(-DIGESTS_KEPT);
+    if (this.#digests.length < 2 * DIGESTS_KEPT) return;
+    // The latest state digest is kept, because other members may need much longer for theirs.
+    const state = this.#digests.findLast(({ isState }) => isState);
+    this.#digests = this.#digests.slice(-DIGESTS_KEPT);
+    if (state !== undefined && !this.#digests.includes(state)) this.#digests.unshift(state);
   }
 
   /** The digests added after the first `count`, if they are still kept. */

@@ -6,7 +6,7 @@ import type { MemberContext } from "../context/index.ts";
 import type { Draft, RaftDriver } from "../driver/index.ts";
 import { isPeriodOver, TICK_MS } from "../driver/index.ts";
 import { COMPARISON, isComparison, peerOf } from "../entries/index.ts";
-import { type AppliedBatch, digestOf, type Replica, stateDigest } from "../replica/index.ts";
+import { type AppliedBatch, digestOf, READING_MS_MAX, type Replica, stateDigest } from "../replica/index.ts";
 import { type Difference, DigestComparison, type OwnDigest } from "./digest-comparison.ts";
 import { Digests } from "./digests.ts";
 
@@ -18,6 +18,24 @@ const WINDOW_DIGESTS_MAX = 32;
 /** The full state is compared this often, if there were commands. */
 const STATE_EVERY_MS = 600_000;
 const DIFFERENCES_KEPT = 16;
+/** Maximum digests of results that wait for a state digest. Later ones are dropped, so that the state digest fits in the same report. */
+const LATER_MAX = DIGESTS_MAX / 4;
+const NOT_COMPARED = {
+  blocking:
+    `reading it would block commands for more than ${READING_MS_MAX} ms; ` +
+    "make the state smaller, split it across groups, or store large data in collections",
+  overtaken:
+    "its digest did not finish before the next comparison; give this node more CPU, or split the state across groups",
+  failed:
+    "it cannot be encoded; make sure that `snapshot` does not throw and that the state holds only supported values",
+} as const;
+
+/** A state digest that is being computed. */
+interface Reading {
+  readonly sinceUs: number;
+  /** Digests of later results, which must wait for it. */
+  readonly later: OwnDigest[];
+}
 
 export interface ReplicaComparisonOptions {
   readonly context: MemberContext;
@@ -50,8 +68,7 @@ export class ReplicaComparison {
   #window = 0;
   #inWindow = 0;
   #repairs = 0;
-  /** The state digest that is being computed. */
-  #reading: { /** Digests of later results, which must wait for it. */ readonly later: OwnDigest[] } | undefined;
+  #reading: Reading | undefined;
   #isLeader = false;
   #tick = 0;
   #stateTick = 0;
@@ -168,17 +185,22 @@ export class ReplicaComparison {
   #readState(): void {
     const { context, replica, hold } = this.#o;
     const { position } = replica;
+    const previousMs = this.#reading === undefined ? 0 : this.#msSince(this.#reading);
+    // A difference can also start a comparison early, which says nothing about this member's speed.
+    if (previousMs > (context.compareEveryMs ?? STATE_EVERY_MS) / 2) this.#onNotCompared("overtaken");
     this.#endReading();
-    const reading = { later: [] };
+    const reading: Reading = { sinceUs: context.env.clock.monotonicUs(), later: [] };
     this.#reading = reading;
     const resume = replica.capturesState ? undefined : hold();
     context.scope.spawn(async () => {
       try {
         const digest = await stateDigest(context, replica, () => this.#reading === reading);
-        if (digest !== undefined && this.#reading === reading)
-          this.#own.add({ position, isState: true, digest, name: "(state)" });
+        if (digest === undefined || this.#reading !== reading) return;
+        if (digest === "too-slow") return this.#onNotCompared("blocking");
+        this.#own.add({ position, isState: true, digest, name: "(state)", tookMs: this.#msSince(reading) });
+        context.problems.end("not-compared", "");
       } catch {
-        // A state that cannot be encoded has no snapshots either, which already logs a warning.
+        this.#onNotCompared("failed");
       } finally {
         if (this.#reading === reading) this.#endReading();
         resume?.();
@@ -186,10 +208,19 @@ export class ReplicaComparison {
     });
   }
 
+  #msSince({ sinceUs }: Reading): number {
+    return (this.#o.context.env.clock.monotonicUs() - sinceUs) / 1_000;
+  }
+
+  #onNotCompared(reason: keyof typeof NOT_COMPARED): void {
+    const message = `this member's full state is not compared with the other replicas, because ${NOT_COMPARED[reason]}`;
+    this.#o.context.problems.begin("not-compared", "", message);
+  }
+
   /** Digests are kept in log order. */
   #add(digest: OwnDigest): void {
     if (this.#reading === undefined) this.#own.add(digest);
-    else this.#reading.later.push(digest);
+    else if (this.#reading.later.length < LATER_MAX) this.#reading.later.push(digest);
   }
 
   #endReading(): void {

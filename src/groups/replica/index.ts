@@ -30,4 +30,4 @@ export {
   writeOrigins,
 } from "./snapshot-format.ts";
 export { Snapshotter } from "./snapshotter.ts";
-export { stateDigest } from "./state-digest.ts";
+export { READING_MS_MAX, stateDigest } from "./state-digest.ts";

@@ -13,8 +13,8 @@ export function workSlice({ clock }: Pick<Env, "clock">, step: () => boolean): b
 }
 
 /** Yields to the event loop between two slices. @returns false if the scope has closed, because closing waits for this work */
-export async function nextTurn(scope: Scope): Promise<boolean> {
-  await scope.sleep(0).catch(() => {});
+export async function nextTurn(scope: Scope, pauseMs = 0): Promise<boolean> {
+  await scope.sleep(pauseMs).catch(() => {});
   return !scope.isClosed;
 }
 
