@@ -1,10 +1,18 @@
 import type { SnapshotPlace } from "./types.ts";
 
+/** The data of a snapshot in memory. */
+export interface SnapshotData {
+  readonly length: number;
+  push(chunk: Uint8Array): void;
+  /** Called once for each reader. */
+  open(): Pick<ChunkedBytes, "slice">;
+}
+
 /**
  * A byte sequence stored as separate chunks. Joining the chunks of a large snapshot would block the event loop and
  * double its memory use.
  */
-export class ChunkedBytes {
+export class ChunkedBytes implements SnapshotData {
   readonly #chunks: Uint8Array[] = [];
   /** The position after the last byte of each chunk. */
   readonly #ends: number[] = [];
@@ -24,6 +32,10 @@ export class ChunkedBytes {
     if (chunk.length === 0) return;
     this.#ends.push(this.length + chunk.length);
     this.#chunks.push(Uint8Array.from(chunk));
+  }
+
+  open(): this {
+    return this;
   }
 
   /** Returns a copy of the bytes from `from` up to `to`, as far as there are any. */
@@ -55,5 +67,5 @@ export class ChunkedBytes {
 
 /** A snapshot in memory. */
 export interface HeldSnapshot extends SnapshotPlace {
-  readonly data: ChunkedBytes;
+  readonly data: SnapshotData;
 }

@@ -1,4 +1,5 @@
 import type { Entry, HardState, Index, LogPosition } from "../raft/index.ts";
+import type { SnapshotData } from "./chunked-bytes.ts";
 import { headOf, heldSnapshot, memorySnapshotReader, memorySnapshotWriter } from "./memory-snapshot.ts";
 import type { StoreState } from "./store-state.ts";
 import type {
@@ -85,11 +86,18 @@ export abstract class HeldStorage implements Storage {
     return this.change((state) => state.resetTo(heldSnapshot(snapshot)));
   }
   async createSnapshot(place: SnapshotPlace): Promise<SnapshotWriter> {
+    return this.snapshotWriter(place);
+  }
+  protected snapshotWriter(place: SnapshotPlace, empty?: SnapshotData): SnapshotWriter {
     this.check();
-    return memorySnapshotWriter(place, {
-      save: (snapshot) => this.change((state) => state.saveSnapshot(snapshot)),
-      install: (snapshot, whose) => this.change((state) => state.resetTo(snapshot, whose)),
-    });
+    return memorySnapshotWriter(
+      place,
+      {
+        save: (snapshot) => this.change((state) => state.saveSnapshot(snapshot)),
+        install: (snapshot, whose) => this.change((state) => state.resetTo(snapshot, whose)),
+      },
+      empty,
+    );
   }
   openSnapshot(): Promise<SnapshotReader | undefined> {
     return this.read(({ snapshot }) => snapshot && memorySnapshotReader(snapshot));

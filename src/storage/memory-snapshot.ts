@@ -1,5 +1,5 @@
 import { MosaikError, mosaikError } from "../env/index.ts";
-import { ChunkedBytes, type HeldSnapshot } from "./chunked-bytes.ts";
+import { ChunkedBytes, type HeldSnapshot, type SnapshotData } from "./chunked-bytes.ts";
 import type { Snapshot, SnapshotHead, SnapshotPlace, SnapshotReader, SnapshotWriter, StoreOwner } from "./types.ts";
 
 export function heldSnapshot({ data, ...place }: Snapshot): HeldSnapshot {
@@ -13,9 +13,10 @@ export function memorySnapshotWriter(
     save(snapshot: HeldSnapshot): Promise<void>;
     install(snapshot: HeldSnapshot, whose?: StoreOwner): Promise<void>;
   },
+  empty: SnapshotData = new ChunkedBytes(),
 ): SnapshotWriter {
-  let gathered: ChunkedBytes | undefined = new ChunkedBytes();
-  const open = (): ChunkedBytes => {
+  let gathered: SnapshotData | undefined = empty;
+  const open = (): SnapshotData => {
     if (gathered === undefined) throw mosaikError("closed", "the snapshot's writer is closed");
     return gathered;
   };
@@ -43,15 +44,15 @@ export function memorySnapshotWriter(
 }
 
 export function memorySnapshotReader(snapshot: HeldSnapshot): SnapshotReader {
-  let isClosed = false;
+  let data: ReturnType<SnapshotData["open"]> | undefined = snapshot.data.open();
   return {
     head: headOf(snapshot),
     read: async (from, length) => {
-      if (isClosed) throw mosaikError("closed", "the snapshot's reader is closed");
-      return snapshot.data.slice(from, from + length);
+      if (data === undefined) throw mosaikError("closed", "the snapshot's reader is closed");
+      return data.slice(from, from + length);
     },
     close: async () => {
-      isClosed = true;
+      data = undefined;
     },
   };
 }

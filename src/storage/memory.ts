@@ -1,9 +1,10 @@
 import { type Env, mosaikError } from "../env/index.ts";
 import { ID_BYTES, UniqueId } from "../identity/index.ts";
 import type { Entry, Index } from "../raft/index.ts";
+import { DerivedBytes } from "./derived-bytes.ts";
 import { HeldStorage } from "./held-storage.ts";
 import { StoreState } from "./store-state.ts";
-import type { StorageFactory, StoreId, Successor } from "./types.ts";
+import type { SnapshotPlace, SnapshotWriter, StorageFactory, StoreId, Successor } from "./types.ts";
 
 /**
  * A store in memory. Each write counts as durable immediately. After a restart the peer has a new store, and joins its
@@ -25,6 +26,10 @@ export class MemoryStorage extends HeldStorage {
     this.check();
     this.state.write({ entries });
     return this.last.index;
+  }
+  /** Like `createSnapshot`, but the store keeps `chunks` instead of the written bytes. @param chunks - each iteration yields what will be written */
+  async createDerivedSnapshot(place: SnapshotPlace, chunks: Iterable<Uint8Array>): Promise<SnapshotWriter> {
+    return this.snapshotWriter(place, new DerivedBytes(chunks));
   }
   async setAside(_reason: string): Promise<void> {
     this.#isClosed = true;

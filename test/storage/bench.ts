@@ -139,7 +139,7 @@ function modelContent(model: StoreState): string {
     terms,
     model.getRange(start + 1, end).map(printEntry),
     snapshot && [snapshot.index, snapshot.term, [...snapshot.configuration]],
-    snapshot && printData(snapshot.data.slice(0, snapshot.data.length)),
+    snapshot && printData(snapshot.data.open().slice(0, snapshot.data.length)),
   ]);
 }
 

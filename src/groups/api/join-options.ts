@@ -109,8 +109,10 @@ export function maxVotersOf(given: unknown): number {
   throw badOption("maxVoters", `must be an integer from 1 to ${LIMITS.votersMax}, got ${kindOf(maxVoters)}`);
 }
 
-export function snapshotEveryOf({ tuning }: OpenOptions): number {
-  const every = parseNumber(tuning?.snapshotEveryEntries ?? 16_384);
+export function snapshotEveryOf({ tuning }: OpenOptions): number | undefined {
+  const given = tuning?.snapshotEveryEntries ?? undefined;
+  if (given === undefined) return undefined;
+  const every = parseNumber(given);
   if (Number.isInteger(every) && (every as number) >= 8 && (every as number) <= 100_000_000) return every as number;
   throw badOption("tuning.snapshotEveryEntries", `must be an integer from 8 to 100000000, got ${kindOf(every)}`);
 }

@@ -72,7 +72,10 @@ export type GroupTuning = Options<{
   removeDeadAfterMs: number;
   /** How long the group keeps the session of an absent member. Sessions prevent commands from being applied twice. Default 600,000. */
   sessionTtlMs: number;
-  /** The number of log entries between snapshots, and the number kept from before a snapshot. An entry holds one or more commands. Default 16,384. */
+  /**
+   * The number of log entries between snapshots, and the number kept from before a snapshot. An entry holds one or more commands. Default 16,384. If
+   * this is not set, a snapshot also waits until the log has grown by half the size of the last snapshot.
+   */
   snapshotEveryEntries: number;
 }>;
 export type OpenOptions = Options<{

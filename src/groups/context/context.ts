@@ -29,7 +29,7 @@ export interface MemberContext {
   readonly maxVoters: number;
   /** The number of members needed to form the group. Undefined for a member that never votes. */
   readonly expect?: number | undefined;
-  readonly snapshotEveryEntries: number;
+  readonly snapshotEveryEntries: number | undefined;
   /** Whole states are compared this often. Default: ten minutes. */
   readonly compareEveryMs?: number | undefined;
   readonly logger: Logger;

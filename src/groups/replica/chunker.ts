@@ -26,3 +26,18 @@ export class Chunker {
     return chunk;
   }
 }
+
+/** The chunks that a `Chunker` makes of these pieces. The result can be iterated as often as `pieces`. */
+export function inChunks(pieces: Iterable<Uint8Array>): Iterable<Uint8Array> {
+  return {
+    *[Symbol.iterator](): Generator<Uint8Array, void, void> {
+      const chunker = new Chunker();
+      for (const piece of pieces) {
+        const chunk = chunker.add(piece);
+        if (chunk !== undefined) yield chunk;
+      }
+      const last = chunker.end();
+      if (last !== undefined) yield last;
+    },
+  };
+}

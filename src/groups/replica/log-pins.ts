@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Index, Raft } from "../../raft/index.ts";
 
 /** Roughly the memory that an entry takes besides its data. */
-const ENTRY_OVERHEAD_BYTES = 128;
+export const ENTRY_OVERHEAD_BYTES = 128;
 
 /** A request to keep the log after an index, for a member that is catching up. */
 export interface LogPin {

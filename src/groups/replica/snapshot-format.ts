@@ -96,6 +96,15 @@ export function* encodeSnapshot(
   yield part(writer.u8(PART.end).varint(count).finish());
 }
 
+/** Like `encodeSnapshot`, for arguments that never change. Each iteration of the result yields the same pieces. */
+export function encodeCaptured(
+  facts: ReplicaFacts,
+  sessions: SessionTable,
+  chunks: Iterable<unknown>,
+): Iterable<Uint8Array> {
+  return { [Symbol.iterator]: () => encodeSnapshot(facts, sessions, chunks) };
+}
+
 /**
  * The highest form of values in the state machine's chunks. Each member that may read the snapshot reads the form that the group has agreed on. Before any
  * agreement, the snapshot is the imported state of a new group, which must be complete.

@@ -79,7 +79,7 @@ class Bench {
   readonly applier: Applier;
   #number = 0;
 
-  constructor(everyEntries: number, storage?: Storage, machine: MachineRuntime = runtime) {
+  constructor(everyEntries: number | undefined, storage?: Storage, machine: MachineRuntime = runtime) {
     const bench = this;
     this.replica = new Replica({
       runtime: machine,
@@ -324,5 +324,56 @@ describe("taking snapshots", () => {
     await bench.sleep(10);
     deepEqual(bench.saved, []);
     deepEqual([bench.replica.index, bench.replica.position], [50, 99]);
+  });
+});
+
+describe("the size of the state", () => {
+  const MiB = 2 ** 20;
+
+  /** The indexes at which a snapshot is due. */
+  function dueIndexes(everyEntries: number | undefined, snapshotBytes: number, entryBytes: number, count: number) {
+    const storage = { snapshot: { bytes: snapshotBytes }, append: () => {} } as unknown as Storage;
+    const { snapshotter } = new Bench(everyEntries, storage);
+    const data = new Uint8Array(entryBytes);
+    const due: number[] = [];
+    for (let index = 5; index <= count; index++) {
+      if (snapshotter.isDue({ index, term: 1, kind: ENTRY_COMMANDS, data })) due.push(index);
+    }
+    return due;
+  }
+
+  it("delays a snapshot until the log is half as large as the last one, whatever the size of the entries", () => {
+    deepEqual(dueIndexes(undefined, MiB, 128, 40_000), [16_384, 32_768]);
+    // 16,384 of these entries take 4 MiB.
+    deepEqual(dueIndexes(undefined, 20 * MiB, 128, 100_000), [49_152, 98_304]);
+    deepEqual(dueIndexes(undefined, MiB, MiB, 140), [68, 132]);
+    deepEqual(dueIndexes(undefined, 500 * MiB, MiB, 600), [260, 516]);
+  });
+
+  it("does not change an interval that the user has set", () => {
+    deepEqual(dueIndexes(16_384, 20 * MiB, 128, 40_000), [16_384, 32_768]);
+    deepEqual(dueIndexes(16_384, 500 * MiB, MiB, 140), [68, 132]);
+  });
+
+  it("is not doubled by a snapshot in memory, which is encoded again for each reader", async () => {
+    let encodings = 0;
+    const chunks = {
+      *[Symbol.iterator]() {
+        encodings++;
+        yield new Uint8Array(1_000);
+      },
+    };
+    const parts = { capturesState: true, apply: () => undefined, query: () => undefined, restore: () => {} };
+    const machine = runtimeOf(defineStateMachine("fixed", { create: () => ({ ...parts, snapshot: () => chunks }) }));
+    const bench = new Bench(8, undefined, machine);
+    await bench.world.run(async () => {
+      for (let i = 0; i < 4; i++) bench.command(1, machine);
+      while (bench.saved.length === 0) await bench.sleep(0.01);
+      const before = encodings;
+      const reader = await bench.storage.openSnapshot();
+      const bytes = await reader?.read(0, MiB);
+      equal(encodings, before + 1);
+      deepEqual(Buffer.from(bytes ?? []), Buffer.concat([...(bench.replica.encodeSnapshot() ?? [])]));
+    });
   });
 });

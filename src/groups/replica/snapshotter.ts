@@ -1,12 +1,16 @@
 import { type Env, LIMITS, type Logger, MosaikError, type Scope } from "../../env/index.ts";
 import type { Entry, Index, LogPosition, Raft } from "../../raft/index.ts";
-import type { SnapshotPlace, SnapshotWriter, Storage } from "../../storage/index.ts";
+import { MemoryStorage, type SnapshotPlace, type SnapshotWriter, type Storage } from "../../storage/index.ts";
 import { encodeConfiguration } from "../entries/index.ts";
-import { Chunker } from "./chunker.ts";
-import { applyPins, type LogPin } from "./log-pins.ts";
+import { Chunker, inChunks } from "./chunker.ts";
+import { applyPins, ENTRY_OVERHEAD_BYTES, type LogPin } from "./log-pins.ts";
 import type { Replica } from "./replica.ts";
 import { nextTurn, workSlice } from "./slices.ts";
 
+/** The default of `snapshotEveryEntries`. */
+const EVERY_ENTRIES = 16_384;
+/** By default, a snapshot waits until the log has grown by this share of the last one, so the cost per write does not grow with the state. */
+const LOG_SHARE = 0.5;
 /** If more bytes than this are waiting for the disk, the next slice of the state waits for them. */
 const WAITING_BYTES_MAX = 4 * LIMITS.snapshotChunkBytes;
 /** The next snapshot is delayed by this multiple of the time that the last one blocked entries, or of its CPU time if it blocked none. */
@@ -25,7 +29,8 @@ export interface SnapshotterOptions {
   readonly logger: Logger;
   /** The name of the group. */
   readonly name: string;
-  readonly everyEntries: number;
+  /** Undefined for the default, which also depends on the size of the state. */
+  readonly everyEntries: number | undefined;
   /** True while no snapshot may be taken. */
   readonly keepsLog?: () => boolean;
   /** Resolves when all writes started so far are durable. A snapshot never goes further than the log on disk. */
@@ -43,13 +48,17 @@ export interface SnapshotterOptions {
 
 /**
  * Takes snapshots of the replica, and compacts the log before them.
- * The timing depends only on the log (every `everyEntries` entries, or after a number of bytes), so members with the same settings have the same snapshots. The
- * state is read in slices to keep the event loop responsive. No entry is applied meanwhile, unless the state machine captures its state in one step. The bytes
- * are written to disk in the background.
+ * The timing depends only on the log and the size of the last snapshot, so members with the same settings usually have the same snapshots. The state is
+ * read in slices to keep the event loop responsive. No entry is applied meanwhile, unless the state machine captures its state in one step. The bytes are
+ * written to disk in the background.
  */
 export class Snapshotter {
   readonly #o: SnapshotterOptions;
+  readonly #everyEntries: number;
+  /** The data of the entries since a snapshot was last considered. */
   #bytes = 0;
+  /** The memory of the entries since a snapshot was last due. */
+  #logBytes = 0;
   #isSaving = false;
   /** The last snapshot could not be encoded, so the log is kept. */
   #isRefused = false;
@@ -60,20 +69,30 @@ export class Snapshotter {
 
   constructor(options: SnapshotterOptions) {
     this.#o = options;
+    this.#everyEntries = options.everyEntries ?? EVERY_ENTRIES;
   }
 
   /** Called for each applied entry. True if a snapshot must be taken after it. */
   isDue(entry: Entry): boolean {
     this.#bytes += entry.data.length;
+    this.#logBytes += entry.data.length + ENTRY_OVERHEAD_BYTES;
     if (!this.mayBeDue(entry.index, 0)) return false;
     this.#bytes = 0;
-    return this.#mayTake;
+    const { everyEntries, storage } = this.#o;
+    const isLogLarge = everyEntries !== undefined || this.#logBytes >= LOG_SHARE * (storage.snapshot?.bytes ?? 0);
+    // Also reset if this member skips the snapshot, so that its next one is at the same index as the other members'.
+    if (isLogLarge) this.#logBytes = 0;
+    return (isLogLarge || this.#isWantedAt(entry.index)) && this.#mayTake;
   }
 
   /** True if `isDue` may ask for a snapshot at this index. @param moreBytes - the size of the entries up to it that are not applied yet */
   mayBeDue(index: Index, moreBytes: number): boolean {
-    if (this.#wanted !== undefined && index >= this.#wanted) return true;
-    return index % this.#o.everyEntries === 0 || this.#bytes + moreBytes >= LIMITS.snapshotEveryBytes;
+    if (this.#isWantedAt(index)) return true;
+    return index % this.#everyEntries === 0 || this.#bytes + moreBytes >= LIMITS.snapshotEveryBytes;
+  }
+
+  #isWantedAt(index: Index): boolean {
+    return this.#wanted !== undefined && index >= this.#wanted;
   }
 
   /**
@@ -109,7 +128,7 @@ export class Snapshotter {
     this.#isSaving = true;
     const isWanted = this.#wanted !== undefined;
     this.#wanted = undefined;
-    const writer = this.#o.storage.createSnapshot({ index, term, configuration });
+    const writer = this.#createWriter({ index, term, configuration }, pieces);
     this.#o.scope.spawn(async () => {
       try {
         const isRead = await this.#read(pieces, writer, build, replica.capturesState ? undefined : resume);
@@ -128,11 +147,19 @@ export class Snapshotter {
     if (replica.capturesState) resume();
   }
 
+  /** A captured state shares its items with the live one, so a store in memory keeps the capture instead of a second, encoded copy. */
+  #createWriter(place: SnapshotPlace, pieces: Iterable<Uint8Array>): Promise<SnapshotWriter> {
+    const { storage, replica } = this.#o;
+    const isDerived = storage instanceof MemoryStorage && replica.capturesState;
+    return isDerived ? storage.createDerivedSnapshot(place, inChunks(pieces)) : storage.createSnapshot(place);
+  }
+
   /** Called when the state was replaced. Drops the snapshot that is being taken, and does not call `resume`. */
   cancel(): void {
     if (this.#build !== undefined) this.#build.isCancelled = true;
     this.#build = undefined;
     this.#bytes = 0;
+    this.#logBytes = 0;
   }
 
   /**
@@ -202,8 +229,8 @@ export class Snapshotter {
 
   /** The index up to which the log can be compacted. Some entries that the snapshot covers are kept for members that were briefly disconnected. */
   #tailStart(snapshot: Index): Index {
-    const { raft, everyEntries, pins, storage, logger, name } = this.#o;
-    const earliest = Math.max(raft.base.index, snapshot - everyEntries);
+    const { raft, pins, storage, logger, name } = this.#o;
+    const earliest = Math.max(raft.base.index, snapshot - this.#everyEntries);
     let bytes = 0;
     let upTo = snapshot;
     while (upTo > earliest && bytes < LIMITS.snapshotEveryBytes) bytes += raft.entry(upTo--)?.data.length ?? 0;
