@@ -432,6 +432,7 @@ export class Node {
 
   async #close(cause: MosaikError | undefined): Promise<void> {
     const { slot, dataDir } = this.#options;
+    this.#groups.drain();
     if (slot !== undefined && dataDir === undefined && cause === undefined)
       await waitForSuccessor(this.#world.env, slot.siblings, () => this.#isLastMember());
     this.#operatorDesk?.close();

@@ -23,16 +23,14 @@ export async function lead(
   const before = member.leader;
   if (before === undefined)
     throw new OperatorError("no-leader", `group \`${name}\` has no leader, so leadership cannot be transferred`);
-  if (target?.id !== before) {
-    checkTarget(joined, voters, target);
-    try {
-      await member.leaveProtocol.transfer(target?.id, TIMEOUT_MS, signal);
-    } catch (cause) {
-      // If the request never reached the leader, the cause has the reason.
-      if (!MosaikError.is(cause, "group-offline") || cause.outcome === "not-applied") throw cause;
-      const text = `the leadership transfer was requested but did not complete within ${TIMEOUT_MS / 1_000} s`;
-      throw new OperatorError("no-answer", text, "unknown");
-    }
+  if (target?.id !== before) checkTarget(joined, voters, target);
+  try {
+    await member.leaveProtocol.transfer(target?.id, TIMEOUT_MS, signal);
+  } catch (cause) {
+    // If the request never reached the leader, the cause has the reason.
+    if (!MosaikError.is(cause, "group-offline") || cause.outcome === "not-applied") throw cause;
+    const text = `the leadership transfer was requested but did not complete within ${TIMEOUT_MS / 1_000} s`;
+    throw new OperatorError("no-answer", text, "unknown");
   }
   return { group: name, leader: reportVoters(node, joined).find(({ id }) => id === member.leader) };
 }

@@ -43,6 +43,8 @@ const TELLING = ["then", "toJSON", "toString", "valueOf", "inspect", "nodeType",
 
 /** The handle that `join` returns. It validates arguments for JavaScript callers, and its errors show the correct call. */
 export class CheckedGroup<M extends AnyMachine> extends GroupHandle<M> {
+  readonly #spreading: GroupMember["spreading"];
+
   constructor(
     member: GroupMember,
     options: MemberOptions,
@@ -51,6 +53,7 @@ export class CheckedGroup<M extends AnyMachine> extends GroupHandle<M> {
     machine: M,
   ) {
     super(member, options, timeoutMs, release);
+    this.#spreading = member.spreading;
     Object.assign(this, { when: requireCalls(checkedWhen(this.when)) });
     bindMethods(this);
     showAs(this, () => {
@@ -110,7 +113,7 @@ export class CheckedGroup<M extends AnyMachine> extends GroupHandle<M> {
     return checked(options, WAIT, () => {
       // Otherwise the mistake would only surface when this node first becomes leader, perhaps months later.
       if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
-      return super.whileLeader(work, options);
+      return this.#spreading.holdDuring(() => super.whileLeader(work, options));
     });
   }
 

@@ -18,6 +18,7 @@ import { decodeHello, GROUP_FEATURE, GROUP_PROTOCOL, type LinkDecision, SharedLi
 import type { MemberOptions } from "../context/index.ts";
 import { KnownVoters } from "../context/index.ts";
 import { LOG_FORMAT } from "../entries/index.ts";
+import { LeaderSpreader } from "../leading/index.ts";
 import { type AnyMachine, type MachineRuntime, type NoMachine, noMachine, runtimeOf } from "../machine/index.ts";
 import { GroupMember, inspectMember, type JoinOptions } from "../member/index.ts";
 import { CheckedGroup } from "./checked-group.ts";
@@ -58,6 +59,7 @@ export const THIS_CODE: GroupCode = {
     GROUP_FEATURE.removal |
     GROUP_FEATURE.roles |
     GROUP_FEATURE.stateSync |
+    GROUP_FEATURE.spreading |
     GROUP_FEATURE.termBase,
   logFormat: LOG_FORMAT,
 };
@@ -117,6 +119,7 @@ export class GroupRegistry implements Groups {
   readonly #knownVoters: KnownVoters;
   readonly #timers: SharedTimers;
   readonly #sharedLinks: SharedLinks;
+  readonly #spreader: LeaderSpreader;
   /** Used for `storage: "memory"` on a node that is durable by default. */
   readonly #memory: StorageFactory;
   #isClosed = false;
@@ -126,6 +129,7 @@ export class GroupRegistry implements Groups {
     this.#context = context;
     this.#code = context.code ?? THIS_CODE;
     this.#sharedLinks = new SharedLinks(this.#code.ownConnectionsMax);
+    this.#spreader = new LeaderSpreader(context.env, context.selfId);
     this.#knownVoters = context.knownVoters ?? new KnownVoters();
     this.#timers = new SharedTimers(context.env);
     this.#memory = context.storage.isDurable ? memoryStorageFactory(context.env) : context.storage;
@@ -209,6 +213,11 @@ export class GroupRegistry implements Groups {
     }));
   }
 
+  /** Announces that this node is shutting down, so that other nodes stop spreading leaders to it. */
+  drain(): void {
+    this.#spreader.drain();
+  }
+
   /** Transfers leadership and closes all members. Further calls return the same promise. */
   async close(): Promise<void> {
     this.#isClosed = true;
@@ -258,6 +267,7 @@ export class GroupRegistry implements Groups {
       knownVoters: this.#knownVoters,
       timers: this.#timers,
       sharedLinks: this.#sharedLinks,
+      spreader: this.#spreader,
       groupCount: () => this.#joined.size,
       name,
       groupId: groupIdOf(this.#context.networkId, name),

@@ -24,7 +24,9 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   observer: 'use `leadership: "observer"`',
 };
 const TUNING =
-  "heartbeatIntervalMs electionTimeoutMs promoteAfterMs removeDeadAfterMs sessionTtlMs snapshotEveryEntries".split(" ");
+  "heartbeatIntervalMs electionTimeoutMs promoteAfterMs removeDeadAfterMs sessionTtlMs snapshotEveryEntries spreadLeaders".split(
+    " ",
+  );
 const RELUCTANT_FACTOR = 3;
 
 /** Rejects misspelled options and those that belong to a different call. @throws `bad-option` */
@@ -95,10 +97,16 @@ export function timingOf({ tuning, ...options }: RoleOptions & OpenOptions): Tim
     electionTimeoutMs,
     electionFactor: factorOf(options),
     neverLeads: "leadership" in options && options.leadership === "never",
+    spreadLeaders: spreadLeadersOf(tuning?.spreadLeaders),
     promoteAfterMs: ms("promoteAfterMs", 1_000, 0, 3_600_000),
     removeDeadAfterMs: ms("removeDeadAfterMs", 30_000, electionTimeoutMs, 86_400_000, " (the election timeout)"),
     sessionTtlMs: ms("sessionTtlMs", 600_000, electionTimeoutMs, 604_800_000, " (the election timeout)"),
   };
+}
+
+function spreadLeadersOf(given: unknown = true): boolean {
+  if (typeof given === "boolean") return given;
+  throw badOption("tuning.spreadLeaders", `must be true or false, got ${kindOf(given)}`);
 }
 
 export function maxVotersOf(given: unknown): number {

@@ -77,6 +77,8 @@ export type GroupTuning = Options<{
    * this is not set, a snapshot also waits until the log has grown by half the size of the last snapshot.
    */
   snapshotEveryEntries: number;
+  /** Whether a node that leads at least two groups more than another voter may transfer this group to it. The leader's value applies. Default true. */
+  spreadLeaders: boolean;
 }>;
 export type OpenOptions = Options<{
   /** The default timeout of each call. Default 10,000. */ timeoutMs: number;
@@ -257,7 +259,8 @@ export interface Group<M extends AnyMachine = NoMachine> extends Handle, GroupSt
   watch(options?: Wait): Subscription<Applied<M> | Reset>;
   /**
    * Transfers leadership to the given peer, or by default to the voter with the longest log. Resolves when this member
-   * sees the new leader.
+   * sees the new leader. If the peer is restarting or lagging, the call waits for it until the deadline. Automatic
+   * spreading of leaders does not move a leader that was chosen this way, even if it was already the leader.
    *
    * @throws `group-offline`: there was no new leader before the deadline
    * @throws `not-allowed`: this node is not a voter and may not write, or the peer does not satisfy `require.vote`

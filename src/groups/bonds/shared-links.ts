@@ -18,6 +18,8 @@ export const GROUP_FEATURE = {
   termBase: 16,
   /** The member answers the frames of a custom state sync, even if its state machine has none. Since 0.3.0. */
   stateSync: 32,
+  /** The member takes part in spreading leaders, and tells the target of a leadership transfer if it was requested. Since 0.3.0. */
+  spreading: 128,
 } as const;
 
 /** A link with a longer queue carries no heartbeats for other groups, because they could arrive too late. */

@@ -33,6 +33,8 @@ export interface Timing {
   readonly electionFactor: number;
   /** The member votes, but leads only to transfer leadership to a voter that lacks its entries. */
   readonly neverLeads?: boolean | undefined;
+  /** False if this member, as the leader, keeps the group even if its node leads more groups than others. */
+  readonly spreadLeaders?: boolean | undefined;
   /** How long a learner must be connected before it is promoted. */
   readonly promoteAfterMs: number;
   /** How long a voter must be unresponsive before a learner replaces it. */

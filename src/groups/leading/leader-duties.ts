@@ -12,6 +12,7 @@ import type { Replica } from "../replica/index.ts";
 import { ReadServer } from "../requests/index.ts";
 import type { GroupView, MembershipChange } from "../voters/index.ts";
 import { RestoreGate, RollCall, VoterManager } from "../voters/index.ts";
+import { ChosenLeader } from "./chosen-leader.ts";
 import type { GroupClock } from "./group-clock.ts";
 import { LeaderAppender } from "./leader-appender.ts";
 import { SessionExpiry, type SessionView } from "./session-expiry.ts";
@@ -41,6 +42,7 @@ export interface LeaderDutiesOptions {
  */
 export class LeaderDuties {
   readonly restoreGate: RestoreGate;
+  readonly chosen: ChosenLeader;
   readonly #o: LeaderDutiesOptions;
   readonly #reads = new ReadServer();
   readonly #removals = new Map<PeerId, number>();
@@ -54,6 +56,8 @@ export class LeaderDuties {
   #sessionExpiry: SessionExpiry;
   /** Ticks until the next attempt to transfer leadership to a better leader. */
   #patienceTicks = 0;
+  /** The last requested transfer that this leader started, and the end of its log at that time. */
+  #requested: { readonly term: Term; readonly target: MemberId; readonly index: Index } | undefined;
   #isPaused = false;
   #hasAnswered = false;
 
@@ -64,6 +68,7 @@ export class LeaderDuties {
       raft: options.driver.raft,
       replica: options.replica,
     });
+    this.chosen = new ChosenLeader(() => options.context.env.clock.monotonicUs());
     this.#rollCall = new RollCall(options.self, (member) => this.#bondOf(member));
     this.#sessionExpiry = this.#newSessionExpiry();
   }
@@ -120,7 +125,10 @@ export class LeaderDuties {
       this.#voterManager = undefined;
       this.#reads.refuseAll();
     }
-    if (!driver.isLeader) return;
+    if (!driver.isLeader) {
+      if (raft.leader !== undefined) this.chosen.onOtherLeader(raft.term);
+      return;
+    }
     this.#appender ??= this.#begin();
     if (!this.#appender.isServing) this.#updateServing(this.#appender);
     this.#appender.onCommit(raft.commit);
@@ -233,11 +241,37 @@ export class LeaderDuties {
     this.#o.driver.wake();
   }
 
-  /** Transfers leadership to `to`, or to the best member that is not leaving. @returns false if there is none */
-  handOver(to?: PeerId): boolean {
-    const target = this.#successor(to);
+  /** Transfers leadership to the best member that is not leaving. @returns false if there is none */
+  handOver(): boolean {
+    const target = this.#successor();
     if (target === undefined) return false;
     this.#o.driver.enqueue({ type: "transfer", to: target });
+    return true;
+  }
+
+  /** Handles a request to make `to`, or the best other voter, the leader. A request that cannot be met now is dropped, because its sender repeats it. */
+  onTransferRequest(to: PeerId | undefined): void {
+    const { driver, context } = this.#o;
+    const { raft } = driver;
+    if (to === context.selfId) return this.chosen.onRequested(raft.term);
+    const target = to === undefined && raft.isHandingOver ? undefined : this.#successor(to);
+    if (target === undefined) return;
+    // Each attempt blocks writes for up to an election timeout, so the next one waits until the target has the entries that it lacked.
+    const last = this.#requested;
+    if (last?.term === raft.term && last.target === target && this.#matchOf(target) < last.index) return;
+    this.#requested = { term: raft.term, target, index: raft.last.index };
+    this.#bondOf(target)?.send({ type: "transfer", to: peerOf(target) });
+    driver.enqueue({ type: "transfer", to: target });
+  }
+
+  /** Transfers leadership only if the target may lead and can take over within a round trip. @returns false if it cannot */
+  handOverIfSmooth(to: Bond): boolean {
+    const { driver, context } = this.#o;
+    const { configurationIndex, commit } = driver.raft.status();
+    if (driver.raft.isHandingOver || configurationIndex > commit || to.isSlow) return false;
+    if (this.#successor(to.peer) !== to.member || this.#reluctance(to.member) !== Reluctance.none) return false;
+    if (this.#matchOf(to.member) < commit || context.compatibility.canApplyLog(to) !== true) return false;
+    driver.enqueue({ type: "transfer", to: to.member });
     return true;
   }
 
@@ -421,6 +455,10 @@ export class LeaderDuties {
       .filter(({ member }) => to === undefined || !this.#o.context.roles.refuses("vote", peerOf(member)))
       .sort((a, b) => this.#reluctance(a.member) - this.#reluctance(b.member) || b.match - a.match);
     return candidates[0]?.member;
+  }
+
+  #matchOf(voter: MemberId): Index {
+    return this.#o.driver.raft.progress().find(({ member }) => member === voter)?.match ?? 0;
   }
 
   #reluctance(member: MemberId): number {

@@ -1,4 +1,4 @@
-import { type MosaikError, mosaikError, type Outcome } from "../../env/index.ts";
+import { type MosaikError, mosaikError, type Outcome, type Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
@@ -9,6 +9,11 @@ import { peerOf } from "../entries/index.ts";
 import type { Founder } from "../formation/index.ts";
 import type { MemberView, RaftNode } from "../node/index.ts";
 import { waitWithin } from "./wait-within.ts";
+
+/** How often a request for a leadership transfer is repeated, because the leader drops it while the target is unresponsive or lagging. */
+const TRANSFER_RETRY_MS = 250;
+/** How long an observer tries to reach a leader that is already the requested one. */
+const CONFIRM_MS = 1_000;
 
 export interface LeaveProtocolOptions
   extends Pick<MemberContext, "scope" | "bonds" | "conditions" | "selfId" | "isObserver" | "onChange"> {
@@ -70,7 +75,7 @@ export class LeaveProtocol {
   }
 
   /**
-   * Asks the leader, which may be this member, to transfer leadership.
+   * Asks the leader, which may be this member, to transfer leadership, and repeats the request until the deadline.
    *
    * @throws `group-offline` leadership did not change in time. The outcome is `not-applied` if the leader was never asked
    * @throws `not-allowed`
@@ -81,7 +86,7 @@ export class LeaveProtocol {
     const before = raftNode?.leader;
     if (raftNode === undefined || before === undefined)
       throw this.#offline("cannot transfer leadership, because the group has no leader", "not-applied");
-    if (to === before) return;
+    if (to === before) return this.#confirm(to, signal);
     const standing = to === undefined ? undefined : this.#o.roles.standingOf("vote", to);
     if (standing?.type === "refused")
       throw notAllowed("transfer leadership to a member that is not allowed to vote", standing.reason);
@@ -90,26 +95,50 @@ export class LeaveProtocol {
         'cannot transfer leadership to a member that joined with `leadership: "never"`',
         "not-applied",
       );
-    if (raftNode.isLeader) raftNode.duties.handOver(to);
-    else await this.#askToHandOver(before, to, timeoutMs, signal);
-    const isDone = (): true | undefined => {
+    const newLeader = (): PeerId | undefined => {
       const now = this.#o.member.raftNode?.leader;
-      return now !== undefined && (to === undefined ? now !== before : now === to) ? true : undefined;
+      return (to === undefined ? now !== before : now === to) ? now : undefined;
     };
-    if ((await waitWithin(this.#o, timeoutMs, signal, isDone)) === undefined)
-      throw this.#offline("leadership did not change in time");
+    let wasAsked = false;
+    let timer: Timer | undefined;
+    const ask = (): void => {
+      if (newLeader() === undefined && this.#askLeader(to)) wasAsked = true;
+      timer = this.#o.scope.after(TRANSFER_RETRY_MS, ask);
+    };
+    signal?.throwIfAborted();
+    ask();
+    const probe = (): PeerId | undefined => {
+      // An observer can ask only once it has connected to the leader.
+      if (!wasAsked && newLeader() === undefined) wasAsked = this.#askLeader(to, false);
+      return newLeader();
+    };
+    const leader = await waitWithin(this.#o, timeoutMs, signal, probe).finally(() => timer?.cancel());
+    if (leader === undefined && !wasAsked)
+      throw this.#offline("this member could not connect to the leader", "not-applied");
+    if (leader === undefined) throw this.#offline("leadership did not change in time");
+    // A previous leader of version 0.2.0 has not told the new one that it was chosen.
+    this.#askLeader(leader, false);
   }
 
-  async #askToHandOver(
-    leader: PeerId,
-    to: PeerId | undefined,
-    timeoutMs: number,
-    signal: AbortSignal | undefined,
-  ): Promise<void> {
-    this.#o.bonds.connectToLeader(leader);
-    const bond = await waitWithin(this.#o, timeoutMs, signal, () => this.#o.bonds.get(leader));
-    if (bond === undefined) throw this.#offline("this member could not connect to the leader", "not-applied");
-    bond.send({ type: "transfer", to });
+  /** Tells the current leader that it was chosen, so that spreading does not move it. */
+  async #confirm(leader: PeerId, signal: AbortSignal | undefined): Promise<void> {
+    if (!this.#askLeader(leader))
+      await waitWithin(this.#o, CONFIRM_MS, signal, () => (this.#askLeader(leader, false) ? true : undefined));
+  }
+
+  /** Sends one request for a transfer to the current leader. @returns false if there is no leader, or no connection to it */
+  #askLeader(to: PeerId | undefined, mayConnect = true): boolean {
+    const { member, bonds } = this.#o;
+    const { raftNode } = member;
+    if (raftNode?.leader === undefined) return false;
+    if (raftNode.isLeader) {
+      raftNode.duties.onTransferRequest(to);
+      return true;
+    }
+    if (mayConnect) bonds.connectToLeader(raftNode.leader);
+    const bond = bonds.get(raftNode.leader);
+    bond?.send({ type: "transfer", to });
+    return bond !== undefined;
   }
 
   /**

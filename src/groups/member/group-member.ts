@@ -34,6 +34,7 @@ import { DiskSpace, TICK_MS } from "../driver/index.ts";
 import { peerOf } from "../entries/index.ts";
 import { Founder, LostMembers } from "../formation/index.ts";
 import { DeployReadiness, Health } from "../health/index.ts";
+import { type LeaderSpreader, SpreadMember } from "../leading/index.ts";
 import { LeaveProtocol, Shutdown, VoterRemoval } from "../leaving/index.ts";
 import type { MemberView, RaftNode } from "../node/index.ts";
 import { type MachineFailure, machineFailed } from "../replica/index.ts";
@@ -46,6 +47,7 @@ import { Ticker } from "./ticker.ts";
 export type JoinOptions = MemberOptions & {
   /** Reports the group's problems when inspection clients must not see its name. */
   readonly hiddenProblems: GroupProblems;
+  readonly spreader: LeaderSpreader;
   /** The application supplied the storage factory. */
   readonly isCustomStorage: boolean;
   /** Resolves when this node's previous member of the group has closed. The store is opened only then. */
@@ -76,7 +78,8 @@ export class GroupMember implements MemberView {
   readonly diskSpace: DiskSpace;
   readonly readiness: DeployReadiness;
   readonly health: Health;
-  readonly #o: MemberOptions;
+  readonly spreading: SpreadMember;
+  readonly #o: JoinOptions;
   readonly #stores: StorageFactory;
   /** Undefined for the library's own stores. */
   readonly #customCalls: CustomCalls | undefined;
@@ -139,6 +142,7 @@ export class GroupMember implements MemberView {
     this.bonds = this.#makeBonds(options);
     const context = this.#makeContext(options);
     this.#context = context;
+    this.spreading = new SpreadMember(context, options.spreader, () => this.#raftNode);
     this.founder = this.#makeFounder(options);
     const parts = { ...context, member: this, founder: this.founder };
     this.readiness = new DeployReadiness(context);
@@ -236,11 +240,12 @@ export class GroupMember implements MemberView {
   status(): MemberStatus {
     const { electionFactor, neverLeads = false } = this.#o.timing;
     const vote = this.roles.ownStanding("vote").type;
+    const prefersToFollow = electionFactor > 1 || neverLeads || this.#o.spreader.isDraining;
     return {
       storeId: this.#storage?.storeId ?? NO_STORE,
       isEligible: !this.#o.isObserver,
       isLeaving: this.leaveProtocol.isLeaving,
-      isReluctant: electionFactor > 1 || neverLeads || vote === "refused" || this.#raftNode?.isSound === false,
+      isReluctant: prefersToFollow || vote === "refused" || this.#raftNode?.isSound === false,
       neverLeads,
       isVolatile: !this.#o.storage.isDurable,
       isFull: this.diskSpace.isFull || (this.#raftNode?.isLeader === true && !this.#raftNode.duties.hasRoom),
@@ -454,6 +459,7 @@ export class GroupMember implements MemberView {
   #onBondUp(bond: Bond): void {
     this.#ticker.stir();
     this.roles.prepare(bond.peer);
+    this.spreading.onBond(bond);
     bond.send({ type: "machine", support: this.compatibility.own });
     this.#lost.noteStatus(bond);
     if (this.#lost.all.length > 0) bond.send({ type: "lost", members: this.#lost.all });
@@ -500,6 +506,7 @@ export class GroupMember implements MemberView {
       case "status":
         this.#lost.noteStatus(bond);
         this.#raftNode?.onBond(bond);
+        this.spreading.onBond(bond);
         this.events.reportRivals();
         this.founder.onBondChange(bond);
         return this.#onChange();
@@ -591,6 +598,7 @@ export class GroupMember implements MemberView {
     this.events.update(this.#raftNode);
     this.health.noteLeader(this.leader, this.term);
     this.#leaderRoute.update(this.#raftNode, this.bonds);
+    this.spreading.update();
     this.#tellStatus();
     this.founder.onChange();
     if (this.isOnline) this.#wasOnline = true;
@@ -619,6 +627,7 @@ export class GroupMember implements MemberView {
 
   #onEnd(cause: MosaikError | undefined): void {
     this.roles.close();
+    this.spreading.close();
     this.#o.problems.forget();
     if (cause !== undefined) {
       const text = `this node's member of group \`${this.#o.name}\` has failed: ${cause.message}`;

@@ -367,8 +367,7 @@ export class RaftNode {
         this.#runner.onFrame(bond, frame);
         break;
       case "transfer":
-        if (this.isLeader && this.authors.standingToManage(bond.peer).type === "admitted")
-          this.duties.handOver(frame.to);
+        if (this.authors.standingToManage(bond.peer).type === "admitted") this.duties.onTransferRequest(frame.to);
         break;
       case "remove-voter":
         this.#onRemoveVoter(bond, frame.voter);
@@ -399,6 +398,7 @@ export class RaftNode {
     this.#logServer.onBondDown(bond);
     this.#fetcher.onBondDown(bond);
     this.#runner.onBondDown(bond);
+    this.duties.chosen.onBondDown(bond);
     const known = this.#linked.get(bond.peer);
     if (known?.bond === bond) {
       this.#linked.delete(bond.peer);
@@ -565,6 +565,7 @@ export class RaftNode {
       if (message.type === "append" && (this.#onlineAt?.term ?? 0) < message.term) {
         this.#onlineAt = { term: message.term, index: message.commit };
       }
+      if (message.type === "timeout-now") this.duties.chosen.onHandedOver(bond, message.term);
       // The message is dropped, as if the network had lost it. The leader sends it again.
       if (message.type === "append" && message.entries.length > 0 && this.driver.isOverfull) continue;
       this.driver.enqueue({ type: "message", from: bond.member, message });

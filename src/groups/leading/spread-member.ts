@@ -1,0 +1,129 @@
+import type { PeerId } from "../../identity/index.ts";
+import type { MemberId } from "../../raft/index.ts";
+import type { Bond } from "../bonds/index.ts";
+import type { MemberContext } from "../context/index.ts";
+import type { RaftDriver } from "../driver/index.ts";
+import { peerOf } from "../entries/index.ts";
+import type { Replica } from "../replica/index.ts";
+import { supportsSpreading } from "./chosen-leader.ts";
+import type { LeaderDuties } from "./leader-duties.ts";
+import type { LeaderSpreader, Spreadable } from "./leader-spreader.ts";
+import type { Placement } from "./spread-rule.ts";
+
+/** A group moves only once all its voters have been connected for this long, so that a crash loop or a rolling deploy does not move it repeatedly. */
+const STABLE_MS = 30_000;
+/** A target must have applied what the leader had applied at most this long ago. Members report their position only once a second. */
+const APPLY_LAG_MS = 5_000;
+
+/** The parts of a `RaftNode` that spreading uses. */
+export interface SpreadNode {
+  readonly leader: PeerId | undefined;
+  readonly voters: readonly MemberId[];
+  readonly driver: RaftDriver;
+  readonly duties: LeaderDuties;
+  readonly replica: Replica;
+}
+
+/** Connects one group to the node's `LeaderSpreader`: reports changes to it, and decides whether the group may move, and to which voters. */
+export class SpreadMember implements Spreadable {
+  readonly #c: MemberContext;
+  readonly #spreader: LeaderSpreader;
+  readonly #raftNode: () => SpreadNode | undefined;
+  readonly #wasWilling = new WeakMap<Bond, boolean>();
+  #leader: PeerId | undefined;
+  #voters: readonly MemberId[] | undefined;
+  #holds = 0;
+  /** A recent position of this leader, which a target has to reach. */
+  #mark: { readonly position: number; readonly atUs: number } | undefined;
+
+  constructor(context: MemberContext, spreader: LeaderSpreader, raftNode: () => SpreadNode | undefined) {
+    this.#c = context;
+    this.#spreader = spreader;
+    this.#raftNode = raftNode;
+    spreader.add(this);
+  }
+
+  get settledLeader(): PeerId | undefined {
+    const node = this.#raftNode();
+    return node?.driver.raft.isHandingOver === true ? undefined : node?.leader;
+  }
+
+  /** Keeps spreading from moving leadership away from this member until `work` has settled. */
+  async holdDuring(work: () => Promise<void>): Promise<void> {
+    this.#holds++;
+    try {
+      await work();
+    } finally {
+      this.#holds--;
+      this.#spreader.wake();
+    }
+  }
+
+  /** Called whenever the leader or the voters may have changed. */
+  update(): void {
+    const node = this.#raftNode();
+    const leader = node?.leader;
+    if (leader === this.#leader && node?.voters === this.#voters) return;
+    this.#leader = leader;
+    this.#voters = node?.voters;
+    this.#spreader.wake();
+  }
+
+  /** A member connected, or reported a new status. */
+  onBond(bond: Bond): void {
+    if (!bond.status.isEligible || this.#wasWilling.get(bond) === isWilling(bond)) return;
+    this.#wasWilling.set(bond, isWilling(bond));
+    this.#spreader.wake();
+  }
+
+  announce(): void {
+    this.#c.onChange();
+  }
+
+  close(): void {
+    this.#spreader.delete(this);
+  }
+
+  placement(): Placement | undefined {
+    const node = this.#raftNode();
+    if (node?.leader === undefined) return undefined;
+    const isHeld = this.#holds > 0 || node.duties.chosen.isChosen || this.#c.timing.spreadLeaders === false;
+    const bonds = node.driver.isLeader && !isHeld ? this.#otherVoters(node) : [];
+    const candidates = bonds.filter(isWilling).map(({ peer }) => peer);
+    return { id: this.#c.groupId, leader: node.leader, voters: node.voters.map(peerOf), candidates };
+  }
+
+  moveTo(to: PeerId, surplus: number): boolean {
+    const { env, logger, name } = this.#c;
+    const node = this.#raftNode();
+    if (node === undefined || !node.duties.isServing || !node.duties.mayLead) return false;
+    const nowUs = env.clock.monotonicUs();
+    const bonds = this.#otherVoters(node);
+    const target = bonds.find(({ peer }) => peer === to);
+    if (target === undefined || bonds.some(({ sinceUs }) => nowUs - sinceUs < STABLE_MS * 1_000)) return false;
+    if (this.#mark === undefined || nowUs - this.#mark.atUs > APPLY_LAG_MS * 1_000)
+      this.#mark = { position: node.replica.position, atUs: nowUs };
+    if (target.status.position < this.#mark.position || !node.duties.handOverIfSmooth(target)) return false;
+    const text = `transferring leadership of group \`${name}\` to spread leaders over the nodes`;
+    logger.info({ group: name, to, surplus }, text);
+    return true;
+  }
+
+  /** The connections to all other voters. Empty if one is missing, because a degraded group should keep the leader that works. */
+  #otherVoters({ voters }: SpreadNode): Bond[] {
+    const { bonds, selfId } = this.#c;
+    const others: Bond[] = [];
+    for (const voter of voters) {
+      if (peerOf(voter) === selfId) continue;
+      const bond = bonds.get(peerOf(voter));
+      if (bond?.member !== voter) return [];
+      others.push(bond);
+    }
+    return others;
+  }
+}
+
+function isWilling(bond: Bond): boolean {
+  const { role, isLeaving, isReluctant, isFull, isUnfit } = bond.status;
+  return supportsSpreading(bond) && role === "voter" && !(isLeaving || isReluctant || isFull || isUnfit);
+}
