@@ -7,6 +7,7 @@
  */
 
 export { AssertionError, assert } from "./assert.ts";
+export { CallMap } from "./call-map.ts";
 export type { Clock, Env, Random, Timer } from "./env.ts";
 export {
   badOption,
@@ -27,6 +28,7 @@ export {
 } from "./errors.ts";
 export { EventLog, type LoggedEvent } from "./event-log.ts";
 export { LIMITS } from "./limits.ts";
+export { LinkedList, type ListNode } from "./linked-list.ts";
 export { guardedLogger, type Logger, silentLogger } from "./logging/logger.ts";
 export { stderrLogger } from "./logging/stderr-logger.ts";
 export { checkCallOptions, checkWait, isSignal, waitForClose } from "./options/call-options.ts";

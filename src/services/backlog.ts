@@ -1,6 +1,5 @@
-import { atEndOfTurn, type Scope } from "../env/index.ts";
+import { atEndOfTurn, CallMap, type Scope } from "../env/index.ts";
 import type { Alarm } from "./alarm.ts";
-import { CallMap } from "./call-map.ts";
 
 /** Handlers may block the event loop for this long, plus the time of one of them. */
 const SLICE_MS = 4;

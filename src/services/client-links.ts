@@ -1,5 +1,5 @@
 import { type AdmissionRule, asList, type Peer } from "../discovery/index.ts";
-import { atEndOfTurn, LIMITS, type Scope, type Timer } from "../env/index.ts";
+import { atEndOfTurn, CallMap, LIMITS, type Scope, type Timer } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import {
   type AdmissionEffect,
@@ -9,7 +9,6 @@ import {
   type PeerLink,
 } from "../matching/index.ts";
 import { CLOSE } from "../wire/index.ts";
-import { CallMap } from "./call-map.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, MessageOutbox, MessageReader } from "./messages.ts";
 import type { RunningCall } from "./running-call.ts";

@@ -1,5 +1,5 @@
 import { type AdmissionRule, asList, type Peer } from "../discovery/index.ts";
-import { atEndOfTurn, LIMITS, mosaikError, type Scope, type Timer } from "../env/index.ts";
+import { atEndOfTurn, CallMap, LIMITS, mosaikError, type Scope, type Timer } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import {
   candidateOf,
@@ -11,7 +11,6 @@ import {
   type ProducerSelectionEffect,
 } from "../matching/index.ts";
 import { CLOSE, type LinkClose } from "../wire/index.ts";
-import { CallMap } from "./call-map.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, MessageOutbox, MessageReader } from "./messages.ts";
 import type { OutgoingCall } from "./outgoing-call.ts";

@@ -1,5 +1,5 @@
 import type { AdmissionRule } from "../discovery/index.ts";
-import { ConditionWaits, isError, LIMITS, MosaikError, Scope } from "../env/index.ts";
+import { CallMap, ConditionWaits, isError, LIMITS, MosaikError, Scope } from "../env/index.ts";
 import { isRejection } from "../groups/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import type { PeerLink } from "../matching/index.ts";
@@ -7,7 +7,6 @@ import { CapturedContext, handlerTracer, traceHandler, validTraceContext } from 
 import { tryValidate } from "../wire/index.ts";
 import { Alarm } from "./alarm.ts";
 import { Backlog } from "./backlog.ts";
-import { CallMap } from "./call-map.ts";
 import { type ClientLink, ClientLinks } from "./client-links.ts";
 import type { ServiceContext } from "./context.ts";
 import { type CallMetadata, FAILURE, MESSAGE, type MessageReader } from "./messages.ts";

@@ -1,9 +1,10 @@
+import { LinkedList } from "../linked-list.ts";
 import { queueMicrotask } from "./turn.ts";
 
 /** The one event listener of a signal, with all callbacks that wait for its abort. */
 class AbortListener {
   readonly #signal: AbortSignal;
-  readonly #callbacks = new Set<(reason: unknown) => void>();
+  readonly #callbacks = new LinkedList<(reason: unknown) => void>();
 
   constructor(signal: AbortSignal) {
     this.#signal = signal;
@@ -11,11 +12,9 @@ class AbortListener {
   }
 
   add(callback: (reason: unknown) => void): () => void {
-    // The wrapper makes a callback that was added twice count as two.
-    const own = (reason: unknown): void => callback(reason);
-    this.#callbacks.add(own);
+    const node = this.#callbacks.push(callback);
     return () => {
-      this.#callbacks.delete(own);
+      this.#callbacks.remove(node);
       if (this.#callbacks.size === 0) this.#end();
     };
   }
@@ -23,8 +22,7 @@ class AbortListener {
   /** Called by the signal, which takes this object as its event listener. */
   handleEvent(): void {
     this.#end();
-    for (const callback of this.#callbacks) {
-      this.#callbacks.delete(callback);
+    for (let callback = this.#callbacks.shift(); callback !== undefined; callback = this.#callbacks.shift()) {
       try {
         callback(this.#signal.reason);
       } catch (cause) {

@@ -29,8 +29,8 @@ export class CallMap<Key, Value> {
     this.#map.set(key, value);
   }
 
-  delete(key: Key): void {
-    this.#map.delete(key);
+  delete(key: Key): boolean {
+    return this.#map.delete(key);
   }
 
   clear(): void {
