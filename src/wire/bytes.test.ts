@@ -176,3 +176,17 @@ it("a length takes its place before what it is of, also where it needs more byte
     }
   }
 });
+
+describe("short texts", () => {
+  it("have the bytes that Node gives them, wherever they are in a message", () => {
+    const texts = fc.oneof(fc.string({ maxLength: 70, size: "max" }), fc.string({ unit: "grapheme" }));
+    fc.assert(
+      fc.property(texts, fc.uint8Array({ maxLength: 15 }), (text, after) => {
+        const bytes = new ByteWriter().text(text).fixed(after).finish();
+        deepEqual(bytes, new ByteWriter().bytes(Buffer.from(text)).fixed(after).finish());
+        equal(new ByteReader(bytes).text(1_000), text);
+        equal(new ByteReader(bytes).latin1(1_000), Buffer.from(text).toString("latin1"));
+      }),
+    );
+  });
+});
