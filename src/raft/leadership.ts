@@ -88,7 +88,8 @@ export class Leadership {
     const voters = this.#core.configuration.read({
       index: this.#core.log.lastIndex + 1,
       term: this.#core.term,
-      ...proposal,
+      kind: proposal.kind,
+      data: proposal.data,
     });
     if (voters !== undefined && !this.#isChangeAllowed(voters)) return false;
     this.#append(proposal);

@@ -274,9 +274,12 @@ export class Raft {
     // Omit entries that a snapshot covers, because the driver restores the snapshot's state.
     const committed = core.log.range(Math.max(this.#delivered, persist?.snapshot?.index ?? 0) + 1, core.commit);
     this.#delivered = core.commit;
+    const { send, sendAfterHardState, sendAfterPersist } = core.outbox.take(core.durability);
     const ready: Ready = {
       persist,
-      ...core.outbox.take(core.durability),
+      send,
+      sendAfterHardState,
+      sendAfterPersist,
       committed,
       snapshotWanted: this.#follower.takeSnapshotWanted(),
       reads: this.#confirmed,

@@ -191,9 +191,10 @@ function mistakeIn(
 /** True for an options object. @param isNamed - the first argument is a name, so the second may be meant as its input */
 function isOptions(options: unknown, isNamed: boolean): boolean {
   if (typeof options !== "object" || options === null || Array.isArray(options)) return false;
+  if (!isNamed) return true;
   const fields = Object.keys(options);
   // Applications pass one object to several calls, so unknown fields are allowed next to known ones.
-  return !isNamed || fields.length === 0 || fields.some((field) => QUERY.includes(field) || isNearlyOption(field));
+  return fields.length === 0 || fields.some((field) => QUERY.includes(field) || isNearlyOption(field));
 }
 
 function isNearlyOption(field: string): boolean {

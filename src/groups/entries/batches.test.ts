@@ -4,11 +4,26 @@ import { batchOf, commandsOf } from "../../../test/groups/fixtures.ts";
 import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
-import { encodeBatch, readBatch, writeBatch } from "./batches.ts";
+import { type CommandBatch, encodeBatch, readBatch, writeBatch, writeBatches } from "./batches.ts";
 
 const arbitraryBatches = fc.array(fc.array(fc.uint8Array({ maxLength: 3_000, size: "max" }), { minLength: 1 }));
 
 describe("batches", () => {
+  it("are written together exactly as they are one by one, whichever of them are neighbors", () => {
+    const sizes = fc.record({ count: fc.constantFrom(1, 1, 2, 127, 128, 257), isLeftOut: fc.boolean() });
+    fc.assert(
+      fc.property(fc.array(sizes, { maxLength: 30, size: "max" }), (list) => {
+        const batches = list
+          .map(({ count }, at) => encodeBatch(Array(count).fill(at), (writer, byte) => void writer.u8(byte)))
+          .filter((_, at) => !list[at]?.isLeftOut) as CommandBatch[];
+        const [together, single] = [new ByteWriter(), new ByteWriter()];
+        writeBatches(together, batches);
+        for (const batch of batches) writeBatch(single, batch);
+        deepEqual(together.finish(), single.finish());
+      }),
+    );
+  });
+
   it("lie side by side, and none touches another", () => {
     fc.assert(
       fc.property(arbitraryBatches, (all) => {

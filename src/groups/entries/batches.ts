@@ -31,6 +31,19 @@ export function writeBatch(target: ByteWriter, { count, bytes, start, end }: Com
   target.varint(count).range(bytes, start, end);
 }
 
+/** Like `writeBatch` for each. Batches that lie next to each other with their counts, as the calls of one turn do, are copied in one piece. */
+export function writeBatches(target: ByteWriter, batches: readonly CommandBatch[]): void {
+  for (let at = 0; at < batches.length; ) {
+    const { count, bytes, start, end: firstEnd } = batches[at++] as CommandBatch;
+    let end = firstEnd;
+    for (let next = batches[at]; next?.bytes === bytes; next = batches[++at]) {
+      if (next.start !== end + 1 || next.count >= 0x80 || bytes[end] !== next.count) break;
+      end = next.end;
+    }
+    target.varint(count).range(bytes, start, end);
+  }
+}
+
 /** Reads a batch. It refers to the reader's buffer, so copy it to keep it for long. @throws DecodeError */
 export function readBatch(reader: ByteReader, commandsMax: number = LIMITS.batchCommandsMax): CommandBatch {
   const count = reader.count(Math.min(commandsMax, LIMITS.batchCommandsMax));
@@ -97,7 +110,10 @@ export function encodeBatch<T>(
       writer.insertLength(start);
       if (writer.length > LIMITS.batchBytesMax) return undefined;
     }
-    const { bytes, start } = allocateBytes(writer.length);
+    const { bytes, start: before } = allocateBytes(1 + writer.length);
+    const start = before + 1;
+    // See `writeBatches`.
+    bytes[before] = commands.length;
     writer.copyTo(bytes, start);
     return { count: commands.length, bytes, start, end: start + writer.length, form: writer.valueFormSeen };
   } finally {

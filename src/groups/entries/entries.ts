@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Entry, Index, MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId, StoreId } from "../../storage/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
-import { allocateBytes, type CommandBatch, readBatch, writeBatch } from "./batches.ts";
+import { allocateBytes, type CommandBatch, readBatch, writeBatches } from "./batches.ts";
 import { memberId, peerOf, storeOf } from "./member-id.ts";
 import { readSupport, type Support, writeSupport } from "./versions.ts";
 
@@ -148,7 +148,7 @@ export function decodeSessionEnd(bytes: Uint8Array): readonly Index[] {
 
 export function encodeRun(run: CommandRun): Uint8Array {
   writer.u8(FORMAT).varint(run.session).varint(run.number).varint(run.timeMs).varint(run.batches.length);
-  for (const batch of run.batches) writeBatch(writer, batch);
+  writeBatches(writer, run.batches);
   const data = keepEntryData(writer.view());
   writer.reset();
   return data;

@@ -33,8 +33,16 @@ export function encodeIncarnation(
   return `${head}${MARKER}0${flags}${start.toString(16).padStart(14, "0")}` as IncarnationId;
 }
 
+/** Every lock needs the start, and nearly always that of the same incarnation. */
+let latest: { readonly incarnation: IncarnationId | undefined; readonly start: HistoryStart } | undefined;
+
 /** All values are 0 for an incarnation that 0.1.0 or 0.2.0 created. */
 export function startOf(incarnation: IncarnationId | undefined): HistoryStart {
+  if (latest === undefined || latest.incarnation !== incarnation) latest = { incarnation, start: parse(incarnation) };
+  return latest.start;
+}
+
+function parse(incarnation: IncarnationId | undefined): HistoryStart {
   if (incarnation?.startsWith(MARKER, RANDOM_DIGITS) !== true) return NO_START;
   const flags = Number.parseInt(incarnation.slice(-16, -14), 16);
   const start = Math.min(Number.parseInt(incarnation.slice(-14), 16), Number.MAX_SAFE_INTEGER);

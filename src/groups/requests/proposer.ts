@@ -1,4 +1,4 @@
-import { LIMITS, type MosaikError, type Receipt } from "../../env/index.ts";
+import { LIMITS, LinkedList, type ListNode, type MosaikError, type Receipt } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
 import { FRAME_COMMANDS_MAX } from "../bonds/index.ts";
@@ -19,6 +19,7 @@ import {
   unsupported,
   writeRefused,
 } from "./proposer-errors.ts";
+import { SentBatches } from "./sent-batches.ts";
 
 /** The route to the current leader, which is this node or a connected one. */
 export interface LeaderConnection {
@@ -56,6 +57,8 @@ export interface ProposedBatch {
   readonly bytes: number;
   /** The number of the batch in its session. 0 until it is sent. */
   number: number;
+  /** Its place in the queue of unsent batches. */
+  place: ListNode<ProposedBatch> | undefined;
   /** The call has already settled. The batch is still resent, because a session's numbers must have no gaps. */
   isAbandoned: boolean;
   /** The members that cannot apply it, according to the leader. The call fails once the session has ended without this batch. */
@@ -93,7 +96,6 @@ export class Proposer {
   #session: Index | undefined;
   #route: LeaderConnection | undefined;
   #isOpening = false;
-  #nextNumber = 1;
   /** The last number sent over the current route. */
   #sentUpTo = 0;
   /** When a command of this node was last applied, as of the last sweep. */
@@ -106,8 +108,8 @@ export class Proposer {
   #end: MosaikError | undefined;
   /** A session is wanted, even if there is nothing to send. */
   #wantsSession = false;
-  readonly #sent = new Map<number, ProposedBatch>();
-  readonly #waiting = new Set<ProposedBatch>();
+  #sent = new SentBatches<ProposedBatch>();
+  readonly #waiting = new LinkedList<ProposedBatch>();
   /** The outcomes of commands whose callers gave up waiting, by receipt. */
   readonly #outcomes = new Map<string, AppliedBatch>();
 
@@ -167,12 +169,13 @@ export class Proposer {
       call: submission,
       bytes,
       number: 0,
+      place: undefined,
       isAbandoned: false,
       unsupportedBy: undefined,
       refusedFor: undefined,
     };
     this.#bytes += bytes;
-    this.#waiting.add(operation);
+    operation.place = this.#waiting.push(operation);
     return operation;
   }
 
@@ -252,7 +255,7 @@ export class Proposer {
 
   /** Called when the log with this session is gone, or the group has forgotten the session. The outcome of sent commands can no longer be determined. */
   onSessionLost(): void {
-    for (const operation of [...this.#sent.values()]) {
+    for (const operation of this.#sent.toArray()) {
       this.#giveUp(operation, "group-offline", undefined);
       this.#bytes -= operation.bytes;
     }
@@ -300,8 +303,9 @@ export class Proposer {
    * appended the others, so they wait for the end of the session, which the leader appends.
    */
   onWriteRefused(reason: string): void {
-    for (const operation of this.#sent.values()) operation.refusedFor = reason;
-    for (const operation of [...this.#waiting]) this.#refuse(operation, writeRefused(operation.call.values, reason));
+    for (const operation of this.#sent.toArray()) operation.refusedFor = reason;
+    for (const operation of this.#waiting.toArray())
+      this.#refuse(operation, writeRefused(operation.call.values, reason));
     this.#wantsSession = false;
     this.#isOpening = false;
   }
@@ -315,7 +319,7 @@ export class Proposer {
     this.#hasProgress = false;
     this.#noRoomSinceUs = hasNoRoom ? (this.#noRoomSinceUs ?? now) : undefined;
     const isHopeless = now - (this.#noRoomSinceUs ?? now) >= NO_ROOM_AFTER_US;
-    for (const operation of [...this.#sent.values(), ...this.#waiting]) {
+    for (const operation of [...this.#sent.toArray(), ...this.#waiting.toArray()]) {
       if (operation.isAbandoned) continue;
       const isOver = now >= operation.call.deadlineUs || (isHopeless && operation.number === 0);
       if (isOver) this.#giveUp(operation, "group-offline", undefined);
@@ -336,8 +340,8 @@ export class Proposer {
    */
   fail(sent: MosaikError, unsent: MosaikError): void {
     this.#end ??= unsent;
-    const ends = [...this.#sent.values()].map((operation) => ({ operation, error: sent }));
-    for (const operation of this.#waiting) ends.push({ operation, error: unsent });
+    const ends = this.#sent.toArray().map((operation) => ({ operation, error: sent }));
+    for (const operation of this.#waiting.toArray()) ends.push({ operation, error: unsent });
     this.#sent.clear();
     this.#waiting.clear();
     this.#bytes = 0;
@@ -355,14 +359,15 @@ export class Proposer {
   close(cause: unknown): void {
     this.#end ??= closedBeforeSending(cause);
     if (this.#session !== undefined) this.#route?.closeSession(this.#key);
-    for (const operation of [...this.#sent.values(), ...this.#waiting]) this.#giveUp(operation, "closed", cause);
+    for (const operation of [...this.#sent.toArray(), ...this.#waiting.toArray()])
+      this.#giveUp(operation, "closed", cause);
     this.#waiting.clear();
     this.#sent.clear();
   }
 
   /** Ends the calls up to batch `last`. They were applied, but their results never reach this node. */
   #failWithoutResult(last: number, errorOf: (operation: ProposedBatch) => MosaikError): void {
-    for (const operation of [...this.#sent.values()]) {
+    for (const operation of this.#sent.toArray()) {
       if (operation.number > last) break;
       this.#sent.delete(operation.number);
       this.#bytes -= operation.bytes;
@@ -377,9 +382,9 @@ export class Proposer {
    * callers are still waiting. A caller with a receipt can use it to learn that its command was not applied.
    */
   #beginNextSession(): void {
-    const later = [...this.#waiting];
+    const later = this.#waiting.toArray();
     this.#waiting.clear();
-    for (const operation of this.#sent.values()) {
+    for (const operation of this.#sent.toArray()) {
       operation.number = 0;
       this.#bytes -= operation.bytes;
       if (operation.isAbandoned) continue;
@@ -391,15 +396,14 @@ export class Proposer {
         operation.call.onFailed(writeRefused(operation.call.values, operation.refusedFor));
       } else {
         this.#bytes += operation.bytes;
-        this.#waiting.add(operation);
+        operation.place = this.#waiting.push(operation);
       }
     }
-    for (const operation of later) this.#waiting.add(operation);
-    this.#sent.clear();
+    for (const operation of later) operation.place = this.#waiting.push(operation);
+    this.#sent = new SentBatches();
     this.#key = this.#newKey();
     this.#session = undefined;
     this.#isOpening = false;
-    this.#nextNumber = 1;
     this.#sentUpTo = 0;
     this.pump();
   }
@@ -412,7 +416,7 @@ export class Proposer {
     const batches: NumberedBatch[] = [];
     let bytes = 0;
     let commands = 0;
-    for (const operation of this.#unsent()) {
+    for (let operation = this.#nextUnsent(); operation !== undefined; operation = this.#nextUnsent()) {
       commands += operation.call.batch.count;
       const isFull = bytes + operation.bytes > FRAME_BYTES_MAX || commands > FRAME_COMMANDS_MAX;
       if (batches.length > 0 && isFull) break;
@@ -434,27 +438,30 @@ export class Proposer {
     return batches;
   }
 
-  *#unsent(): Generator<ProposedBatch> {
-    const first = this.#sent.keys().next().value;
-    if (first !== undefined) {
-      for (let number = Math.max(first, this.#sentUpTo + 1); number < this.#nextNumber; number++) {
-        const operation = this.#sent.get(number);
-        if (operation !== undefined) yield operation;
-      }
+  /** The first batch that the current route has not carried. */
+  #nextUnsent(): ProposedBatch | undefined {
+    const sent = this.#sent;
+    for (let number = Math.max(sent.first, this.#sentUpTo + 1); number < sent.next; number++) {
+      const operation = sent.get(number);
+      if (operation !== undefined) return operation;
     }
-    for (const operation of this.#waiting) yield operation;
+    return this.#waiting.first;
+  }
+
+  /** @returns false if the batch was not waiting */
+  #stopWaiting({ place }: ProposedBatch): boolean {
+    return place !== undefined && this.#waiting.remove(place);
   }
 
   #assignNumber(operation: ProposedBatch): void {
     if (this.#sent.size === 0) this.#progressUs = this.#nowUs();
-    operation.number = this.#nextNumber++;
-    this.#waiting.delete(operation);
-    this.#sent.set(operation.number, operation);
+    this.#stopWaiting(operation);
+    operation.number = this.#sent.add(operation);
   }
 
   /** Fails an unsent call, because some members cannot apply it or this node may not write. */
   #refuse(operation: ProposedBatch, reason: readonly PeerId[] | MosaikError): void {
-    this.#waiting.delete(operation);
+    this.#stopWaiting(operation);
     this.#bytes -= operation.bytes;
     operation.isAbandoned = true;
     operation.call.onFailed(reason instanceof Error ? reason : unsupported(operation.call.values, reason));
@@ -465,14 +472,14 @@ export class Proposer {
     const support = code === "group-offline" && cause === undefined ? operation.call.support?.(true) : undefined;
     if (operation.number === 0 && typeof support === "object") return this.#refuse(operation, support);
     operation.isAbandoned = true;
-    if (this.#waiting.delete(operation)) {
+    if (this.#stopWaiting(operation)) {
       this.#bytes -= operation.bytes;
       const { values } = operation.call;
       const path = cause === undefined ? this.#route?.noRoomAt : undefined;
       if (code === "closed") operation.call.onFailed(closedBeforeSending(cause));
       else if (path !== undefined) operation.call.onFailed(storageFull(values, path));
       else operation.call.onFailed(noLeaderBeforeDeadline(values, this.#offline(), cause));
-    } else if (this.#sent.has(operation.number)) {
+    } else if (this.#sent.get(operation.number) !== undefined) {
       const offline = code === "group-offline" ? this.#offline() : undefined;
       operation.call.onFailed(outcomeUnknown(this.#receipt(operation), operation.call.values, cause, offline));
     }
