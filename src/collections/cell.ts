@@ -7,6 +7,7 @@ import type { LeaseOptions, Lifetime, ValueOptions, WriteOptions, Written } from
 import { writeMethods } from "./read-only.ts";
 import { KIND } from "./state/index.ts";
 import { Values } from "./values.ts";
+import { NO_OPTIONS } from "./writes.ts";
 
 /** A single replicated value. */
 export interface Cell<V, In = V> {
@@ -93,7 +94,7 @@ class OnceView<V, In> implements Once<V, In> {
     return this.values.decode(stored.value);
   }
 
-  set(value: In, options: LeaseOptions = {}): Written {
+  set(value: In, options: LeaseOptions = NO_OPTIONS): Written {
     return this.entries.putOnce(ONLY, value, options);
   }
 }
@@ -113,15 +114,18 @@ class CellView<V, In> extends OnceView<V, In> implements Cell<V, In> {
     return { value: this.values.decode(value), position, expiresInMs: this.#leftMs(lifetime) };
   }
 
-  override set(value: In, options: WriteOptions & Lifetime = {}): Written {
+  override set(value: In, options: WriteOptions & Lifetime = NO_OPTIONS): Written {
     return this.entries.put(ONLY, value, options);
   }
 
-  delete(options: WriteOptions = {}): Written {
+  delete(options: WriteOptions = NO_OPTIONS): Written {
     return this.entries.delete(ONLY, options);
   }
 
-  update<R extends In | undefined>(next: (now: V | undefined) => R, options: WriteOptions & Lifetime = {}): Written<R> {
+  update<R extends In | undefined>(
+    next: (now: V | undefined) => R,
+    options: WriteOptions & Lifetime = NO_OPTIONS,
+  ): Written<R> {
     return this.entries.update(ONLY, next, options);
   }
 

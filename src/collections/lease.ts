@@ -17,16 +17,25 @@ export interface Lease extends AsyncDisposable {
   release(): Promise<void>;
 }
 
-/** The condition that the group checks for a write that requires the lease. */
-const NOTES = new WeakMap<Lease, LeaseNote>();
+/** What every lease carries for the writes that require it. Private fields cost much less than a `WeakMap`, and the application cannot forge them either. */
+export class LeaseProof {
+  readonly #note: LeaseNote;
+  /** The member that acquired the lease. Claims are numbered per member, so a lease could match an unrelated claim elsewhere. */
+  #owner: object | undefined;
 
-export function registerLease(lease: Lease, note: LeaseNote): void {
-  NOTES.set(lease, note);
-}
+  /** @param note - the condition that the group checks */
+  constructor(note: LeaseNote) {
+    this.#note = note;
+  }
 
-/** @throws `bad-option` if the value did not come from a lock */
-export function noteOfLease(lease: Lease): LeaseNote {
-  const note = typeof lease === "object" && lease !== null ? NOTES.get(lease) : undefined;
-  if (note === undefined) throw badOption("lease", "must be the lease of a lock: write `locks.run(key, (lease) => …)`");
-  return note;
+  static setOwner(lease: LeaseProof, owner: object): void {
+    lease.#owner = owner;
+  }
+
+  /** @throws `bad-option` if the value did not come from a lock */
+  static of(lease: unknown): { readonly note: LeaseNote; readonly owner: object | undefined } {
+    if (typeof lease === "object" && lease !== null && #note in lease)
+      return { note: lease.#note, owner: lease.#owner };
+    throw badOption("lease", "must be the lease of a lock: write `locks.run(key, (lease) => …)`");
+  }
 }

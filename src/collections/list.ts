@@ -24,6 +24,7 @@ import {
   DEADLINE,
   LEASED,
   type Method,
+  NO_OPTIONS,
   OR_FALSE,
   write,
 } from "./writes.ts";
@@ -152,7 +153,7 @@ class ListView<V, In> implements ReplicatedList<V, In> {
     for (const { value } of this.#list?.sequence ?? []) yield this.#parts.values.decode(value);
   }
 
-  push(value: In, options: LeaseOptions = {}): Written<number> {
+  push(value: In, options: LeaseOptions = NO_OPTIONS): Written<number> {
     return write(this.#access, METHOD.push, options, () => ({
       operation: this.#push(value),
       values: [value],
@@ -160,17 +161,17 @@ class ListView<V, In> implements ReplicatedList<V, In> {
     }));
   }
 
-  pushMany(values: Iterable<In> | AsyncIterable<In>, options: LeaseOptions = {}): Written<number> {
+  pushMany(values: Iterable<In> | AsyncIterable<In>, options: LeaseOptions = NO_OPTIONS): Written<number> {
     const prepare = () => (value: In) => this.#push(value);
     const lengthOf = (answer: WriteAnswer): number => (answer === true ? this.length : Number(answer));
     return sendMany(this.#access, METHOD.pushMany, values, options, prepare, lengthOf);
   }
 
-  pop(options: LeaseOptions = {}): Written<V | undefined> {
+  pop(options: LeaseOptions = NO_OPTIONS): Written<V | undefined> {
     return this.#take(false, options);
   }
 
-  shift(options: LeaseOptions = {}): Written<V | undefined> {
+  shift(options: LeaseOptions = NO_OPTIONS): Written<V | undefined> {
     return this.#take(true, options);
   }
 
@@ -185,7 +186,7 @@ class ListView<V, In> implements ReplicatedList<V, In> {
     start: number,
     deleteCount: number,
     values: readonly In[] = [],
-    options: WriteOptions = {},
+    options: WriteOptions = NO_OPTIONS,
   ): Written<readonly V[] | false> {
     return write(this.#access, METHOD.splice, options, () => {
       const { name, values: codec, lengthMax } = this.#parts;

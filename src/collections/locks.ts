@@ -10,7 +10,7 @@ import type { HeldLease, LockRequest } from "./member/claim.ts";
 import { type KeyOptions, leaseMsOf } from "./options.ts";
 import { writeMethods } from "./read-only.ts";
 import { KIND, type LockCollection } from "./state/index.ts";
-import { checkOptions, type Method, ownedBy } from "./writes.ts";
+import { checkOptions, type Method, NO_OPTIONS, ownedBy } from "./writes.ts";
 
 /**
  * Distributed locks, one per key. A lock is created when it is acquired, and leaves no state behind after its release.
@@ -90,14 +90,14 @@ class LocksView<K extends Key> implements Locks<K> {
     return Array.from(locks?.holders(checked) ?? [], ({ peer }) => peer);
   }
 
-  acquire(key: K, options: Wait & Options<{ leaseMs: number }> = {}): Promise<Lease> {
+  acquire(key: K, options: Wait & Options<{ leaseMs: number }> = NO_OPTIONS): Promise<Lease> {
     this.#access.assertAlone("acquire");
     const work = async (): Promise<Lease> =>
       ownedBy(this.#access, await this.#access.leases.acquire(this.#request(key, options, METHOD.acquire), options));
     return allowUnhandled(work(), options?.signal);
   }
 
-  tryAcquire(key: K, options: Deadline & Options<{ leaseMs: number }> = {}): Promise<Lease | undefined> {
+  tryAcquire(key: K, options: Deadline & Options<{ leaseMs: number }> = NO_OPTIONS): Promise<Lease | undefined> {
     this.#access.assertAlone("tryAcquire");
     const work = async (): Promise<Lease | undefined> =>
       ownedBy(
@@ -110,7 +110,7 @@ class LocksView<K extends Key> implements Locks<K> {
   run<R>(
     key: K,
     work: (lease: Lease) => R | Promise<R>,
-    options: Wait & Options<{ leaseMs: number }> = {},
+    options: Wait & Options<{ leaseMs: number }> = NO_OPTIONS,
   ): Promise<R> {
     this.#access.assertAlone("run");
     const run = async (): Promise<R> => {

@@ -20,7 +20,17 @@ import {
   type WriteAnswer,
 } from "./state/index.ts";
 import { Values } from "./values.ts";
-import { asBoolean, asNumber, CONDITIONAL, checkOptions, LEASED, type Method, OR_FALSE, write } from "./writes.ts";
+import {
+  asBoolean,
+  asNumber,
+  CONDITIONAL,
+  checkOptions,
+  LEASED,
+  type Method,
+  NO_OPTIONS,
+  OR_FALSE,
+  write,
+} from "./writes.ts";
 
 /** An item of a priority queue. */
 export type Ranked<K, V> = Readonly<{ key: K; value: V; priority: number }>;
@@ -157,7 +167,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
   }
 
   set(item: Ranked<K, In>, options?: Deadline): Written<Ranked<K, V> | undefined>;
-  set(item: Ranked<K, In>, options: WriteOptions = {}): Written<Ranked<K, V> | undefined | false> {
+  set(item: Ranked<K, In>, options: WriteOptions = NO_OPTIONS): Written<Ranked<K, V> | undefined | false> {
     return write(this.#access, METHOD.set, options, () => {
       if (typeof item !== "object" || item === null) {
         throw badOption("item", `must have \`key\`, \`priority\` and \`value\`, got ${kindOf(item)}`);
@@ -173,7 +183,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
     });
   }
 
-  update(key: K, change: Options<{ priority: number; value: In }>, options: WriteOptions = {}): Written {
+  update(key: K, change: Options<{ priority: number; value: In }>, options: WriteOptions = NO_OPTIONS): Written {
     return write(this.#access, METHOD.update, options, () => {
       const checked = this.#checked(key);
       checkFields(change, "change", ["priority", "value"]);
@@ -184,7 +194,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
     });
   }
 
-  delete(key: K, options: WriteOptions = {}): Written {
+  delete(key: K, options: WriteOptions = NO_OPTIONS): Written {
     return write(this.#access, METHOD.delete, options, () => ({
       operation: unrankKey(this.#parts.name, this.#checked(key)),
       resultOf: asBoolean,
@@ -192,18 +202,18 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
     }));
   }
 
-  deleteRange(range: Range, options: LeaseOptions = {}): Written<number> {
+  deleteRange(range: Range, options: LeaseOptions = NO_OPTIONS): Written<number> {
     return write(this.#access, METHOD.deleteRange, options, () => {
       const { from, below } = boundsOf(range, ["from", "below"]);
       return { operation: unrankKeys(this.#parts.name, from, below), resultOf: asNumber };
     });
   }
 
-  takeMin(options: LeaseOptions = {}): Written<Ranked<K, V> | undefined> {
+  takeMin(options: LeaseOptions = NO_OPTIONS): Written<Ranked<K, V> | undefined> {
     return this.#take(true, options);
   }
 
-  takeMax(options: LeaseOptions = {}): Written<Ranked<K, V> | undefined> {
+  takeMax(options: LeaseOptions = NO_OPTIONS): Written<Ranked<K, V> | undefined> {
     return this.#take(false, options);
   }
 

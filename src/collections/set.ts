@@ -6,6 +6,7 @@ import type { KeyOptions, LeaseOptions, Lifetime, WatchOptions, WriteOptions, Wr
 import { writeMethods } from "./read-only.ts";
 import { KIND } from "./state/index.ts";
 import { Values } from "./values.ts";
+import { NO_OPTIONS } from "./writes.ts";
 
 /** A key that was added to a set or removed from it. `isAfterGap` marks the first event after changes were merged or dropped. */
 export type SetChange<K> = Readonly<
@@ -72,19 +73,19 @@ class SetView<K extends Key> implements ReplicatedSet<K> {
     return this.keys();
   }
 
-  add(key: K, options: WriteOptions & Lifetime = {}): Written {
+  add(key: K, options: WriteOptions & Lifetime = NO_OPTIONS): Written {
     return this.#entries.put(key, null, options);
   }
 
-  addMany(keys: Iterable<K> | AsyncIterable<K>, options: LeaseOptions & Lifetime = {}): Written<void> {
+  addMany(keys: Iterable<K> | AsyncIterable<K>, options: LeaseOptions & Lifetime = NO_OPTIONS): Written<void> {
     return this.#entries.putMany(keys, options, (key) => [key, null]);
   }
 
-  delete(key: K, options: WriteOptions = {}): Written {
+  delete(key: K, options: WriteOptions = NO_OPTIONS): Written {
     return this.#entries.delete(key, options);
   }
 
-  clear(options: LeaseOptions = {}): Written<void> {
+  clear(options: LeaseOptions = NO_OPTIONS): Written<void> {
     return this.#entries.clear(options);
   }
 

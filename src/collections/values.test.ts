@@ -1,6 +1,8 @@
 import { equal, throws } from "node:assert/strict";
 import { test } from "node:test";
-import { Values } from "./values.ts";
+import fc from "../../test/property.ts";
+import { decodeMessagePack, encodeMessagePackText } from "../wire/index.ts";
+import { bytesOf, smallIntegerIn, textOfValue, Values } from "./values.ts";
 
 const values = new Values<unknown, unknown>("texts", undefined, undefined);
 
@@ -19,4 +21,32 @@ test("a stored text of another length than it says is refused, as any broken val
   for (const broken of [stored.slice(0, -1), `${stored}a`, stored.slice(0, 1), ""]) {
     throws(() => values.decode(broken), `${broken.length} of ${stored.length} bytes`);
   }
+});
+
+test("the fast paths write and read what the codec does", () => {
+  const edges = [0x20, 0x80, 0x100, 0x10000, 2 ** 31, 2 ** 32].flatMap((edge) => [edge - 1, edge, -edge]);
+  const lengths = [0, 0x1f, 0x20, 0xff, 0x100, 0xffff, 0x10000];
+  const texts = ["a", "é", "\ud800", "\ufeff"].flatMap((one) =>
+    lengths.map((length) => [one.repeat(length)] as [string]),
+  );
+  const arbitrary = fc.oneof(fc.nat(2 ** 33), fc.double(), fc.string(), fc.string({ unit: "binary" }));
+  const isSame = (value: unknown) => {
+    const stored = encodeMessagePackText(value, 2);
+    equal(textOfValue(value), stored);
+    equal(values.decode(stored), value);
+  };
+  fc.assert(fc.property<[unknown]>(arbitrary, isSame), {
+    examples: [[-0], ...edges.map((edge) => [edge] as [number]), ...texts],
+  });
+});
+
+test("any bytes that pass for a small integer mean the same to the codec", () => {
+  for (let tag = 0; tag < 0x100; tag++) {
+    for (const rest of ["", "\0", "\xff", "\0\x01", "\x01\x02\x03", "\xff\xfe\xfd\xfc", "\0\0\xff\xff", "\0\0\0\0\0"]) {
+      const stored = String.fromCharCode(tag) + rest;
+      const number = smallIntegerIn(stored);
+      if (number !== undefined) equal(decodeMessagePack(bytesOf(stored), 2), number);
+    }
+  }
+  equal(smallIntegerIn("\xcd\x01\x02"), 258);
 });

@@ -1,7 +1,7 @@
 import { badOption, checkCallOptions, kindOf, type Options } from "../env/index.ts";
 import type { Deadline } from "../groups/index.ts";
 import type { Key } from "./keys.ts";
-import { type Lease, noteOfLease } from "./lease.ts";
+import { type Lease, LeaseProof } from "./lease.ts";
 import type { Access, Request } from "./member/access.ts";
 import type { WriteOptions, Written } from "./options.ts";
 import type { Note, Operation } from "./state/index.ts";
@@ -27,6 +27,9 @@ export const ALL_OPTIONS = [...CONDITIONAL, ...LIFETIME];
 /** The `spelling` of maps, sets and cells. */
 export const KEYED_SPELLING = [...CONDITIONAL, "ttlMs", "leaseMs"];
 
+/** The default for the options of frequent calls. It needs no validation. */
+export const NO_OPTIONS = Object.freeze({});
+
 /** An option works, is rejected because only other methods take it, or is logged as unknown. @throws `bad-option` */
 export function checkOptions(access: Access, method: Method, options: unknown): void {
   const { name, takes, tolerates, spelling } = method;
@@ -39,6 +42,7 @@ export function checkOptions(access: Access, method: Method, options: unknown): 
     access.logIgnored(name, "options");
     return;
   }
+  if (options === NO_OPTIONS) return;
   const fields = Object.keys(options);
   checkCallOptions(options, spelling ?? fields);
   for (const field of fields) {
@@ -98,8 +102,9 @@ export function computedRequestOf<R>(
       checkOptions(access, method, options);
       compute = prepare();
     }
+    // Each attempt builds a new request, so it is completed in place. A spread would take several microseconds.
     const request = compute();
-    return { ...request, isComputed: true, history: request.notes?.length ? access.history : undefined };
+    return Object.assign(request, { isComputed: true, history: request.notes?.length ? access.history : undefined });
   };
 }
 
@@ -134,19 +139,16 @@ export function ifPositionOf({ ifPosition }: WriteOptions): number | undefined {
   throw badOption("ifPosition", `must be the \`position\` of an entry, or 0, got ${kindOf(ifPosition)}`);
 }
 
-/** The member that acquired each lease. Claims are numbered per member, so a lease could match an unrelated claim elsewhere. */
-const OWNERS = new WeakMap<Lease, object>();
-
-export function ownedBy<L extends Lease | undefined>(access: Access, lease: L): L {
-  if (lease !== undefined) OWNERS.set(lease, access.owner);
+export function ownedBy<L extends LeaseProof | undefined>(access: Access, lease: L): L {
+  if (lease !== undefined) LeaseProof.setOwner(lease, access.owner);
   return lease;
 }
 
 /** @throws `bad-option` */
 export function leaseNotesOf(access: Access, { lease }: Options<{ lease: Lease }>): readonly Note[] {
   if (lease === undefined) return NO_NOTES;
-  const note = noteOfLease(lease);
-  if (OWNERS.get(lease) === access.owner) return [note];
+  const { note, owner } = LeaseProof.of(lease);
+  if (owner === access.owner) return [note];
   if (lease.isHeld) throw badOption("lease", "belongs to another group or node: use a lock of this group and node");
   // It may date from before this node rejoined the group, so it counts as lost. No claim has the number 0.
   return [{ type: "lease", collection: note.collection, key: 0, position: note.position, number: 0 }];

@@ -1,17 +1,19 @@
+import { LinkedList, type ListNode } from "../../env/index.ts";
 import type { Key } from "../keys.ts";
 import { OPERATION_TYPES } from "../state/index.ts";
 import type { Request } from "./access.ts";
 
 type Open = Pick<Request<unknown>, "operations" | "orderedAt">;
+export type OpenWrite = ListNode<Open>;
 
 /** The calls of this process that have no result yet, and that its replica may therefore not show. */
 export class OpenWrites {
-  readonly #all = new Set<Open>();
+  readonly #all = new LinkedList<Open>();
   /** The requests with `orderedAt` that no later write has overtaken. */
   readonly #ordered = new Set<Open>();
 
-  add(request: Open): void {
-    this.#all.add(request);
+  /** @returns the argument for `delete` */
+  add(request: Open): OpenWrite {
     if (request.orderedAt !== undefined) this.#ordered.add(request);
     else if (this.#ordered.size > 0) {
       for (const earlier of this.#ordered) {
@@ -19,11 +21,12 @@ export class OpenWrites {
         if (writes(request, collection, key)) this.#ordered.delete(earlier);
       }
     }
+    return this.#all.push(request);
   }
 
-  delete(request: Open): void {
-    this.#all.delete(request);
-    if (request.orderedAt !== undefined) this.#ordered.delete(request);
+  delete(open: OpenWrite): void {
+    this.#all.remove(open);
+    if (open.item.orderedAt !== undefined) this.#ordered.delete(open.item);
   }
 
   isOvertaken(request: Open): boolean {
@@ -31,8 +34,7 @@ export class OpenWrites {
   }
 
   isWriting(collection: string, key: Key): boolean {
-    for (const request of this.#all) if (writes(request, collection, key)) return true;
-    return false;
+    return this.#all.some((request) => writes(request, collection, key));
   }
 }
 

@@ -7,7 +7,7 @@ import {
   type Positioned,
 } from "../../groups/index.ts";
 import { commandTracer } from "../../tracing/index.ts";
-import { KEYED_KINDS, KIND, type Put } from "../state/index.ts";
+import { KEYED_KINDS, KIND, type Note, type Put } from "../state/index.ts";
 import { encodedBytesMax } from "../writes.ts";
 import type { Access, Request } from "./access.ts";
 
@@ -138,11 +138,17 @@ export class VersionGate {
 const NOT_AGREED: NoLeaderReason = { state: "online", reason: "the group has not agreed on its version yet" };
 
 /** Whether the effect or the result of a write depends on the entry at its key. That of a plain `set` does not. */
-export function findsEntry({ operations, notes = [] }: Pick<Request<unknown>, "operations" | "notes">): boolean {
-  const isBlind = notes.every(({ type }) => type === "lease");
-  return operations.some(
-    (one) => KEYED_KINDS.includes(one.kind) && "key" in one && !(isBlind && "value" in one && one.kind !== KIND.set),
-  );
+export function findsEntry({ operations, notes }: Pick<Request<unknown>, "operations" | "notes">): boolean {
+  const isBlind = notes === undefined || notes.every(isLeaseNote);
+  for (const one of operations) {
+    const isPlainPut = isBlind && "value" in one && one.kind !== KIND.set;
+    if (!isPlainPut && KEYED_KINDS.includes(one.kind) && "key" in one) return true;
+  }
+  return false;
+}
+
+function isLeaseNote({ type }: Note): boolean {
+  return type === "lease";
 }
 
 /** Sending such a write fails immediately, which is what its caller needs to see. */

@@ -89,7 +89,7 @@ export class Answers {
     for (; start < calls.length && (calls[start] as number) <= settled; start++) {
       const call = calls[start] as number;
       const outcome = this.#outcomes[start] as KeptOutcome;
-      if (doubtful.includes(call)) this.#doubtful.set(call, outcome);
+      if (doubtful.length > 0 && doubtful.includes(call)) this.#doubtful.set(call, outcome);
       else if (typeof outcome !== "number") this.#grow(-bytesOf(outcome));
       this.#outcomes[start] = 0;
     }

@@ -30,6 +30,8 @@ export class Clients {
   readonly #clients = new Map<number, Client>();
   /** The memory of the values that are kept for all clients. */
   #keptBytes = 0;
+  /** The sender of the last command, which nearly always sent the next one too. */
+  #latest: Client | undefined;
 
   get size(): number {
     return this.#clients.size;
@@ -44,8 +46,9 @@ export class Clients {
 
   /** Records a client's activity, and drops the answers that it has received. @returns undefined for an unknown client */
   hear({ client: id, settled, doubtful }: Write, timeMs: number): Client | undefined {
-    const client = this.#clients.get(id);
+    const client = this.#latest?.id === id ? this.#latest : this.#clients.get(id);
     if (client === undefined) return undefined;
+    this.#latest = client;
     client.heardMs = timeMs;
     client.answers.settle(settled, doubtful);
     return client;
@@ -56,6 +59,7 @@ export class Clients {
       this.#keptBytes += bytes;
     });
     this.#clients.set(id, client);
+    this.#latest = client;
     return client;
   }
 
@@ -84,5 +88,6 @@ export class Clients {
   remove(id: number): void {
     this.#keptBytes -= this.#clients.get(id)?.answers.bytes ?? 0;
     this.#clients.delete(id);
+    this.#latest = undefined;
   }
 }

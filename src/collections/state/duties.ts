@@ -52,7 +52,7 @@ const expireType = operationType<Expire>({
   isDuty: true,
   keyOf: ({ key }) => key,
   write: (writer, { key }) => writeKey(writer, key),
-  read: (reader, common) => ({ ...common, code: 60, key: readKey(reader) }),
+  read: (reader, { kind, collection }) => ({ code: 60, kind, collection, key: readKey(reader) }),
   apply(store, { collection, key }) {
     store.removeDue(collection, key);
     return true;
@@ -66,7 +66,7 @@ const forget = operationType<ForgetClient>({
   isDuty: true,
   keyOf: () => undefined,
   write: (writer, { id }) => void writer.varint(id),
-  read: (reader, common) => ({ ...common, code: 61, id: reader.varint() }),
+  read: (reader, { kind, collection }) => ({ code: 61, kind, collection, id: reader.varint() }),
   apply(store, { id }) {
     store.forget(id);
     return true;
@@ -80,9 +80,10 @@ const bound = operationType<SetBound>({
   isDuty: true,
   keyOf: () => undefined,
   write: (writer, { peer, bytesMax = 0 }) => void writer.id(peer).varint(bytesMax),
-  read: (reader, common) => ({
-    ...common,
+  read: (reader, { kind, collection }) => ({
     code: 62,
+    kind,
+    collection,
     peer: reader.id() as PeerId,
     bytesMax: reader.varint() || undefined,
   }),
@@ -99,7 +100,13 @@ const stay = operationType<Stay>({
   isDuty: true,
   keyOf: () => undefined,
   write: (writer, { number, waitMs }) => void writer.varint(number).varint(waitMs),
-  read: (reader, common) => ({ ...common, code: 63, number: reader.varint(), waitMs: reader.varint() }),
+  read: (reader, { kind, collection }) => ({
+    code: 63,
+    kind,
+    collection,
+    number: reader.varint(),
+    waitMs: reader.varint(),
+  }),
   apply(store, { number, waitMs }) {
     store.stay(number, waitMs);
     return true;

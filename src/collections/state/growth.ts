@@ -3,7 +3,7 @@ import type { Operation } from "./command.ts";
 import { KIND } from "./kind-codes.ts";
 import { KINDS } from "./kinds.ts";
 import { LayeredStore } from "./layered-store.ts";
-import { addedBytesMax, collectionBytes } from "./memory.ts";
+import { addedBytesMax } from "./memory.ts";
 import type { Store } from "./store.ts";
 import type { OperationTypes } from "./write.ts";
 
@@ -26,7 +26,7 @@ function growthMax(types: OperationTypes, operations: readonly Operation[]): num
   for (const operation of operations) {
     if (types.of(operation).growthOf === undefined) continue;
     const { collection, kind } = operation;
-    if (collection !== previous?.collection) bytes += collectionBytes(collection, KINDS[kind], 2);
+    if (collection !== previous?.collection) bytes += KINDS[kind].emptyBytes + 2 * collection.length;
     bytes += addedBytesMax(operation, KINDS[kind]);
     previous = operation;
   }

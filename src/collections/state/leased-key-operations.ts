@@ -45,7 +45,7 @@ const end = operationType<EndKey>({
   isEnding: true,
   keyOf: ({ key }) => key,
   write: (writer, { key }) => writeKey(writer, key),
-  read: (reader, common) => ({ ...common, code: 32, key: readKey(reader) }),
+  read: (reader, { kind, collection }) => ({ code: 32, kind, collection, key: readKey(reader) }),
   apply(store, { collection: name, key }) {
     const collection = store.find(name);
     if (!(collection instanceof KeyedCollection)) return false;
@@ -67,9 +67,10 @@ const again = operationType<PutAgain>({
     writeKey(writer, key);
     writer.varint(leaseMs).latin1(value);
   },
-  read: (reader, common) => ({
-    ...common,
-    code: common.code as PutAgain["code"],
+  read: (reader, { code, kind, collection }) => ({
+    code: code as PutAgain["code"],
+    kind,
+    collection,
     key: readKey(reader),
     leaseMs: reader.varint(LIFETIME_MS_MAX),
     value: reader.latin1(LIMITS.commandBytesMax),

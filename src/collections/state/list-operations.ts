@@ -56,9 +56,10 @@ const push = operationType<Push>({
   kinds: [KIND.list],
   keyOf: () => undefined,
   write: (writer, { lengthMax, value }) => void writer.varint(lengthMax).latin1(value),
-  read: (reader, common) => ({
-    ...common,
+  read: (reader, { kind, collection }) => ({
     code: 10,
+    kind,
+    collection,
     lengthMax: reader.varint(),
     value: reader.latin1(LIMITS.commandBytesMax),
   }),
@@ -77,7 +78,7 @@ const take = operationType<TakeItem>({
   kinds: [KIND.list],
   keyOf: () => undefined,
   write: (writer, { isFirst }) => void writer.bool(isFirst),
-  read: (reader, common) => ({ ...common, code: 11, isFirst: reader.bool() }),
+  read: (reader, { kind, collection }) => ({ code: 11, kind, collection, isFirst: reader.bool() }),
   apply(store, { collection: name, isFirst }) {
     const list = store.find(name) as ListCollection | undefined;
     return list && replace(store, list, isFirst ? 0 : list.size - 1, 1, [])[0]?.value;
@@ -97,12 +98,12 @@ const splice = operationType<Splice>({
       .varint(deleteCount);
     writeValues(writer, values);
   },
-  read(reader, common) {
+  read(reader, { kind, collection }) {
     const lengthMax = reader.varint();
     const isFromEnd = reader.bool();
     const distance = reader.varint();
     const start = isFromEnd ? 0 - distance : distance;
-    return { ...common, code: 12, lengthMax, start, deleteCount: reader.varint(), values: readValues(reader) };
+    return { code: 12, kind, collection, lengthMax, start, deleteCount: reader.varint(), values: readValues(reader) };
   },
   growthOf: (store, operation) => growthOf(store, operation, operation.values),
   apply(store, { collection: name, kind, lengthMax, start, deleteCount, values }) {

@@ -201,7 +201,8 @@ export class LockCollection implements Collection {
         this.#end(store, lock, claim, true);
         continue;
       }
-      const after = { ...claim, token: store.position };
+      const { client, number, peer, leaseMs } = claim;
+      const after = { client, number, peer, leaseMs, permits: claim.permits, token: store.position };
       const id = idOf(claim);
       lock.waiters.delete(id);
       store.lockWaiters--;
@@ -245,8 +246,12 @@ function newLock(key: Key): Lock {
   return { key, holders: new Map(), waiters: new Map(), changedAt: 0, sweptAt: 0 };
 }
 
+let latest = { client: 0, prefix: "0/" };
+
 function idOf({ client, number }: Pick<LockClaim, "client" | "number">): string {
-  return `${client}/${number}`;
+  // Formatting a 48-bit number is slow, and a command names the same client several times.
+  if (client !== latest.client) latest = { client, prefix: `${client}/` };
+  return latest.prefix + number;
 }
 
 function isSilent({ clients, timeMs }: Store, { client, leaseMs }: LockClaim): boolean {

@@ -1,6 +1,7 @@
 import { type Key, keySize } from "../keys.ts";
 import type { CollectionFactory } from "./collection.ts";
 import type { Operation } from "./command.ts";
+import type { StoredEntry } from "./stored-entry.ts";
 
 // What counts toward `maxBytes`. All members must count alike, so a figure changes only with the version of the state machine. Those of version 2 were
 // measured on Node 20, and test/collections/memory.long.test.ts compares them with the heap.
@@ -22,6 +23,11 @@ interface Sized {
 export function entryBytes({ key, value, lifetime }: Sized & { readonly lifetime: unknown }, version: number): number {
   if (version >= 2) return ENTRY_BYTES + keyBytes(key, version) + value.length;
   return VERSION_1.entryBytes + keySize(key) + value.length + (lifetime === undefined ? 0 : VERSION_1.lifetimeBytes);
+}
+
+/** What replacing an entry adds. The key is the same, so it need not be measured. */
+export function replacedBytes(before: StoredEntry, after: StoredEntry, version: number): number {
+  return version >= 2 ? after.value.length - before.value.length : entryBytes(after, 1) - entryBytes(before, 1);
 }
 
 export function itemBytes(value: string): number {

@@ -17,7 +17,7 @@ export interface OperationType<O extends Operation = Operation> {
   readonly kinds: readonly Kind[];
   /** Encodes the fields that are specific to this type. */
   write(writer: ByteWriter, operation: O): void;
-  /** @throws DecodeError */
+  /** Copy the common fields one by one: spreading them would double the cost of a small command. @throws DecodeError */
   read(reader: ByteReader, common: Operation): O;
   /** The key that it changes. Undefined: it may change any. */
   keyOf(operation: O): Key | undefined;

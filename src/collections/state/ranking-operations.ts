@@ -78,9 +78,10 @@ const rank = operationType<Rank>({
     writeKey(writer, key);
     writer.latin1(value).float64(priority).varint(sizeMax);
   },
-  read: (reader, common) => ({
-    ...common,
+  read: (reader, { kind, collection }) => ({
     code: 20,
+    kind,
+    collection,
     key: readKey(reader),
     value: reader.latin1(LIMITS.commandBytesMax),
     priority: readPriority(reader),
@@ -118,11 +119,11 @@ const rerank = operationType<Rerank>({
     if (value !== undefined) writer.latin1(value);
     if (priority !== undefined) writer.float64(priority);
   },
-  read(reader, common) {
+  read(reader, { kind, collection }) {
     const key = readKey(reader);
     const [hasValue, hasPriority] = [reader.bool(), reader.bool()];
     const value = hasValue ? reader.latin1(LIMITS.commandBytesMax) : undefined;
-    return { ...common, code: 21, key, value, priority: hasPriority ? readPriority(reader) : undefined };
+    return { code: 21, kind, collection, key, value, priority: hasPriority ? readPriority(reader) : undefined };
   },
   growthOf(store, { collection, key, value }) {
     const known = rankingIn(store, collection)?.get(key);
@@ -143,7 +144,7 @@ const unrank = operationType<Unrank>({
   code: 22,
   keyOf: ({ key }) => key,
   write: (writer, { key }) => writeKey(writer, key),
-  read: (reader, common) => ({ ...common, code: 22, key: readKey(reader) }),
+  read: (reader, { kind, collection }) => ({ code: 22, kind, collection, key: readKey(reader) }),
   apply(store, { collection: name, key }) {
     const ranking = rankingIn(store, name);
     const known = ranking?.get(key);
@@ -158,7 +159,13 @@ const unrankRange = operationType<UnrankRange>({
   code: 23,
   keyOf: () => undefined,
   write: (writer, { from, below }) => void writer.float64(from).float64(below),
-  read: (reader, common) => ({ ...common, code: 23, from: readBound(reader), below: readBound(reader) }),
+  read: (reader, { kind, collection }) => ({
+    code: 23,
+    kind,
+    collection,
+    from: readBound(reader),
+    below: readBound(reader),
+  }),
   apply(store, { collection: name, from, below }) {
     const ranking = rankingIn(store, name);
     let count = 0;
@@ -176,7 +183,7 @@ const take = operationType<TakeRanked>({
   keyOf: () => undefined,
   dependsOnOrder: () => true,
   write: (writer, { isLowest }) => void writer.bool(isLowest),
-  read: (reader, common) => ({ ...common, code: 24, isLowest: reader.bool() }),
+  read: (reader, { kind, collection }) => ({ code: 24, kind, collection, isLowest: reader.bool() }),
   apply(store, { collection: name, isLowest }) {
     const ranking = rankingIn(store, name);
     const item = isLowest ? ranking?.min : ranking?.max;
