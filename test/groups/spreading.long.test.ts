@@ -3,6 +3,7 @@ import { THIS_CODE } from "../../src/groups/api/groups.ts";
 import { GROUP_FEATURE } from "../../src/groups/bonds/index.ts";
 import type { OpenOptions } from "../../src/groups/index.ts";
 import { hashBytes, Identity, type PeerId } from "../../src/identity/index.ts";
+import { defineService } from "../../src/services/index.ts";
 import { SimDisk } from "../../src/storage/index.ts";
 import { Counter, type Counters, counted, type NodeOptions, type Nodes, scenario } from "./nodes.ts";
 
@@ -141,6 +142,8 @@ scenario("a chosen leader stays until it loses the lead for another reason", asy
 
 scenario("a leader that a 0.2.0 member chose stays, but not one that it left behind at shutdown", async (nodes) => {
   const cluster = await Cluster.start(nodes, 4, { ada: BEFORE_SPREADING, cyd: { join: { leadership: "reluctant" } } });
+  // An abandoned call asks only once, so bob has to be ready.
+  await nodes.sleep(3_000);
   // The call is abandoned, because the code of this version would go on to tell bob that it was chosen.
   for (const at of [0, 1, 2]) {
     const abandon = new AbortController();
@@ -149,6 +152,7 @@ scenario("a leader that a 0.2.0 member chose stays, but not one that it left beh
     await call.catch(() => undefined);
   }
   await nodes.sleep(3_000);
+  deepEqual(cluster.loads, [1, 3, 0]);
   await cluster.restart("ada");
   deepEqual(cluster.loads, [0, 4, 0]);
   await nodes.sleep(SPREAD_MS);
@@ -179,6 +183,23 @@ scenario("neither a reluctant member nor one of version 0.2.0 is given a group",
   const cluster = await Cluster.start(nodes, 2, { bob: BEFORE_SPREADING, cyd: { join: { leadership: "reluctant" } } });
   await nodes.sleep(SPREAD_MS);
   equal(cluster.moves, 0);
+});
+
+scenario("a node that is finishing its calls before it closes is given no group", async (nodes) => {
+  const cluster = await Cluster.start(nodes, 3);
+  const Slow = defineService<undefined>("slow");
+  nodes.network("cyd").services.serve(Slow, () => nodes.sleep(5_500));
+  await nodes.sleep(28_500);
+  const call = nodes
+    .network("bob")
+    .services.connect(Slow)
+    .call(undefined)
+    .catch(() => undefined);
+  await nodes.sleep(500);
+  const closing = nodes.network("cyd").close();
+  await nodes.sleep(4_500);
+  deepEqual(cluster.loads, [2, 1, 0]);
+  await Promise.all([call, closing]);
 });
 
 scenario("a single group never moves", async (nodes) => {
