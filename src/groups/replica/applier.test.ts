@@ -41,6 +41,14 @@ test("a few large entries are applied over several event-loop ticks", () => {
   deepEqual(told, [2, 4, 6]);
 });
 
+test("large entries that are committed one by one in the same event-loop tick are spread over several", () => {
+  const { applier, replica, later } = setUp();
+  for (const entry of entries(6, 200_000)) applier.push([entry]);
+  equal(replica.index, 2);
+  for (const callback of later) callback();
+  equal(replica.index, 6);
+});
+
 test("a stopped applier applies nothing more, and reports no progress", () => {
   const { applier, replica, later, told } = setUp();
   applier.push(entries(10_000));
