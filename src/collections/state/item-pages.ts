@@ -11,7 +11,7 @@ export interface Page<V> {
   isShared: boolean;
   previous: Page<V> | undefined;
   next: Page<V> | undefined;
-  /** Set when the page is compacted, so that iterators can follow: its items are now in `page`, without holes, from index `at`. */
+  /** Set when the page is merged or cleared, so that iterators can follow: its items are now in `page`, without holes, from index `at`. */
   moved: { readonly page: Page<V>; readonly at: number } | undefined;
 }
 
@@ -67,6 +67,19 @@ export class ItemPages<V> {
     // Any two neighbors together hold more than a quarter of a page, which bounds the memory of holes.
     if (previous !== undefined && previous.size + page.size <= PAGE_ITEMS / 4) this.#merge(previous, page);
     else if (next !== undefined && page.size + next.size <= PAGE_ITEMS / 4) this.#merge(page, next);
+  }
+
+  clear(): void {
+    const old = this.#byId.splice(0);
+    this.#freeIds.length = 0;
+    const page = this.#create();
+    this.#first = page;
+    this.#last = page;
+    for (const one of old) {
+      if (one === undefined) continue;
+      one.items = [];
+      one.moved = { page, at: 0 };
+    }
   }
 
   /** The current items. Later changes do not show, and the result can be iterated repeatedly. */

@@ -94,6 +94,11 @@ test("a map that grows large and shrinks again behaves like a Map, also for open
     }
     twins.set("last");
     twins.check();
+    twins.open(10);
+    for (const map of [twins.map, twins.model]) map.clear();
+    equal(twins.map.get("last"), undefined);
+    twins.set("last");
+    twins.check();
     for (const [ours, theirs] of captures) ok(areSame(ours, theirs) && areSame(ours, theirs));
   });
   fc.assert(property, { numRuns: 2, endOnFailure: true });

@@ -59,6 +59,12 @@ export class KeyMap<V extends Keyed> implements ItemMap<Key, V> {
     return this.#small?.delete(textOfKey(key)) ?? (this.#large as LargeKeyMap<V>).delete(key);
   }
 
+  clear(): void {
+    this.#latestKey = undefined;
+    this.#latest = undefined;
+    (this.#small ?? this.#large)?.clear();
+  }
+
   *keys(): Generator<Key, void, void> {
     for (const { key } of this.values()) yield key;
   }
@@ -102,7 +108,7 @@ export class KeyMap<V extends Keyed> implements ItemMap<Key, V> {
 
 /** A map in which no change takes long, whatever its size. */
 class LargeKeyMap<V extends Keyed> {
-  readonly index = new SlotIndex();
+  index = new SlotIndex();
   readonly pages = new ItemPages<V>(({ key }, from, to) => this.index.move(hashOfText(textOfKey(key)), from, to));
   size = 0;
   /** The last lookup, so that a `set` or `delete` after a `get` needs no second one. */
@@ -129,6 +135,13 @@ class LargeKeyMap<V extends Keyed> {
     this.#slot = NO_SLOT;
     this.size--;
     return true;
+  }
+
+  clear(): void {
+    this.index = new SlotIndex();
+    this.pages.clear();
+    this.#slot = NO_SLOT;
+    this.size = 0;
   }
 
   #find(key: Key): number {

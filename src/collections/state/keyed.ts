@@ -41,6 +41,16 @@ export class KeyedCollection implements Collection {
     this.#evictionOrder?.replace(before, after);
   }
 
+  /** Removes all entries, and returns them. */
+  takeAll(): Iterable<StoredEntry> {
+    const { entries } = this;
+    const all = this.items();
+    if (entries instanceof KeyMap) entries.clear();
+    else for (const { key } of all) entries.delete(key);
+    this.#evictionOrder = undefined;
+    return all;
+  }
+
   positionOf(key: Key): number {
     return this.entries.get(key)?.position ?? 0;
   }

@@ -66,7 +66,7 @@ export function addedBytesMax(operation: Operation, { itemBytesMax }: Collection
 function keyBytes(key: Key, version: number): number {
   if (version < 2) return keySize(key);
   if (typeof key === "string") return textBytes(key);
-  // `KeyMap` keeps the digits next to the number.
+  // A small `KeyMap` keeps the digits next to the number.
   return typeof key === "number" ? 24 : 32 + Math.ceil(1.5 * `${key}`.length);
 }
 

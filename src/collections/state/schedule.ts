@@ -2,6 +2,8 @@ import { type Timed, TimedQueue } from "./timed-queue.ts";
 
 /** Stale items do not count toward `maxBytes`, so they are dropped once there are this many and they make up this share of all. */
 const STALE = { count: 1_024, share: 0.2 } as const;
+/** Items that a sweep checks for each command, and for each item that the command made stale. Checking all in one step would block the event loop. */
+const CHECKS = { perCommand: 2, perStale: 5 } as const;
 
 /**
  * Tracks what expires next, so that the leader can remove it. It is only an index, so its items are checked against the state.
@@ -11,13 +13,22 @@ const STALE = { count: 1_024, share: 0.2 } as const;
 export class Schedule {
   readonly #queue = new TimedQueue();
   #stale = 0;
+  /** Items that the current command made stale. */
+  #newlyStale = 0;
+  /** The current sweep has not checked the items before this index yet. */
+  #unchecked = 0;
   readonly #dueOf: (item: Timed) => number | undefined;
+  readonly #isLive = (item: Timed): boolean => this.#dueOf(item) !== undefined;
 
   /** @param dueOf - when the item's subject is due now, by the clock of this schedule. Undefined if it is gone */
   constructor(dueOf: (item: Timed) => number | undefined) {
     this.#dueOf = dueOf;
   }
 
+  /** The number of items, including stale ones. */
+  get size(): number {
+    return this.#queue.size;
+  }
   /** The time of the next check. Undefined if nothing expires. */
   get nextMs(): number | undefined {
     return this.#queue.firstMs;
@@ -30,13 +41,19 @@ export class Schedule {
   /** Called when the subject of an item is gone. */
   noteStale(): void {
     this.#stale++;
+    this.#newlyStale++;
   }
 
   /** Called after each command. */
   sweep(): void {
-    if (this.#stale < STALE.count || this.#stale < STALE.share * this.#queue.size) return;
-    this.#queue.retain((item) => this.#dueOf(item) !== undefined);
-    this.#stale = 0;
+    const count = CHECKS.perCommand + CHECKS.perStale * this.#newlyStale;
+    this.#newlyStale = 0;
+    if (this.#unchecked === 0) {
+      if (this.#stale < STALE.count || this.#stale < STALE.share * this.#queue.size) return;
+      this.#unchecked = this.#queue.size;
+      this.#stale = 0;
+    }
+    this.#unchecked = this.#queue.retain(this.#isLive, this.#unchecked, count);
   }
 
   /**

@@ -10,7 +10,7 @@ test("items leave by time and then by arrival, even after others were dropped", 
     subject: { timeMs: (key * 37) % 50 },
   }));
   for (const item of items) queue.push(item, item.subject.timeMs);
-  queue.retain(({ key }) => Number(key) % 3 > 0);
+  for (let end = queue.size; end > 0; ) end = queue.retain(({ key }) => Number(key) % 3 > 0, end, 7);
   deepEqual(
     Array.from({ length: queue.size }, () => queue.pop()),
     items.filter(({ key }) => key % 3 > 0).sort((a, b) => a.subject.timeMs - b.subject.timeMs),

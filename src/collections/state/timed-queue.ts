@@ -29,15 +29,12 @@ export class TimedQueue {
   }
 
   push({ collection, key, subject }: Timed, timeMs: number): void {
-    let at = this.#times.push(timeMs) - 1;
+    this.#times.push(timeMs);
     this.#arrivals.push(this.#pushed++);
     this.#collections.push(collection);
     this.#keys.push(key);
     this.#subjects.push(subject);
-    for (let parent = (at - 1) >> 1; at > 0 && this.#isBefore(at, parent); parent = (at - 1) >> 1) {
-      this.#swap(at, parent);
-      at = parent;
-    }
+    this.#rise(this.size - 1);
   }
 
   /** The queue must not be empty. */
@@ -45,21 +42,44 @@ export class TimedQueue {
     const first = this.#itemAt(0);
     this.#swap(0, this.size - 1);
     this.#truncate(this.size - 1);
-    this.#sink(0);
+    this.#sink(0, this.size);
     return first;
   }
 
-  /** Drops all other items, in linear time. */
-  retain(isWanted: (item: Timed) => boolean): void {
-    let size = 0;
-    for (let at = 0; at < this.size; at++) if (isWanted(this.#itemAt(at))) this.#swap(at, size++);
+  /**
+   * Checks up to `count` items before index `end`, the last one first, and drops those that are not wanted.
+   *
+   * @returns the `end` for the next call, or 0 once all items are checked
+   */
+  retain(isWanted: (item: Timed) => boolean, end: number, count: number): number {
+    let { size } = this;
+    let at = Math.min(end, size) - 1;
+    for (let left = count; left > 0 && at >= 0; left--) {
+      if (isWanted(this.#itemAt(at))) at--;
+      else if (at === --size) at--;
+      else {
+        this.#swap(at, size);
+        // If the last item rises, its parent takes this place and has not been checked yet.
+        if (this.#rise(at) === at) this.#sink(at--, size);
+      }
+    }
     this.#truncate(size);
-    for (let at = (size >> 1) - 1; at >= 0; at--) this.#sink(at);
+    return at + 1;
   }
 
-  #sink(from: number): void {
-    for (let at = from, left = 2 * at + 1; left < this.size; left = 2 * at + 1) {
-      const child = left + 1 < this.size && this.#isBefore(left + 1, left) ? left + 1 : left;
+  /** @returns the item's new index */
+  #rise(from: number): number {
+    let at = from;
+    for (let parent = (at - 1) >> 1; at > 0 && this.#isBefore(at, parent); parent = (at - 1) >> 1) {
+      this.#swap(at, parent);
+      at = parent;
+    }
+    return at;
+  }
+
+  #sink(from: number, size: number): void {
+    for (let at = from, left = 2 * at + 1; left < size; left = 2 * at + 1) {
+      const child = left + 1 < size && this.#isBefore(left + 1, left) ? left + 1 : left;
       if (this.#isBefore(at, child)) return;
       this.#swap(at, child);
       at = child;

@@ -1,0 +1,29 @@
+import { ok } from "node:assert/strict";
+import { test } from "node:test";
+import { Schedule } from "./schedule.ts";
+
+const KEYS = 8_000;
+
+test("replacing lifetimes checks a few items per command, and stale items stay a bounded share", () => {
+  const lifetimes: { dueMs: number }[] = [];
+  let checks = 0;
+  const schedule = new Schedule(({ key, subject }) => {
+    checks++;
+    const lifetime = lifetimes[key as number];
+    return lifetime === subject ? lifetime.dueMs : undefined;
+  });
+  let [checksMax, sizeMax] = [0, 0];
+  for (let command = 0; command < 4 * KEYS; command++) {
+    const key = (command * 7_919) % KEYS;
+    const subject = { dueMs: command + ((command * 31) % 5_000) };
+    if (lifetimes[key] !== undefined) schedule.noteStale();
+    lifetimes[key] = subject;
+    schedule.add({ collection: "map", key, subject });
+    checks = 0;
+    schedule.sweep();
+    checksMax = Math.max(checksMax, checks);
+    sizeMax = Math.max(sizeMax, schedule.size);
+  }
+  ok(checksMax <= 8, `${checksMax} checks`);
+  ok(sizeMax < 1.5 * KEYS, `${sizeMax} items`);
+});
