@@ -169,7 +169,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     const addresses = this.#ownAddresses();
     this.changeLocal({ addresses });
     whenAborted(this.signal, this.#gate.open(addresses));
-    this.#scope.every(OWN_ADDRESSES_MS, () => {
+    this.#scope.everyAligned(OWN_ADDRESSES_MS, () => {
       endpoint.refreshAddresses();
       this.checkOwnAddresses();
     });
@@ -183,7 +183,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       () => antiEntropyMsOf(settings, this.catalog.size),
       () => this.#compareWithOne(),
     );
-    this.#scope.every(settings.sweepMs, () => this.#sweep());
+    this.#scope.everyAligned(settings.sweepMs, () => this.#sweep());
   }
 
   /** Changes our own entry in one signed update. It is sent to all neighbours at the end of the tick. @throws `too-large` */

@@ -67,7 +67,7 @@ export { type Backoff, backoffMs, jitterMs } from "./waits/backoff.ts";
 export { ConditionWaits } from "./waits/condition-waits.ts";
 export { explainTimeout } from "./waits/explain-timeout.ts";
 export { OpenWaits } from "./waits/open-waits.ts";
-export { Scope } from "./waits/scope.ts";
+export { alignedDelayMs, Scope } from "./waits/scope.ts";
 export { SharedTimers } from "./waits/shared-timers.ts";
 export { BufferedSubscription, type EventBuffer, type Subscription, SubscriptionQueue } from "./waits/subscription.ts";
 export { tryWithin, withTimeout } from "./waits/timeout.ts";

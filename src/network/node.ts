@@ -305,7 +305,7 @@ export class Node {
     const { slot, dataDir } = this.#options;
     if (slot !== undefined && dataDir !== undefined) await markInUse(this.#scope, dataDir, this.clock.nowMs);
     this.#discovery.start();
-    this.#scope.every(1_000, () => this.#problems.sweep());
+    this.#scope.everyAligned(1_000, () => this.#problems.sweep());
     this.#rememberedVoters.start(this.#scope, this.#discovery.discovery);
     this.#operatorDesk?.open();
   }

@@ -63,7 +63,7 @@ export class OperatorDesk {
     // A named pipe would be open to all users on the host.
     if (process.platform === "win32") return;
     this.#look();
-    this.#timer = this.#o.scope.every(this.#o.lookEveryMs ?? LOOK_EVERY_MS, () => this.#look());
+    this.#timer = this.#o.scope.everyAligned(this.#o.lookEveryMs ?? LOOK_EVERY_MS, () => this.#look());
   }
 
   /** Aborts all responses immediately. Never throws. */

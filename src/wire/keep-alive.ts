@@ -1,4 +1,4 @@
-import { type Env, LIMITS, type Timer } from "../env/index.ts";
+import { alignedDelayMs, type Env, LIMITS, type Timer } from "../env/index.ts";
 import { FRAME_HEADER_BYTES } from "./frames.ts";
 
 /** After this many idle intervals, the peer is considered dead. */
@@ -74,7 +74,7 @@ export class KeepAlive {
     this.#lastSentBytes = this.#handlers.sentBytes();
     this.#lastLeftBytes = this.#handlers.leftBytes();
     this.#wasHeldUp = this.#handlers.hasBacklog();
-    this.#timer = this.#env.after(LIMITS.keepAliveIntervalMs, () => this.#tick());
+    this.#timer = this.#env.after(alignedDelayMs(this.#env.clock, LIMITS.keepAliveIntervalMs), () => this.#tick());
   }
 
   #tick(): void {

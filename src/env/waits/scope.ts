@@ -1,6 +1,6 @@
 import { setMaxListeners } from "node:events";
 import { assert } from "../assert.ts";
-import type { Env, Timer } from "../env.ts";
+import type { Clock, Env, Timer } from "../env.ts";
 import { badOption } from "../errors.ts";
 import { whenAnyAborted } from "./abort.ts";
 
@@ -57,10 +57,19 @@ export class Scope {
   /** Calls back every `intervalMs`, first after one interval. A late call delays those after it. */
   every(intervalMs: number, callback: () => void): Timer {
     assert(intervalMs > 0, "an interval is positive");
+    return this.#repeat(() => intervalMs, callback);
+  }
+
+  /** Like `every`, for routine checks: they run at multiples of the interval, so that one wake-up of an idle process serves them all. */
+  everyAligned(intervalMs: number, callback: () => void): Timer {
+    return this.#repeat(() => alignedDelayMs(this.#env.clock, intervalMs), callback);
+  }
+
+  #repeat(delayMs: () => number, callback: () => void): Timer {
     let current: Timer | undefined;
     let cancelled = false;
     const arm = (): void => {
-      current = this.after(intervalMs, () => {
+      current = this.after(delayMs(), () => {
         if (cancelled) return;
         arm();
         callback();
@@ -142,6 +151,12 @@ export class Scope {
       this.#onFailure(cause);
     }
   }
+}
+
+/** The delay until the multiple of `intervalMs` that is closest to one interval from now. */
+export function alignedDelayMs(clock: Clock, intervalMs: number): number {
+  const nowMs = clock.monotonicUs() / 1_000;
+  return (Math.round(nowMs / intervalMs) + 1) * intervalMs - nowMs;
 }
 
 /**

@@ -500,9 +500,7 @@ export class GroupMember implements MemberView {
     else if (frame.type !== "raft") this.#ticker.wake();
     switch (frame.type) {
       case "raft":
-        this.#ticker.catchUp();
-        this.#raftNode?.onFrame(bond, frame);
-        return this.#ticker.plan();
+        return this.#onRaft(bond, frame);
       case "status":
         this.#lost.noteStatus(bond);
         this.#raftNode?.onBond(bond);
@@ -539,6 +537,15 @@ export class GroupMember implements MemberView {
       default:
         this.#raftNode?.onFrame(bond, frame);
     }
+  }
+
+  #onRaft(bond: Bond, frame: BondFrame): void {
+    const raftNode = this.#raftNode;
+    // Replies change no deadline of a leader that wakes for each heartbeat.
+    if (raftNode?.sendsHeartbeats === true) return raftNode.onFrame(bond, frame);
+    this.#ticker.catchUp();
+    raftNode?.onFrame(bond, frame);
+    this.#ticker.postpone();
   }
 
   #runDuties(count: number, seenCount: number): void {

@@ -57,6 +57,8 @@ export class Ticker {
   /** Ticks that Raft has received, and the duties have not. */
   #dutyTicks = 0;
   #lastDutiesMs = 0;
+  /** When the duties of a sleeping member are due. */
+  #nextDutiesMs = 0;
 
   constructor(options: TickerOptions) {
     this.#o = options;
@@ -96,14 +98,21 @@ export class Ticker {
     this.stir();
   }
 
-  /** Counts the ticks that a sleeping member has missed, and runs the duties if they are due. Call `plan` once the input is handled. */
+  /** Counts the ticks that a sleeping member has missed, and runs the duties if they are due. Call it before Raft gets an input. */
   catchUp(): void {
-    if (this.#isAsleep && this.#uncountedTicks > 0) this.#run(this.#takeTicks(), this.#areDutiesDue);
+    if (!this.#isAsleep) return;
+    const count = this.#takeTicks();
+    if (count > 0) this.#run(count, this.#countedMs >= this.#nextDutiesMs);
   }
 
   /** Moves the timer of a sleeping member, because a deadline may have changed. */
   plan(): void {
     if (this.#isAsleep && this.#nowMs < this.#dueMs) this.#plan();
+  }
+
+  /** The leader was heard. Moving a timer is costly, so it stays unless it might fire before the next heartbeat. */
+  postpone(): void {
+    if (this.#isAsleep && this.#dueMs - this.#countedMs < 2 * this.#heartbeatTicks * TICK_MS) this.plan();
   }
 
   /** The lease has started or ended. An active member of a node with many groups may not tick before its next change. */
@@ -127,14 +136,6 @@ export class Ticker {
 
   get #uncountedTicks(): number {
     return Math.floor((Math.min(this.#nowMs, this.#dueMs) - this.#countedMs) / TICK_MS);
-  }
-
-  get #areDutiesDue(): boolean {
-    return this.#countedMs >= this.#nextDutiesMs;
-  }
-
-  get #nextDutiesMs(): number {
-    return nextMultiple(this.#lastDutiesMs, this.#dutiesIntervalMs);
   }
 
   get #dutiesIntervalMs(): number {
@@ -165,10 +166,16 @@ export class Ticker {
   }
 
   #plan(): void {
+    const wasAsleep = this.#isAsleep;
     this.#isAsleep = this.#isIdle;
+    if (this.#isAsleep && !wasAsleep) this.#planDuties();
     const { tick, heartbeat, election, lease, duties } = this.#deadlines;
     const atMs = Math.min(tick, heartbeat, election, lease, duties);
     if (atMs !== this.#dueMs || this.#timer === undefined) this.#arm(atMs);
+  }
+
+  #planDuties(): void {
+    this.#nextDutiesMs = nextMultiple(this.#lastDutiesMs, this.#dutiesIntervalMs);
   }
 
   #arm(atMs: number): void {
@@ -184,7 +191,8 @@ export class Ticker {
     this.#timer = undefined;
     // A timer may fire slightly early.
     this.#countedMs = Math.max(this.#nowMs, this.#dueMs);
-    this.#run(count, !this.#isAsleep || this.#areDutiesDue);
+    const isDue = this.#countedMs >= this.#nextDutiesMs || this.#o.member.raftNode?.hasSilentFollower === true;
+    this.#run(count, !this.#isAsleep || isDue);
     this.#plan();
   }
 
@@ -210,6 +218,7 @@ export class Ticker {
       this.#dutyTicks = 0;
       this.#lastDutiesMs = this.#countedMs;
       this.#o.onDuties(dutyTicks, this.#isAsleep ? dutyTicks : Math.min(dutyTicks, this.#heartbeatTicks));
+      if (this.#isAsleep) this.#planDuties();
     } catch (cause) {
       this.#o.onFailure(cause);
     }

@@ -292,9 +292,13 @@ export class RaftNode {
       if (status.isEligible) eligible++;
     }
     if (!this.isLeader) return true;
-    if (!this.duties.mayLead || this.voters.length !== votersTarget(eligible, this.#c.maxVoters)) return false;
+    return this.duties.mayLead && this.voters.length === votersTarget(eligible, this.#c.maxVoters);
+  }
+
+  /** A voter has missed this leader's heartbeats. No event reports that. */
+  get hasSilentFollower(): boolean {
     const silentTicksMax = 2 * ticks(this.#c.timing.heartbeatIntervalMs);
-    return this.driver.raft.progress().every(({ silentTicks }) => silentTicks <= silentTicksMax);
+    return this.driver.raft.progress().some(({ silentTicks }) => silentTicks > silentTicksMax);
   }
 
   /** This leader has a session that will expire unless its owner reconnects. */

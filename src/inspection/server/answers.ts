@@ -35,7 +35,7 @@ export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode)
   const history = new History(clock);
   const streamHistory = new StreamHistory();
   const secretHistory = new SecretHistory(endpoint, node.directory.selfId);
-  scope.every(LIMITS.historyIntervalMs, () => {
+  scope.everyAligned(LIMITS.historyIntervalMs, () => {
     history.note(groups.members);
     streamHistory.note(streams);
     secretHistory.note();
