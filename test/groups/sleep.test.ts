@@ -104,3 +104,20 @@ scenario("a sole member that sleeps for seconds keeps the deadline of a call", a
   const tookMs = nodes.nowMs() - startMs;
   ok(tookMs >= 200 && tookMs <= 226, `failed after ${tookMs} ms`);
 });
+
+scenario("followers do not charge their sleep to the random delay that keeps their campaigns apart", async (nodes) => {
+  for (const name of NAMES) await nodes.start(name);
+  const groups = Array.from({ length: 12 }, (_, i) =>
+    NAMES.map((name) => nodes.network(name).groups.join(`group-${i}`, { expect: 3 })),
+  );
+  await Promise.all(groups.flat().map((group) => group.when.online()));
+  // The leader dies just before its next heartbeat.
+  await nodes.sleep(2_400 + 140 - (nodes.nowMs() % 150));
+  const led = NAMES.map((_, at) => groups.filter((members) => members[at]?.isLeader === true));
+  const lost = led.reduce((most, some) => (some.length > most.length ? some : most));
+  const at = led.indexOf(lost);
+  nodes.kill(NAMES[at] as string);
+  await nodes.sleep(300);
+  const elected = lost.filter((members) => members.some((group, i) => i !== at && group.isLeader));
+  ok(elected.length * 2 >= lost.length, `${elected.length} of ${lost.length} groups have a new leader`);
+});

@@ -85,7 +85,9 @@ export class Ticker {
     this.#quietTicks = 0;
     if (!this.#isAsleep) return;
     this.#isAsleep = false;
-    if (this.#uncountedTicks > this.#heartbeatTicks) this.#tickRaft(this.#takeTicks());
+    // Raft must count the sleep before the event, or it would shorten the random delay of an election, and followers would split the vote.
+    const count = this.#takeTicks();
+    if (count > 0) this.#tickRaft(count);
     const soonMs = this.#nowMs + this.#shortTurnMs;
     if (soonMs < this.#dueMs) this.#arm(soonMs);
   }
