@@ -51,7 +51,7 @@ scenario(
     const working = await wakeUpsPerMinute(nodes);
     const counts = [idle(follower.name), idle(leader.name), working(leader.name)] as const;
     // A minute has 400 heartbeats. The rest belongs to the node: discovery, problems and the links' keep-alives.
-    ok(counts[0] <= 300 && counts[1] <= 700 && counts[2] <= 700, counts.join());
+    ok(counts[0] <= 100 && counts[1] <= 500 && counts[2] <= 500, counts.join());
   },
 );
 
