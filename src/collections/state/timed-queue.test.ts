@@ -4,7 +4,7 @@ import { TimedQueue } from "./timed-queue.ts";
 
 test("items leave by time and then by arrival, even after others were dropped", () => {
   const queue = new TimedQueue();
-  const items = Array.from({ length: 500 }, (_, key) => ({
+  const items = Array.from({ length: 9_000 }, (_, key) => ({
     collection: `${key}`,
     key,
     subject: { timeMs: (key * 37) % 50 },

@@ -9,32 +9,45 @@ export interface Timed {
   readonly subject: object;
 }
 
+/** The columns are split into pages, because an array copies all its items when it grows. */
+const PAGE_BITS = 12;
+/** The bits of an index that select the row in its page. */
+const ROW = (1 << PAGE_BITS) - 1;
+
+interface Columns {
+  readonly times: number[];
+  readonly arrivals: number[];
+  readonly collections: string[];
+  readonly keys: Key[];
+  readonly subjects: object[];
+}
+
 /**
  * A binary heap of `Timed` items: the earliest first, and those of one time in order of arrival. Every entry with a lifetime has an item here, so they
  * are stored in columns, which take half the memory of an `EventQueue`.
  */
 export class TimedQueue {
-  readonly #times: number[] = [];
-  readonly #arrivals: number[] = [];
-  readonly #collections: string[] = [];
-  readonly #keys: Key[] = [];
-  readonly #subjects: object[] = [];
+  readonly #pages: Columns[] = [];
+  #size = 0;
   #pushed = 0;
 
   get size(): number {
-    return this.#times.length;
+    return this.#size;
   }
   get firstMs(): number | undefined {
-    return this.#times[0];
+    return this.#pages[0]?.times[0];
   }
 
   push({ collection, key, subject }: Timed, timeMs: number): void {
-    this.#times.push(timeMs);
-    this.#arrivals.push(this.#pushed++);
-    this.#collections.push(collection);
-    this.#keys.push(key);
-    this.#subjects.push(subject);
-    this.#rise(this.size - 1);
+    if (this.#size >> PAGE_BITS === this.#pages.length)
+      this.#pages.push({ times: [], arrivals: [], collections: [], keys: [], subjects: [] });
+    const page = this.#pageOf(this.#size);
+    page.times.push(timeMs);
+    page.arrivals.push(this.#pushed++);
+    page.collections.push(collection);
+    page.keys.push(key);
+    page.subjects.push(subject);
+    this.#rise(this.#size++);
   }
 
   /** The queue must not be empty. */
@@ -86,34 +99,47 @@ export class TimedQueue {
     }
   }
 
+  #pageOf(at: number): Columns {
+    return this.#pages[at >> PAGE_BITS] as Columns;
+  }
+
   #isBefore(a: number, b: number): boolean {
-    const difference = (this.#times[a] as number) - (this.#times[b] as number);
-    return difference === 0 ? (this.#arrivals[a] as number) < (this.#arrivals[b] as number) : difference < 0;
+    const one = this.#pageOf(a);
+    const other = this.#pageOf(b);
+    const difference = (one.times[a & ROW] as number) - (other.times[b & ROW] as number);
+    if (difference !== 0) return difference < 0;
+    return (one.arrivals[a & ROW] as number) < (other.arrivals[b & ROW] as number);
   }
 
   #itemAt(at: number): Timed {
-    return { collection: this.#collections[at], key: this.#keys[at], subject: this.#subjects[at] } as Timed;
+    const { collections, keys, subjects } = this.#pageOf(at);
+    return { collection: collections[at & ROW], key: keys[at & ROW], subject: subjects[at & ROW] } as Timed;
   }
 
   #swap(a: number, b: number): void {
+    const one = this.#pageOf(a);
+    const other = this.#pageOf(b);
     // Not by `swap`, because V8 would then box the times.
-    const timeMs = this.#times[a] as number;
-    this.#times[a] = this.#times[b] as number;
-    this.#times[b] = timeMs;
-    swap(this.#arrivals, a, b);
-    swap(this.#collections, a, b);
-    swap(this.#keys, a, b);
-    swap(this.#subjects, a, b);
+    const timeMs = one.times[a & ROW] as number;
+    one.times[a & ROW] = other.times[b & ROW] as number;
+    other.times[b & ROW] = timeMs;
+    swap(one.arrivals, a, other.arrivals, b);
+    swap(one.collections, a, other.collections, b);
+    swap(one.keys, a, other.keys, b);
+    swap(one.subjects, a, other.subjects, b);
   }
 
   #truncate(size: number): void {
-    for (const column of [this.#times, this.#arrivals, this.#collections, this.#keys, this.#subjects])
-      column.length = size;
+    if (size === this.#size) return;
+    this.#size = size;
+    this.#pages.length = (size >> PAGE_BITS) + 1;
+    const { times, arrivals, collections, keys, subjects } = this.#pageOf(size);
+    for (const column of [times, arrivals, collections, keys, subjects]) column.length = size & ROW;
   }
 }
 
-function swap(items: unknown[], a: number, b: number): void {
-  const item = items[a];
-  items[a] = items[b];
-  items[b] = item;
+function swap(one: unknown[], a: number, other: unknown[], b: number): void {
+  const item = one[a & ROW];
+  one[a & ROW] = other[b & ROW];
+  other[b & ROW] = item;
 }
