@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Replicas } from "../../../test/collections/replicas.ts";
@@ -109,4 +109,16 @@ test("failed releases of long keys are all sent with the next command, in comman
   await leases.acquire(REQUEST, {});
   await setImmediate();
   equal(state.find("locks")?.size, 1);
+});
+
+test("acquire takes the signal of an older polyfill", async (t) => {
+  const { leases } = open(t);
+  const signal = Object.assign(new EventTarget(), { aborted: false });
+  const options = { signal: signal as AbortSignal };
+  ok((await leases.acquire(REQUEST, options)).isHeld);
+  const waiting = leases.acquire(REQUEST, options);
+  signal.aborted = true;
+  signal.dispatchEvent(new Event("abort"));
+  await rejects(waiting, { name: "AbortError" });
+  await rejects(leases.acquire(REQUEST, options), { name: "AbortError" });
 });
