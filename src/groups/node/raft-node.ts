@@ -283,7 +283,7 @@ export class RaftNode {
     return this.leader === undefined || this.driver.raft.isHandingOver || !this.isSound;
   }
 
-  /** This member is online and no change of voters or leader is in sight, so its duties need not run with every heartbeat. */
+  /** This member is online and expects no change of voters or leader, so its duties need not run with every heartbeat. */
   get isSteady(): boolean {
     if (!this.isOnline || this.replica.index < this.commit) return false;
     let eligible = 1;
@@ -317,7 +317,7 @@ export class RaftNode {
 
   /**
    * When this follower's leader is overdue, on the monotonic clock. `Infinity` if it expects no heartbeats. This is half of the election timeout, because
-   * the follower may have slept through a pause of its own process, and then needs the other half to read what has arrived.
+   * the follower may have slept through a pause of its process, and then needs the other half to read what has arrived.
    */
   get leaderOverdueMs(): number {
     const isFollower = !this.isLeader && (this.driver.raft.leader !== undefined || this.role === "voter");
