@@ -10,6 +10,8 @@ export const LIMITS = {
   discoveryFrameBytesMax: 256 * KiB,
   /** One frame on a bond (a connection between two members of a group). */
   groupFrameBytesMax: 4 * MiB,
+  /** Groups that start or stop hibernating in one heartbeat between two nodes. With more, all of them wake. */
+  seatChangesMax: 8_192,
   /** The hello or the close frame on any link. */
   helloBytesMax: 16 * KiB,
   /** The proof in a hello that its sender knows the network's secret. */

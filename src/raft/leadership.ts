@@ -1,6 +1,6 @@
 import type { Core } from "./core.ts";
 import { encodeLeaderNote, type LeaderLease, RoundTimes } from "./lease.ts";
-import { isSingleChange } from "./quorum.ts";
+import { isSingleChange, majority } from "./quorum.ts";
 import { ReadIndex } from "./read-index.ts";
 import { Replication } from "./replication.ts";
 import { ENTRY_NOOP, type Entry, type Index, type MemberId } from "./types.ts";
@@ -40,6 +40,22 @@ export class Leadership {
     if (leaseMs === undefined || this.#isReleased || !this.#hasCommittedInTerm) return undefined;
     const untilMs = this.#isAlone ? Number.POSITIVE_INFINITY : this.#answeredMs + leaseMs;
     return { fromMs: this.#core.formerLeases.overMs, untilMs };
+  }
+
+  /** True if the lease has started, nothing is pending, and every follower has the whole log and has answered the last round. */
+  get isQuiet(): boolean {
+    const { commit, nowMs } = this.#core;
+    const { followers, round } = this.replication;
+    if (this.#transfer !== undefined || this.reads.waiting > 0 || (this.lease?.fromMs ?? nowMs) >= nowMs) return false;
+    return followers.every((one) => one.match === commit && one.sentCommit === commit && one.ackedRound === round);
+  }
+
+  /** See `Raft.renewLease`. The leader itself completes the quorum. */
+  renewLease(confirmedMs: readonly number[]): void {
+    const needed = majority(this.#core.voters.length) - 1;
+    for (const ms of confirmedMs) {
+      if (ms > this.#answeredMs && confirmedMs.filter((other) => other >= ms).length >= needed) this.#answeredMs = ms;
+    }
   }
 
   /** A leader can commit entries of earlier terms only through an entry from the current term (Raft paper, section 8). */

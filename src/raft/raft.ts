@@ -92,6 +92,18 @@ export class Raft {
     return this.#core.leadership?.lease;
   }
 
+  /** True if the whole log is committed in this term, and heartbeats would carry nothing new. */
+  get isQuiet(): boolean {
+    const { role, leader, commit, last, term, isVoter, leadership } = this.#core;
+    if (commit !== last.index || last.term !== term || !isVoter) return false;
+    return leadership?.isQuiet ?? (role === "follower" && leader !== undefined);
+  }
+
+  /** Extends the lease of a hibernating leader. @param confirmedMs - for each follower, a time at which it was still in this term */
+  renewLease(confirmedMs: readonly number[]): void {
+    this.#core.leadership?.renewLease(confirmedMs);
+  }
+
   /** The state of each other voter, sorted. Empty unless this member leads. */
   progress(): ProgressStatus[] {
     return (this.#core.leadership?.replication.followers ?? []).map((follower) => follower.status());
@@ -172,6 +184,9 @@ export class Raft {
         this.#core.durability.onPersisted(input.writeId);
         election.onPersisted(this.#core);
         break;
+      case "woken":
+        this.#onWoken(input.silentTicks, input.electionTicks);
+        break;
       case "receiving":
         this.#follower.onReceiving(input.from);
         break;
@@ -210,6 +225,18 @@ export class Raft {
     } else {
       this.#core.leaderSilentTicks += count;
       if (this.#core.timer.tick(count, electionTicks)) election.beginPreVote(this.#core);
+    }
+  }
+
+  #onWoken(silentTicks: ReadonlyMap<MemberId, number>, electionTicks: number): void {
+    const core = this.#core;
+    if (core.leadership !== undefined) {
+      const { replication } = core.leadership;
+      for (const follower of replication.followers) follower.silentTicks = silentTicks.get(follower.member) ?? 0;
+      replication.beginRound();
+    } else if (core.leader !== undefined) {
+      core.leaderSilentTicks = silentTicks.get(core.leader) ?? 0;
+      core.timer.restartWith(electionTicks - core.leaderSilentTicks);
     }
   }
 

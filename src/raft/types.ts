@@ -147,6 +147,11 @@ export type Input =
    * have to wait for disk space.
    */
   | { readonly type: "hard-state-persisted"; readonly writeId: number }
+  /**
+   * Ticks resume after hibernation. `silentTicks` is how long ago the leader, or each follower, was last known to hold
+   * its seat (see `PairRest`). `electionTicks` is a new random timeout, which runs from then.
+   */
+  | { readonly type: "woken"; readonly silentTicks: ReadonlyMap<MemberId, number>; readonly electionTicks: number }
   /** Part of a message from this member has arrived. On a slow connection, a large message can outlast an election timeout. */
   | { readonly type: "receiving"; readonly from: MemberId }
   /**

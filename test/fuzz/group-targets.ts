@@ -184,6 +184,7 @@ function frame(chance: FuzzRandom): BondFrame {
     () => ({ type: "released", incarnation: incarnation(chance) }),
     () => snapshotFrame(chance),
     () => syncFrame(chance),
+    () => beatFrame(chance, from),
     () => ({ type: "transfer", to: chance.isOneIn(2) ? (id(chance) as PeerId) : undefined }),
     () => ({
       type: "entries",
@@ -342,4 +343,14 @@ export function sessions(chance: FuzzRandom): SessionTable {
 
 function sessionKey(chance: FuzzRandom): string {
   return Buffer.from(chance.bytes(16)).toString("hex");
+}
+
+function beatFrame(chance: FuzzRandom, last: LogPosition): BondFrame {
+  const changes = chance.list(4, () => {
+    const seat = { since: chance.number(), seat: chance.number() };
+    if (chance.isOneIn(2)) return { ...seat, type: chance.pick(["release", "leave"] as const) };
+    return { ...seat, type: "offer" as const, offer: { group: id(chance), binding: chance.bytes(8), last } };
+  });
+  const [from, to, number, echo] = [1 + chance.below(1_000), chance.number(), chance.number(), chance.number()];
+  return { type: "beat", from, to, number, echo, wantsReply: chance.isOneIn(2), changes };
 }

@@ -1,6 +1,7 @@
 import { fail, ok } from "node:assert/strict";
-import { type Env, LIMITS } from "../../src/env/index.ts";
+import { type Env, LIMITS, VirtualWorld } from "../../src/env/index.ts";
 import { checkGroupRule, GroupRoles } from "../../src/groups/access/index.ts";
+import { SharedLinks } from "../../src/groups/bonds/shared-links.ts";
 import { chunksOf, HASH_BYTES, type SnapshotFrame } from "../../src/groups/bonds/snapshot-frames.ts";
 import type { MemberStatus } from "../../src/groups/bonds/status.ts";
 import { memberId } from "../../src/groups/entries/member-id.ts";
@@ -17,6 +18,12 @@ import fc from "../property.ts";
 export const peer = (name: string): PeerId => hash(`peer/${name}`) as UniqueId as PeerId;
 export const store = (name: string): StoreId => hash(`store/${name}`) as UniqueId as StoreId;
 export const incarnation = (name: string): IncarnationId => hash(`incarnation/${name}`) as UniqueId as IncarnationId;
+
+/** The shared links of a node whose groups never hibernate. */
+export function sharedLinks(): SharedLinks {
+  const env = new VirtualWorld({ seed: 1 }).env("ada");
+  return new SharedLinks({ env, timers: env, selfId: peer("ada"), mayHibernate: false });
+}
 
 const names = fc.constantFrom("ada", "bob", "cyd", "dan", "eve", "fay", "gil");
 export const arbitraryPeer = names.map(peer);

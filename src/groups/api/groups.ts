@@ -59,6 +59,7 @@ export const THIS_CODE: GroupCode = {
     GROUP_FEATURE.removal |
     GROUP_FEATURE.roles |
     GROUP_FEATURE.stateSync |
+    GROUP_FEATURE.hibernation |
     GROUP_FEATURE.spreading |
     GROUP_FEATURE.termBase,
   logFormat: LOG_FORMAT,
@@ -128,10 +129,16 @@ export class GroupRegistry implements Groups {
   constructor(context: GroupsContext) {
     this.#context = context;
     this.#code = context.code ?? THIS_CODE;
-    this.#sharedLinks = new SharedLinks(this.#code.ownConnectionsMax);
     this.#spreader = new LeaderSpreader(context.env, context.selfId);
     this.#knownVoters = context.knownVoters ?? new KnownVoters();
     this.#timers = new SharedTimers(context.env);
+    this.#sharedLinks = new SharedLinks({
+      env: context.env,
+      timers: this.#timers,
+      selfId: context.selfId,
+      ownConnectionsMax: this.#code.ownConnectionsMax,
+      mayHibernate: (this.#code.features & GROUP_FEATURE.hibernation) !== 0,
+    });
     this.#memory = context.storage.isDurable ? memoryStorageFactory(context.env) : context.storage;
     context.endpoint.handle(GROUP_PROTOCOL, this.#protocol());
   }

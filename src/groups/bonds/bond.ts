@@ -122,7 +122,7 @@ export class Bond {
   }
 
   /** True if the frame is from the peer's current store and addressed to this member's current store in this incarnation. */
-  isBound(frame: BondFrame & { type: "raft" }, self: MemberId, incarnation: IncarnationId): boolean {
+  isBound(frame: { readonly binding: Uint8Array }, self: MemberId, incarnation: IncarnationId): boolean {
     return Buffer.compare(frame.binding, this.#bindingsOf(self, incarnation).received) === 0;
   }
 

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { NO_ROLES, peer, statusOf, store } from "../../../test/groups/kit.ts";
+import { NO_ROLES, peer, sharedLinks, statusOf, store } from "../../../test/groups/kit.ts";
 import type { PeerDirectory } from "../../discovery/index.ts";
 import { LIMITS, Problems, Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
 import { hash, type PeerId } from "../../identity/index.ts";
@@ -11,7 +11,6 @@ import { LOG_FORMAT } from "../entries/index.ts";
 import type { Bond } from "./bond.ts";
 import { Bonds, type LinkDecision, StatusSender } from "./bonds.ts";
 import { type BondFrame, encodeFrame, encodeHello } from "./frames.ts";
-import { SharedLinks } from "./shared-links.ts";
 import { NO_STORE_HISTORY, type StoreHistory } from "./store-history.ts";
 
 const GROUP = hash("group");
@@ -80,7 +79,7 @@ class Bench {
       machine: MACHINE,
       support: { format: LOG_FORMAT, version: 1, commands: [] },
       isObserver: false,
-      sharedLinks: new SharedLinks(),
+      sharedLinks: sharedLinks(),
       isResting: () => false,
       mayHaveFormed: () => true,
       logger: silentLogger,
@@ -94,6 +93,7 @@ class Bench {
         onDrain: () => {},
         onAttempted: () => {},
         onDoubted: () => {},
+        onOffer: () => undefined,
       },
     });
   }

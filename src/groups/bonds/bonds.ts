@@ -11,7 +11,7 @@ import { type BondHello, decodeHello } from "./frames.ts";
 import { BondHandshake, type BondHandshakeOptions, type BondRefusal, isSignatureRefusal } from "./handshake.ts";
 import { MemberVersions } from "./member-versions.ts";
 import { ObserverPeers, observersOf } from "./observer-peers.ts";
-import { GROUP_FEATURE, type SharedLinks } from "./shared-links.ts";
+import { GROUP_FEATURE, type SharedBond, type SharedLinks } from "./shared-links.ts";
 import { isSameProgress, isSameStatus, type MemberStatus } from "./status.ts";
 import { KnownStores } from "./store-history.ts";
 
@@ -78,6 +78,7 @@ export interface BondsOptions extends BondHandshakeOptions, BondSecretsOptions {
     onOpen(bond: Bond): void;
     onAttempted(peer: PeerId, error: Error): void;
     onDoubted(by: PeerId): void;
+    onOffer(bond: Bond, ...offer: Parameters<SharedBond["onOffer"]>): ReturnType<SharedBond["onOffer"]>;
   };
 }
 
@@ -487,11 +488,18 @@ export class Bonds {
       this.#o.handlers.onClose(previous, { code: CLOSE.groupAlreadyBonded, reason: "replaced", by: "us" });
     }
     const { sharedLinks, isResting, group } = this.#o;
-    sharedLinks.add({ group, bond, isResting, onFrame: (frame) => this.#o.handlers.onFrame(bond, frame) });
+    sharedLinks.add({
+      group,
+      bond,
+      isResting,
+      onFrame: (frame) => this.#o.handlers.onFrame(bond, frame),
+      onOffer: (offer, seatFor) => this.#o.handlers.onOffer(bond, offer, seatFor),
+    });
     bond.start({
       doubt: (from, { storeId }) => this.#knownStores.refusalOfSuccessor(from.peer, storeId),
       onFrame: (from, frame) => {
         if (frame.type === "shared-raft") return sharedLinks.deliver(from.peer, frame);
+        if (frame.type === "beat") return sharedLinks.onBeat(from, frame);
         if (frame.type === "secret-proofs") return this.secrets.onProofs(from, frame.proofs);
         if (frame.type === "status") this.#knownStores.remember(from.peer, frame.status.storeId);
         if (frame.type === "machine" && from.status.isEligible) this.memberVersions.note(from.peer, frame.support);

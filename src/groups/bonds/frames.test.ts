@@ -201,6 +201,15 @@ const frame: fc.Arbitrary<BondFrame> = fc.oneof(
     ),
     waitMs: arbitraryNumber,
   }),
+  record({
+    type: fc.constant("beat" as const),
+    from: fc.integer({ min: 1 }),
+    to: arbitraryNumber,
+    number: arbitraryNumber,
+    echo: arbitraryNumber,
+    wantsReply: fc.boolean(),
+    changes: fc.array(record({ type: fc.constant("leave" as const), since: arbitraryNumber, seat: arbitraryNumber })),
+  }),
   record({ type: fc.constant("secret-proofs" as const), proofs: fc.uint8Array({ maxLength: 64 }) }),
   record({ type: fc.constant("write-refused" as const), reason: fc.string({ maxLength: 240 }) }),
   record({

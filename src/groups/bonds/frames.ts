@@ -17,6 +17,7 @@ import {
   writeSupport,
 } from "../entries/index.ts";
 import { ACCESS_FRAMES, type AccessFrame, isAccessFrame, readAccessFrame, writeAccessFrame } from "./access-frames.ts";
+import { BEAT_FRAME, type BeatFrame, readBeatFrame, writeBeatFrame } from "./beat-frame.ts";
 import {
   COMPARISON_FRAMES,
   type ComparisonFrame,
@@ -73,6 +74,7 @@ export const FRAME = {
   vacancy: 55,
   lost: 56,
   sharedRaft: 59,
+  beat: BEAT_FRAME,
   ...OUTCOME_FRAMES,
   ...COMPARISON_FRAMES,
   ...MERGE_FRAMES,
@@ -198,6 +200,7 @@ export type BondFrame =
   | { readonly type: "vacancy"; readonly term: Term; readonly isVacant: boolean }
   /** Lists members with in-memory stores whose processes have exited. */
   | { readonly type: "lost"; readonly members: readonly MemberId[] }
+  | BeatFrame
   | OutcomeFrame
   | ComparisonFrame
   | MergeFrame
@@ -244,6 +247,7 @@ function readOpenings(reader: ByteReader): StoreHistory {
 
 /** Encodes a frame into its number and payload. */
 export function encodeFrame(frame: BondFrame): { readonly kind: number; readonly payload: Uint8Array } {
+  if (frame.type === "beat") return finish(writeBeatFrame(writer, frame));
   if (frame.type === "merge-ask" || frame.type === "merge-reply") return finish(writeMergeFrame(writer, frame));
   if (isRemovalFrame(frame)) return finish(writeRemovalFrame(writer, frame));
   if (isAccessFrame(frame)) return finish(writeAccessFrame(writer, frame));
@@ -387,6 +391,8 @@ function decodeBody(kind: number, reader: ByteReader): BondFrame | undefined {
       return { type: "raft", ...readRaft(reader) };
     case FRAME.sharedRaft:
       return { type: "shared-raft", group: reader.id() as UniqueId, ...readRaft(reader) };
+    case FRAME.beat:
+      return readBeatFrame(reader);
     case FRAME.openSession:
       return { type: "open-session", key: Buffer.from(reader.fixed(16)).toString("hex") };
     case FRAME.closeSession:

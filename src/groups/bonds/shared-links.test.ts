@@ -1,10 +1,10 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { peer } from "../../../test/groups/kit.ts";
+import { peer, sharedLinks } from "../../../test/groups/kit.ts";
 import { DecodeError } from "../../wire/index.ts";
 import type { Bond } from "./bond.ts";
 import type { BondFrame } from "./frames.ts";
-import { GROUP_FEATURE, SharedLinks } from "./shared-links.ts";
+import { GROUP_FEATURE, type SharedLinks } from "./shared-links.ts";
 
 const [BOB, JOBS, LOCKS, MAPS] = [peer("bob"), peer("jobs"), peer("locks"), peer("maps")];
 const HEARTBEAT = { type: "raft", binding: new Uint8Array(8), messages: [{ type: "timeout-now", term: 1 }] } as const;
@@ -43,13 +43,14 @@ function share(links: SharedLinks, group: typeof JOBS, onFrame?: (frame: BondFra
     group,
     bond: bond as unknown as Bond,
     isResting: () => bond.isResting,
+    onOffer: () => undefined,
     onFrame: onFrame ?? ((frame) => bond.received.push(frame)),
   });
   return bond;
 }
 
 test("the link of the first group that rests carries the heartbeats of all", () => {
-  const links = new SharedLinks();
+  const links = sharedLinks();
   const [jobs, locks, maps] = [share(links, JOBS), share(links, LOCKS), share(links, MAPS)];
   const carriersOf = (): number[] => {
     for (const { sent } of [jobs, locks, maps]) sent.length = 0;
@@ -75,7 +76,7 @@ test("the link of the first group that rests carries the heartbeats of all", () 
 });
 
 test("a frame reaches the group that it names, if that has a bond with the same peer", () => {
-  const links = new SharedLinks();
+  const links = sharedLinks();
   const [jobs, locks] = [share(links, JOBS), share(links, LOCKS)];
   links.deliver(BOB, { ...HEARTBEAT, type: "shared-raft", group: LOCKS });
   links.deliver(peer("eve"), { ...HEARTBEAT, type: "shared-raft", group: LOCKS });
@@ -84,7 +85,7 @@ test("a frame reaches the group that it names, if that has a bond with the same 
 });
 
 test("what a group refuses ends its own bond, not the one that carried it", () => {
-  const links = new SharedLinks();
+  const links = sharedLinks();
   const jobs = share(links, JOBS);
   const locks = share(links, LOCKS, () => {
     throw new DecodeError("Raft term is implausibly far ahead");
@@ -94,7 +95,7 @@ test("what a group refuses ends its own bond, not the one that carried it", () =
 });
 
 test("the bond that took the place of another stays when that one ends", () => {
-  const links = new SharedLinks();
+  const links = sharedLinks();
   const former = share(links, JOBS);
   const now = share(links, JOBS);
   links.remove(JOBS, former as unknown as Bond);
@@ -103,7 +104,7 @@ test("the bond that took the place of another stays when that one ends", () => {
 });
 
 test("after two heartbeats without an answer the group's own link is taken: the other one may be dead", () => {
-  const links = new SharedLinks();
+  const links = sharedLinks();
   share(links, JOBS);
   const locks = share(links, LOCKS);
   const send = (): boolean => links.send(LOCKS, locks as unknown as Bond, HEARTBEAT);
@@ -113,7 +114,7 @@ test("after two heartbeats without an answer the group's own link is taken: the 
 });
 
 test("an answer takes the way that the question took", () => {
-  const links = new SharedLinks();
+  const links = sharedLinks();
   share(links, JOBS);
   const locks = share(links, LOCKS);
   const answer = (): boolean => links.send(LOCKS, locks as unknown as Bond, ANSWER);
@@ -125,7 +126,7 @@ test("an answer takes the way that the question took", () => {
 });
 
 test("who listens hears of each link that a peer makes", () => {
-  const links = new SharedLinks();
+  const links = sharedLinks();
   const by: unknown[] = [];
   const unsubscribe = links.onDialled((peer) => by.push(peer));
   share(links, JOBS);
@@ -133,7 +134,13 @@ test("who listens hears of each link that a peer makes", () => {
   const shareDialled = (group: typeof JOBS): void => {
     const bond = new FakeBond();
     bond.link.isInitiator = false;
-    links.add({ group, bond: bond as unknown as Bond, isResting: () => true, onFrame: () => {} });
+    links.add({
+      group,
+      bond: bond as unknown as Bond,
+      isResting: () => true,
+      onFrame: () => {},
+      onOffer: () => undefined,
+    });
   };
   shareDialled(LOCKS);
   equal(links.lastDialledUs(BOB), 7);

@@ -1,8 +1,10 @@
-import { LIMITS } from "../../env/index.ts";
+import { type Env, LIMITS } from "../../env/index.ts";
 import type { PeerId, UniqueId } from "../../identity/index.ts";
 import { DecodeError } from "../../wire/index.ts";
+import type { BeatFrame, SeatOffer } from "./beat-frame.ts";
 import type { Bond } from "./bond.ts";
 import type { BondFrame } from "./frames.ts";
+import { PairHeartbeat, type Seat, type Sleeper } from "./pair-heartbeat.ts";
 
 /** Features that a node announces in the hello of a link, as bits. */
 export const GROUP_FEATURE = {
@@ -18,6 +20,8 @@ export const GROUP_FEATURE = {
   termBase: 16,
   /** The member answers the frames of a custom state sync, even if its state machine has none. Since 0.3.0. */
   stateSync: 32,
+  /** The node answers `beat`, so its quiet groups can hibernate. Since 0.3.0. */
+  hibernation: 64,
   /** The member takes part in spreading leaders, and tells the target of a leadership transfer if it was requested. Since 0.3.0. */
   spreading: 128,
 } as const;
@@ -36,6 +40,18 @@ export interface SharedBond {
   /** Nothing changed in this group for a second, and nothing is pending. */
   isResting(): boolean;
   onFrame(frame: RaftFrame): void;
+  /** The peer asks this group's member to hibernate. @returns the member if it does */
+  onOffer(offer: SeatOffer, seatFor: (sleeper: Sleeper) => Seat): Sleeper | undefined;
+}
+
+export interface SharedLinksOptions {
+  readonly env: Env;
+  readonly timers: Pick<Env, "after">;
+  readonly selfId: PeerId;
+  /** How many of the groups that two nodes share get a dedicated connection. */
+  readonly ownConnectionsMax?: number | undefined;
+  /** False for tests of upgrades, in which this node behaves like an earlier version. */
+  readonly mayHibernate: boolean;
 }
 
 /**
@@ -49,11 +65,13 @@ export class SharedLinks {
   readonly #listeners = new Set<(peer: PeerId) => void>();
   /** Groups that this node is in, and the ids under which their observers are advertised. */
   readonly #groups = new Map<UniqueId, UniqueId>();
+  readonly #heartbeats = new Map<PeerId, PairHeartbeat>();
   readonly #ownConnectionsMax: number;
+  readonly #o: SharedLinksOptions;
 
-  /** @param ownConnectionsMax - how many of the groups that two nodes share get a dedicated connection */
-  constructor(ownConnectionsMax: number = LIMITS.ownConnectionsMax) {
-    this.#ownConnectionsMax = ownConnectionsMax;
+  constructor(options: SharedLinksOptions) {
+    this.#o = options;
+    this.#ownConnectionsMax = options.ownConnectionsMax ?? LIMITS.ownConnectionsMax;
   }
 
   enter(group: UniqueId, observers: UniqueId): void {
@@ -102,6 +120,29 @@ export class SharedLinks {
     if (bonds.size > 0) return;
     this.#byPeer.delete(bond.peer);
     this.#dialledUs.delete(bond.peer);
+    this.#heartbeats.get(bond.peer)?.close();
+    this.#heartbeats.delete(bond.peer);
+  }
+
+  /** The heartbeat between this node and the peer. Undefined if the link is closed, or one of the two cannot hibernate. */
+  heartbeatOf({ peer, link, isOpen }: Bond): PairHeartbeat | undefined {
+    const { env, timers, selfId, mayHibernate } = this.#o;
+    if (!mayHibernate || !isOpen || (link.features & GROUP_FEATURE.hibernation) === 0) return undefined;
+    const known = this.#heartbeats.get(peer);
+    if (known !== undefined) return known;
+    const heartbeat = new PairHeartbeat({
+      env,
+      timers,
+      isLower: selfId < peer,
+      pickBond: (current, failed) => this.#bondForBeat(peer, current, failed),
+      onOffer: (offer, seatFor) => this.#byPeer.get(peer)?.get(offer.group)?.onOffer(offer, seatFor),
+    });
+    this.#heartbeats.set(peer, heartbeat);
+    return heartbeat;
+  }
+
+  onBeat(bond: Bond, frame: BeatFrame): void {
+    this.heartbeatOf(bond)?.onBeat(bond, frame);
   }
 
   /** When this peer last opened a link to this node, on the monotonic clock. `-Infinity` if it has none. */
@@ -136,6 +177,15 @@ export class SharedLinks {
       if (!(cause instanceof DecodeError)) throw cause;
       void shared.bond.close(cause.closeCode, cause.message);
     }
+  }
+
+  /** Keeps the current link while it is idle and works. Otherwise takes the next one, preferably that of an idle group. */
+  #bondForBeat(peer: PeerId, current: Bond | undefined, failed: Bond | undefined): Bond | undefined {
+    if (current?.isOpen === true && current !== failed && current.link.queuedBytes < QUEUED_BYTES_MAX) return current;
+    const all = [...(this.#byPeer.get(peer)?.values() ?? [])];
+    const next = all.findIndex(({ bond }) => bond === current) + 1;
+    const able = [...all.slice(next), ...all.slice(0, next)].filter(({ bond }) => this.heartbeatOf(bond) !== undefined);
+    return (able.find(mayShare) ?? able[0])?.bond;
   }
 
   #restingWith(peer: PeerId): SharedBond | undefined {

@@ -40,6 +40,8 @@ export interface MemberContext {
   readonly roles: GroupRoles;
   readonly directory: Pick<PeerDirectory, "get">;
   readonly sharedLinks: SharedLinks;
+  /** The number of groups on this node. */
+  readonly groupCount: () => number;
   /** This member never votes, and is connected to a few others only. */
   readonly isObserver: boolean;
   /** This member is about to leave the group. */
@@ -59,6 +61,10 @@ export interface MemberContext {
   onChange(): void;
   /** The group is no longer idle. */
   stir(): void;
+  /** How long ago the last event was. 0 during the first second, and while anything is pending. */
+  idleMs(): number;
+  /** This member started or stopped hibernating. */
+  onHibernation(): void;
   onApplied(): void;
   /** The replica's state was replaced without applying the commands that led to it. */
   onRestored(): void;
@@ -85,6 +91,7 @@ export type MemberOptions = Pick<
   | "problems"
   | "probe"
   | "knownVoters"
+  | "groupCount"
 > &
   Pick<BondsOptions, "endpoint" | "directory" | "secrets" | "settleMs" | "sharedLinks"> & {
     readonly storage: StorageFactory;
@@ -92,8 +99,6 @@ export type MemberOptions = Pick<
     readonly rule: CheckedRule;
     /** The timers that all groups of this node share. */
     readonly timers: SharedTimers;
-    /** The number of groups on this node. */
-    readonly groupCount: () => number;
     /** Remembers new leaders. Default: they are only logged. */
     readonly events?: EventLog | undefined;
     /** The commands and formats that this build can apply. */

@@ -19,7 +19,7 @@ import { votersOf } from "../entries/index.ts";
 import type { ReplicaState } from "../replica/index.ts";
 import type { FetchedSnapshot } from "../snapshots/index.ts";
 import type { GroupMonitor, MonitorSource } from "./group-monitor.ts";
-import { StoreWriter } from "./store-writer.ts";
+import { lookDelayMs, StoreWriter } from "./store-writer.ts";
 import { TICK_MS, ticks } from "./ticks.ts";
 
 /** A voter campaigns within this time after the link to its leader closed. */
@@ -64,6 +64,12 @@ export interface Draft {
  * an application that writes in a loop would otherwise starve timers and sockets.
  */
 const IN_TURN_MAX = { steps: 16, us: 10_000 } as const;
+
+/** Implemented by `Hibernation`. */
+interface Hibernator {
+  renewLease(): void;
+  wake(): void;
+}
 
 /** Implemented in `RaftNode.#makeDriver`. Committed entries are passed to `ReplicaRunner.onCommitted`. */
 export interface RaftDriverEvents {
@@ -121,6 +127,7 @@ export class RaftDriver {
   #base: Index;
   #commit: Index = 0;
   #wasLeader = false;
+  #hibernator: Hibernator | undefined;
 
   constructor(options: {
     env: Env;
@@ -134,15 +141,13 @@ export class RaftDriver {
     events: RaftDriverEvents;
     probe: GroupMonitor | undefined;
     source: MonitorSource;
+    /** The number of groups on this node. Default: 1. */
+    groupCount?: () => number;
   }) {
     this.#env = options.env;
     this.#self = options.self;
-    this.#writer = new StoreWriter(options.env, options.storage, () => {
-      for (const resolve of this.#awaitingWrite) resolve();
-      this.#awaitingWrite.clear();
-      options.events.onRoom();
-      this.wake();
-    });
+    const nextLookMs = (): number => lookDelayMs(options.env.clock, options.groupCount?.() ?? 1);
+    this.#writer = new StoreWriter(options.env, options.storage, () => this.#onRoom(), nextLookMs);
     this.#timing = options.timing;
     this.#events = options.events;
     this.#probe = options.probe;
@@ -174,6 +179,7 @@ export class RaftDriver {
 
   /** This member is the leader, and no other can act for the group. False one tick before the lease expires, which leaves time for a late timer. */
   get hasLease(): boolean {
+    this.#hibernator?.renewLease();
     const { lease } = this.raft;
     if (lease === undefined) return false;
     const nowMs = this.#nowMs;
@@ -182,6 +188,7 @@ export class RaftDriver {
 
   /** When `hasLease` will change unless Raft gets an input, on the monotonic clock. `Infinity` if it will not. */
   get leaseChangeMs(): number {
+    this.#hibernator?.renewLease();
     const { lease } = this.raft;
     if (lease === undefined) return Number.POSITIVE_INFINITY;
     const nowMs = this.#nowMs;
@@ -199,9 +206,26 @@ export class RaftDriver {
     return this.refusal !== undefined && this.#writer.waitingBytes > 2 * LIMITS.inflightBytesMax;
   }
 
+  /** No step is scheduled, and no write is in flight. */
+  get isIdle(): boolean {
+    return !this.#isScheduled && !this.#isStopped && this.#lastWrite === undefined;
+  }
+
+  /** Makes the driver wake `hibernator` before it accepts an input, schedules a step, or stops. The driver must be idle. */
+  hibernate(hibernator: Hibernator): void {
+    this.#hibernator = hibernator;
+  }
+
+  /** See the input `woken`. */
+  endHibernation(silentTicks: ReadonlyMap<MemberId, number>): void {
+    this.#hibernator = undefined;
+    this.enqueue({ type: "woken", silentTicks, electionTicks: this.#drawElectionTicks() });
+  }
+
   /** Adds an input to the next step. */
   enqueue(input: Input): void {
     if (this.#isStopped) return;
+    this.#hibernator?.wake();
     if (this.#inbox.length === 0) this.#inbox.push(this.#time);
     this.#inbox.push(input);
     this.wake();
@@ -209,6 +233,7 @@ export class RaftDriver {
 
   /** Schedules a step even without an input, because the leader has entries to append. */
   wake(): void {
+    this.#hibernator?.wake();
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
     const step = (): void => {
@@ -232,6 +257,13 @@ export class RaftDriver {
     this.#onTurn();
     this.#hasTicked = true;
     this.enqueue({ type: "tick", count, electionTicks: this.#drawElectionTicks() });
+  }
+
+  #onRoom(): void {
+    for (const resolve of this.#awaitingWrite) resolve();
+    this.#awaitingWrite.clear();
+    this.#events.onRoom();
+    this.wake();
   }
 
   #onTurn(): void {
@@ -292,6 +324,7 @@ export class RaftDriver {
   /** Ignores all further inputs. Writes in flight continue. */
   stop(): void {
     this.#isStopped = true;
+    this.#hibernator?.wake();
     this.#inbox = [];
     this.#writer.stop();
     this.#discard();

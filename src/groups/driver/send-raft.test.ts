@@ -1,10 +1,10 @@
 import { deepEqual, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { incarnation, peer, store } from "../../../test/groups/kit.ts";
+import { incarnation, peer, sharedLinks, store } from "../../../test/groups/kit.ts";
 import { LIMITS } from "../../env/index.ts";
 import type { Entry, Envelope, MemberId } from "../../raft/index.ts";
 import { type BondFrame, encodeFrame } from "../bonds/frames.ts";
-import { type Bonds, SharedLinks } from "../bonds/index.ts";
+import type { Bonds } from "../bonds/index.ts";
 import { memberId } from "../entries/index.ts";
 import { sendRaft } from "./send-raft.ts";
 
@@ -23,7 +23,7 @@ function framesOf(envelopes: readonly Envelope[]): BondFrame[] {
     send: (frame: BondFrame) => frames.push(frame),
   };
   const bonds = { get: () => bond } as unknown as Bonds;
-  const from = { self: ADA, incarnation: HOME, groupId: peer("group"), bonds, sharedLinks: new SharedLinks() };
+  const from = { self: ADA, incarnation: HOME, groupId: peer("group"), bonds, sharedLinks: sharedLinks() };
   sendRaft({ ...from, isResting: () => false }, envelopes);
   return frames;
 }

@@ -156,9 +156,14 @@ export class Health {
 
   /** Notes how a connection to a member ended. */
   noteClosed(peer: PeerId, { by, code }: LinkClose): void {
-    if (this.#o.member.raftNode?.voters.some((voter) => peerOf(voter) === peer) !== true) return;
+    const { member, directory, knownVoters, env } = this.#o;
+    const voter = member.raftNode?.voters.find((one) => peerOf(one) === peer);
+    if (voter === undefined) return;
+    // A hibernating group may not have looked for a while.
+    const entry = directory.get(peer);
+    if (entry !== undefined && !this.#silentVoters.has(voter)) knownVoters.heard(peer, entry, env.clock.wallMs());
     const isOrderly = by === "peer" && code === CLOSE.gracefulShutdown;
-    this.#closed.set(peer, { atUs: this.#o.env.clock.monotonicUs(), isOrderly });
+    this.#closed.set(peer, { atUs: env.clock.monotonicUs(), isOrderly });
   }
 
   /** Logs a new leader. */

@@ -12,7 +12,7 @@ const LONGEST_MS_MAX = 5_000;
 const FORGETTING = 0.9;
 /** Without a leader, a member requests votes again within two election timeouts. A voter counts as unresponsive after two requests. */
 const ELECTION_TIMEOUTS_SILENT = 4;
-/** A longer gap between two checks means that this process was frozen, which proves nothing about the others. */
+/** A longer gap between two checks means that this process was frozen or the group hibernated, which proves nothing about the others. */
 const LOOKS_MAX_US = 2_000_000;
 
 interface Heard {
@@ -47,7 +47,7 @@ export class SilentVoters {
     return heard !== undefined && this.#lookedUs - heard.atUs > heard.patienceMs * 1_000;
   }
 
-  /** Called at least once a second. */
+  /** Called at least once a second, unless the group hibernates. */
   look(raftNode: RaftNode | undefined, bonds: readonly Bond[]): void {
     const nowUs = this.#clock.monotonicUs();
     const wasFrozen = nowUs - this.#lookedUs > LOOKS_MAX_US;
@@ -64,7 +64,7 @@ export class SilentVoters {
       const answer = progress.find((one) => one.member === member);
       if (answer !== undefined) {
         const atUs = nowUs - answer.silentTicks * TICK_MS * 1_000;
-        const gapMs = before === undefined ? 0 : (atUs - before.atUs) / 1_000;
+        const gapMs = before === undefined || wasFrozen ? 0 : (atUs - before.atUs) / 1_000;
         const longestMs = Math.min(LONGEST_MS_MAX, Math.max(gapMs, (before?.longestMs ?? 0) * FORGETTING));
         const heartbeatsMs = HEARTBEATS_SILENT.count * heartbeatIntervalMs;
         const patienceMs = Math.max(HEARTBEATS_SILENT.ms, heartbeatsMs, longestMs * SLOW_LINE_FACTOR);

@@ -360,6 +360,7 @@ export class GroupMember implements MemberView {
           this.founder.evaluate();
         },
         onDoubted: (by) => this.founder.onDoubted(by),
+        onOffer: (bond, offer, seatFor) => this.#raftNode?.hibernation.onOffer(bond, offer, seatFor),
       },
     });
   }
@@ -405,6 +406,8 @@ export class GroupMember implements MemberView {
         this.conditions.notify();
       },
       isResting: () => this.#ticker.isResting,
+      idleMs: () => this.#ticker.idleMs,
+      onHibernation: () => this.#ticker.onHibernation(),
       onApplied: () => this.#onApplied(),
       onRestored: () => this.#onRestored(),
       onStorageFailure: (cause) => this.shutdown.onStorageFailure(cause),
@@ -497,7 +500,8 @@ export class GroupMember implements MemberView {
 
   #onFrame(bond: Bond, frame: BondFrame): void {
     if (frame.type === "status") this.#ticker.stir();
-    else if (frame.type !== "raft") this.#ticker.wake();
+    // A member without a vote repeats its `fetch` every second, which must not keep the group awake.
+    else if (frame.type !== "raft" && frame.type !== "fetch") this.#ticker.wake();
     switch (frame.type) {
       case "raft":
         return this.#onRaft(bond, frame);
@@ -580,6 +584,7 @@ export class GroupMember implements MemberView {
   /** Something may change with time alone, so an idle member must check it every second. */
   get isWatching(): boolean {
     if (!this.isReady || this.roles.bits !== 0 || this.diskSpace.isFull) return true;
+    if (this.#raftNode?.isServingSnapshot === true) return true;
     // An observer closes connections that it no longer needs.
     return this.#o.isObserver || this.#customCalls !== undefined || this.#raftNode?.hasAbsentOwner === true;
   }

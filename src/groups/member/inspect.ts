@@ -15,6 +15,7 @@ export function inspectMember(member: GroupMember): object {
     support: member.compatibility.own,
     agreed: raftNode?.replica.agreed,
     raft: raftNode?.driver.raft.status(),
+    isHibernating: raftNode?.hibernation.isAsleep ?? false,
     following: raftNode?.following,
     snapshots: { ...raftNode?.snapshotCounts },
     differences: raftNode?.differences ?? [],

@@ -7,8 +7,8 @@ import type { GroupMember } from "./group-member.ts";
 const IDLE_TICKS = 1_000 / TICK_MS;
 /** What an event started, such as a comparison of replicas, is over after this time. */
 const SETTLED_TICKS = 5_000 / TICK_MS;
-/** How often an idle member runs its duties while it watches something, and once it has nothing to watch. */
-const DUTIES_MS = { watching: 1_000, settled: 5_000 } as const;
+/** How often an idle member runs its duties while it watches something, once it has nothing to watch, and if it also hibernates. */
+const DUTIES_MS = { watching: 1_000, settled: 5_000, hibernating: 30_000 } as const;
 /** How many of a node's groups run in one tick. More would saturate a small host. */
 const TURNS_A_TICK = 16;
 
@@ -71,6 +71,11 @@ export class Ticker {
     return this.#isIdle && !(raftNode?.isLeader === true && conditions.isAwaited);
   }
 
+  /** See `MemberContext.idleMs`. */
+  get idleMs(): number {
+    return this.#isIdle ? this.#quietTicks * TICK_MS : 0;
+  }
+
   /** Restarts the count. */
   restart(): void {
     this.#quietTicks = 0;
@@ -82,6 +87,7 @@ export class Ticker {
 
   /** Marks the group as active, because something has changed. The duties catch up on the next tick. */
   stir(): void {
+    this.#o.member.raftNode?.hibernation.wake();
     this.#quietTicks = 0;
     if (!this.#isAsleep) return;
     this.#isAsleep = false;
@@ -123,6 +129,16 @@ export class Ticker {
     if (atMs < this.#dueMs) this.#arm(atMs);
   }
 
+  /** The member started or stopped hibernating. Raft does not get the ticks in between, because it learns how long its peers were silent instead. */
+  onHibernation(): void {
+    const count = this.#takeTicks();
+    this.#dutyTicks += count;
+    this.#quietTicks += count;
+    this.#countedMs = Math.max(this.#countedMs, this.#nowMs - TICK_MS);
+    this.#planDuties();
+    this.#plan();
+  }
+
   get #isIdle(): boolean {
     return this.#quietTicks >= IDLE_TICKS && !this.#o.member.isBusy;
   }
@@ -147,12 +163,17 @@ export class Ticker {
     const heartbeatMs = this.#heartbeatTicks * TICK_MS;
     if (!member.raftNode.isSteady) return heartbeatMs;
     const isWatching = this.#quietTicks < SETTLED_TICKS || member.isWatching;
-    return Math.max(heartbeatMs, Math.min(isWatching ? DUTIES_MS.watching : DUTIES_MS.settled, compareEveryMs));
+    const settledMs = member.raftNode.hibernation.isAsleep ? DUTIES_MS.hibernating : DUTIES_MS.settled;
+    return Math.max(heartbeatMs, Math.min(isWatching ? DUTIES_MS.watching : settledMs, compareEveryMs));
   }
 
   get #deadlines(): Deadlines {
     const { raftNode } = this.#o.member;
     const never = Number.POSITIVE_INFINITY;
+    // A silent peer wakes a hibernating member before its lease ends or its leader is overdue.
+    if (raftNode?.hibernation.isAsleep === true) {
+      return { tick: never, heartbeat: never, election: never, lease: never, duties: this.#nextDutiesMs };
+    }
     const lease = raftNode?.driver.leaseChangeMs ?? never;
     if (!this.#isAsleep) {
       return { tick: this.#nowMs + this.#shortTurnMs, heartbeat: never, election: never, lease, duties: never };

@@ -41,6 +41,7 @@ import type { FailedCommands, Replica } from "../replica/index.ts";
 import { ReplicaRunner } from "../replica-runner/index.ts";
 import type { StoreContent } from "../snapshots/index.ts";
 import { votersTarget } from "../voters/index.ts";
+import { Hibernation } from "./hibernation.ts";
 
 /** The most elections that a member can have missed. A larger jump is invalid, because a peer could use it to exhaust all terms. */
 const TERM_STEP_MAX = 2 ** 20;
@@ -65,6 +66,7 @@ export class RaftNode {
   readonly duties: LeaderDuties;
   readonly authors: AuthorCheck;
   readonly commands: CommandCheck;
+  readonly hibernation: Hibernation;
   readonly #clock: GroupClock;
   readonly #c: MemberContext;
   readonly #fetcher: LogFetcher;
@@ -140,6 +142,7 @@ export class RaftNode {
       fetchersMax: () => (this.isLeader ? LIMITS.leaderFetchersMax : LIMITS.fetchersMax),
     });
     this.#fetcher = this.#makeFetcher();
+    this.hibernation = new Hibernation(context, this);
     this.#lastResortLead = new LastResortLead(context.timing);
     this.#leadOffer = new LeadOffer({ self: this.self, bondOf: (peer) => context.bonds.get(peer) });
     if (!this.replica.isOpen) this.#findOpenEntry();
@@ -292,7 +295,9 @@ export class RaftNode {
       if (status.isEligible) eligible++;
     }
     if (!this.isLeader) return true;
-    return this.duties.mayLead && this.voters.length === votersTarget(eligible, this.#c.maxVoters);
+    // Two voters both keep their votes. While a third member still has a session, it may be about to return.
+    const isPair = eligible === 2 && this.voters.length === 2 && !this.hasAbsentOwner;
+    return this.duties.mayLead && (isPair || this.voters.length === votersTarget(eligible, this.#c.maxVoters));
   }
 
   /** A voter has missed this leader's heartbeats. No event reports that. */
@@ -309,6 +314,10 @@ export class RaftNode {
       if (owner !== selfId && bonds.get(owner) === undefined) return true;
     }
     return false;
+  }
+
+  get isServingSnapshot(): boolean {
+    return this.#runner.snapshots.isServing;
   }
 
   get sendsHeartbeats(): boolean {
@@ -425,6 +434,7 @@ export class RaftNode {
 
   /** Advances Raft's time. */
   tickRaft(count: number): void {
+    if (this.hibernation.isAsleep) return;
     this.#listenToLeader(count);
     this.driver.tick(count);
   }
@@ -504,6 +514,7 @@ export class RaftNode {
       timing,
       probe,
       source: this.#source,
+      groupCount: this.#c.groupCount,
       events: {
         send: (envelopes) => {
           this.#runner.onSending();
@@ -662,6 +673,7 @@ export class RaftNode {
     const { hasLease } = this.driver;
     if (this.isLeader && !(hasLease && this.#hadLease)) this.#c.onLease();
     this.#hadLease = hasLease;
+    this.hibernation.onStep();
   }
 
   /** True if the role of this member has changed since the last step. */

@@ -80,6 +80,11 @@ export class Snapshots {
     return this.#syncer === undefined ? counts : { ...counts, ...this.#syncer.counts, ...this.#provider.counts };
   }
 
+  /** See `SnapshotServer.isInUse`. */
+  get isServing(): boolean {
+    return this.#server.isInUse;
+  }
+
   /** Fetches a snapshot of this index or a later one. */
   want(index: Index): void {
     this.#fetcher.want(index);

@@ -108,6 +108,11 @@ export class SnapshotServer {
     }
   }
 
+  /** A snapshot or a part of the log is kept for another member, until `tick` finds it unused. */
+  get isInUse(): boolean {
+    return this.#openSnapshots.size + this.#logPins.size > 0;
+  }
+
   stop(): void {
     this.#isStopped = true;
     for (const [index, shelved] of this.#openSnapshots) this.#closeSnapshot(index, shelved);

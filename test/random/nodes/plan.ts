@@ -52,6 +52,8 @@ export interface NodePlan {
   readonly hasSkew: boolean;
   /** Links of the group go over carriers, as they do in a node with many groups. */
   readonly areLinksCarried: boolean;
+  /** How often all clients pause, so that a fault hits a hibernating group. */
+  readonly quietPhases: number;
   /** Each of these faults must have an effect in this run. */
   readonly faults: readonly FaultKind[];
 }
@@ -79,6 +81,7 @@ export function drawNodePlan(random: SeededRandom, wanted?: RunStyle): NodePlan 
     reach,
     hasSkew: random.fork("skew").chance(1, 2),
     areLinksCarried: random.fork("carriers").chance(1, 4),
+    quietPhases: random.fork("quiet").pick([0, 1, 3]),
     wrongExpectOf: canExpectMore(plan) && random.fork("expect").chance(1, 6) ? plan.founders[0] : undefined,
     faults: [...plan.faults, ...deploys, ...reach.faults, ...drawOperator(random.fork("operator"), plan)],
     tuning: isShort ? { ...tuning, sessionTtlMs: SHORT_TTL_MS } : tuning,
@@ -86,7 +89,7 @@ export function drawNodePlan(random: SeededRandom, wanted?: RunStyle): NodePlan 
 }
 
 /** The part of a plan that its style decides. The machine and the addresses do not depend on the style. */
-type StylePlan = Omit<NodePlan, "builds" | "reach" | "hasSkew" | "areLinksCarried" | "wrongExpectOf">;
+type StylePlan = Omit<NodePlan, "builds" | "reach" | "hasSkew" | "areLinksCarried" | "quietPhases" | "wrongExpectOf">;
 
 function ofStyle(style: RunStyle, random: SeededRandom): StylePlan {
   switch (style) {

@@ -51,6 +51,10 @@ const OTHER_EPISODES: Readonly<Partial<Record<FaultKind, Episode<NodeEpisodeCont
 };
 /** Faults that may hit initial members before their group exists. Each of their stores is still needed. */
 const STORM: readonly FaultKind[] = ["delay", "stall", "cut-one-way", "cut", "reset", "crash", "power-loss", "pause"];
+/** Faults that have an effect without any operation. */
+const QUIET_FAULTS: readonly FaultKind[] = [...STORM, "half-open", "restart", "transfer"];
+/** A group without operations hibernates within this time, unless its voters are changing. */
+const QUIET_MS = 8_000;
 
 /**
  * Runs whole nodes under one seed. They replicate registers, lists and counted ids, while all kinds of faults happen, and members come and go. Then
@@ -92,6 +96,7 @@ class NodeRun {
   /** Nodes that joined late, and have not been online since. */
   readonly #latecomers = new Set<SimulatedNode>();
   #isFaulty = true;
+  #isHushed = false;
   #clientIds = 0;
 
   constructor(simulation: Simulation, faultsMs: number, style: RunStyle | undefined) {
@@ -127,6 +132,7 @@ class NodeRun {
   async play(): Promise<void> {
     await this.#form();
     await this.#sufferFaults();
+    for (let left = this.plan.quietPhases; left > 0; left--) await this.#sufferWhileHibernating();
     if (this.#random.chance(1, 3)) await this.#goOnWithoutSome();
     await this.#heal();
     await this.#playLastActs();
@@ -204,6 +210,25 @@ class NodeRun {
       await this.#simulation.sleep(this.#random.between(50, 1_500));
     }
     await Promise.all(running);
+  }
+
+  /** Stops all clients until the group hibernates, and starts a fault. They continue at some point during it or after it. */
+  async #sufferWhileHibernating(): Promise<void> {
+    const { world, nodes, trace } = this.#simulation;
+    const kinds = QUIET_FAULTS.filter((kind) => this.plan.faults.includes(kind));
+    if (kinds.length === 0) return;
+    this.#isHushed = true;
+    const isAsleep = (node: SimulatedNode): boolean =>
+      node.isUp && (node.network.inspect().groups as readonly { isHibernating: boolean }[])[0]?.isHibernating === true;
+    const untilUs = world.nowUs + QUIET_MS * 1000;
+    while (!nodes.some(isAsleep) && world.nowUs < untilUs) await this.#simulation.sleep(250);
+    trace.add("sim", `a quiet phase, in which ${nodes.filter(isAsleep).length} members hibernate`);
+    await this.#simulation.sleep(this.#random.between(1, 600));
+    const episode = this.#run(this.#random.pick(kinds));
+    await this.#simulation.sleep(this.#random.between(1, 5_000));
+    this.#isHushed = false;
+    await episode;
+    await this.#simulation.sleep(500);
   }
 
   async #run(kind: FaultKind): Promise<void> {
@@ -311,6 +336,7 @@ class NodeRun {
           return members.filter((member) => this.#cast.isIn(member));
         },
         builds: this.#builds,
+        isHushed: () => this.#isHushed,
       });
       this.#clients.push(client);
       client.start();

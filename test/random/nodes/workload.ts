@@ -26,6 +26,8 @@ export interface ClientOptions {
   readonly record: () => Record | undefined;
   /** Returns the members of that incarnation. Each can be asked for the outcome of a command. */
   readonly fellows: () => readonly SimulatedNode[];
+  /** True while no client should start an operation. */
+  readonly isHushed?: (() => boolean) | undefined;
   /** Draws the flaws of the client's commands. */
   readonly builds?: Builds | undefined;
 }
@@ -48,6 +50,7 @@ export class Client {
   readonly #record: () => Record | undefined;
   readonly #fellows: () => readonly SimulatedNode[];
   readonly #builds: Builds | undefined;
+  readonly #isHushed: (() => boolean) | undefined;
   readonly #random: SeededRandom;
   readonly #life: number;
   /** The environment of that process. Its timers do not fire in the next process, where this group handle is dead. */
@@ -65,6 +68,7 @@ export class Client {
     this.#record = options.record;
     this.#fellows = options.fellows;
     this.#builds = options.builds;
+    this.#isHushed = options.isHushed;
     this.#random = options.simulation.random.fork(`client/${options.id}`);
     this.#life = options.node.machine.life;
     this.#env = options.node.machine.env;
@@ -92,7 +96,7 @@ export class Client {
         return;
       }
       const record = this.#record();
-      if (record === undefined) return this.#think();
+      if (record === undefined || this.#isHushed?.() === true) return this.#think();
       this.#isIdle = false;
       this.#operate(record).then(
         () => {

@@ -1,0 +1,177 @@
+import { type Env, LIMITS, type Timer } from "../../env/index.ts";
+import { PairRest } from "../../raft/index.ts";
+import type { BeatFrame, SeatOffer } from "./beat-frame.ts";
+import type { Bond } from "./bond.ts";
+
+/** All groups wake if no beat of the last this many intervals has been echoed. */
+const SILENT_BEATS = 3;
+/** The node that usually only replies asks for a reply itself after this many intervals. */
+const BACKUP_BEATS = 1.5;
+/** Timers may fire slightly early. */
+const EARLY_MS = 2;
+const FIRST_INTERVAL_MS = 1_000;
+
+/** A hibernating member. */
+export interface Sleeper {
+  /** It needs a beat at least this often. */
+  readonly intervalMs: number;
+  /** Must end all of the member's seats before it returns. */
+  wake(): void;
+}
+
+/** A member's side of a seat. See `PairRest`. Times are on the monotonic clock. */
+export interface Seat {
+  /** When the peer was last known to hold the seat. */
+  heardMs(): number;
+  /** For a leader: its lease may run from this time. `-Infinity` until the follower has taken the seat. */
+  confirmedMs(): number;
+  end(): void;
+}
+
+export interface PairHeartbeatOptions {
+  readonly env: Env;
+  /** Shared, so that the beats to all peers go out in one event-loop tick. */
+  readonly timers: Pick<Env, "after">;
+  /** This node's peer id is the lower one. */
+  readonly isLower: boolean;
+  /** Picks a link to the peer, another one than `failed` if possible. */
+  pickBond(current: Bond | undefined, failed: Bond | undefined): Bond | undefined;
+  /** Returns the follower if it hibernates now. */
+  onOffer(offer: SeatOffer, seatFor: (sleeper: Sleeper) => Seat): Sleeper | undefined;
+}
+
+/**
+ * Gives `PairRest` a timer and a link. In each interval one node sends a beat and the other replies, whichever of them leads the groups, because each beat
+ * echoes the last one that went the other way. No work is done per group.
+ */
+export class PairHeartbeat {
+  readonly #o: PairHeartbeatOptions;
+  readonly #rest: PairRest<SeatOffer, Sleeper>;
+  /** The number of seats for each interval. */
+  readonly #intervals = new Map<number, number>();
+  /** The shortest of them. It outlasts the last seat, whose end the peer must still learn of. */
+  #intervalMs = FIRST_INTERVAL_MS;
+  /** The peer does not count as silent before this time, because beats have only just started or become more frequent. */
+  #graceMs = 0;
+  #bond: Bond | undefined;
+  #isReplyDue = false;
+  #hasNewOffers = false;
+  #timer: Timer | undefined;
+
+  constructor(options: PairHeartbeatOptions) {
+    this.#o = options;
+    const { random } = options.env;
+    this.#rest = new PairRest({
+      drawId: () => 1 + random.uint32() + 2 ** 32 * random.below(2 ** 16),
+      onOffer: (offer, seat) => options.onOffer(offer, (sleeper) => this.#followedSeat(seat, sleeper)),
+      onEnd: (sleeper) => sleeper.wake(),
+    });
+  }
+
+  /** False while too many changes are waiting for the peer. */
+  get hasRoom(): boolean {
+    return this.#rest.session.changes.length < LIMITS.seatChangesMax / 2;
+  }
+
+  /** Asks the peer's member to hibernate. If it declines, `sleeper` is woken. */
+  offer(offer: SeatOffer, sleeper: Sleeper): Seat {
+    const offeredMs = this.#nowMs;
+    this.#count(sleeper, 1);
+    const rest = this.#rest;
+    const seat = rest.offer(offer, sleeper);
+    if (!this.#hasNewOffers) this.#arm(0);
+    this.#hasNewOffers = true;
+    return {
+      // Beats from a peer that does not hear this node are not replies.
+      heardMs: () => Math.max(offeredMs, Math.min(rest.session.heardMs, rest.confirmedMs(seat) + this.#intervalMs)),
+      confirmedMs: () => rest.confirmedMs(seat),
+      end: () => {
+        rest.release(seat);
+        this.#count(sleeper, -1);
+      },
+    };
+  }
+
+  onBeat(bond: Bond, frame: BeatFrame): void {
+    const nowMs = this.#nowMs;
+    if (!this.#rest.onBeat(frame, nowMs)) return;
+    this.#isReplyDue = false;
+    if (!frame.wantsReply) return;
+    this.#bond = bond;
+    this.#send(nowMs, false);
+    if (!this.#hasNewOffers) this.#plan(nowMs);
+  }
+
+  /** The last link to the peer has closed. */
+  close(): void {
+    this.#rest.reset();
+    this.#timer?.cancel();
+  }
+
+  get #nowMs(): number {
+    return this.#o.env.clock.monotonicUs() / 1_000;
+  }
+
+  get #silentAtMs(): number {
+    return Math.max(this.#graceMs, this.#rest.session.echoed.ms + SILENT_BEATS * this.#intervalMs);
+  }
+
+  #followedSeat(seat: number, sleeper: Sleeper): Seat {
+    const offeredMs = this.#nowMs;
+    this.#count(sleeper, 1);
+    return {
+      heardMs: () => Math.max(offeredMs, this.#rest.session.heardMs),
+      confirmedMs: () => Number.NEGATIVE_INFINITY,
+      end: () => {
+        this.#rest.leave(seat);
+        this.#count(sleeper, -1);
+      },
+    };
+  }
+
+  #count({ intervalMs }: Sleeper, change: 1 | -1): void {
+    const intervals = this.#intervals;
+    const graceMs = this.#nowMs + SILENT_BEATS * intervalMs;
+    if (intervals.size === 0) this.#graceMs = graceMs;
+    // Other leaders rely on being woken before their leases end, so their deadline must not move.
+    else if (intervalMs < this.#intervalMs) this.#graceMs = Math.min(graceMs, this.#silentAtMs);
+    const count = (intervals.get(intervalMs) ?? 0) + change;
+    if (count > 0) intervals.set(intervalMs, count);
+    else intervals.delete(intervalMs);
+    if (intervals.size > 0) this.#intervalMs = Math.min(...intervals.keys());
+  }
+
+  #onTimer(): void {
+    const nowMs = this.#nowMs;
+    this.#timer = undefined;
+    const isRetry = this.#isReplyDue && !this.#hasNewOffers;
+    this.#hasNewOffers = false;
+    if (!this.#rest.needsBeats) return;
+    if (nowMs + EARLY_MS >= this.#silentAtMs) return this.#rest.reset();
+    this.#send(nowMs, true, isRetry ? this.#bond : undefined);
+    this.#isReplyDue = true;
+    this.#plan(nowMs);
+  }
+
+  #send(nowMs: number, wantsReply: boolean, failed?: Bond): void {
+    if (this.#rest.session.changes.length > LIMITS.seatChangesMax) return this.#rest.reset();
+    const { from, to, number, echo, changes } = this.#rest.beat(nowMs);
+    this.#bond = this.#o.pickBond(this.#bond, failed);
+    this.#bond?.send({ type: "beat", from, to, number, echo, wantsReply, changes });
+  }
+
+  /** Sets the timer after a beat was sent. The node with the leaders sends first, or the lower one if both have some. */
+  #plan(nowMs: number): void {
+    const { led, followed } = this.#rest.session;
+    if (!this.#rest.needsBeats) return;
+    const intervalMs = this.#intervalMs;
+    const isFirst = led.size > 0 && (followed.size === 0 || this.#o.isLower);
+    const delayMs = isFirst ? intervalMs + EARLY_MS - ((nowMs + EARLY_MS) % intervalMs) : BACKUP_BEATS * intervalMs;
+    this.#arm(Math.max(0, Math.min(delayMs, this.#silentAtMs - nowMs)));
+  }
+
+  #arm(delayMs: number): void {
+    this.#timer?.cancel();
+    this.#timer = this.#o.timers.after(delayMs, () => this.#onTimer());
+  }
+}
