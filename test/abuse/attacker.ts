@@ -158,6 +158,7 @@ async function bond(
     isRestoring: false,
     isUnfit: false,
     rules: 0,
+    reachesVoters: false,
     index: 0,
     left: [],
     last: { index: 0, term: 0 },

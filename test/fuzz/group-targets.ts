@@ -284,6 +284,7 @@ function status(chance: FuzzRandom): MemberStatus {
     isRestoring: isFree && chance.isOneIn(4),
     isUnfit: chance.isOneIn(4),
     rules: chance.below(8),
+    reachesVoters: chance.isOneIn(2),
   };
 }
 

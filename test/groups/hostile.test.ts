@@ -75,6 +75,7 @@ class Mallory {
       isRestoring: false,
       isUnfit: false,
       rules: 0,
+      reachesVoters: false,
       index: 0,
       left: [],
       last: { index: 0, term: 0 },

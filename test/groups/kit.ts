@@ -181,6 +181,7 @@ export function statusOf(change: Partial<MemberStatus>): MemberStatus {
     isRestoring: false,
     isUnfit: false,
     rules: 0,
+    reachesVoters: false,
     term: 0,
     leader: undefined,
     position: 0,

@@ -87,6 +87,11 @@ scenario("leaders spread evenly without delaying a call, and then stay", async (
   await nodes.sleep(29_500);
   equal(cluster.moves, 0);
   nodes.slownessUs = 50_000;
+  await nodes.within(
+    5_000,
+    nodes.until(() => cluster.moves > 0),
+    "the first move",
+  );
   let slowestMs = 0;
   const sums = cluster.groups.bob.map(async (_, at) => {
     let sum = 0;
@@ -104,6 +109,7 @@ scenario("leaders spread evenly without delaying a call, and then stay", async (
   // A few round trips, and far less than an election timeout.
   ok(slowestMs < 1_000, `a call took ${slowestMs} ms`);
   const terms = cluster.groups.ada.map(({ term }) => term);
+  nodes.slownessUs = 0;
   await nodes.sleep(SPREAD_MS);
   deepEqual(
     cluster.groups.ada.map(({ term }) => term),
@@ -179,10 +185,17 @@ scenario("a group stays while its leader is in `whileLeader`, or after a transfe
   );
 });
 
-scenario("neither a reluctant member nor one of version 0.2.0 is given a group", async (nodes) => {
-  const cluster = await Cluster.start(nodes, 2, { bob: BEFORE_SPREADING, cyd: { join: { leadership: "reluctant" } } });
+scenario("no group moves while a member runs version 0.2.0", async (nodes) => {
+  const cluster = await Cluster.start(nodes, 2, { bob: BEFORE_SPREADING });
   await nodes.sleep(SPREAD_MS);
   equal(cluster.moves, 0);
+});
+
+scenario("a reluctant member is given no group", async (nodes) => {
+  const cluster = await Cluster.start(nodes, 3, { cyd: { join: { leadership: "reluctant" } } });
+  await nodes.sleep(SPREAD_MS);
+  ok(cluster.moves > 0);
+  equal(cluster.loads[2], 0);
 });
 
 scenario("a node that is finishing its calls before it closes is given no group", async (nodes) => {
@@ -201,6 +214,57 @@ scenario("a node that is finishing its calls before it closes is given no group"
   deepEqual(cluster.loads, [2, 1, 0]);
   await Promise.all([call, closing]);
 });
+
+scenario("a partial partition moves no group to spread it, and leaders spread once it heals", async (nodes) => {
+  const cluster = await Cluster.start(nodes, 3);
+  nodes.cut(["ada"], ["cyd"]);
+  await nodes.sleep(SPREAD_MS + 10_000);
+  // Only bob reaches both others, so it has offered to lead.
+  deepEqual(cluster.loads, [0, 3, 0]);
+  equal(cluster.moves, 0);
+  nodes.heal();
+  await nodes.sleep(SPREAD_MS + 10_000);
+  deepEqual(cluster.loads, [1, 1, 1]);
+});
+
+for (const [who, options] of [
+  ["an observer", { leadership: "observer" }],
+  ["a learner", { expect: 3 }],
+] as const) {
+  scenario(`a group stays while ${who} reaches only its leader`, async (nodes) => {
+    const cluster = await Cluster.start(nodes, 2);
+    const { groups } = await nodes.start("dan");
+    nodes.cut(["dan"], ["bob", "cyd"]);
+    for (const at of [0, 1]) groups.join(`group ${at}`, { machine: Counter, tuning: TUNING, ...options });
+    await nodes.sleep(SPREAD_MS);
+    equal(cluster.moves, 0);
+    await nodes.network("dan").close();
+    await nodes.within(
+      SPREAD_MS,
+      nodes.until(() => cluster.moves > 0),
+      "spreading",
+    );
+  });
+}
+
+scenario("no group moves to a voter that cannot reach another voter", async (nodes) => {
+  const cluster = await Cluster.start(nodes, 2);
+  nodes.cut(["bob"], ["cyd"]);
+  await nodes.sleep(SPREAD_MS);
+  equal(cluster.moves, 0);
+});
+
+for (const caller of ["ada", "cyd"] as const) {
+  scenario(`a leader that ${caller} chooses while it is being moved leads afterwards`, async (nodes) => {
+    const cluster = await Cluster.start(nodes, 2, { cyd: { join: { leadership: "reluctant" } } });
+    await nodes.sleep(28_000);
+    nodes.slownessUs = 50_000;
+    await nodes.until(() => cluster.moves > 0);
+    await Promise.all(cluster.groups[caller].map((group) => group.transferLeadership(cluster.id("ada"))));
+    await nodes.sleep(3_000);
+    deepEqual(cluster.loads, [2, 0, 0]);
+  });
+}
 
 scenario("a single group never moves", async (nodes) => {
   const cluster = await Cluster.start(nodes, 1);

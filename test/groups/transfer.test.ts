@@ -1,21 +1,42 @@
 import { equal, ok, rejects } from "node:assert/strict";
+import { THIS_CODE } from "../../src/groups/api/groups.ts";
+import { GROUP_FEATURE } from "../../src/groups/bonds/index.ts";
 import { SimDisk } from "../../src/storage/index.ts";
-import { Counter, type Counters, type Nodes, scenario } from "./nodes.ts";
+import { Counter, type Counters, type NodeOptions, type Nodes, scenario } from "./nodes.ts";
 
-const NAMES = ["ada", "bob", "cyd"];
-
-/** Starts three durable members, and picks a follower as the target of a transfer. */
-async function start(nodes: Nodes) {
-  const disks = new Map(NAMES.map((name) => [name, new SimDisk(name, nodes.world.random.fork(name))]));
+/** Starts durable members, and picks a follower as the target of a transfer. */
+async function start(nodes: Nodes, count = 3, options: NodeOptions = {}) {
+  const names = ["ada", "bob", "cyd", "dan", "eve"].slice(0, count);
+  const disks = new Map(names.map((name) => [name, new SimDisk(name, nodes.world.random.fork(name))]));
   const join = async (name: string): Promise<Counters> =>
-    (await nodes.start(name, { disk: disks.get(name) as SimDisk })).groups.join("g", { expect: 3, machine: Counter });
+    (await nodes.start(name, { ...options, disk: disks.get(name) as SimDisk })).groups.join("g", {
+      expect: count,
+      machine: Counter,
+    });
   const groups: Counters[] = [];
-  for (const name of NAMES) groups.push(await join(name));
+  for (const name of names) groups.push(await join(name));
   await nodes.within(10_000, Promise.all(groups.map((group) => group.when.online())));
   const at = groups.findIndex((group) => group.isLeader);
-  const target = NAMES[(at + 1) % 3] as string;
-  const callers = { leader: groups[at] as Counters, follower: groups[(at + 2) % 3] as Counters };
-  return { ...callers, join, target, targetId: nodes.network(target).peerId };
+  const target = names[(at + 1) % count] as string;
+  const callers = { leader: groups[at] as Counters, follower: groups[(at + 2) % count] as Counters };
+  const others = names.filter((name) => name !== names[at] && name !== target);
+  return { ...callers, join, target, others, targetId: nodes.network(target).peerId };
+}
+
+/** Writes until `transfer` has settled. @returns how long writes were blocked in total, ignoring short delays */
+async function blockedMsDuring(nodes: Nodes, group: Counters, transfer: Promise<unknown>): Promise<number> {
+  let isDone = false;
+  void Promise.allSettled([transfer]).then(() => {
+    isDone = true;
+  });
+  let blockedMs = 0;
+  while (!isDone) {
+    const startMs = nodes.nowMs();
+    await group.execute({ add: 1 });
+    if (nodes.nowMs() - startMs > 300) blockedMs += nodes.nowMs() - startMs;
+    await nodes.sleep(200);
+  }
+  return blockedMs;
 }
 
 for (const caller of ["leader", "follower"] as const) {
@@ -35,20 +56,40 @@ scenario("a transfer waits for a target that lags, and delays writes only once",
   const { leader, target, targetId } = await start(nodes);
   nodes.rates.set(target, 50_000);
   for (let i = 0; i < 10; i++) await leader.execute({ note: "x".repeat(20_000) });
-  let isDone = false;
-  const transfer = leader.transferLeadership(targetId).finally(() => {
-    isDone = true;
-  });
-  let stalls = 0;
-  while (!isDone) {
-    const startMs = nodes.nowMs();
-    await leader.execute({ add: 1 });
-    if (nodes.nowMs() - startMs > 900) stalls++;
-    await nodes.sleep(100);
-  }
+  const transfer = leader.transferLeadership(targetId);
+  const blockedMs = await blockedMsDuring(nodes, leader, transfer);
   await transfer;
   equal(leader.leader, targetId);
-  ok(stalls <= 1, `writes stalled ${stalls} times`);
+  ok(blockedMs < 1_500, `writes were blocked for ${blockedMs} ms`);
+});
+
+scenario("concurrent transfers to two targets that lag delay writes only once", async (nodes) => {
+  const { leader, target, others } = await start(nodes, 5);
+  const targets = [target, others[0] as string];
+  for (const name of targets) nodes.rates.set(name, 50_000);
+  for (let i = 0; i < 10; i++) await leader.execute({ note: "x".repeat(20_000) });
+  const transfers = targets.map((name) => leader.transferLeadership(nodes.network(name).peerId));
+  const blockedMs = await blockedMsDuring(nodes, leader, Promise.all(transfers));
+  ok(blockedMs < 1_500, `writes were blocked for ${blockedMs} ms`);
+});
+
+scenario("a transfer to a target that cannot win deposes the leader only once", async (nodes) => {
+  const { leader, target, others, targetId } = await start(nodes, 5);
+  nodes.cut([target], others);
+  const transfer = leader.transferLeadership(targetId);
+  const blockedMs = await blockedMsDuring(nodes, leader, transfer);
+  await rejects(transfer, { code: "group-offline" });
+  ok(blockedMs < 2_500, `writes were blocked for ${blockedMs} ms`);
+});
+
+scenario("a request is not repeated to a 0.2.0 leader, which would block writes each time", async (nodes) => {
+  const code = { ...THIS_CODE, features: THIS_CODE.features & ~GROUP_FEATURE.spreading };
+  const { follower, join, target, targetId } = await start(nodes, 3, { code });
+  await nodes.network(target).close();
+  const transfer = rejects(follower.transferLeadership(targetId), { code: "group-offline" });
+  await nodes.sleep(500);
+  await join(target);
+  await transfer;
 });
 
 scenario("a transfer that timed out is not carried out when its target returns", async (nodes) => {

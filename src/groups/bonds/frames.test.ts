@@ -53,6 +53,7 @@ const status: fc.Arbitrary<MemberStatus> = fc
     fc.boolean(),
     fc.boolean(),
     fc.nat(7),
+    fc.boolean(),
   )
   .map(
     ([
@@ -69,6 +70,7 @@ const status: fc.Arbitrary<MemberStatus> = fc
       isRestoring,
       isUnfit,
       rules,
+      reachesVoters,
     ]) => ({
       storeId,
       incarnation: bound,
@@ -92,6 +94,7 @@ const status: fc.Arbitrary<MemberStatus> = fc
       isRestoring: bound === undefined && isRestoring,
       isUnfit,
       rules,
+      reachesVoters,
     }),
   );
 
@@ -167,6 +170,11 @@ const frame: fc.Arbitrary<BondFrame> = fc.oneof(
   entriesFrame,
   record({ type: fc.constantFrom("dissolve" as const, "fetch-refused" as const), incarnation: arbitraryIncarnation }),
   record({ type: fc.constant("released" as const), incarnation: arbitraryIncarnation }),
+  record({
+    type: fc.constant("transfer" as const),
+    to: arbitraryPeer,
+    step: fc.constantFrom("repeat" as const, "staying" as const),
+  }),
   record({ type: fc.constant("transfer" as const), to: fc.option(arbitraryPeer, { nil: undefined }) }),
   record({ type: fc.constant("group-time" as const), incarnation: arbitraryIncarnation, timeMs: arbitraryTimeMs }),
   record({
@@ -382,6 +390,14 @@ describe("frames of a bond", () => {
       encodeFrame({ type: "status", status: statusOf(change) }).payload.at(-1);
     const changes = [{}, { isUnfit: true }, { rules: 1 }, { rules: 2 }, { rules: 4 }];
     deepEqual(changes.map(lastByte), [0, 2, 4, 8, 16]);
+  });
+
+  it("`transfer` keeps the bytes of 0.2.0 unless it has a step, and `reachesVoters` is flag 32 of a status", () => {
+    const frames = [{}, { step: "repeat" }, { step: "staying" }] as const;
+    const bytes = frames.map((more) => [...encodeFrame({ type: "transfer", to: undefined, ...more }).payload]);
+    deepEqual(bytes, [[0], [0, 0], [0, 1]]);
+    deepEqual(decodeFrame(28, Uint8Array.of(0)), { type: "transfer", to: undefined });
+    equal(encodeFrame({ type: "status", status: statusOf({ reachesVoters: true }) }).payload.at(-1), 32);
   });
 
   it("`write-refused` has these bytes, may grow, and its reason stays one line", () => {

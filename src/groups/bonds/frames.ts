@@ -187,8 +187,11 @@ export type BondFrame =
   | { readonly type: "dissolve"; readonly incarnation: IncarnationId }
   /** Sent by the leader to a member that asked to leave: its removal from the voters is committed. */
   | { readonly type: "released"; readonly incarnation: IncarnationId }
-  /** Asks the leader to transfer leadership to `to`, or to any voter if `to` is undefined. */
-  | { readonly type: "transfer"; readonly to: PeerId | undefined }
+  /**
+   * Asks the leader to transfer leadership to `to`, or to any voter if `to` is undefined. Since 0.3.0, `step` marks a repeated request, or the reply of a
+   * leader that was asked to stay.
+   */
+  | { readonly type: "transfer"; readonly to: PeerId | undefined; readonly step?: (typeof TRANSFER_STEPS)[number] }
   /** The group's time, as the sender estimates it by counting from `stamp`. Version 0.2.0 sends no stamp. */
   | {
       readonly type: "group-time";
@@ -294,6 +297,7 @@ export function encodeFrame(frame: BondFrame): { readonly kind: number; readonly
       return finish(INCARNATION_FRAMES[frame.type]);
     case "transfer":
       writeOptionalId(writer, frame.to);
+      if (frame.step !== undefined) writer.u8(TRANSFER_STEPS.indexOf(frame.step));
       return finish(FRAME.transfer);
     case "group-time":
     case "vacancy":
@@ -420,7 +424,7 @@ function decodeBody(kind: number, reader: ByteReader): BondFrame | undefined {
     case FRAME.released:
       return { type: "released", incarnation: reader.id() as IncarnationId };
     case FRAME.transfer:
-      return { type: "transfer", to: readOptionalId(reader) as PeerId | undefined };
+      return readTransfer(reader);
     case FRAME.logBegins:
       return readSnapshotFrame("log-begins", reader);
     case FRAME.snapshotAsk:
@@ -518,4 +522,14 @@ function readEntriesFrame(reader: ByteReader): BondFrame {
 
 function finish(kind: number): { readonly kind: number; readonly payload: Uint8Array } {
   return { kind, payload: writer.finish() };
+}
+
+const TRANSFER_STEPS = ["repeat", "staying"] as const;
+
+function readTransfer(reader: ByteReader): BondFrame {
+  const to = readOptionalId(reader) as PeerId | undefined;
+  if (reader.remaining === 0) return { type: "transfer", to };
+  const step = TRANSFER_STEPS[reader.u8()];
+  if (step === undefined) throw new DecodeError("unknown step of a leadership transfer");
+  return { type: "transfer", to, step };
 }

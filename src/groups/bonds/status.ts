@@ -61,6 +61,8 @@ export interface MemberStatus {
   readonly isUnfit: boolean;
   /** The roles for which it has a rule, as `RULE_BIT`. It enforces no others. Earlier versions report none. */
   readonly rules: number;
+  /** It is not an observer, and is connected to all other voters. Versions before 0.3.0 do not report this. */
+  readonly reachesVoters: boolean;
 }
 
 /** Entries are not fetched over this many hops, because they would be stale or travel in a cycle. */
@@ -84,7 +86,7 @@ const FLAG = {
   neverLeads: 128,
 } as const;
 /** The first byte of flags is full. Later versions may set more of these. */
-const MORE_FLAG = { restoring: 1, unfit: 2 } as const;
+const MORE_FLAG = { restoring: 1, unfit: 2, reachesVoters: 32 } as const;
 /** `rules` uses the flags 4, 8 and 16 of that byte. */
 const RULES = { shift: 2, mask: 7 } as const;
 
@@ -108,7 +110,8 @@ export function isSameStatus(a: MemberStatus, b: MemberStatus): boolean {
     a.distance === b.distance &&
     a.isRestoring === b.isRestoring &&
     a.isUnfit === b.isUnfit &&
-    a.rules === b.rules
+    a.rules === b.rules &&
+    a.reachesVoters === b.reachesVoters
   );
 }
 
@@ -144,7 +147,7 @@ export function writeStatus(writer: ByteWriter, status: MemberStatus): void {
   writeOrigins(writer, status.origins);
   writer.varint(status.distance);
   const moreFlags = (status.isRestoring ? MORE_FLAG.restoring : 0) | (status.isUnfit ? MORE_FLAG.unfit : 0);
-  writer.u8(moreFlags | (status.rules << RULES.shift));
+  writer.u8(moreFlags | (status.rules << RULES.shift) | (status.reachesVoters ? MORE_FLAG.reachesVoters : 0));
 }
 
 /** @throws DecodeError */
@@ -191,6 +194,7 @@ export function readStatus(reader: ByteReader): MemberStatus {
     isRestoring: role === "free" && (moreFlags & MORE_FLAG.restoring) !== 0,
     isUnfit: (moreFlags & MORE_FLAG.unfit) !== 0,
     rules: (moreFlags >> RULES.shift) & RULES.mask,
+    reachesVoters: (moreFlags & MORE_FLAG.reachesVoters) !== 0,
   };
 }
 

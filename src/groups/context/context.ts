@@ -38,7 +38,7 @@ export interface MemberContext {
   readonly probe: GroupMonitor | undefined;
   readonly bonds: Bonds;
   readonly roles: GroupRoles;
-  readonly directory: Pick<PeerDirectory, "get">;
+  readonly directory: Pick<PeerDirectory, "get" | "inGroup">;
   readonly sharedLinks: SharedLinks;
   /** The number of groups on this node. */
   readonly groupCount: () => number;

@@ -14,6 +14,8 @@ export class ChosenLeader {
   readonly #nowUs: () => number;
   /** The term in which this member was last named in a request. */
   #requestedIn: Term | undefined;
+  /** The term in which this member last offered to lead, which is not a choice by the application. */
+  #offeredIn: Term | undefined;
   /** The last transfer from a version that does not report the reason. */
   #presumed: { readonly term: Term; readonly by: Bond; readonly atUs: number } | undefined;
 
@@ -30,10 +32,14 @@ export class ChosenLeader {
     this.#requestedIn = term;
   }
 
+  onOffered(term: Term): void {
+    this.#offeredIn = term;
+  }
+
   /** The leader of `term` told this member to take over. Before 0.3.0, that counts as requested unless the leader has a visible reason to step down. */
   onHandedOver(by: Bond, term: Term): void {
     const { isLeaving, isReluctant, isFull } = by.status;
-    if (supportsSpreading(by) || isLeaving || isReluctant || isFull) return;
+    if (supportsSpreading(by) || isLeaving || isReluctant || isFull || term === this.#offeredIn) return;
     this.#presumed = { term, by, atUs: this.#nowUs() };
   }
 

@@ -1,6 +1,7 @@
 /** The leader's work: appending commands, ending sessions and transferring leadership. Also decides when leadership should move outside of elections. */
 
 export { AuthorCheck } from "./author-check.ts";
+export { supportsSpreading } from "./chosen-leader.ts";
 export { CommandCheck, type CommandsAnswer } from "./command-check.ts";
 export { GroupClock } from "./group-clock.ts";
 export { couldLead, LastResortLead } from "./last-resort-lead.ts";

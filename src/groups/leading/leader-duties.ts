@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import type { Index, MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { Bond } from "../bonds/index.ts";
+import type { Bond, BondFrame } from "../bonds/index.ts";
 import type { MemberContext } from "../context/index.ts";
 import type { Draft, RaftDriver } from "../driver/index.ts";
 import { ticks } from "../driver/index.ts";
@@ -12,7 +12,7 @@ import type { Replica } from "../replica/index.ts";
 import { ReadServer } from "../requests/index.ts";
 import type { GroupView, MembershipChange } from "../voters/index.ts";
 import { RestoreGate, RollCall, VoterManager } from "../voters/index.ts";
-import { ChosenLeader } from "./chosen-leader.ts";
+import { ChosenLeader, supportsSpreading } from "./chosen-leader.ts";
 import type { GroupClock } from "./group-clock.ts";
 import { LeaderAppender } from "./leader-appender.ts";
 import { SessionExpiry, type SessionView } from "./session-expiry.ts";
@@ -56,8 +56,8 @@ export class LeaderDuties {
   #sessionExpiry: SessionExpiry;
   /** Ticks until the next attempt to transfer leadership to a better leader. */
   #patienceTicks = 0;
-  /** The last requested transfer that this leader started, and the end of its log at that time. */
-  #requested: { readonly term: Term; readonly target: MemberId; readonly index: Index } | undefined;
+  /** The last term in which a repeated request started a transfer. */
+  #retriedIn: Term | undefined;
   #isPaused = false;
   #hasAnswered = false;
 
@@ -249,28 +249,40 @@ export class LeaderDuties {
     return true;
   }
 
-  /** Handles a request to make `to`, or the best other voter, the leader. A request that cannot be met now is dropped, because its sender repeats it. */
-  onTransferRequest(to: PeerId | undefined): void {
+  /**
+   * Handles a request to make `to`, or the best other voter, the leader. A failed attempt blocks writes for an election timeout or deposes this leader, so a
+   * repeated request is dropped unless its target has caught up and can win.
+   *
+   * @param from - undefined if this member made the request
+   */
+  onTransferRequest({ to, step }: BondFrame & { type: "transfer" }, from?: Bond): void {
     const { driver, context } = this.#o;
     const { raft } = driver;
-    if (to === context.selfId) return this.chosen.onRequested(raft.term);
-    const target = to === undefined && raft.isHandingOver ? undefined : this.#successor(to);
-    if (target === undefined) return;
-    // Each attempt blocks writes for up to an election timeout, so the next one waits until the target has the entries that it lacked.
-    const last = this.#requested;
-    if (last?.term === raft.term && last.target === target && this.#matchOf(target) < last.index) return;
-    this.#requested = { term: raft.term, target, index: raft.last.index };
-    this.#bondOf(target)?.send({ type: "transfer", to: peerOf(target) });
-    driver.enqueue({ type: "transfer", to: target });
+    if (to === context.selfId) {
+      this.chosen.onRequested(raft.term);
+      if (driver.isLeader && !raft.isHandingOver && from !== undefined && supportsSpreading(from))
+        from.send({ type: "transfer", to, step: "staying" });
+      return;
+    }
+    const target = this.#successor(to);
+    const bond = target === undefined ? undefined : this.#bondOf(target);
+    if (bond === undefined) return;
+    if (step === "repeat") {
+      if (this.#retriedIn === raft.term || !this.#canTakeOver(bond)) return;
+      this.#retriedIn = raft.term;
+    }
+    // A member that names itself knows whether it was chosen, or only offers to lead during a partial partition.
+    if (bond !== from) bond.send({ type: "transfer", to: bond.peer });
+    driver.enqueue({ type: "transfer", to: bond.member });
   }
 
   /** Transfers leadership only if the target may lead and can take over within a round trip. @returns false if it cannot */
   handOverIfSmooth(to: Bond): boolean {
     const { driver, context } = this.#o;
     const { configurationIndex, commit } = driver.raft.status();
-    if (driver.raft.isHandingOver || configurationIndex > commit || to.isSlow) return false;
+    if (configurationIndex > commit || !this.#canTakeOver(to)) return false;
     if (this.#successor(to.peer) !== to.member || this.#reluctance(to.member) !== Reluctance.none) return false;
-    if (this.#matchOf(to.member) < commit || context.compatibility.canApplyLog(to) !== true) return false;
+    if (context.compatibility.canApplyLog(to) !== true) return false;
     driver.enqueue({ type: "transfer", to: to.member });
     return true;
   }
@@ -457,8 +469,11 @@ export class LeaderDuties {
     return candidates[0]?.member;
   }
 
-  #matchOf(voter: MemberId): Index {
-    return this.#o.driver.raft.progress().find(({ member }) => member === voter)?.match ?? 0;
+  /** True if no transfer is in flight, and the voter has the committed log and the connections to win an election. */
+  #canTakeOver({ member, status, isSlow }: Bond): boolean {
+    const { raft } = this.#o.driver;
+    if (raft.isHandingOver || isSlow || !status.reachesVoters) return false;
+    return raft.progress().some((follower) => follower.member === member && follower.match >= raft.commit);
   }
 
   #reluctance(member: MemberId): number {

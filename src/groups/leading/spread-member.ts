@@ -1,6 +1,6 @@
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
-import type { Bond } from "../bonds/index.ts";
+import { type Bond, observersOf } from "../bonds/index.ts";
 import type { MemberContext } from "../context/index.ts";
 import type { RaftDriver } from "../driver/index.ts";
 import { peerOf } from "../entries/index.ts";
@@ -10,7 +10,7 @@ import type { LeaderDuties } from "./leader-duties.ts";
 import type { LeaderSpreader, Spreadable } from "./leader-spreader.ts";
 import type { Placement } from "./spread-rule.ts";
 
-/** A group moves only once all its voters have been connected for this long, so that a crash loop or a rolling deploy does not move it repeatedly. */
+/** A group moves only once all its voters have been connected to each other for this long, so that a crash loop or a rolling deploy does not move it repeatedly. */
 const STABLE_MS = 30_000;
 /** A target must have applied what the leader had applied at most this long ago. Members report their position only once a second. */
 const APPLY_LAG_MS = 5_000;
@@ -30,6 +30,10 @@ export class SpreadMember implements Spreadable {
   readonly #spreader: LeaderSpreader;
   readonly #raftNode: () => SpreadNode | undefined;
   readonly #wasWilling = new WeakMap<Bond, boolean>();
+  /** Since when a member has been connected to all voters. */
+  readonly #reachesSinceUs = new WeakMap<Bond, number>();
+  /** At the last check, the group had a member that might not reach a different leader. */
+  #isNeededHere = false;
   #leader: PeerId | undefined;
   #voters: readonly MemberId[] | undefined;
   #holds = 0;
@@ -71,9 +75,20 @@ export class SpreadMember implements Spreadable {
 
   /** A member connected, or reported a new status. */
   onBond(bond: Bond): void {
-    if (!bond.status.isEligible || this.#wasWilling.get(bond) === isWilling(bond)) return;
+    if (!bond.status.isEligible) return;
+    if (!reachesVoters(bond)) this.#reachesSinceUs.delete(bond);
+    else if (!this.#reachesSinceUs.has(bond)) {
+      this.#reachesSinceUs.set(bond, this.#c.env.clock.monotonicUs());
+      this.#spreader.wake();
+    }
+    if (this.#wasWilling.get(bond) === isWilling(bond)) return;
     this.#wasWilling.set(bond, isWilling(bond));
     this.#spreader.wake();
+  }
+
+  /** A member may have left. */
+  onPeersChange(): void {
+    if (this.#isNeededHere) this.#spreader.wake();
   }
 
   announce(): void {
@@ -88,7 +103,9 @@ export class SpreadMember implements Spreadable {
     const node = this.#raftNode();
     if (node?.leader === undefined) return undefined;
     const isHeld = this.#holds > 0 || node.duties.chosen.isChosen || this.#c.timing.spreadLeaders === false;
-    const bonds = node.driver.isLeader && !isHeld ? this.#otherVoters(node) : [];
+    const mayMove = node.driver.isLeader && !isHeld;
+    this.#isNeededHere = mayMove && !this.#allReachVoters;
+    const bonds = mayMove && !this.#isNeededHere ? this.#otherVoters(node) : [];
     const candidates = bonds.filter(isWilling).map(({ peer }) => peer);
     return { id: this.#c.groupId, leader: node.leader, voters: node.voters.map(peerOf), candidates };
   }
@@ -100,13 +117,20 @@ export class SpreadMember implements Spreadable {
     const nowUs = env.clock.monotonicUs();
     const bonds = this.#otherVoters(node);
     const target = bonds.find(({ peer }) => peer === to);
-    if (target === undefined || bonds.some(({ sinceUs }) => nowUs - sinceUs < STABLE_MS * 1_000)) return false;
+    const isStable = (bond: Bond): boolean => nowUs - (this.#reachesSinceUs.get(bond) ?? nowUs) >= STABLE_MS * 1_000;
+    if (target === undefined || !bonds.every(isStable)) return false;
     if (this.#mark === undefined || nowUs - this.#mark.atUs > APPLY_LAG_MS * 1_000)
       this.#mark = { position: node.replica.position, atUs: nowUs };
     if (target.status.position < this.#mark.position || !node.duties.handOverIfSmooth(target)) return false;
     const text = `transferring leadership of group \`${name}\` to spread leaders over the nodes`;
     logger.info({ group: name, to, surplus }, text);
     return true;
+  }
+
+  /** True if every member is known to reach every voter. That is never known of an observer, because it connects to only a few members. */
+  get #allReachVoters(): boolean {
+    const { bonds, directory, groupId } = this.#c;
+    return bonds.all.every(reachesVoters) && directory.inGroup(observersOf(groupId)).length === 0;
   }
 
   /** The connections to all other voters. Empty if one is missing, because a degraded group should keep the leader that works. */
@@ -123,7 +147,11 @@ export class SpreadMember implements Spreadable {
   }
 }
 
+function reachesVoters(bond: Bond): boolean {
+  return supportsSpreading(bond) && bond.status.reachesVoters;
+}
+
 function isWilling(bond: Bond): boolean {
   const { role, isLeaving, isReluctant, isFull, isUnfit } = bond.status;
-  return supportsSpreading(bond) && role === "voter" && !(isLeaving || isReluctant || isFull || isUnfit);
+  return role === "voter" && !(isLeaving || isReluctant || isFull || isUnfit);
 }

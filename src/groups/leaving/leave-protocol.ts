@@ -1,18 +1,19 @@
 import { type MosaikError, mosaikError, type Outcome, type Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { MemberId } from "../../raft/index.ts";
+import type { MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { type GroupRoles, notAllowed } from "../access/index.ts";
 import type { Bond, MemberStatus } from "../bonds/index.ts";
 import type { MemberContext } from "../context/index.ts";
 import { peerOf } from "../entries/index.ts";
 import type { Founder } from "../formation/index.ts";
+import { supportsSpreading } from "../leading/index.ts";
 import type { MemberView, RaftNode } from "../node/index.ts";
 import { waitWithin } from "./wait-within.ts";
 
 /** How often a request for a leadership transfer is repeated, because the leader drops it while the target is unresponsive or lagging. */
 const TRANSFER_RETRY_MS = 250;
-/** How long an observer tries to reach a leader that is already the requested one. */
+/** How long to wait for a leader that is already the requested one to confirm that it stays. */
 const CONFIRM_MS = 1_000;
 
 export interface LeaveProtocolOptions
@@ -29,6 +30,8 @@ export class LeaveProtocol {
   #isLeaving = false;
   /** The leader of this incarnation has released this member. */
   #releasedFrom: IncarnationId | undefined;
+  /** The leader that has confirmed that it stays, since it was last asked to. */
+  #staying: PeerId | undefined;
 
   constructor(options: LeaveProtocolOptions) {
     this.#o = options;
@@ -57,6 +60,12 @@ export class LeaveProtocol {
     this.#o.conditions.notify();
   }
 
+  /** A leader confirms that it has no transfer in flight, and that spreading will not start one. */
+  onStaying(by: Bond): void {
+    this.#staying = by.peer;
+    this.#o.conditions.notify();
+  }
+
   /** Transfers leadership to the best other voter. Resolves once this member no longer leads, or after `timeoutMs`. */
   async handOver(timeoutMs: number): Promise<void> {
     const raftNode = this.#o.member.raftNode;
@@ -75,7 +84,7 @@ export class LeaveProtocol {
   }
 
   /**
-   * Asks the leader, which may be this member, to transfer leadership, and repeats the request until the deadline.
+   * Asks the leader, which may be this member, to transfer leadership, and repeats the request while its target may not be ready.
    *
    * @throws `group-offline` leadership did not change in time. The outcome is `not-applied` if the leader was never asked
    * @throws `not-allowed`
@@ -86,7 +95,7 @@ export class LeaveProtocol {
     const before = raftNode?.leader;
     if (raftNode === undefined || before === undefined)
       throw this.#offline("cannot transfer leadership, because the group has no leader", "not-applied");
-    if (to === before) return this.#confirm(to, signal);
+    if (to === before && (await this.#confirm(to, signal))) return;
     const standing = to === undefined ? undefined : this.#o.roles.standingOf("vote", to);
     if (standing?.type === "refused")
       throw notAllowed("transfer leadership to a member that is not allowed to vote", standing.reason);
@@ -99,45 +108,63 @@ export class LeaveProtocol {
       const now = this.#o.member.raftNode?.leader;
       return (to === undefined ? now !== before : now === to) ? now : undefined;
     };
-    let wasAsked = false;
+    let askedIn: Term | undefined;
     let timer: Timer | undefined;
-    const ask = (): void => {
-      if (newLeader() === undefined && this.#askLeader(to)) wasAsked = true;
-      timer = this.#o.scope.after(TRANSFER_RETRY_MS, ask);
+    const ask = (mayConnect: boolean): void => {
+      const term = this.#o.member.raftNode?.term ?? 0;
+      if (askedIn === undefined) askedIn = this.#askLeader(to, mayConnect) ? term : undefined;
+      // A different transfer takes one term. More than that means that an election failed, and this request may be the cause.
+      else if (term <= askedIn + 1) this.#askLeader(to, mayConnect, "repeat");
+    };
+    const repeat = (): void => {
+      if (newLeader() === undefined) ask(true);
+      timer = this.#o.scope.after(TRANSFER_RETRY_MS, repeat);
     };
     signal?.throwIfAborted();
-    ask();
+    repeat();
     const probe = (): PeerId | undefined => {
       // An observer can ask only once it has connected to the leader.
-      if (!wasAsked && newLeader() === undefined) wasAsked = this.#askLeader(to, false);
+      if (askedIn === undefined && newLeader() === undefined) ask(false);
       return newLeader();
     };
     const leader = await waitWithin(this.#o, timeoutMs, signal, probe).finally(() => timer?.cancel());
-    if (leader === undefined && !wasAsked)
+    if (leader === undefined && askedIn === undefined)
       throw this.#offline("this member could not connect to the leader", "not-applied");
     if (leader === undefined) throw this.#offline("leadership did not change in time");
-    // A previous leader of version 0.2.0 has not told the new one that it was chosen.
+    // The previous leader has not told the new one that it was chosen if it runs version 0.2.0, or if the new one made the request.
     this.#askLeader(leader, false);
   }
 
-  /** Tells the current leader that it was chosen, so that spreading does not move it. */
-  async #confirm(leader: PeerId, signal: AbortSignal | undefined): Promise<void> {
-    if (!this.#askLeader(leader))
-      await waitWithin(this.#o, CONFIRM_MS, signal, () => (this.#askLeader(leader, false) ? true : undefined));
+  /** Tells the current leader that it was chosen, so that spreading does not move it. @returns false if it was too late, and the leader has changed */
+  async #confirm(leader: PeerId, signal: AbortSignal | undefined): Promise<boolean> {
+    const { member, bonds } = this.#o;
+    this.#staying = undefined;
+    let wasAsked = this.#askLeader(leader, true);
+    const isOver = (): boolean => {
+      if (member.raftNode?.leader !== leader) return true;
+      if (member.raftNode.isLeader) return !member.raftNode.driver.raft.isHandingOver;
+      if (!wasAsked) wasAsked = this.#askLeader(leader, false);
+      const bond = bonds.get(leader);
+      return this.#staying === leader || (bond !== undefined && !supportsSpreading(bond));
+    };
+    if (!isOver()) await waitWithin(this.#o, CONFIRM_MS, signal, () => isOver() || undefined);
+    return member.raftNode?.leader === leader;
   }
 
   /** Sends one request for a transfer to the current leader. @returns false if there is no leader, or no connection to it */
-  #askLeader(to: PeerId | undefined, mayConnect = true): boolean {
+  #askLeader(to: PeerId | undefined, mayConnect: boolean, step?: "repeat"): boolean {
     const { member, bonds } = this.#o;
     const { raftNode } = member;
     if (raftNode?.leader === undefined) return false;
+    const request = { type: "transfer", to, ...(step && { step }) } as const;
     if (raftNode.isLeader) {
-      raftNode.duties.onTransferRequest(to);
+      raftNode.duties.onTransferRequest(request);
       return true;
     }
     if (mayConnect) bonds.connectToLeader(raftNode.leader);
     const bond = bonds.get(raftNode.leader);
-    bond?.send({ type: "transfer", to });
+    // A leader before 0.3.0 would block writes again for each repeated request.
+    if (bond !== undefined && (step === undefined || supportsSpreading(bond))) bond.send(request);
     return bond !== undefined;
   }
 

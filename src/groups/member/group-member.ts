@@ -159,6 +159,7 @@ export class GroupMember implements MemberView {
     });
     this.#unsubscribe = directory.onChange(({ entry }) => {
       this.bonds.refresh(entry.id);
+      this.spreading.onPeersChange();
       this.founder.evaluate();
     });
     this.roles.prepare(selfId);
@@ -494,6 +495,7 @@ export class GroupMember implements MemberView {
   #onBondDown(bond: Bond): void {
     this.#ticker.stir();
     this.#raftNode?.onBondDown(bond);
+    this.spreading.onPeersChange();
     this.founder.evaluate();
     this.#onChange();
   }
@@ -522,6 +524,9 @@ export class GroupMember implements MemberView {
         return this.founder.merging.onReply(bond, frame);
       case "released":
         return this.leaveProtocol.onReleased(bond, frame.incarnation);
+      case "transfer":
+        if (frame.step === "staying") return this.leaveProtocol.onStaying(bond);
+        return this.#raftNode?.onFrame(bond, frame);
       case "machine":
         return this.#onChange();
       case "lost":
@@ -685,6 +690,7 @@ function statusOfRaftNode(
     last: raftNode?.driver.raft.last ?? { index: 0, term: 0 },
     origins: raftNode?.replica.origins ?? [],
     distance: raftNode?.distance ?? DISTANCE_MAX,
+    reachesVoters: raftNode?.reachesVoters ?? false,
   };
 }
 

@@ -269,9 +269,19 @@ export class RaftNode {
 
   /** A majority of the voters is connected, this member included if it votes. */
   get seesQuorum(): boolean {
-    const isSeen = (voter: MemberId): boolean => this.#c.bonds.get(peerOf(voter))?.member === voter;
-    const seen = this.voters.filter((voter) => voter === this.self || isSeen(voter));
-    return seen.length * 2 > this.voters.length;
+    return this.#seenVoters * 2 > this.voters.length;
+  }
+
+  /** All other voters are connected. False for an observer, whose connections come and go. */
+  get reachesVoters(): boolean {
+    return !this.#c.isObserver && this.#seenVoters === this.voters.length;
+  }
+
+  get #seenVoters(): number {
+    let count = 0;
+    for (const voter of this.voters)
+      if (voter === this.self || this.#c.bonds.get(peerOf(voter))?.member === voter) count++;
+    return count;
   }
 
   /** A connected member reports that it votes in this incarnation, and has a log. */
@@ -380,7 +390,7 @@ export class RaftNode {
         this.#runner.onFrame(bond, frame);
         break;
       case "transfer":
-        if (this.authors.standingToManage(bond.peer).type === "admitted") this.duties.onTransferRequest(frame.to);
+        if (this.authors.standingToManage(bond.peer).type === "admitted") this.duties.onTransferRequest(frame, bond);
         break;
       case "remove-voter":
         this.#onRemoveVoter(bond, frame.voter);
@@ -460,6 +470,7 @@ export class RaftNode {
     const { leader } = this;
     if (this.isLeader || this.role !== "voter" || !this.duties.mayLead) return;
     if (this.#leadOffer.wantsToLead(count, leader, this.voters) && leader !== undefined) {
+      this.duties.chosen.onOffered(this.term);
       this.#c.bonds.get(leader)?.send({ type: "transfer", to: this.#c.selfId });
     }
   }

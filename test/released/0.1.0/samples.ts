@@ -36,6 +36,7 @@ const FREE: MemberStatus = {
   isRestoring: false,
   isUnfit: false,
   rules: 0,
+  reachesVoters: false,
   term: 0,
   leader: undefined,
   position: 0,
