@@ -21,7 +21,8 @@ test("a linked list behaves like a `Set`, even if an item is removed twice", () 
         } else if (step === "clear") {
           set.clear();
           list.clear();
-        } else if (step < nodes.length) equal(list.remove(nodes.at(-1 - step) as ListNode<number>), set.delete(nodes.length - 1 - step));
+        } else if (step < nodes.length)
+          equal(list.remove(nodes.at(-1 - step) as ListNode<number>), set.delete(nodes.length - 1 - step));
         deepEqual([list.toArray(), list.size, list.first], [[...set], set.size, [...set][0]]);
       }
     }),
