@@ -1,6 +1,5 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { SimDisk } from "../../src/storage/index.ts";
-import { SEEDS } from "../seeds.ts";
 import {
   asleep,
   type Handles,
@@ -60,29 +59,23 @@ const FAULTS: readonly (readonly [title: string, withinMs: number, hit: (nodes: 
   ["is killed", 250, (nodes, name) => nodes.kill(name)],
   ["freezes", 2_050, (nodes, name) => nodes.world.node(name).pause()],
 ];
-/** The limits leave no time for a split vote, which about one seed in six has, whether the group hibernates or not. */
-const FAILOVER_SEEDS = SEEDS.map((seed) => seed + 1);
 for (const [title, withinMs, hit] of FAULTS) {
-  scenario(
-    `a hibernating group has a new leader as soon as any other if its leader ${title}`,
-    async (nodes) => {
-      await startAll(nodes);
-      const jobs = await joinLedBy(nodes, "jobs", "ada");
-      await untilAsleep(nodes, 1);
-      await nodes.sleep(3_000);
-      const leader = leaderOf(jobs);
-      const others = othersThan(leader).map((name) => of(jobs, name));
-      hit(nodes, leader);
-      await nodes.within(
-        withinMs,
-        nodes.until(() => others.some((one) => one.isLeader)),
-        "the failover",
-      );
-      nodes.world.node(leader).resume();
-      equal((await (others[0] as Counters).execute({ add: 1 })).result, 1);
-    },
-    FAILOVER_SEEDS,
-  );
+  scenario(`a hibernating group has a new leader as soon as any other if its leader ${title}`, async (nodes) => {
+    await startAll(nodes);
+    const jobs = await joinLedBy(nodes, "jobs", "ada");
+    await untilAsleep(nodes, 1);
+    await nodes.sleep(3_000);
+    const leader = leaderOf(jobs);
+    const others = othersThan(leader).map((name) => of(jobs, name));
+    hit(nodes, leader);
+    await nodes.within(
+      withinMs,
+      nodes.until(() => others.some((one) => one.isLeader)),
+      "the failover",
+    );
+    nodes.world.node(leader).resume();
+    equal((await (others[0] as Counters).execute({ add: 1 })).result, 1);
+  });
 }
 
 for (const isDeaf of [true, false]) {

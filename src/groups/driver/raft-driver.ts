@@ -15,7 +15,7 @@ import {
   type Term,
 } from "../../raft/index.ts";
 import type { Storage } from "../../storage/index.ts";
-import { votersOf } from "../entries/index.ts";
+import { storeOf, votersOf } from "../entries/index.ts";
 import type { ReplicaState } from "../replica/index.ts";
 import type { FetchedSnapshot } from "../snapshots/index.ts";
 import type { GroupMonitor, MonitorSource } from "./group-monitor.ts";
@@ -288,8 +288,14 @@ export class RaftDriver {
     this.enqueue({ type: "message", from, message: { type: "timeout-now", term: next } });
   }
 
+  /**
+   * All voters notice a crashed leader at the same moment, so they campaign in turn. Random delays this short would often be equal, and split the vote.
+   * The order is that of the store IDs, which differs from group to group.
+   */
   onLinkClosed(peer: MemberId): void {
-    const campaignTicks = this.#env.random.below(ticks(LINK_CLOSED_CAMPAIGN_MS) + 1);
+    const others = this.raft.voters.filter((voter) => voter !== peer && voter !== this.#self);
+    const rank = others.filter((voter) => storeOf(voter) < storeOf(this.#self)).length;
+    const campaignTicks = 1 + Math.floor((rank * ticks(LINK_CLOSED_CAMPAIGN_MS)) / (others.length + 1));
     this.enqueue({ type: "link-closed", peer, campaignTicks });
   }
 
