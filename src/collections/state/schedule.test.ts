@@ -1,4 +1,4 @@
-import { ok } from "node:assert/strict";
+import { deepEqual, ok } from "node:assert/strict";
 import { test } from "node:test";
 import { Schedule } from "./schedule.ts";
 
@@ -26,4 +26,24 @@ test("replacing lifetimes checks a few items per command, and stale items stay a
   }
   ok(checksMax <= 8, `${checksMax} checks`);
   ok(sizeMax < 1.5 * KEYS, `${sizeMax} items`);
+});
+
+test("one call checks a bounded number of renewed and stale items, and later calls reach the one that is due", () => {
+  let [checks, isLater] = [0, false];
+  const schedule = new Schedule(({ key }) => {
+    checks++;
+    if (key === "due") return 2;
+    if (!isLater) return 1;
+    return (key as number) % 2 === 0 ? undefined : 100;
+  });
+  for (let key = 0; key < 1_000; key++) schedule.add({ collection: "map", key, subject: {} });
+  schedule.add({ collection: "map", key: "due", subject: {} });
+  isLater = true;
+  const due: unknown[] = [];
+  while ((schedule.nextMs as number) <= 2) {
+    checks = 0;
+    due.push(...schedule.take(2, 50, 10).map(({ key }) => key));
+    ok(checks <= 40, `${checks} checks`);
+  }
+  deepEqual([due, schedule.size], [["due"], 501]);
 });

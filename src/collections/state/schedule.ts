@@ -4,6 +4,8 @@ import { type Timed, TimedQueue } from "./timed-queue.ts";
 const STALE = { count: 1_024, share: 0.2 } as const;
 /** Items that a sweep checks for each command, and for each item that the command made stale. Checking all in one step would block the event loop. */
 const CHECKS = { perCommand: 2, perStale: 5 } as const;
+/** `take` checks at most this many items for each one that it may return. */
+const CHECKS_PER_TAKEN = 4;
 
 /**
  * Tracks what expires next, so that the leader can remove it. It is only an index, so its items are checked against the state.
@@ -57,13 +59,15 @@ export class Schedule {
   }
 
   /**
-   * Returns the items that are due by `nowMs`, and reschedules them for `againMs` because their removal may fail.
+   * Returns the items that are due by `nowMs`, and reschedules them for `againMs` because their removal may fail. It may stop early after many renewed
+   * or stale items, so call it again while `nextMs` has passed.
    *
    * @param max - the maximum number of items
    */
   take(nowMs: number, againMs: number, max: number): readonly Timed[] {
     const due: Timed[] = [];
-    while (due.length < max && (this.nextMs ?? Number.POSITIVE_INFINITY) <= nowMs) {
+    let checksLeft = CHECKS_PER_TAKEN * max;
+    while (checksLeft-- > 0 && due.length < max && (this.nextMs ?? Number.POSITIVE_INFINITY) <= nowMs) {
       const item = this.#queue.pop();
       const dueMs = this.#dueOf(item);
       if (dueMs === undefined) this.#stale--;
