@@ -33,7 +33,7 @@ export class KeyedCollection implements Collection {
 
   /** Built on first use, so only maps that evict pay for it. */
   get evictionOrder(): EvictionOrder {
-    this.#evictionOrder ??= new EvictionOrder(this.entries.values());
+    this.#evictionOrder ??= new EvictionOrder(this.entries);
     return this.#evictionOrder;
   }
 

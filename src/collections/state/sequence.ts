@@ -68,9 +68,10 @@ export class Sequence<T> implements Iterable<T> {
     this.#insert(this.#search(isBefore), [item]);
   }
 
-  /** Removes the item after those for which `isBefore` holds. */
-  removeAfter(isBefore: (item: T) => boolean): void {
-    this.#remove(this.#search(isBefore), 1);
+  /** Removes the item after those for which `isBefore` holds. @param only - if given, any other item stays */
+  removeAfter(isBefore: (item: T) => boolean, only?: T): void {
+    const place = this.#search(isBefore);
+    if (only === undefined || this.#chunks[place.chunk]?.items[place.at] === only) this.#remove(place, 1);
   }
 
   /** The number of items for which `isBefore` holds. */
