@@ -59,7 +59,10 @@ export function hasDeadlines({ deadlines, all }: CollectionsState): boolean {
   return false;
 }
 
-/** Turns the keys that were leased under a lock into plain leased keys, as version 1 has them. */
+/**
+ * Turns the keys that were leased under a lock into plain leased keys, as version 1 has them. It changes lifetimes in place, and captures share those, so
+ * it is only for a state that was decoded for an export or import.
+ */
 export function dropClaims({ all }: CollectionsState): void {
   for (const collection of all) {
     if (!(collection instanceof KeyedCollection)) continue;

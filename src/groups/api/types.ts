@@ -74,7 +74,7 @@ export type GroupTuning = Options<{
   sessionTtlMs: number;
   /**
    * The number of log entries between snapshots, and the number kept from before a snapshot. An entry holds one or more commands. Default 16,384. If
-   * this is not set, a snapshot also waits until the log has grown by half the size of the last snapshot.
+   * this is not set, snapshots of a large state are further apart, in proportion to its size.
    */
   snapshotEveryEntries: number;
   /** Whether a node that leads at least two groups more than another voter may transfer this group to it. The leader's value applies. Default true. */

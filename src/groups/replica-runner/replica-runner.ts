@@ -1,6 +1,6 @@
 import { MosaikError } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { Entry, Index, SnapshotMark } from "../../raft/index.ts";
+import type { Entry, Index, LogPosition, SnapshotMark } from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import type { Bond, BondFrame } from "../bonds/index.ts";
 import { ReplicaComparison } from "../comparison/index.ts";
@@ -298,6 +298,8 @@ export class ReplicaRunner {
     this.#repair.tick(count);
     this.comparison.tick(count);
     this.snapshots.tick();
+    const place = this.snapshots.snapshotter.isOverdue ? this.#soundPlace() : undefined;
+    if (place !== undefined) this.#applier.takeOverdueSnapshot(place);
   }
 
   stop(): void {
@@ -308,9 +310,15 @@ export class ReplicaRunner {
   }
 
   #onSnapshotWanted(from: Index): void {
+    const place = this.#soundPlace();
+    if (place !== undefined) this.#applier.takeSnapshot(from, place);
+  }
+
+  /** The log position of the state, if a snapshot of it may be taken. */
+  #soundPlace(): LogPosition | undefined {
     const { index } = this.replica;
     const term = this.#o.driver.raft.termAt(index);
-    if (this.isSound && term !== undefined) this.#applier.takeSnapshot(from, { index, term });
+    return this.isSound && term !== undefined ? { index, term } : undefined;
   }
 
   /** Rebuilds the state after a command or `applyBatch` threw in the middle of its changes. */

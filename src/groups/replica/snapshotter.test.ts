@@ -331,23 +331,36 @@ describe("the size of the state", () => {
   const MiB = 2 ** 20;
 
   /** The indexes at which a snapshot is due. */
-  function dueIndexes(everyEntries: number | undefined, snapshotBytes: number, entryBytes: number, count: number) {
+  function dueIndexes(
+    everyEntries: number | undefined,
+    snapshotBytes: number,
+    entryBytes: number,
+    count: number,
+    first = 5,
+  ) {
     const storage = { snapshot: { bytes: snapshotBytes }, append: () => {} } as unknown as Storage;
     const { snapshotter } = new Bench(everyEntries, storage);
     const data = new Uint8Array(entryBytes);
     const due: number[] = [];
-    for (let index = 5; index <= count; index++) {
+    for (let index = first; index <= count; index++) {
       if (snapshotter.isDue({ index, term: 1, kind: ENTRY_COMMANDS, data })) due.push(index);
     }
     return due;
   }
 
-  it("delays a snapshot until the log is half as large as the last one, whatever the size of the entries", () => {
+  it("delays a snapshot until the log is about half as large as the last one, whatever the size of the entries", () => {
     deepEqual(dueIndexes(undefined, MiB, 128, 40_000), [16_384, 32_768]);
-    // 16,384 of these entries take 4 MiB.
-    deepEqual(dueIndexes(undefined, 20 * MiB, 128, 100_000), [49_152, 98_304]);
+    // 16,384 entries take at least 2 MiB.
+    deepEqual(dueIndexes(undefined, 20 * MiB, 128, 140_000), [65_536, 131_072]);
     deepEqual(dueIndexes(undefined, MiB, MiB, 140), [68, 132]);
     deepEqual(dueIndexes(undefined, 500 * MiB, MiB, 600), [260, 516]);
+  });
+
+  it("leaves members with common indexes, although their last snapshots differ in size or index", () => {
+    const due = (snapshotBytes: number, first: number) => dueIndexes(undefined, snapshotBytes, 128, 140_000, first);
+    deepEqual(due(17 * MiB, 5), due(15 * MiB, 5));
+    deepEqual(due(17 * MiB, 20_000), due(17 * MiB, 5));
+    deepEqual(due(9 * MiB, 5), [32_768, 65_536, 98_304, 131_072]);
   });
 
   it("does not change an interval that the user has set", () => {

@@ -9,8 +9,10 @@ import { nextTurn, workSlice } from "./slices.ts";
 
 /** The default of `snapshotEveryEntries`. */
 const EVERY_ENTRIES = 16_384;
-/** By default, a snapshot waits until the log has grown by this share of the last one, so the cost per write does not grow with the state. */
+/** By default, a snapshot waits until the log has grown by about this share of the last one, so the cost per write does not grow with the state. */
 const LOG_SHARE = 0.5;
+/** The last snapshot holds on to deleted data, so it is replaced once the state has shrunk by half, and by at least this much. */
+const SHRUNK_BYTES_MIN = 8 * 1024 * 1024;
 /** If more bytes than this are waiting for the disk, the next slice of the state waits for them. */
 const WAITING_BYTES_MAX = 4 * LIMITS.snapshotChunkBytes;
 /** The next snapshot is delayed by this multiple of the time that the last one blocked entries, or of its CPU time if it blocked none. */
@@ -48,17 +50,19 @@ export interface SnapshotterOptions {
 
 /**
  * Takes snapshots of the replica, and compacts the log before them.
- * The timing depends only on the log and the size of the last snapshot, so members with the same settings usually have the same snapshots. The state is
+ * The timing depends only on the log and the size of the state, so members with the same settings usually have the same snapshots. The state is
  * read in slices to keep the event loop responsive. No entry is applied meanwhile, unless the state machine captures its state in one step. The bytes are
  * written to disk in the background.
  */
 export class Snapshotter {
   readonly #o: SnapshotterOptions;
   readonly #everyEntries: number;
-  /** The data of the entries since a snapshot was last considered. */
+  /** The data of the entries since the last full interval or batch. */
   #bytes = 0;
-  /** The memory of the entries since a snapshot was last due. */
-  #logBytes = 0;
+  /** The batches of `snapshotEveryBytes` since the last full interval. */
+  #batches = 0;
+  /** `Replica.stateBytes` at the last snapshot. */
+  #stateBytes: number;
   #isSaving = false;
   /** The last snapshot could not be encoded, so the log is kept. */
   #isRefused = false;
@@ -70,19 +74,49 @@ export class Snapshotter {
   constructor(options: SnapshotterOptions) {
     this.#o = options;
     this.#everyEntries = options.everyEntries ?? EVERY_ENTRIES;
+    this.#stateBytes = options.replica.stateBytes;
   }
 
   /** Called for each applied entry. True if a snapshot must be taken after it. */
   isDue(entry: Entry): boolean {
     this.#bytes += entry.data.length;
-    this.#logBytes += entry.data.length + ENTRY_OVERHEAD_BYTES;
-    if (!this.mayBeDue(entry.index, 0)) return false;
-    this.#bytes = 0;
+    let isDue = this.#isWantedAt(entry.index) || this.#hasShrunk;
+    // The counts do not depend on whether this member takes the snapshot, so that its next one is at the same index as the other members'.
+    if (this.#endsInterval(entry.index)) {
+      this.#bytes = 0;
+      this.#batches = 0;
+      isDue = true;
+    } else if (this.#bytes >= LIMITS.snapshotEveryBytes) {
+      this.#bytes = 0;
+      if (++this.#batches % this.#stride(LIMITS.snapshotEveryBytes) === 0) isDue = true;
+    }
+    return isDue && this.#mayTake;
+  }
+
+  #endsInterval(index: Index): boolean {
+    const every = this.#everyEntries;
+    return index % every === 0 && (index / every) % this.#stride(every * ENTRY_OVERHEAD_BYTES) === 0;
+  }
+
+  /** How many stretches of log of this size lie between snapshots. It is a power of two, so members whose last snapshots differ meet again. */
+  #stride(logBytes: number): number {
     const { everyEntries, storage } = this.#o;
-    const isLogLarge = everyEntries !== undefined || this.#logBytes >= LOG_SHARE * (storage.snapshot?.bytes ?? 0);
-    // Also reset if this member skips the snapshot, so that its next one is at the same index as the other members'.
-    if (isLogLarge) this.#logBytes = 0;
-    return (isLogLarge || this.#isWantedAt(entry.index)) && this.#mayTake;
+    if (everyEntries !== undefined) return 1;
+    const wantedBytes = LOG_SHARE * (storage.snapshot?.bytes ?? 0);
+    let stride = 1;
+    while (1.5 * stride * logBytes < wantedBytes) stride *= 2;
+    return stride;
+  }
+
+  get #hasShrunk(): boolean {
+    if (this.#stateBytes < SHRUNK_BYTES_MIN) return false;
+    const { stateBytes } = this.#o.replica;
+    return this.#stateBytes - stateBytes >= Math.max(stateBytes, SHRUNK_BYTES_MIN);
+  }
+
+  /** The state shrank while no snapshot could be taken, and now one can. */
+  get isOverdue(): boolean {
+    return this.#hasShrunk && this.#mayTake;
   }
 
   /** True if `isDue` may ask for a snapshot at this index. @param moreBytes - the size of the entries up to it that are not applied yet */
@@ -106,9 +140,9 @@ export class Snapshotter {
     return replica.index >= index && this.#mayTake;
   }
 
-  /** A snapshot is being taken, or a member needs one that is delayed or waiting for disk space. */
+  /** A snapshot is being taken, or one is needed but delayed or waiting for disk space. */
   get isPending(): boolean {
-    return this.#isSaving || this.#wanted !== undefined;
+    return this.#isSaving || this.#wanted !== undefined || this.#hasShrunk;
   }
 
   get #mayTake(): boolean {
@@ -119,6 +153,7 @@ export class Snapshotter {
   /** Takes a snapshot. `resume` is called once entries may be applied again, possibly immediately. */
   take(entry: LogPosition, resume: () => void): void {
     const { replica } = this.#o;
+    this.#stateBytes = replica.stateBytes;
     const pieces = replica.encodeSnapshot();
     if (pieces === undefined) return resume();
     const { index, term } = entry;
@@ -159,7 +194,8 @@ export class Snapshotter {
     if (this.#build !== undefined) this.#build.isCancelled = true;
     this.#build = undefined;
     this.#bytes = 0;
-    this.#logBytes = 0;
+    this.#batches = 0;
+    this.#stateBytes = this.#o.replica.stateBytes;
   }
 
   /**
