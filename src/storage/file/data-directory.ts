@@ -14,6 +14,8 @@ import { GROUPS, openStore } from "./store-folder.ts";
 
 /** How often the lock file and the identity file are checked, and restored if a cleanup job deleted them. */
 const LOOK_EVERY_MS = 5_000;
+/** Measuring a store takes several calls, so a node with more stores than this measures them only on some of its checks. */
+const SIZES = { stores: 4, looksMax: 24 } as const;
 const NOTES_BYTES_MAX = 4 * 1_024 * 1_024;
 
 /** Disk metrics of a node's data directory. */
@@ -21,7 +23,7 @@ export interface DiskFigures {
   readonly syncs: Durations;
   /** Measured every few seconds. Undefined if the system does not report it. */
   readonly freeBytes: number | undefined;
-  /** The size of each group's store, measured at the same interval. */
+  /** The size of each group's store, measured as often, or up to two minutes apart if there are many. */
   readonly groupBytes: ReadonlyMap<string, number>;
 }
 
@@ -81,6 +83,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
   readonly storage: StorageFactory;
   readonly disk: { readonly syncs: Durations; freeBytes: number | undefined; groupBytes: ReadonlyMap<string, number> };
   #isMeasuring = false;
+  #looksUntilSizes = 0;
   readonly #env: Env;
   readonly #files: FileSystem;
   readonly #lock: DirectoryLock;
@@ -124,7 +127,10 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
     this.#isMeasuring = true;
     const measure = async (): Promise<void> => {
       this.disk.freeBytes = await freeBytes(this.path);
-      this.disk.groupBytes = await folderSizes(`${this.path}/${GROUPS}`);
+      if (--this.#looksUntilSizes <= 0) {
+        this.disk.groupBytes = await folderSizes(`${this.path}/${GROUPS}`);
+        this.#looksUntilSizes = Math.min(SIZES.looksMax, Math.ceil(this.disk.groupBytes.size / SIZES.stores));
+      }
       this.#isMeasuring = false;
     };
     void measure();
