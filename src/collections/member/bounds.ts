@@ -1,4 +1,4 @@
-import type { Env, GroupProblems, MosaikError } from "../../env/index.ts";
+import type { Env, GroupProblems, MosaikError, Timer } from "../../env/index.ts";
 import { type JoinedMember, peerOf } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import {
@@ -44,6 +44,8 @@ export class Bounds {
   #sendAgainUs = 0;
   #isFull = false;
   #isEnding = false;
+  #isStopped = false;
+  #timer: Timer | undefined;
   readonly #stopListening: () => void;
 
   constructor(options: BoundsOptions) {
@@ -62,6 +64,8 @@ export class Bounds {
   }
 
   stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
     this.#stopListening();
     this.#o.problems.end("group-full", "");
   }
@@ -72,7 +76,16 @@ export class Bounds {
     return state instanceof CollectionsState ? state : undefined;
   }
 
-  /** Called after each change, and once a second. */
+  /** Looks again soon, because a hibernating group reports no changes. */
+  #lookSoon(): void {
+    if (this.#isStopped) return;
+    this.#timer ??= this.#o.env.after(AGAIN_AFTER_MS, () => {
+      this.#timer = undefined;
+      this.#look();
+    });
+  }
+
+  /** Called after each change, and repeatedly while something is due later. */
   #look(): void {
     const { member, room } = this.#o;
     const state = this.state;
@@ -106,6 +119,7 @@ export class Bounds {
     for (const peer of former) if (!this.#formerUs.has(peer)) this.#formerUs.set(peer, nowUs);
     const gone = former.filter((peer) => nowUs - (this.#formerUs.get(peer) ?? nowUs) >= FORGET_AFTER_MS * 1_000);
     if (gone.length > 0) this.#send(gone.map((peer) => setBound(peer, undefined)));
+    if (former.length > 0) this.#lookSoon();
   }
 
   #tellFull(state: CollectionsState): void {
@@ -124,7 +138,8 @@ export class Bounds {
   }
 
   #send(operations: readonly Operation[]): void {
-    if (this.#isSending || this.#nowUs < this.#sendAgainUs) return;
+    if (this.#isSending) return;
+    if (this.#nowUs < this.#sendAgainUs) return this.#lookSoon();
     this.#isSending = true;
     const goOn = (): void => {
       this.#isSending = false;
@@ -132,6 +147,7 @@ export class Bounds {
     this.#o.send(operations).then(goOn, () => {
       this.#sendAgainUs = this.#nowUs + AGAIN_AFTER_MS * 1_000;
       goOn();
+      this.#lookSoon();
     });
   }
 
