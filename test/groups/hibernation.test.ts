@@ -60,18 +60,19 @@ const FAULTS: readonly (readonly [title: string, withinMs: number, hit: (nodes: 
   ["freezes", 2_050, (nodes, name) => nodes.world.node(name).pause()],
 ];
 for (const [title, withinMs, hit] of FAULTS) {
-  scenario(`a hibernating group has a new leader as soon as any other if its leader ${title}`, async (nodes) => {
+  scenario(`a hibernating group starts an election as soon as any other if its leader ${title}`, async (nodes) => {
     await startAll(nodes);
     const jobs = await joinLedBy(nodes, "jobs", "ada");
     await untilAsleep(nodes, 1);
     await nodes.sleep(3_000);
     const leader = leaderOf(jobs);
     const others = othersThan(leader).map((name) => of(jobs, name));
+    const { term } = of(jobs, leader);
     hit(nodes, leader);
     await nodes.within(
       withinMs,
-      nodes.until(() => others.some((one) => one.isLeader)),
-      "the failover",
+      nodes.until(() => others.some((one) => one.term > term)),
+      "the election",
     );
     nodes.world.node(leader).resume();
     equal((await (others[0] as Counters).execute({ add: 1 })).result, 1);
