@@ -9,6 +9,8 @@ const IDLE_TICKS = 1_000 / TICK_MS;
 const SETTLED_TICKS = 5_000 / TICK_MS;
 /** How often an idle member runs its duties while it watches something, once it has nothing to watch, and if it also hibernates. */
 const DUTIES_MS = { watching: 1_000, settled: 5_000, hibernating: 30_000 } as const;
+/** A node with more groups than this runs the duties of hibernating ones less often. They only watch periods of many minutes. */
+const HIBERNATING = { groups: 25, slowdownMax: 4 } as const;
 /** How many of a node's groups run in one tick. More would saturate a small host. */
 const TURNS_A_TICK = 16;
 
@@ -163,7 +165,8 @@ export class Ticker {
     const heartbeatMs = this.#heartbeatTicks * TICK_MS;
     if (!member.raftNode.isSteady) return heartbeatMs;
     const isWatching = this.#quietTicks < SETTLED_TICKS || member.isWatching;
-    const settledMs = member.raftNode.hibernation.isAsleep ? DUTIES_MS.hibernating : DUTIES_MS.settled;
+    const slowdown = Math.min(HIBERNATING.slowdownMax, Math.ceil(this.#o.groupCount() / HIBERNATING.groups) || 1);
+    const settledMs = member.raftNode.hibernation.isAsleep ? slowdown * DUTIES_MS.hibernating : DUTIES_MS.settled;
     return Math.max(heartbeatMs, Math.min(isWatching ? DUTIES_MS.watching : settledMs, compareEveryMs));
   }
 
