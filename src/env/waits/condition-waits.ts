@@ -15,11 +15,16 @@ export class ConditionWaits {
   readonly #waits = new Set<Wait>();
   readonly #listeners = new Set<() => void>();
   readonly #whose: string;
+  readonly #onChecked: (() => void) | undefined;
   #closed: MosaikError | undefined;
 
-  /** @param whose - the object that closes, for the message: "the group" */
-  constructor(whose: string) {
+  /**
+   * @param whose - the object that closes, for the message: "the group"
+   * @param onChecked - called after each `notify`, and when a wait begins
+   */
+  constructor(whose: string, onChecked?: () => void) {
     this.#whose = whose;
+    this.#onChecked = onChecked;
   }
 
   get isAwaited(): boolean {
@@ -57,6 +62,7 @@ export class ConditionWaits {
       if (this.#closed !== undefined) return wait.fail(this.#closed);
       this.#waits.add(wait);
       endListening = whenAborted(signal, (reason) => wait.fail(reason));
+      this.#onChecked?.();
     });
   }
 
@@ -70,6 +76,7 @@ export class ConditionWaits {
   notify(): void {
     for (const listener of this.#listeners) listener();
     for (const wait of [...this.#waits]) wait.check();
+    this.#onChecked?.();
   }
 
   /** Rejects all waits, and each later one whose condition does not hold. */

@@ -9,7 +9,7 @@ export { type KeptApart, REFUSED_US } from "./formation-blockers.ts";
 export { type BondFrame, decodeHello, FRAME_COMMANDS_MAX, LOST_TOLD_MAX, UNSUPPORTED_MEMBERS_MAX } from "./frames.ts";
 export { observersOf } from "./observer-peers.ts";
 export { type OutcomeFrame, THROWN_MAX, type ThrownCommand } from "./outcome-frames.ts";
-export type { Seat, Sleeper } from "./pair-heartbeat.ts";
+export { type Seat, SILENT_BEATS, type Sleeper } from "./pair-heartbeat.ts";
 export type { RemovalAnswer, RemovalFrame } from "./removal-frames.ts";
 export { GROUP_FEATURE, SharedLinks } from "./shared-links.ts";
 export { chunksOf, HASH_BYTES, type SnapshotFrame, type SnapshotOffer } from "./snapshot-frames.ts";

@@ -4,7 +4,7 @@ import type { BeatFrame, SeatOffer } from "./beat-frame.ts";
 import type { Bond } from "./bond.ts";
 
 /** All groups wake if no beat of the last this many intervals has been echoed. */
-const SILENT_BEATS = 3;
+export const SILENT_BEATS = 3;
 /** The node that usually only replies asks for a reply itself after this many intervals. */
 const BACKUP_BEATS = 1.5;
 /** Timers may fire slightly early. */
@@ -96,10 +96,12 @@ export class PairHeartbeat {
     const nowMs = this.#nowMs;
     if (!this.#rest.onBeat(frame, nowMs)) return;
     this.#isReplyDue = false;
-    if (!frame.wantsReply) return;
-    this.#bond = bond;
-    this.#send(nowMs, false);
-    if (!this.#hasNewOffers) this.#plan(nowMs);
+    if (frame.wantsReply) {
+      this.#bond = bond;
+      this.#send(nowMs, false);
+    }
+    // A reply can carry an offer too, and its seat needs a timer to notice silence.
+    if (this.#timer === undefined || (frame.wantsReply && !this.#hasNewOffers)) this.#plan(nowMs);
   }
 
   /** The last link to the peer has closed. */

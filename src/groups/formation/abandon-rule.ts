@@ -37,7 +37,8 @@ interface ReviewOptions {
 export class AbandonRule {
   readonly #o: ReviewOptions;
   #boundUs = 0;
-  #leaderSeenUs = 0;
+  /** Undefined while there is a leader. */
+  #leaderlessSinceUs: number | undefined = 0;
   #probedUs = 0;
 
   constructor(options: ReviewOptions) {
@@ -47,11 +48,12 @@ export class AbandonRule {
   /** A store got an incarnation, or was opened with one. */
   begin(): void {
     this.#boundUs = this.#nowUs();
-    this.#leaderSeenUs = this.#boundUs;
+    this.#leaderlessSinceUs = this.#boundUs;
   }
 
-  noteLeader(): void {
-    this.#leaderSeenUs = this.#nowUs();
+  /** Called whenever the leader may have changed. An idle member does not call it for minutes. */
+  noteLeader(hasLeader: boolean): void {
+    this.#leaderlessSinceUs = hasLeader ? undefined : (this.#leaderlessSinceUs ?? this.#nowUs());
   }
 
   get isLeaderlessForLong(): boolean {
@@ -59,7 +61,7 @@ export class AbandonRule {
   }
 
   #isLeaderlessFor(ms: number): boolean {
-    return this.#nowUs() - this.#leaderSeenUs > ms * 1_000;
+    return this.#leaderlessSinceUs !== undefined && this.#nowUs() - this.#leaderlessSinceUs > ms * 1_000;
   }
 
   /**
@@ -220,7 +222,7 @@ export class AbandonRule {
 
   /** True if an incarnation did not open in time. */
   #isStuck(raftNode: RaftNode): boolean {
-    const sinceUs = raftNode.isLeader ? this.#boundUs : this.#leaderSeenUs;
+    const sinceUs = raftNode.isLeader ? this.#boundUs : (this.#leaderlessSinceUs ?? this.#nowUs());
     return shouldSetAside({
       incarnation: raftNode.incarnation,
       voters: raftNode.voters,

@@ -238,10 +238,10 @@ export class Founder {
     return standing.type === "refused";
   }
 
-  /** Called at each change of this member's role, and once a second. */
+  /** Called at each change of this member's role or leader, and with the duties of a member that is not hibernating. */
   onChange(): void {
     const raftNode = this.#raftNode;
-    if (raftNode?.leader !== undefined) this.#abandonRule.noteLeader();
+    this.#abandonRule.noteLeader(raftNode?.leader !== undefined);
     if (this.restore.isKept && !this.#isBusy && raftNode?.isOnline === true) this.restore.release(raftNode.incarnation);
     if (raftNode === undefined || raftNode.replica.isOpen) return;
     if (raftNode.isLeader && raftNode.voters.length === 1) this.#openForCompany(raftNode);

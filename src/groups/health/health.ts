@@ -70,6 +70,11 @@ export class Health {
     return this.#silent.map(peerOf);
   }
 
+  /** A connected voter did not respond at the last `look`. Only another `look` notices that it is back. */
+  get hasUnresponsiveVoter(): boolean {
+    return this.#o.member.raftNode?.voters.some((voter) => this.#silentVoters.has(voter)) === true;
+  }
+
   /** True if the group has only two members that may vote, and is not just forming or being deployed. */
   get isPair(): boolean {
     return this.#pair.isDue;

@@ -67,7 +67,8 @@ export class GroupMember implements MemberView {
   readonly roles: GroupRoles;
   readonly proposer: Proposer;
   readonly reads: ReadRequests;
-  readonly conditions = new ConditionWaits("the group");
+  /** Every operation either reports a change here or waits here, so none has to wake the ticker itself. */
+  readonly conditions: ConditionWaits = new ConditionWaits("the group", () => this.#ticker.wakeIfBusy());
   readonly leaveProtocol: LeaveProtocol;
   readonly voterRemoval: VoterRemoval;
   readonly shutdown: Shutdown;
@@ -502,8 +503,7 @@ export class GroupMember implements MemberView {
 
   #onFrame(bond: Bond, frame: BondFrame): void {
     if (frame.type === "status") this.#ticker.stir();
-    // A member without a vote repeats its `fetch` every second, which must not keep the group awake.
-    else if (frame.type !== "raft" && frame.type !== "fetch") this.#ticker.wake();
+    else if (!isRoutine(frame)) this.#ticker.wake();
     switch (frame.type) {
       case "raft":
         return this.#onRaft(bond, frame);
@@ -589,7 +589,7 @@ export class GroupMember implements MemberView {
   /** Something may change with time alone, so an idle member must check it every second. */
   get isWatching(): boolean {
     if (!this.isReady || this.roles.bits !== 0 || this.diskSpace.isFull) return true;
-    if (this.#raftNode?.isServingSnapshot === true) return true;
+    if (this.#raftNode?.isServingSnapshot === true || this.health.hasUnresponsiveVoter) return true;
     // An observer closes connections that it no longer needs.
     return this.#o.isObserver || this.#customCalls !== undefined || this.#raftNode?.hasAbsentOwner === true;
   }
@@ -659,6 +659,13 @@ export class GroupMember implements MemberView {
     this.#o.directory.withdrawGroup(this.#advertisedId);
     this.#raftNode?.stop();
   }
+}
+
+/** True for the frames of an idle group: heartbeats, their replies, and the `fetch` that a member without a vote repeats every second. */
+function isRoutine(frame: BondFrame): boolean {
+  if (frame.type !== "raft") return frame.type === "fetch";
+  for (const message of frame.messages) if (message.type === "append" && message.entries.length > 0) return false;
+  return true;
 }
 
 /** The part of a status that depends on the store. @param raftNode - undefined while the store has no incarnation */

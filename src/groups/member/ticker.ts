@@ -1,4 +1,4 @@
-import type { Scope, Timer } from "../../env/index.ts";
+import { queueMicrotask, type Scope, type Timer } from "../../env/index.ts";
 import type { MemberOptions } from "../context/index.ts";
 import { TICK_MS, ticks } from "../driver/index.ts";
 import type { GroupMember } from "./group-member.ts";
@@ -102,10 +102,15 @@ export class Ticker {
 
   /** Like `stir`, but the duties catch up first, so that a timeout that starts now is not charged with the sleep. Never call it during a Raft step. */
   wake(): void {
-    if (this.#isAsleep && this.#dutyTicks + this.#uncountedTicks > this.#heartbeatTicks) {
-      this.#run(this.#takeTicks(), true);
-    }
+    // After a `stir`, the duties are still behind until the next tick.
+    const behindTicks = this.#dutyTicks + (this.#isAsleep ? this.#uncountedTicks : 0);
+    if (behindTicks > this.#heartbeatTicks) this.#run(this.#isAsleep ? this.#takeTicks() : 0, true);
     this.stir();
+  }
+
+  /** Wakes a sleeping member that has become busy, whatever the cause. Safe during a Raft step. */
+  wakeIfBusy(): void {
+    if (this.#isAsleep && this.#o.member.isBusy) queueMicrotask(() => this.wake());
   }
 
   /** Counts the ticks that a sleeping member has missed, and runs the duties if they are due. Call it before Raft gets an input. */
@@ -192,6 +197,8 @@ export class Ticker {
   }
 
   #plan(): void {
+    // The duties may have started work that needs ticks.
+    if (!this.#isIdle) this.#o.member.raftNode?.hibernation.wake();
     const wasAsleep = this.#isAsleep;
     this.#isAsleep = this.#isIdle;
     if (this.#isAsleep && !wasAsleep) this.#planDuties();

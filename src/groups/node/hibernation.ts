@@ -1,6 +1,6 @@
 import type { MemberId } from "../../raft/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
-import type { Bond, Seat, SeatOffer, Sleeper } from "../bonds/index.ts";
+import { type Bond, type Seat, type SeatOffer, SILENT_BEATS, type Sleeper } from "../bonds/index.ts";
 import type { MemberContext } from "../context/index.ts";
 import { type RaftDriver, TICK_MS } from "../driver/index.ts";
 import { peerOf } from "../entries/index.ts";
@@ -9,8 +9,6 @@ import { peerOf } from "../entries/index.ts";
 const QUIET_MS = 3_000;
 /** A silent peer wakes the group after three beats, which leaves half of the lease for the group's own heartbeats. */
 const BEATS_PER_TIMEOUT = 6;
-/** A member that was paused has not missed more than this many beats, because it counts ticks rather than time. */
-const MISSED_BEATS_MAX = 3;
 
 interface Node {
   readonly driver: RaftDriver;
@@ -50,6 +48,9 @@ export class Hibernation implements Sleeper {
     const { driver, self, incarnation } = this.#node;
     if (!driver.isLeader || context.idleMs() < this.#quietMs) return;
     if (this.#nowMs - this.#wokenMs < this.#quietMs || !this.#isQuiet) return;
+    // No timer watches the lease during hibernation, so silence must wake this leader before the lease ends.
+    const leaseLeftMs = (driver.raft.lease?.untilMs ?? 0) - TICK_MS - this.#nowMs;
+    if (leaseLeftMs <= SILENT_BEATS * this.intervalMs) return;
     const followers = [];
     for (const member of driver.raft.voters) {
       if (member === self) continue;
@@ -91,7 +92,8 @@ export class Hibernation implements Sleeper {
     this.#wokenMs = nowMs;
     const silentTicks = new Map<MemberId, number>();
     for (const [member, seat] of seats) {
-      const silentMs = Math.min(nowMs - seat.heardMs(), MISSED_BEATS_MAX * this.intervalMs);
+      // A member that was paused has not missed more beats than would have woken it, because it counts ticks rather than time.
+      const silentMs = Math.min(nowMs - seat.heardMs(), SILENT_BEATS * this.intervalMs);
       silentTicks.set(member, Math.floor(silentMs / TICK_MS));
       seat.end();
     }

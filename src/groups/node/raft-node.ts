@@ -291,9 +291,10 @@ export class RaftNode {
     );
   }
 
-  /** An election, leadership transfer or repair is in progress, so ticks must continue. */
+  /** An election, leadership transfer, repair or agreement on a failed command is in progress, so ticks must continue. */
   get isUnsettled(): boolean {
-    return this.leader === undefined || this.driver.raft.isHandingOver || !this.isSound;
+    if (this.leader === undefined || this.driver.raft.isHandingOver) return true;
+    return !this.isSound || !this.isFinal(this.replica.position);
   }
 
   /** This member is online and expects no change of voters or leader, so its duties need not run with every heartbeat. */
