@@ -120,6 +120,11 @@ export const OR_FALSE = { result: false } as const;
 export const asBoolean = (answer: unknown): boolean => answer as boolean;
 export const asNumber = (answer: unknown): number => answer as number;
 
+/** True if the caller's result is the group's answer itself. */
+export function isAnswerAsIs(resultOf: Request<unknown>["resultOf"]): boolean {
+  return resultOf === asBoolean || resultOf === asNumber;
+}
+
 const NO_NOTES: readonly Note[] = [];
 
 /** The conditions that the group checks for a write. @throws `bad-option` */

@@ -4,7 +4,7 @@ import { OPERATION_TYPES } from "../state/index.ts";
 import type { Request } from "./access.ts";
 
 type Open = Pick<Request<unknown>, "operations" | "orderedAt">;
-export type OpenWrite = ListNode<Open>;
+export type OpenWrite<R extends Open = Open> = ListNode<R>;
 
 /** The calls of this process that have no result yet, and that its replica may therefore not show. */
 export class OpenWrites {
@@ -13,7 +13,7 @@ export class OpenWrites {
   readonly #ordered = new Set<Open>();
 
   /** @returns the argument for `delete` */
-  add(request: Open): OpenWrite {
+  add<R extends Open>(request: R): OpenWrite<R> {
     if (request.orderedAt !== undefined) this.#ordered.add(request);
     else if (this.#ordered.size > 0) {
       for (const earlier of this.#ordered) {
@@ -21,7 +21,7 @@ export class OpenWrites {
         if (writes(request, collection, key)) this.#ordered.delete(earlier);
       }
     }
-    return this.#all.push(request);
+    return this.#all.push(request) as OpenWrite<R>;
   }
 
   delete(open: OpenWrite): void {

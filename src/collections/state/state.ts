@@ -71,7 +71,10 @@ export class CollectionsState extends Store {
   }
 
   /** @throws Rejection, with a `Refusal` */
-  apply(write: Write, { position, timeMs, version }: ApplyContext): WriteAnswer {
+  apply(
+    write: Write,
+    { position, timeMs, version }: Pick<ApplyContext, "position" | "timeMs" | "version">,
+  ): WriteAnswer {
     if (version !== this.version) this.#switchTo(version);
     this.position = position;
     if (version >= 2) this.lapses.completeFrom ??= position;

@@ -29,6 +29,7 @@ import type {
   QueryResult,
 } from "../machine/index.ts";
 import type { GroupMember, Reset } from "../member/index.ts";
+import { OwnCall } from "../requests/index.ts";
 import { GroupHandle } from "./group.ts";
 import type { Consistency, Deadline, GroupWhen, RecoverOptions } from "./types.ts";
 
@@ -69,7 +70,8 @@ export class CheckedGroup<M extends AnyMachine> extends GroupHandle<M> {
     options?: Deadline,
     ...more: readonly unknown[]
   ): Promise<Positioned<CommandResult<M, X>>> {
-    const mistake = options === undefined ? undefined : mistakeIn("execute", command, options, CALL, more);
+    const isValid = options === undefined || options instanceof OwnCall;
+    const mistake = isValid ? undefined : mistakeIn("execute", command, options, CALL, more);
     return mistake === undefined ? super.execute(command, options) : Promise.reject(mistake);
   }
 
