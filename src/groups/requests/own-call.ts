@@ -13,6 +13,18 @@ export abstract class OwnCall {
   abstract onApplied(): void;
   /** Called in a later microtask instead of rejecting the promise, which then follows the returned one. */
   abstract recover(error: unknown): Promise<Positioned<unknown>>;
+
+  /** For a stand-in for a group: makes its promise call these methods, if the options have them. */
+  static follow(options: unknown, executed: Promise<Positioned<unknown>>): Promise<Positioned<unknown>> {
+    if (!(options instanceof OwnCall)) return executed;
+    return executed.then(
+      (result) => {
+        options.onApplied();
+        return result;
+      },
+      (error: unknown) => options.recover(error),
+    );
+  }
 }
 
 /** The promise of a call that has failed. */
