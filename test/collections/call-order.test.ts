@@ -1,5 +1,5 @@
 import { deepEqual } from "node:assert/strict";
-import { type CollectionGroup, defineMap } from "../../src/collections/index.ts";
+import { type CollectionGroup, defineList, defineMap } from "../../src/collections/index.ts";
 import type { MosaikError } from "../../src/env/index.ts";
 import { type Nodes, scenario } from "../groups/nodes.ts";
 import { join, three } from "./members.ts";
@@ -125,4 +125,14 @@ scenario("an increment that is called right after a join is validated against th
   const counts = (await join(nodes, "dan")).collection(Counts);
   const [first, second] = await Promise.all([counts.increment("x", -2), counts.increment("x", 1)]);
   deepEqual([first.result, second.result], [3, 4]);
+});
+
+scenario("writes resolve in the order of their calls, whether or not their results are decoded", async (nodes) => {
+  const group = (await nodes.start("ada")).collections.join("g", { expect: 1 });
+  const [map, list] = [group.collection(defineMap("map")), group.collection(defineList("list"))];
+  await list.push("old");
+  const calls = [map.set("a", 1), map.clear(), map.set("b", 1), list.shift(), list.push("new")];
+  const resolved: number[] = [];
+  await Promise.all(calls.map((call, at) => call.then(() => resolved.push(at))));
+  deepEqual(resolved, [0, 1, 2, 3, 4]);
 });
