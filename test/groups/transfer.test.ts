@@ -100,3 +100,15 @@ scenario("a transfer that timed out is not carried out when its target returns",
   await nodes.sleep(2_000);
   ok(leader.isLeader);
 });
+
+scenario("a transfer waits for a paused target while another voter is down", async (nodes) => {
+  const { leader, target, targetId, others } = await start(nodes, 5);
+  nodes.kill(others[0] as string);
+  await nodes.sleep(500);
+  nodes.world.node(target).pause();
+  await nodes.sleep(600);
+  const transfer = leader.transferLeadership(targetId);
+  await nodes.sleep(100);
+  nodes.world.node(target).resume();
+  await nodes.within(2_000, transfer);
+});

@@ -472,7 +472,9 @@ export class LeaderDuties {
   /** True if no transfer is in flight, and the voter has the committed log and the connections to win an election. */
   #canTakeOver({ member, status, isSlow }: Bond): boolean {
     const { raft } = this.#o.driver;
-    if (raft.isHandingOver || isSlow || !status.reachesVoters) return false;
+    if (raft.isHandingOver || isSlow) return false;
+    // While a voter is down, no member reaches all voters, so the flag says nothing about this one.
+    if (!status.reachesVoters && raft.progress().every((one) => this.#bondOf(one.member) !== undefined)) return false;
     return raft.progress().some((follower) => follower.member === member && follower.match >= raft.commit);
   }
 
