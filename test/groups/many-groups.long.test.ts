@@ -130,3 +130,18 @@ scenario(
   },
   [1],
 );
+
+scenario("a crash splits no vote on nodes that have too many busy groups to run each on every tick", async (nodes) => {
+  const names = ["ada", "bob", "cyd"];
+  const all: Counters[][] = [];
+  for (const name of names) {
+    const { groups } = await nodes.start(name);
+    all.push(Array.from({ length: 81 }, (_, at) => groups.join(`busy-${at}`, { expect: 3, machine: Counter })));
+  }
+  await Promise.all(all.flat().map((group) => group.execute({ add: 1 })));
+  const lost = all.findIndex(([first]) => first?.isLeader);
+  const [one, other] = all.filter((_, at) => at !== lost) as [Counters[], Counters[]];
+  nodes.kill(names[lost] as string);
+  const isLed = () => one.every((group, at) => group.isLeader || other[at]?.isLeader);
+  await nodes.within(500, nodes.until(isLed), "the failover");
+});

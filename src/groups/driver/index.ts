@@ -3,4 +3,4 @@ export { DiskSpace } from "./disk-space.ts";
 export type { GroupMonitor, LeaderChoice, LogStart, MonitorSource } from "./group-monitor.ts";
 export { type Draft, RaftDriver, type Timing } from "./raft-driver.ts";
 export { sendRaft } from "./send-raft.ts";
-export { isPeriodOver, TICK_MS, ticks } from "./ticks.ts";
+export { isPeriodOver, TICK_MS, ticks, turnTicks } from "./ticks.ts";

@@ -20,9 +20,9 @@ import type { ReplicaState } from "../replica/index.ts";
 import type { FetchedSnapshot } from "../snapshots/index.ts";
 import type { GroupMonitor, MonitorSource } from "./group-monitor.ts";
 import { lookDelayMs, StoreWriter } from "./store-writer.ts";
-import { TICK_MS, ticks } from "./ticks.ts";
+import { TICK_MS, ticks, turnTicks } from "./ticks.ts";
 
-/** A voter campaigns within this time after the link to its leader closed. */
+/** On a node with few groups, a voter campaigns within this time after the link to its leader closed. */
 const LINK_CLOSED_CAMPAIGN_MS = 150;
 
 export interface Timing {
@@ -291,11 +291,14 @@ export class RaftDriver {
   /**
    * All voters notice a crashed leader at the same moment, so they campaign in turn. Random delays this short would often be equal, and split the vote.
    * The order is that of the store IDs, which differs from group to group.
+   *
+   * @param groupCount - on a node with many groups, a member counts several ticks at once, so the turns must be further apart
    */
-  onLinkClosed(peer: MemberId): void {
+  onLinkClosed(peer: MemberId, groupCount: number): void {
     const others = this.raft.voters.filter((voter) => voter !== peer && voter !== this.#self);
     const rank = others.filter((voter) => storeOf(voter) < storeOf(this.#self)).length;
-    const campaignTicks = 1 + Math.floor((rank * ticks(LINK_CLOSED_CAMPAIGN_MS)) / (others.length + 1));
+    const share = Math.floor(ticks(LINK_CLOSED_CAMPAIGN_MS) / (others.length + 1));
+    const campaignTicks = 1 + rank * Math.max(share, turnTicks(groupCount, this.#timing.heartbeatIntervalMs));
     this.enqueue({ type: "link-closed", peer, campaignTicks });
   }
 

@@ -1,6 +1,6 @@
 import { queueMicrotask, type Scope, type Timer } from "../../env/index.ts";
 import type { MemberOptions } from "../context/index.ts";
-import { TICK_MS, ticks } from "../driver/index.ts";
+import { TICK_MS, ticks, turnTicks } from "../driver/index.ts";
 import type { GroupMember } from "./group-member.ts";
 
 /** A group counts as idle after this time without an event. */
@@ -11,8 +11,6 @@ const SETTLED_TICKS = 5_000 / TICK_MS;
 const DUTIES_MS = { watching: 1_000, settled: 5_000, hibernating: 30_000 } as const;
 /** A node with more groups than this runs the duties of hibernating ones less often. They only watch periods of many minutes. */
 const HIBERNATING = { groups: 25, slowdownMax: 4 } as const;
-/** How many of a node's groups run in one tick. More would saturate a small host. */
-const TURNS_A_TICK = 16;
 
 /** What a member wakes up for, on the monotonic clock. A part that does not apply is `Infinity`. */
 interface Deadlines {
@@ -152,7 +150,7 @@ export class Ticker {
 
   /** The time between two turns of an active member. */
   get #shortTurnMs(): number {
-    return TICK_MS * Math.max(1, Math.min(Math.ceil(this.#o.groupCount() / TURNS_A_TICK), this.#heartbeatTicks));
+    return TICK_MS * turnTicks(this.#o.groupCount(), this.#o.timing.heartbeatIntervalMs);
   }
 
   get #nowMs(): number {

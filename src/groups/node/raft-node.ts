@@ -426,7 +426,7 @@ export class RaftNode {
     const known = this.#linked.get(bond.peer);
     if (known?.bond === bond) {
       this.#linked.delete(bond.peer);
-      this.driver.onLinkClosed(known.member);
+      this.driver.onLinkClosed(known.member, this.#c.groupCount());
     }
     this.#updateFetcher();
   }
