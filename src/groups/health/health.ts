@@ -70,8 +70,9 @@ export class Health {
     return this.#silent.map(peerOf);
   }
 
-  /** A connected voter did not respond at the last `look`. Only another `look` notices that it is back. */
-  get hasUnresponsiveVoter(): boolean {
+  /** Only another `look` notices that an unresponsive voter is back, or that a warning is due. */
+  get needsLook(): boolean {
+    if (this.#pair.isPending) return true;
     return this.#o.member.raftNode?.voters.some((voter) => this.#silentVoters.has(voter)) === true;
   }
 

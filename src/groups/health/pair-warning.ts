@@ -15,6 +15,7 @@ export class PairWarning {
   readonly #c: Context & { readonly group: string };
   #sinceUs: number | undefined;
   #isLogged = false;
+  #isSettled = false;
   #isDue = false;
 
   constructor(context: Context & { readonly group: string }) {
@@ -26,12 +27,18 @@ export class PairWarning {
     return this.#isDue;
   }
 
-  /** Called once a second. */
+  /** The warning is not due yet, but will be unless a third member joins. */
+  get isPending(): boolean {
+    return this.#sinceUs !== undefined && !this.#isSettled;
+  }
+
+  /** Called once a second while `isPending`. */
   look(raftNode: RaftNode | undefined): void {
     const { env, logger, group, expect } = this.#c;
     const nowUs = env.clock.monotonicUs();
     this.#sinceUs = raftNode !== undefined && this.#isPair(raftNode) ? (this.#sinceUs ?? nowUs) : undefined;
     const isSettled = this.#sinceUs !== undefined && nowUs - this.#sinceUs >= SETTLED_US;
+    this.#isSettled = isSettled;
     this.#isDue = isSettled || (this.#sinceUs !== undefined && expect === 2);
     if (!isSettled || this.#isLogged || raftNode?.isLeader !== true) return;
     this.#isLogged = true;

@@ -589,7 +589,7 @@ export class GroupMember implements MemberView {
   /** Something may change with time alone, so an idle member must check it every second. */
   get isWatching(): boolean {
     if (!this.isReady || this.roles.bits !== 0 || this.diskSpace.isFull) return true;
-    if (this.#raftNode?.isServingSnapshot === true || this.health.hasUnresponsiveVoter) return true;
+    if (this.#raftNode?.isServingSnapshot === true || this.health.needsLook) return true;
     // An observer closes connections that it no longer needs.
     return this.#o.isObserver || this.#customCalls !== undefined || this.#raftNode?.hasAbsentOwner === true;
   }
