@@ -117,7 +117,9 @@ scenario("a member that cannot reach the log after a sync downloads the next sna
     machineOf({
       session: (table, sync) => {
         void nodes.sleep(1_000).then(() => nodes.cut(["lag"], ["a"]));
-        return slow(table, sync).finally(() => nodes.heal());
+        // The leader has compacted its log by then. A member that is still cut off at the end would get the entries from the follower.
+        void nodes.sleep(14_000).then(() => nodes.heal());
+        return slow(table, sync);
       },
     }),
   );
