@@ -77,7 +77,11 @@ export function startProgram({ path, env }: Program, args: readonly string[]): C
   const child = spawn(path, args, { stdio: "ignore", env });
   const end = (): void => void child.kill("SIGKILL");
   process.once("exit", end);
-  process.once("SIGTERM", () => process.exit(143));
+  if (!process.listeners("SIGTERM").includes(exitOnSignal)) process.once("SIGTERM", exitOnSignal);
   child.once("exit", () => process.off("exit", end));
   return child;
+}
+
+function exitOnSignal(): never {
+  process.exit(143);
 }
