@@ -13,7 +13,6 @@ export type ProblemCode =
   | "not-enforced"
   | "rival"
   | "replicas-differ"
-  | "not-compared"
   | "command-in-doubt"
   | "storage-full"
   | "group-full"

@@ -60,11 +60,6 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     shared: "always",
     timeline: () => ["replicas diverged", "replicas match again"],
   },
-  "not-compared": {
-    severity: "note",
-    shared: "never",
-    timeline: () => ["the node could not compare its state", "the node compares its state again"],
-  },
   "command-in-doubt": {
     severity: "problem",
     shared: "always",

@@ -3,7 +3,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { THIS_CODE } from "../../src/groups/api/groups.ts";
 import { defineStateMachine } from "../../src/groups/index.ts";
 import { expectErrors, type Nodes, scenario } from "./nodes.ts";
-import { over, told } from "./problem-kit.ts";
+import { told } from "./problem-kit.ts";
 
 const SEEDS = [1];
 const REPAIRED = "replicas differ, so the minority will copy the majority's state";
@@ -89,15 +89,18 @@ scenario(
 );
 
 scenario(
-  "not-compared reports a state that would block commands for too long, and ends when the state is smaller",
+  "a state that would block commands for too long causes one warning, and another only after a comparison succeeded",
   async (nodes) => {
     const [leader, second] = await start(nodes, false);
-    second.host.isSlow = true;
-    await leader.group.execute(1);
-    await told(nodes, second.name, "not-compared", /block commands for more than 200 ms; make the state smaller/);
-    second.host.isSlow = false;
-    await leader.group.execute(1);
-    await over(nodes, second.name, "not-compared");
+    const warnings: number[] = [];
+    for (const isSlow of [true, true, false, true]) {
+      second.host.isSlow = isSlow;
+      await leader.group.execute(1);
+      await nodes.sleep(10_000);
+      warnings.push(nodes.log.filter(({ message }) => /more than 200 ms; make the state smaller/.test(message)).length);
+    }
+    deepEqual(warnings, [1, 1, 1, 2]);
+    deepEqual(nodes.network(second.name).status().problems, []);
   },
   SEEDS,
 );

@@ -1,5 +1,5 @@
 // The problems of a group as its users meet them. Each has a message, and ends once its advice is followed. `no-candidate` is in never-leads.test.ts,
-// `replicas-differ` in comparison.test.ts, and `not-compared` in comparison-of-large-states.long.test.ts.
+// `replicas-differ` in comparison.test.ts.
 import { equal } from "node:assert/strict";
 import { mosaikError } from "../../src/env/index.ts";
 import { memoryStorageFactory, SimDisk, type StorageFactory } from "../../src/storage/index.ts";

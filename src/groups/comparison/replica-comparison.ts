@@ -75,6 +75,7 @@ export class ReplicaComparison {
   /** The position of the last full-state comparison. */
   #statePosition = 0;
   #isStateDue = false;
+  #hasWarned = false;
 
   constructor(options: ReplicaComparisonOptions) {
     this.#o = options;
@@ -198,7 +199,7 @@ export class ReplicaComparison {
         if (digest === undefined || this.#reading !== reading) return;
         if (digest === "too-slow") return this.#onNotCompared("blocking");
         this.#own.add({ position, isState: true, digest, name: "(state)", tookMs: this.#msSince(reading) });
-        context.problems.end("not-compared", "");
+        this.#hasWarned = false;
       } catch {
         this.#onNotCompared("failed");
       } finally {
@@ -212,9 +213,12 @@ export class ReplicaComparison {
     return (this.#o.context.env.clock.monotonicUs() - sinceUs) / 1_000;
   }
 
+  /** Warns once, until a comparison succeeds. This is not a `Problem`, for the same reasons as `PairWarning`. */
   #onNotCompared(reason: keyof typeof NOT_COMPARED): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
     const message = `this member's full state is not compared with the other replicas, because ${NOT_COMPARED[reason]}`;
-    this.#o.context.problems.begin("not-compared", "", message);
+    this.#o.context.logger.warn({ group: this.#o.context.name }, message);
   }
 
   /** Digests are kept in log order. */
