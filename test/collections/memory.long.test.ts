@@ -95,11 +95,11 @@ function filled(operationOf: Shape, count: number): CollectionsState {
   const writer = new ByteWriter();
   for (let call = 1; call <= count; call++) {
     const operations = [operationOf(call, count)].flat();
-    const common = { client: CLIENT, call, settled: call - 1, first: call, isRepeated: false };
-    runtime.writeCommand(writer, { ...common, doubtful: [], notes: [], operations });
+    const write = { client: CLIENT, call, settled: call - 1, first: call, doubtful: [], notes: [], operations };
+    runtime.writeCommand(writer, write);
     const bytes = writer.finish();
     const command = runtime.readCommand(new ByteReader(bytes), bytes.length);
-    machine.apply(command, { ...context, position: call, index: call });
+    machine.apply(command, Object.assign(context, { position: call, index: call }));
   }
   return machine.query("state") as CollectionsState;
 }
