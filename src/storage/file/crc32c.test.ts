@@ -17,11 +17,22 @@ test("known answers of RFC 3720, and the check value of the catalogue of CRCs", 
 
 test("a sum in two parts is the sum of the whole, wherever it is cut and starts", () => {
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(100), fc.nat(20), (bytes, cut, from) => {
+    fc.property(fc.uint8Array({ maxLength: 200, size: "max" }), fc.nat(200), fc.nat(20), (bytes, cut, from) => {
       const middle = Math.min(cut, bytes.length);
       equal(crc32c(bytes, middle, bytes.length, crc32c(bytes, 0, middle)), crc32c(bytes));
       const start = Math.min(from, bytes.length);
       equal(crc32c(bytes, start), crc32c(bytes.slice(start)));
+    }),
+  );
+});
+
+test("long input has the same sum as its bytes one by one, at any offset in its buffer", () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ minLength: 100, maxLength: 300 }), fc.nat(20), fc.nat(20), (buffer, offset, from) => {
+      const bytes = buffer.subarray(offset);
+      let expected = 0;
+      for (let at = from; at < bytes.length; at++) expected = crc32c(bytes, at, at + 1, expected);
+      equal(crc32c(bytes, from), expected);
     }),
   );
 });

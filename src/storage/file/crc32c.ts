@@ -1,7 +1,9 @@
 /** Castagnoli's polynomial, reflected (RFC 3720, appendix B.4). */
 const POLYNOMIAL = 0x82f63b78;
-/** Bytes that one step processes, with one table for each ("slicing by 8"). */
-const SLICE = 8;
+/** Bytes that one step processes, with one table for each ("slicing by 16"). */
+const SLICE = 16;
+/** Shorter input is read byte by byte, because creating a `DataView` would take longer. */
+const WORDS_FROM_BYTES = 64;
 const TABLES = makeTables();
 
 /** `TABLES[k * 256 + b]` is the effect of byte `b` on the checksum when `k` bytes follow it. */
@@ -24,28 +26,29 @@ function makeTables(): Int32Array {
  * checksum should cover.
  */
 export function crc32c(bytes: Uint8Array, from = 0, to = bytes.length, seed = 0): number {
-  const t = TABLES;
   let crc = ~seed;
   let at = from;
-  // The loop's bound keeps all indexes within the array, so the casts are safe. A check of each byte would cost more
-  // than the checksum.
-  for (const end = to - SLICE; at <= end; at += SLICE) {
-    const low =
-      crc ^
-      ((bytes[at] as number) |
-        ((bytes[at + 1] as number) << 8) |
-        ((bytes[at + 2] as number) << 16) |
-        ((bytes[at + 3] as number) << 24));
-    crc =
-      (t[1792 + (low & 255)] as number) ^
-      (t[1536 + ((low >>> 8) & 255)] as number) ^
-      (t[1280 + ((low >>> 16) & 255)] as number) ^
-      (t[1024 + (low >>> 24)] as number) ^
-      (t[768 + (bytes[at + 4] as number)] as number) ^
-      (t[512 + (bytes[at + 5] as number)] as number) ^
-      (t[256 + (bytes[at + 6] as number)] as number) ^
-      (t[bytes[at + 7] as number] as number);
+  if (to - from >= WORDS_FROM_BYTES) {
+    const view = new DataView(bytes.buffer, bytes.byteOffset, to);
+    for (const end = to - SLICE; at <= end; at += SLICE) {
+      crc =
+        effectOf(crc ^ view.getInt32(at, true), 12) ^
+        effectOf(view.getInt32(at + 4, true), 8) ^
+        effectOf(view.getInt32(at + 8, true), 4) ^
+        effectOf(view.getInt32(at + 12, true), 0);
+    }
   }
-  for (; at < to; at++) crc = (t[(crc ^ (bytes[at] as number)) & 255] as number) ^ (crc >>> 8);
+  for (; at < to; at++) crc = (TABLES[(crc ^ (bytes[at] as number)) & 255] as number) ^ (crc >>> 8);
   return ~crc >>> 0;
+}
+
+/** The effect of four bytes on the checksum when `following` bytes come after them. */
+function effectOf(word: number, following: number): number {
+  const base = following * 256;
+  return (
+    (TABLES[base + 768 + (word & 255)] as number) ^
+    (TABLES[base + 512 + ((word >>> 8) & 255)] as number) ^
+    (TABLES[base + 256 + ((word >>> 16) & 255)] as number) ^
+    (TABLES[base + (word >>> 24)] as number)
+  );
 }
