@@ -127,8 +127,9 @@ export class Follower {
     // An answer to the leader of an older term may no longer be true.
     if (question?.term === term && !this.#isAnswered(question)) {
       this.#answered = question;
-      this.#lastAnswer = { ...question, index: Math.min(question.index, durability.durableIndex) };
-      this.#reply(question.to, accepted(this.#lastAnswer));
+      const { to, index, round } = question;
+      this.#lastAnswer = { to, term, index: Math.min(index, durability.durableIndex), round };
+      this.#reply(to, accepted(this.#lastAnswer));
     }
     if (promise?.term === term) outbox.sendAfterPersist(promise.to, accepted(promise));
   }

@@ -18,7 +18,7 @@ interface Request {
   readonly reject: (cause: unknown) => void;
 }
 /** An admitted write: it is visible, but not durable yet. */
-interface Change extends PlannedChange {
+interface Change extends Pick<PlannedChange, "records" | "obsolete"> {
   readonly request: Request;
   /** The largest size that it can have. */
   readonly cost: number;
@@ -147,7 +147,8 @@ export class WriteQueue {
       }
       const marksBefore = this.#view.marks;
       const neededFrom = this.#view.apply(planned, this.#log.sequence);
-      this.#queue.push({ ...planned, request, cost, marksBefore, neededFrom, rotateBefore: verdict === "next" });
+      const { records, obsolete } = planned;
+      this.#queue.push({ records, obsolete, request, cost, marksBefore, neededFrom, rotateBefore: verdict === "next" });
     }
     if (this.#segmentSpace.wantsNext) this.#prepare(0);
     this.#start();
