@@ -21,7 +21,9 @@ const ONE_GROUP = "one idle group";
 const ETCD_TARGET = { ratio: 1.2 };
 const HUNDRED_GROUPS_TARGET = { ratio: 0.6 };
 const FORM_DEADLINE_MS = 55_000;
-/** V8 compiles and shrinks its heap for about 20 s after a start, and leaders may still move. */
+/** Leaders start to spread 30 s after a start, and a node transfers about five groups per second. */
+const SPREAD_DEADLINE_MS = { first: 60_000, perGroup: 500 };
+/** V8 compiles and shrinks its heap for about 20 s after the last work. */
 const SETTLE_MS = { usual: 30_000, quick: 2_000 };
 const WINDOW_MS = { usual: 8_000, quick: 1_000 };
 const PERCENT = "processor-percent";
@@ -60,6 +62,7 @@ export async function* idle(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
       const shape = { counts, layout, hasRoles, folder };
       const ours = await startBuild(hosts, shape);
       const other = plan.otherBuild && (await startBuild(plan.otherBuild.hosts, shape));
+      if (!plan.isQuick) await Promise.all(ours.fleets.map(untilSpread));
       yield* compare(plan, shape, ours, other, etcd);
     } finally {
       await Promise.all([hosts.stop(), plan.otherBuild?.hosts.stop(), etcd?.stop()]);
@@ -102,6 +105,17 @@ async function startFleet(hosts: Hosts, { layout, folder }: Shape, count: number
   for (const node of nodes) addresses.push(await node.call("create", addresses.slice(0, 1)));
   await Promise.all(nodes.map((node) => node.call("join", count, NODES, FORM_DEADLINE_MS)));
   return { count, nodes, seconds: (nowUs() - beganUs) / 1e6 };
+}
+
+/** Waits until no node leads more than its share. Until then the nodes transfer leaderships, so they are not idle. */
+async function untilSpread({ count, nodes }: Fleet): Promise<void> {
+  const endUs = nowUs() + 1_000 * (SPREAD_DEADLINE_MS.first + count * SPREAD_DEADLINE_MS.perGroup);
+  for (;;) {
+    const led = await Promise.all(nodes.map((node) => node.call<number>("ledCount")));
+    if (sumOf(led) === count && Math.max(...led) <= Math.ceil(count / NODES)) return;
+    if (nowUs() > endUs) throw new WrongResult(`the leaders of ${count} groups did not spread, got ${led.join(", ")}`);
+    await sleep(1_000);
+  }
 }
 
 async function* compare(

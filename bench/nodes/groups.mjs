@@ -39,6 +39,10 @@ export class Groups {
     for (const group of this.#groups) void group.whileLeader(work);
   }
 
+  ledCount() {
+    return this.#groups.filter((group) => group.isLeader).length;
+  }
+
   isLeader() {
     return this.#groups.some((group) => group.isLeader);
   }
