@@ -131,8 +131,10 @@ scenario("writes resolve in the order of their calls, whether or not their resul
   const group = (await nodes.start("ada")).collections.join("g", { expect: 1 });
   const [map, list] = [group.collection(defineMap("map")), group.collection(defineList("list"))];
   await list.push("old");
-  const calls = [map.set("a", 1), map.clear(), map.set("b", 1), list.shift(), list.push("new")];
+  const { signal } = new AbortController();
+  const conditional = [map.update("c", () => 1, { signal }), map.set("d", 1, { ifPosition: 0, signal })];
+  const calls = [...conditional, map.set("a", 1), map.clear(), map.set("b", 1), list.shift(), list.push("new")];
   const resolved: number[] = [];
   await Promise.all(calls.map((call, at) => call.then(() => resolved.push(at))));
-  deepEqual(resolved, [0, 1, 2, 3, 4]);
+  deepEqual(resolved, [0, 1, 2, 3, 4, 5, 6]);
 });
