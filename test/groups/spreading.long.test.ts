@@ -254,6 +254,19 @@ scenario("no group moves to a voter that cannot reach another voter", async (nod
   equal(cluster.moves, 0);
 });
 
+for (const silent of ["bob", "cyd"]) {
+  scenario(`no group moves while ${silent} is silent and still connected`, async (nodes) => {
+    const cluster = await Cluster.start(nodes, 3);
+    await nodes.sleep(27_000);
+    nodes.cut(
+      [silent],
+      NAMES.filter((name) => name !== silent),
+    );
+    await nodes.sleep(10_000);
+    equal(cluster.moves, 0);
+  });
+}
+
 for (const caller of ["ada", "cyd"] as const) {
   scenario(`a leader that ${caller} chooses while it is being moved leads afterwards`, async (nodes) => {
     const cluster = await Cluster.start(nodes, 2, { cyd: { join: { leadership: "reluctant" } } });

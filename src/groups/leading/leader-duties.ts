@@ -276,11 +276,13 @@ export class LeaderDuties {
     driver.enqueue({ type: "transfer", to: bond.member });
   }
 
-  /** Transfers leadership only if the target may lead and can take over within a round trip. @returns false if it cannot */
+  /** Transfers leadership only if all voters respond, and the target may lead and can take over within a round trip. @returns false if it cannot */
   handOverIfSmooth(to: Bond): boolean {
     const { driver, context } = this.#o;
-    const { configurationIndex, commit } = driver.raft.status();
+    const { configurationIndex, commit, progress } = driver.raft.status();
     if (configurationIndex > commit || !this.#canTakeOver(to)) return false;
+    // The connection to a frozen voter stays open for several seconds.
+    if (progress.some(({ silentTicks }) => silentTicks > 2 * ticks(context.timing.heartbeatIntervalMs))) return false;
     if (this.#successor(to.peer) !== to.member || this.#reluctance(to.member) !== Reluctance.none) return false;
     if (context.compatibility.canApplyLog(to) !== true) return false;
     driver.enqueue({ type: "transfer", to: to.member });
