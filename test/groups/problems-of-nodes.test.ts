@@ -44,6 +44,23 @@ scenario(
 );
 
 scenario(
+  "no-bootstrap ends once the node at that address is back and has dialed in",
+  async (nodes) => {
+    const bob = { identitySeed: hashBytes("bob keeps his key"), bootstrap: "10.0.0.1:7000" };
+    await nodes.start("ada", { bootstrap: "10.0.0.2:7000" });
+    await nodes.start("bob", bob);
+    await nodes.start("cyd", { bootstrap: "10.0.0.1:7000" });
+    await nodes.sleep(15_000);
+    nodes.kill("bob");
+    await nodes.sleep(60_000);
+    await told(nodes, "ada", "no-bootstrap", /10\.0\.0\.2:7000 cannot be reached/);
+    await nodes.start("bob", bob);
+    await over(nodes, "ada", "no-bootstrap", 2_000);
+  },
+  SEEDS,
+);
+
+scenario(
   "clock names the node whose clock is wrong, and ends once both have the same time",
   async (nodes) => {
     await nodes.start("ada");

@@ -185,10 +185,11 @@ export class BootstrapAddresses {
     this.dialDue();
   }
 
-  /** Records a link that a peer has dialled. A source with the id of that peer counts as answered. */
+  /** Records a link that a peer has dialled. A source with the id of that peer counts as answered, and so does one at which it answered last. */
   onLinked(id: PeerId): void {
     for (const bootstrap of this.#all) {
-      for (const source of bootstrap.sources.values()) if (source.id === id) this.#answered(bootstrap, source, id);
+      for (const source of bootstrap.sources.values())
+        if (source.id === id || source.peer === id) this.#answered(bootstrap, source, id);
     }
   }
 
@@ -278,6 +279,11 @@ export class BootstrapAddresses {
     const idle = sources.filter((source) => source.timer === undefined && !source.isDialling);
     if (hasNeighbours() && idle.some((source) => !source.hasAnswered)) this.#learn(bootstrap, idle);
     const wanted = idle.filter((source) => this.#isWanted(source));
+    for (const source of idle) {
+      // A peer that is known again is not dialled, so nothing else would end the problem.
+      const { failures, peer } = source;
+      if (failures > 0 && peer !== undefined && !this.#isWanted(source)) this.#answered(bootstrap, source, peer);
+    }
     let room = DIALS_AT_ONCE_MAX - sources.filter((source) => source.isDialling).length;
     for (; room > 0 && wanted.length > 0; room -= 1) {
       const chosen = wanted.length <= room ? 0 : env.random.below(wanted.length);
