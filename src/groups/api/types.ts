@@ -62,7 +62,7 @@ export type Member = Readonly<{
 
 /** The timeouts and sizes of a group. You can change them one node at a time. */
 export type GroupTuning = Options<{
-  /** How often the leader sends a heartbeat. Default 150. */
+  /** How often the leader sends a heartbeat. Idle groups share one for each pair of nodes. Default 150. */
   heartbeatIntervalMs: number;
   /** A voter starts an election after one to two times this long without contact with a leader. Must be at least 4 heartbeat intervals. Default 1,000. */
   electionTimeoutMs: number;
