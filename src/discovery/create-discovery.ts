@@ -3,6 +3,7 @@ import type { Identity, UniqueId } from "../identity/index.ts";
 import type { Endpoint } from "../transport/index.ts";
 import type { NetworkGate, Standing } from "./admission/index.ts";
 import { LocalEntry, type Ticket } from "./catalog/index.ts";
+import type { OpenRendezvous } from "./dialling/index.ts";
 import { type Discovery, PublicDiscovery } from "./discovery.ts";
 import { DiscoveryDriver } from "./driver.ts";
 import type { DiscoveryCounters } from "./gossip/index.ts";
@@ -29,6 +30,8 @@ export interface DiscoveryOptions {
   readonly name?: string;
   /** `host:port`, `<peer-id>@host:port`, and functions that return such addresses. */
   readonly bootstrap: readonly (string | BootstrapFunction)[];
+  /** Needed if `bootstrap` has `mdns` or `dht`. */
+  readonly openRendezvous?: OpenRendezvous;
   /** Whether the system chooses the port that this node listens on. Default: no. */
   readonly hasRandomPort?: boolean;
   readonly tags: readonly string[];
@@ -112,6 +115,7 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     network,
     local,
     bootstrap,
+    openRendezvous: options.openRendezvous ?? noRendezvous,
     hasRandomPort: options.hasRandomPort,
     rule: options.require ?? {},
     hasSecret: options.hasSecret ?? (() => false),
@@ -152,6 +156,10 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
   };
 }
 
+function noRendezvous(): never {
+  throw new Error("`mdns` and `dht` need `openRendezvous`");
+}
+
 function start(driver: DiscoveryDriver, roundTrips: RoundTrips, { maxRttMs }: DiscoveryOptions): void {
   if (maxRttMs !== undefined) roundTrips.limit(maxRttMs);
   driver.start();
@@ -165,6 +173,7 @@ async function update(
   if (change.maxRttMs !== undefined) roundTrips.limit(change.maxRttMs);
   if (change.bootstrap !== undefined) driver.bootstrap.replace(checkBootstrap(change.bootstrap));
   driver.checkOwnAddresses();
+  driver.bootstrap.refresh();
   driver.retryRefused();
   await Promise.all([driver.admission.replace(change.require), driver.watches.rejudge()]);
 }

@@ -25,7 +25,14 @@ import {
   signDeparture,
   verifiedEntriesOf,
 } from "./catalog/index.ts";
-import { BootstrapAddresses, Dialer, type DialGate, dialGateOf, Introductions } from "./dialling/index.ts";
+import {
+  BootstrapAddresses,
+  Dialer,
+  type DialGate,
+  dialGateOf,
+  Introductions,
+  type OpenRendezvous,
+} from "./dialling/index.ts";
 import {
   ClockDrift,
   DISCOVERY_PROTOCOL,
@@ -45,7 +52,7 @@ import {
   type News,
   newCounters,
 } from "./gossip/index.ts";
-import type { AdmissionRule, BootstrapAddress, BootstrapFunction } from "./options/index.ts";
+import type { AdmissionRule, BootstrapOption } from "./options/index.ts";
 import { DialBackServer, Reachability } from "./reachability/index.ts";
 import { announceMsOf, antiEntropyMsOf, type DiscoverySettings } from "./settings.ts";
 
@@ -62,7 +69,8 @@ export interface DiscoveryDriverInit {
   readonly identity: Identity;
   readonly network: UniqueId;
   readonly local: LocalEntry;
-  readonly bootstrap: readonly (BootstrapAddress | BootstrapFunction)[];
+  readonly bootstrap: readonly BootstrapOption[];
+  readonly openRendezvous: OpenRendezvous;
   readonly hasRandomPort?: boolean | undefined;
   readonly rule: AdmissionRule;
   /** True if each link has proved a secret. */
@@ -131,6 +139,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       ...shared,
       problems: init.problems,
       bootstrap: init.bootstrap,
+      openRendezvous: init.openRendezvous,
       hasRandomPort: init.hasRandomPort,
       nowMs,
       resolve: (address, options) => init.endpoint.resolve(address, options),
@@ -172,6 +181,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     this.#scope.everyAligned(OWN_ADDRESSES_MS, () => {
       endpoint.refreshAddresses();
       this.checkOwnAddresses();
+      this.bootstrap.refresh();
     });
     this.bootstrap.start();
     // Announces that this node is alive, to peers that are not its neighbours.
@@ -540,6 +550,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     for (const { link } of this.links.all()) link.send(FRAME.news, farewell);
     const ended = Promise.all([
       this.links.close(CLOSE.gracefulShutdown, "this peer is leaving the network"),
+      this.bootstrap.close(),
       this.#scope.close(),
     ]);
     const closed = await tryWithin(env, { timeoutMs: CLOSE_WAIT_MS }, (signal) => orAborted(ended, signal));

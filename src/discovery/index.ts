@@ -52,6 +52,7 @@ export {
   type Ticket,
 } from "./catalog/index.ts";
 export { createDiscovery, type DiscoveryOptions, type DiscoveryService } from "./create-discovery.ts";
+export type { FoundAddress, OpenRendezvous, Rendezvous } from "./dialling/index.ts";
 export type { Discovery, PeerCount, PeerEvent } from "./discovery.ts";
 export {
   DISCOVERY_PROTOCOL,
@@ -86,12 +87,14 @@ export {
   describePeer,
   fits,
   isLabelOf,
+  isRendezvous,
   isRestrictive,
   issueTickets,
   labelPeers,
   type NamedPeer,
   Peer,
   type PeerRule,
+  type RendezvousItem,
   splitAddresses,
   TicketObjection,
   type TicketRule,

@@ -20,10 +20,12 @@ export const PROOF_BYTES = 32;
  */
 export class Secret {
   readonly #keys: readonly Uint8Array[];
+  readonly #plain: string;
 
   constructor(text: string) {
     const plain = plainSecret(text);
     const lines = [text.replace(/\r?\n$/, ""), ...(isLongEnough(plain) ? [plain] : [])];
+    this.#plain = lines.at(-1) as string;
     this.#keys = [...new Set([text, ...lines.flatMap((line) => [line, `${line}\n`, `${line}\r\n`])])].map((form) =>
       blake3(utf8ToBytes(form), { context: utf8ToBytes("mosaik 2026 shared secret") }),
     );
@@ -56,6 +58,11 @@ export class Secret {
 
   verify(prover: PeerId, exported: Uint8Array, proof: Uint8Array): boolean {
     return this.formOf(prover, exported, proof) !== undefined;
+  }
+
+  /** The text without what saving it may have added, for a slow key derivation. Never log or send it. */
+  reveal(): string {
+    return this.#plain;
   }
 
   toJSON(): string {

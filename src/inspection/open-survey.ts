@@ -48,7 +48,7 @@ export function openSurvey(target: SurveyTarget): OpenSurvey {
     secrets: secretsOf(secret),
     logger,
   });
-  const hosts = checkBootstrap(addresses).flatMap((one) => (typeof one === "function" ? [] : one.address.addresses));
+  const hosts = checkBootstrap(addresses).flatMap((one) => ("address" in one ? one.address.addresses : []));
   const surveyor = new Surveyor({ env, visitor, addresses: hosts, patienceMs, timeoutMs });
   return {
     surveyor,

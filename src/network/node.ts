@@ -39,6 +39,7 @@ import {
 import { type Identity, type PeerId, UniqueId } from "../identity/index.ts";
 import { offerInspection, peersWithoutFirstSecret } from "../inspection/server/index.ts";
 import { OperatorDesk, performTask } from "../operate/index.ts";
+import { type LoadSearch, loadRealSearch, rendezvousOf, type Searcher } from "../rendezvous/index.ts";
 import { giveUpOnAbort, ServiceRegistry, type Services } from "../services/index.ts";
 import type { DataDirectory, DiskFigures, StorageFactory } from "../storage/index.ts";
 import { StreamRegistry, type Streams } from "../streams/index.ts";
@@ -62,6 +63,8 @@ export interface World {
     listen: string;
     onSharedError?: ((error: MosaikError) => void) | undefined;
   }) => Transport;
+  /** Loads the code for `mdns` or `dht`. Default: with the host's sockets. */
+  readonly loadSearch?: LoadSearch | undefined;
   readonly storage: StorageFactory;
   /** Whether the node keeps its identity across restarts. Default: true if `storage` is durable. */
   readonly hasLastingIdentity?: boolean;
@@ -204,12 +207,29 @@ export class Node {
       network: this.id,
       name: options.nodeName ?? host ?? "",
       maxRttMs: options.maxRttMs,
+      openRendezvous: rendezvousOf(this.#searcher(), this.#world.loadSearch ?? loadRealSearch),
       hasRandomPort: options.listen.endsWith(":0"),
       hasSecret: () => this.#endpoint.secrets.length > 0,
       onFailure: (cause) => this.#fail(cause),
     });
     discovery.directory.onChange(({ type, entry }) => type === "changed" && this.#endpoint.onAlive(entry.id));
     return discovery;
+  }
+
+  #searcher(): Searcher {
+    const endpoint = this.#endpoint;
+    return {
+      env: this.#world.env,
+      logger: this.#options.logger,
+      network: this.id,
+      secrets: () => endpoint.secrets,
+      announcement: () => {
+        const { id, addresses } = this.#discovery.directory.self;
+        return { id, addresses, localAddresses: endpoint.localAddresses, isRelay: this.#options.relay };
+      },
+      resolve: (address, within) => endpoint.resolve(address, within),
+      onBug: (cause) => this.#fail(cause),
+    };
   }
 
   #makeMetrics(network: string, { nodeName }: CheckedOptions): NetworkMetrics {

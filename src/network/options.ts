@@ -9,6 +9,7 @@ import {
   checkTags,
   checkTicketSources,
   isNodeName,
+  isRendezvous,
   splitAddresses,
   type TicketSource,
 } from "../discovery/index.ts";
@@ -53,8 +54,16 @@ export type NetworkOptions = Options<{
    * Addresses of other nodes, as `host:port`, `<peer-id>@host:port`, or `srv:` followed by the full name of an SRV record. One
    * reachable address is enough to discover all other nodes. A string may contain several, separated by commas, spaces or
    * newlines. A function can query your cloud or a registry; the node calls it whenever it resolves names.
+   *
+   * Two words need no address. `mdns` finds the nodes on the local network. `dht` finds them anywhere through the public
+   * Mainline DHT, and needs a `secret`; `dht:host:port` enters a DHT at that router instead of the public ones.
    */
   bootstrap: OneOrMore<string | (() => OneOrMore<string> | Promise<OneOrMore<string>>)>;
+  /**
+   * Forwards connections between nodes that cannot reach each other, such as two behind different NATs. The relay cannot
+   * read them. Set it on a node that all others can reach. Default: false.
+   */
+  relay: boolean;
   /**
    * The directory that stores this node's identity and groups. It is created if missing, and must not be shared with
    * another node. Without it, the node is a new peer on every start and keeps its groups in memory.
@@ -131,6 +140,7 @@ export interface CheckedOptions {
   readonly insecure: boolean;
   readonly advertise: readonly string[] | undefined;
   readonly bootstrap: readonly (string | BootstrapFunction)[];
+  readonly relay: boolean;
   readonly dataDir: string | undefined;
   readonly identity: Uint8Array | undefined;
   /** Undefined if the host's name is used. */
@@ -168,6 +178,7 @@ const KNOWN = [
   "insecure",
   "advertise",
   "bootstrap",
+  "relay",
   "dataDir",
   "identity",
   "nodeName",
@@ -206,6 +217,8 @@ export function checkNetworkOptions(name: string, options: NetworkOptions, defau
   const listen = asTyped(options.listen) ?? (keepsStrangersOut({ secrets, require }) ? "[::]:0" : "127.0.0.1:0");
   checkListen({ secrets, require, listen }, options.insecure);
   const advertise = checkAdvertise(options.advertise);
+  const bootstrap = checkBootstrapItems(options.bootstrap);
+  checkSearches({ bootstrap, secrets, listen });
   const dataDir = checkDataDir(options.dataDir);
   return {
     secrets,
@@ -214,7 +227,8 @@ export function checkNetworkOptions(name: string, options: NetworkOptions, defau
     maxRttMs: checkMaxRtt(options.maxRttMs),
     insecure: options.insecure === true,
     advertise,
-    bootstrap: checkBootstrapItems(options.bootstrap),
+    bootstrap,
+    relay: checkSwitch("relay", options.relay, false),
     dataDir,
     identity: checkIdentity(options.identity, dataDir),
     nodeName: checkNodeName(options.nodeName),
@@ -222,7 +236,7 @@ export function checkNetworkOptions(name: string, options: NetworkOptions, defau
     attributes: checkAttributes(options.attributes ?? {}) as Readonly<Record<string, string>>,
     tickets: checkTicketSources(options.tickets),
     logger: checkLogger(options.logger, defaultLogger),
-    inspection: checkInspection(options.inspection),
+    inspection: checkSwitch("inspection", options.inspection, true),
     workers: checkWorkers(options, listen),
     takeoverTimeoutMs: checkTakeoverTimeout(options.takeoverTimeoutMs),
   };
@@ -260,6 +274,22 @@ export function checkListen(options: Pick<CheckedOptions, "secrets" | "require" 
   const given = insecure === undefined ? "" : ` (got ${kindOf(insecure)})`;
   const message = `\`${listen}\` is reachable from other hosts; set a \`secret\`, or \`insecure: true\`${given}`;
   throw mosaikError("insecure-listen", message, { details: { address: listen } });
+}
+
+/** Checks what `mdns` and `dht` need from the other options. @throws `bad-option` */
+export function checkSearches({
+  bootstrap,
+  secrets,
+  listen,
+}: Pick<CheckedOptions, "bootstrap" | "secrets" | "listen">): void {
+  for (const { kind } of checkBootstrap(bootstrap).filter(isRendezvous)) {
+    if (kind === "dht" && secrets.length === 0)
+      throw badOption("bootstrap", "has `dht`, which needs a `secret`; generate one with `mosaik secret`");
+    if (kind === "mdns" && isLoopback(checkAddress("listen", listen).host)) {
+      const fix = secrets.length === 0 ? "set a `secret`, and omit `listen`" : "omit `listen`, or use `0.0.0.0:0`";
+      throw badOption("bootstrap", `has \`mdns\`, but this node listens only on loopback (${listen}); ${fix}`);
+    }
+  }
 }
 
 function checkMaxRtt(maxRttMs: unknown): number | undefined {
@@ -327,9 +357,9 @@ function checkLogger(logger: unknown, defaultLogger: Logger): Logger {
   );
 }
 
-function checkInspection(given: unknown): boolean {
-  if (given === undefined || typeof given === "boolean") return given ?? true;
-  throw badOption("inspection", `must be true or false, got ${kindOf(given)}`);
+function checkSwitch(option: string, given: unknown, byDefault: boolean): boolean {
+  if (given === undefined || typeof given === "boolean") return given ?? byDefault;
+  throw badOption(option, `must be true or false, got ${kindOf(given)}`);
 }
 
 function checkWorkers({ workers, identity }: NetworkOptions, listen: string): number | undefined {

@@ -7,6 +7,7 @@ import {
   type CheckedUpdate,
   checkListen,
   checkNetworkUpdate,
+  checkSearches,
   type NetworkUpdate,
 } from "./options.ts";
 import { inSlot } from "./worker-slots.ts";
@@ -78,6 +79,7 @@ export class NetworkUpdates {
     if (this.#isClosed) throw mosaikError("closed", "the network is closed");
     const { secrets = endpoint.secrets, require = this.#require } = change;
     checkListen({ secrets, require, listen: options.listen }, options.insecure || undefined);
+    if (change.bootstrap !== undefined) checkSearches({ bootstrap: change.bootstrap, secrets, listen: options.listen });
     if (change.tickets !== undefined) {
       discovery.changeTickets(tickets);
       this.#renewal.hold(change.tickets, tickets);

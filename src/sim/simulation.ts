@@ -19,6 +19,7 @@ import { GroupInvariants, type RunInvariantName, RunViolation } from "./group-in
 import { type DelayRange, NetworkFaults } from "./network-faults.ts";
 import type { RunReport } from "./report.ts";
 import { SimulatedDns } from "./simulated-dns.ts";
+import { SimulatedUdp } from "./simulated-udp.ts";
 import { Trace } from "./trace.ts";
 
 export interface SimulationOptions {
@@ -65,6 +66,7 @@ export class Simulation {
   readonly networkFaults: NetworkFaults;
   readonly dns = new SimulatedDns();
   readonly wire: MemoryNetwork;
+  readonly udp: SimulatedUdp;
   readonly invariants: GroupInvariants;
   readonly makeDisk: SimulationOptions["makeDisk"];
   /** Called before each event, once the previous event is over. An exception ends the run. */
@@ -111,6 +113,7 @@ export class Simulation {
         leadsTo: (from, to, protocol) => this.dns.leadsTo(from, to, protocol),
       },
     });
+    this.udp = new SimulatedUdp(this.networkFaults);
     this.networkFaults.onCleared = () => this.wire.wake();
     this.invariants = new GroupInvariants({
       nowUs: () => this.world.nowUs,
@@ -376,6 +379,7 @@ export class SimulatedNode {
         this.#simulation.onTransport(this, transport);
         return transport;
       },
+      loadSearch: this.#simulation.udp.searchesOf(env, () => this.address),
       storage: this.#isDurable ? this.#disk.storage(env) : memoryStorageFactory(env),
       hasLastingIdentity: true,
       backups: { find: async (group) => this.backups?.backupsOf(env).find(group) },

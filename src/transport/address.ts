@@ -75,3 +75,10 @@ export function addressBucket(host: string): string {
     .map((group) => group.replace(/^0+(?=.)/, ""))
     .join(":")}::/64`;
 }
+
+/** True if an IPv4 address has the same first `prefixBits` bits as `address`. */
+export function isInSubnet(host: string, subnet: { readonly address: string; readonly prefixBits: number }): boolean {
+  const prefixOf = (text: string): number =>
+    Math.floor(text.split(".").reduce((sum, part) => sum * 256 + Number(part), 0) / 2 ** (32 - subnet.prefixBits));
+  return isIPv4(host) && prefixOf(host) === prefixOf(subnet.address);
+}

@@ -84,6 +84,8 @@ export interface CountingEndpoint extends Endpoint {
   readonly traffic: Traffic;
   /** Records that other nodes have seen the peer alive. Only live peers are reported as `unreachable`. */
   onAlive(id: PeerId): void;
+  /** The addresses on which the transport listens, whatever is advertised. */
+  readonly localAddresses: readonly Address[];
   readonly secrets: readonly Secret[];
   /** Replaces the secrets. Peers that have proved none of the new ones are disconnected within 30 s. */
   replaceSecrets(secrets: readonly Secret[]): void;
@@ -152,6 +154,10 @@ class LinkEndpoint implements CountingEndpoint {
 
   get addresses(): readonly Address[] {
     return this.#advertised ?? this.#options.transport.localAddresses;
+  }
+
+  get localAddresses(): readonly Address[] {
+    return this.#options.transport.localAddresses;
   }
 
   get links(): ReadonlySet<Link> {

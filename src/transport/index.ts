@@ -9,11 +9,13 @@
  * An `Endpoint` turns connections into links. It proves the network's secret, rejects unauthenticated peers with a
  * close code, and passes each link to its protocol's handler. All links of a network go through its one endpoint.
  */
-export { formatAddress, parseAddress, parsePeerAddress } from "./address.ts";
+export { formatAddress, type HostAndPort, isInSubnet, parseAddress, parsePeerAddress } from "./address.ts";
 export type { TransportLimits } from "./admission.ts";
+export type { DatagramOptions, DatagramSocket, Datagrams, HostInterface } from "./datagram-types.ts";
 export { DialSlots } from "./dial-slots.ts";
 export { type CountingEndpoint, createEndpoint } from "./endpoint.ts";
 export { type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
+export { type DatagramHost, MemoryDatagrams } from "./memory/datagrams.ts";
 export { MemoryNetwork } from "./memory/network.ts";
 export type { NetworkConditions } from "./memory/network-conditions.ts";
 export { RefusedPeers } from "./refused-peers.ts";

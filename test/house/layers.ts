@@ -16,6 +16,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   storage: 2,
   discovery: 2,
   matching: 2.5,
+  rendezvous: 2.5,
   streams: 3,
   groups: 3,
   services: 3.5,

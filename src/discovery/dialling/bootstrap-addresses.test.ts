@@ -1,4 +1,4 @@
-import { equal, ok } from "node:assert/strict";
+import { equal, fail, ok } from "node:assert/strict";
 import { test } from "node:test";
 import { idOf } from "../../../test/discovery/fixtures.ts";
 import { Scope, silentLogger, VirtualWorld } from "../../env/index.ts";
@@ -40,6 +40,7 @@ class Bench {
       problems: { begin: () => {}, end: () => {} },
       nowMs: this.nowMs,
       bootstrap: checkBootstrap("balancer:1"),
+      openRendezvous: () => fail("no search is configured"),
       resolve: () => {
         this.looksMs.push(this.nowMs());
         return Promise.resolve([host]);

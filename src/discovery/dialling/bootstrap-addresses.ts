@@ -11,9 +11,10 @@ import {
 import type { PeerId } from "../../identity/index.ts";
 import { type Address, DialError, LinkRefused, type PeerAddress } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
-import type { BootstrapAddress, BootstrapFunction } from "../options/index.ts";
+import { type BootstrapOption, isRendezvous, type RendezvousItem } from "../options/index.ts";
 import { type FoundAddress, findAddresses, type Resolve } from "./find-addresses.ts";
 import { isRefusedWith, UNDECIDED_RETRY_MS } from "./refusals.ts";
+import type { OpenRendezvous, Rendezvous } from "./rendezvous.ts";
 
 const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 /** While this node has neighbours, a source that does not answer can wait longer. */
@@ -57,16 +58,21 @@ interface BootstrapSource extends FoundAddress {
   breaks: number;
   /** The last dial failed because of our tickets or our secret. */
   isRefused: boolean;
+  /** The last dial did not reach the peer, which therefore may not exist. */
+  isSilent: boolean;
   isDialling: boolean;
   timer: Timer | undefined;
 }
 
 /** One item of the option `bootstrap`, and all addresses that it stands for now. */
 interface BootstrapItem {
-  readonly item: BootstrapAddress | BootstrapFunction;
+  readonly item: BootstrapOption;
   /** The item as problems and `inspect()` show it. */
   readonly text: string;
-  sources: ReadonlyMap<Address, BootstrapSource>;
+  /** By `keyOf`. */
+  sources: ReadonlyMap<string, BootstrapSource>;
+  /** The search of `mdns` or `dht`, once it has started. */
+  rendezvous: Rendezvous | undefined;
   isLookingUp: boolean;
   /** When the last lookup ended. `-Infinity` before the first one. */
   lookedUpMs: number;
@@ -82,7 +88,8 @@ export interface BootstrapAddressesInit {
   readonly scope: Scope;
   readonly logger: Logger;
   readonly problems: ProblemReporter;
-  readonly bootstrap: readonly (BootstrapAddress | BootstrapFunction)[];
+  readonly bootstrap: readonly BootstrapOption[];
+  readonly openRendezvous: OpenRendezvous;
   /** The system chose this node's port, so no `bootstrap` can name it. */
   readonly hasRandomPort?: boolean | undefined;
   readonly nowMs: () => number;
@@ -115,6 +122,8 @@ export class BootstrapAddresses {
   /** Checks for unknown peers since the start, or since this node was last alone. */
   #looks = 0;
   #looking: Timer | undefined;
+  /** Resolves when the searches of replaced items have ended. */
+  #ended: Promise<unknown> = Promise.resolve();
 
   constructor(init: BootstrapAddressesInit) {
     this.#init = init;
@@ -146,8 +155,20 @@ export class BootstrapAddresses {
     for (const gone of before.filter((bootstrap) => !this.#all.includes(bootstrap))) {
       for (const { timer } of [gone, ...gone.sources.values()]) timer?.cancel();
       this.#right(gone);
+      if (gone.rendezvous !== undefined)
+        this.#ended = Promise.all([this.#ended, gone.rendezvous.close()]).then(() => {});
     }
     this.start();
+  }
+
+  /** Must be called when the node's addresses or secrets may have changed. */
+  refresh(): void {
+    for (const { rendezvous } of this.#all) rendezvous?.refresh();
+  }
+
+  /** Withdraws this node's announcements. */
+  async close(): Promise<void> {
+    await Promise.all([this.#ended, ...this.#all.map(({ rendezvous }) => rendezvous?.close())]);
   }
 
   /** Ends the back-off of sources that have rejected our tickets or our secret. */
@@ -228,6 +249,8 @@ export class BootstrapAddresses {
 
   #lookUp(bootstrap: BootstrapItem): void {
     const { env, scope, resolve, nowMs } = this.#init;
+    const { item } = bootstrap;
+    if (isRendezvous(item)) return this.#search(bootstrap, item);
     if (bootstrap.isLookingUp) return;
     bootstrap.isLookingUp = true;
     bootstrap.timer?.cancel();
@@ -237,7 +260,7 @@ export class BootstrapAddresses {
       bootstrap.lookedUpMs = nowMs();
     };
     scope.spawn((signal) =>
-      findAddresses(bootstrap.item, { env, resolve, signal, timeoutMs: LOOKUP_TIMEOUT_MS }).then(
+      findAddresses(item, { env, resolve, signal, timeoutMs: LOOKUP_TIMEOUT_MS }).then(
         (found) => {
           over();
           if (!this.#all.includes(bootstrap)) return;
@@ -258,15 +281,44 @@ export class BootstrapAddresses {
     );
   }
 
+  #search(bootstrap: BootstrapItem, item: RendezvousItem): void {
+    const { scope, nowMs, openRendezvous } = this.#init;
+    if (scope.isClosed) return;
+    bootstrap.lookedUpMs = nowMs();
+    if (bootstrap.rendezvous !== undefined) return bootstrap.rendezvous.look();
+    const rendezvous = openRendezvous(item, () => {
+      this.#found(bootstrap, rendezvous.found);
+      this.#reportSearch(bootstrap);
+    });
+    bootstrap.rendezvous = rendezvous;
+  }
+
+  /** A record whose node is gone is no problem, unless it is all that keeps this node from forming groups. */
+  #reportSearch(bootstrap: BootstrapItem): void {
+    const { rendezvous, sources, text } = bootstrap;
+    const all = [...sources.values()];
+    const isStuck = all.length > 0 && all.every(({ failures }) => failures >= WARN_AFTER_FAILURES);
+    const problem =
+      rendezvous?.problem ??
+      (isStuck && !isOurselves(bootstrap) && !this.#init.hasNeighbours()
+        ? `no announced node lets it connect (${all
+            .slice(0, 3)
+            .map(({ address }) => address)
+            .join(", ")}): check their firewalls and \`advertise\`, or start a relay that all nodes can reach`
+        : undefined);
+    if (problem === undefined) return this.#right(bootstrap);
+    bootstrap.problem = problem;
+    const diagnosis = { code: "no-node", summary: `no node was found with \`${text}\`` } as const;
+    const message = `this node cannot find others with \`${text}\`: ${problem}; it keeps trying`;
+    this.#init.problems.begin("no-bootstrap", text, message, { quietMs: QUIET_MS, diagnosis });
+  }
+
   /** Replaces the addresses of an item. Those that it has lost are not dialled again. */
   #found(bootstrap: BootstrapItem, found: readonly FoundAddress[]): void {
     const before = bootstrap.sources;
-    const sourceOf = (one: FoundAddress): BootstrapSource => {
-      const known = before.get(one.address);
-      return known !== undefined && known.id === one.id ? known : newSource(one);
-    };
-    bootstrap.sources = new Map(found.map((one) => [one.address, sourceOf(one)]));
-    for (const [address, source] of before) if (!bootstrap.sources.has(address)) source.timer?.cancel();
+    const sourceOf = (one: FoundAddress): BootstrapSource => before.get(keyOf(one)) ?? newSource(one);
+    bootstrap.sources = new Map(found.map((one) => [keyOf(one), sourceOf(one)]));
+    for (const [key, source] of before) if (!bootstrap.sources.has(key)) source.timer?.cancel();
     this.#dialWanted(bootstrap);
   }
 
@@ -294,6 +346,12 @@ export class BootstrapAddresses {
 
   /** Marks sources as answered whose address is in the entry of a known peer. There is no need to dial them. */
   #learn(bootstrap: BootstrapItem, sources: readonly BootstrapSource[]): void {
+    if (bootstrap.rendezvous !== undefined) {
+      for (const source of sources) {
+        if (source.id !== undefined && this.#init.isKnown(source.id)) this.#answered(bootstrap, source, source.id);
+      }
+      return;
+    }
     const told = this.#init.peersByAddress();
     for (const source of sources) {
       const peer = isLoopback(source.address) ? undefined : told.get(source.address);
@@ -336,7 +394,9 @@ export class BootstrapAddresses {
     source.peer = peer;
     source.failures = 0;
     source.selfDials = 0;
-    this.#right(bootstrap);
+    source.isSilent = false;
+    if (bootstrap.rendezvous === undefined) this.#right(bootstrap);
+    else this.#reportSearch(bootstrap);
   }
 
   /** Clears the problem of an item. */
@@ -356,7 +416,9 @@ export class BootstrapAddresses {
     }
     source.isSelf = false;
     source.failures += 1;
-    this.#report(bootstrap, source.failures, cause);
+    source.isSilent = cause instanceof DialError;
+    if (bootstrap.rendezvous === undefined) this.#report(bootstrap, source.failures, cause);
+    else this.#reportSearch(bootstrap);
     source.isRefused = isRefusedWith(cause, CLOSE.notAdmitted, CLOSE.invalidProof);
     const undecidedMs =
       isRefusedWith(cause, CLOSE.undecided) && backoffMs(source.failures, UNDECIDED_RETRY_MS, this.#init.env.random);
@@ -494,12 +556,18 @@ function newItem(item: BootstrapItem["item"], place: number): BootstrapItem {
     item,
     text: typeof item === "function" ? `function ${place + 1}` : item.text,
     sources: new Map(),
+    rendezvous: undefined,
     isLookingUp: false,
     lookedUpMs: Number.NEGATIVE_INFINITY,
     failures: 0,
     timer: undefined,
     problem: undefined,
   };
+}
+
+/** Private addresses repeat, so several peers may have the same one. */
+function keyOf({ id, address }: FoundAddress): string {
+  return `${id}@${address}`;
 }
 
 function newSource({ address, id }: FoundAddress): BootstrapSource {
@@ -513,14 +581,16 @@ function newSource({ address, id }: FoundAddress): BootstrapSource {
     selfDials: 0,
     breaks: 0,
     isRefused: false,
+    isSilent: false,
     isDialling: false,
     timer: undefined,
   };
 }
 
 /** Whether an item leads only to this node. `localhost` has two addresses, and a node may listen at one of them only. */
-function isOurselves({ sources }: BootstrapItem): boolean {
+function isOurselves({ sources, rendezvous }: BootstrapItem): boolean {
   const all = [...sources.values()];
+  if (rendezvous !== undefined) return rendezvous.isSettled && all.every(({ isSelf, isSilent }) => isSelf || isSilent);
   const isLocal = all.some(({ isSelf, address }) => isSelf && isLoopback(address));
   return all.length > 0 && all.every((source) => source.isSelf || (isLocal && isRefusedHere(source)));
 }

@@ -2,4 +2,6 @@
 export { BootstrapAddresses, describeFailure } from "./bootstrap-addresses.ts";
 export { type DialGate, dialGateOf } from "./dial-gate.ts";
 export { Dialer } from "./dialer.ts";
+export type { FoundAddress } from "./find-addresses.ts";
 export { Introductions } from "./introductions.ts";
+export type { OpenRendezvous, Rendezvous } from "./rendezvous.ts";

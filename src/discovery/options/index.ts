@@ -4,12 +4,15 @@ export {
   asList,
   type BootstrapAddress,
   type BootstrapFunction,
+  type BootstrapOption,
   checkAdvertisement,
   checkAttributes,
   checkBootstrap,
   checkPeerRule,
   checkTags,
+  isRendezvous,
   parseAddresses,
+  type RendezvousItem,
   splitAddresses,
 } from "./options.ts";
 export {

@@ -7,7 +7,7 @@ import {
   LIMITS,
   type OneOrMore,
 } from "../../env/index.ts";
-import { type PeerAddress, parsePeerAddress } from "../../transport/index.ts";
+import { type Address, type PeerAddress, parseAddress, parsePeerAddress } from "../../transport/index.ts";
 import { attributesBytes, isTagText, isWellFormed } from "../catalog/index.ts";
 import { adviceOnAddress } from "./address-advice.ts";
 
@@ -91,18 +91,57 @@ export interface BootstrapAddress {
   readonly address: PeerAddress;
 }
 
+/** `mdns`, or all of `dht` and `dht:host:port` together. */
+export interface RendezvousItem {
+  readonly kind: "mdns" | "dht";
+  readonly text: string;
+  /** The addresses of `dht:host:port`. */
+  readonly routers: readonly Address[];
+  /** True for a plain `dht`. */
+  readonly hasPublicRouters: boolean;
+}
+
+export type BootstrapOption = BootstrapAddress | BootstrapFunction | RendezvousItem;
+
+export function isRendezvous(item: BootstrapOption): item is RendezvousItem {
+  return "kind" in item && typeof item !== "function";
+}
+
 /**
- * Checks the option `bootstrap`: `host:port`, `<peer-id>@host:port`, and functions that return such addresses. One text may hold
+ * Checks the option `bootstrap`: `host:port`, `<peer-id>@host:port`, functions that return such addresses, `mdns` and `dht`. One text may hold
  * several, separated by commas, spaces or newlines, as is common in files and manifests. Duplicates are dropped.
  * @throws `bad-option` with the option's name
  */
-export function checkBootstrap(value: unknown): readonly (BootstrapAddress | BootstrapFunction)[] {
+export function checkBootstrap(value: unknown): readonly BootstrapOption[] {
   const items: readonly unknown[] = Array.isArray(value) ? value : [value];
   const functions = items.filter((item): item is BootstrapFunction => typeof item === "function");
   const texts = functions.length === 0 ? value : items.filter((item) => typeof item !== "function");
-  const wanted = [...parseAddresses(texts, "bootstrap"), ...new Set(functions)];
-  if (wanted.length <= LIMITS.bootstrapMax) return wanted;
+  const words = splitAddresses(texts, "bootstrap");
+  const addresses = parseAddresses(
+    words.filter((word) => !RENDEZVOUS.test(word)),
+    "bootstrap",
+  );
+  const searches = [...new Set(words.filter((word) => RENDEZVOUS.test(word)).map((word) => word.toLowerCase()))];
+  const wanted = [...addresses, ...new Set(functions)];
+  if (wanted.length + searches.length <= LIMITS.bootstrapMax) return [...wanted, ...rendezvousItems(searches)];
   throw badOption("bootstrap", `has more than ${LIMITS.bootstrapMax} addresses`);
+}
+
+/** `dht:7000` is the address of a host with that name. */
+const RENDEZVOUS = /^(mdns|dht|dht:(?!\d+$).*)$/is;
+
+function rendezvousItems(words: readonly string[]): readonly RendezvousItem[] {
+  const items: RendezvousItem[] = [];
+  if (words.includes("mdns")) items.push({ kind: "mdns", text: "mdns", routers: [], hasPublicRouters: false });
+  const dht = words.filter((word) => word !== "mdns");
+  const routers = dht.filter((word) => word !== "dht").map((word) => word.slice("dht:".length));
+  for (const router of routers) {
+    if (parseAddress(router) === undefined)
+      throw badOption("bootstrap", `needs \`host:port\` after \`dht:\`${adviceOnAddress(router)}`);
+    if (router.startsWith("[")) throw badOption("bootstrap", `needs an IPv4 router after \`dht:\`, got \`${router}\``);
+  }
+  if (dht.length > 0) items.push({ kind: "dht", text: dht.join(" "), routers, hasPublicRouters: dht.includes("dht") });
+  return items;
 }
 
 /** Parses addresses as `checkBootstrap` does, but takes no functions and any number. @throws `bad-option` */

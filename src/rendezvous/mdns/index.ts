@@ -1,0 +1,5 @@
+import type { StartSearch } from "../types.ts";
+
+export const startSearch: StartSearch = () => {
+  throw new Error("not implemented");
+};
