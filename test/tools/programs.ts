@@ -1,6 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { MissingPeer } from "../../bench/harness.ts";
 import { debianProgram, type Program } from "../../bench/installed.ts";
+import { ADMIN_ENV } from "../namespaces/namespaces.ts";
 
 /** A program that is no part of Node or npm, and the tests that need it. */
 export interface Tool {
@@ -32,6 +33,7 @@ export const TOOLS: readonly Tool[] = [
     tests: "test/tools/terminal.tools.ts",
     find: () => debianProgram("bsdutils", ["bin", "script"], /util-linux (\S+)/),
   },
+  { name: "nft", tests: "test/namespaces/namespaces.tools.ts", find: findNamespaces },
 ];
 
 /** For the tests of that tool, which run only where it is. */
@@ -52,15 +54,9 @@ function findGo(): Program {
   return { path: "go", version: /go(\d\S+)/.exec(stdout)?.[1] ?? "", env: process.env };
 }
 
-/** A browser needs too many libraries to be unpacked beside the checkout. So it is installed, which only root can do. */
+/** A browser needs too many libraries to be unpacked beside the checkout. */
 function findBrowser(): Program {
-  const isHere = spawnSync("chromium", ["--version"], { stdio: "ignore" }).status === 0;
-  if (!isHere && process.getuid?.() === 0) {
-    const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
-    for (const args of [["update"], ["install", "-y", "--no-install-recommends", "chromium"]]) {
-      spawnSync("apt-get", ["-q", ...args], { stdio: ["ignore", 2, 2], env });
-    }
-  }
+  if (spawnSync("chromium", ["--version"], { stdio: "ignore" }).status !== 0) install("chromium");
   const { stdout, status } = spawnSync("chromium", ["--version"], { encoding: "utf8" });
   if (status !== 0) throw new MissingPeer("chromium is not here, and cannot be installed");
   const path = spawnSync("which", ["chromium"], { encoding: "utf8" }).stdout.trim();
@@ -73,4 +69,52 @@ function findTracer(): Program {
   const { status, stderr } = spawnSync(found.path, ["-o", "/dev/null", "true"], { encoding: "utf8" });
   if (status !== 0) throw new MissingPeer(`strace cannot trace here: ${stderr.trim().split("\n")[0]}`);
   return found;
+}
+
+/** `ip`, `nft`, and a kernel that lets this user build what test/namespaces needs. */
+export function findNamespaces(): Program {
+  const run = (script: string) => spawnSync("sh", ["-c", script], { encoding: "utf8", env: ADMIN_ENV });
+  if (run("ip -V && nft -v").status !== 0) install("iproute2", "nftables");
+  const { stdout, stderr, status } = run(`unshare --map-root-user --net sh -ec '
+    ip link add switch type bridge
+    ip link add type veth
+    nft "table ip t { chain c { type nat hook postrouting priority srcnat; ct state new masquerade fully-random; }; }"
+    nft -v'`);
+  if (status !== 0) throw new MissingPeer(`no network namespaces with NAT: ${stderr.trim().split("\n")[0]}`);
+  return { path: "nft", version: /v(\d\S+)/.exec(stdout)?.[1] ?? "", env: ADMIN_ENV };
+}
+
+/** Returns a Python that can import `zeroconf`. Run it only in test/namespaces. */
+export function findZeroconf(): Program {
+  return findPythonWith("zeroconf");
+}
+
+/** Returns a Python that can import `libtorrent`. Run it only in test/namespaces. */
+export function findLibtorrent(): Program {
+  return findPythonWith("libtorrent");
+}
+
+function findPythonWith(module: string): Program {
+  findNamespaces();
+  // Debian installs modules only for its own Python, which may not be the first on the path.
+  const path = "/usr/bin/python3";
+  const probe = () => spawnSync(path, ["-c", `import ${module}; print(${module}.__version__)`], { encoding: "utf8" });
+  let result = probe();
+  if (result.status !== 0) {
+    install(`python3-${module}`);
+    result = probe();
+  }
+  if (result.status !== 0) throw new MissingPeer(`python3-${module} was not found, and cannot be installed`);
+  return { path, version: result.stdout.trim(), env: process.env };
+}
+
+let hasPackageLists = false;
+
+/** Tries to install Debian packages, which only root can do. */
+function install(...packages: readonly string[]): void {
+  if (process.getuid?.() !== 0) return;
+  const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
+  const aptGet = (...args: string[]) => spawnSync("apt-get", ["-q", ...args], { stdio: ["ignore", 2, 2], env });
+  if (!hasPackageLists) hasPackageLists = aptGet("update").status === 0;
+  aptGet("install", "-y", "--no-install-recommends", ...packages);
 }
