@@ -115,3 +115,13 @@ test("a wrong variable is named, unless its option is overridden", async () => {
     equal((await optionsFromEnv({ secret: SECRET, require: {} }, variables)).options.secret, SECRET);
   }
 });
+
+test("MOSAIK_RELAY is a switch, and an override wins", async () => {
+  const relayOf = async (MOSAIK_RELAY: string, relay?: boolean): Promise<unknown> =>
+    (await optionsFromEnv({ relay }, { MOSAIK_RELAY })).options.relay;
+  deepEqual(
+    [await relayOf("1"), await relayOf("false"), await relayOf(""), await relayOf("1", false)],
+    [true, false, undefined, false],
+  );
+  await rejects(relayOf("yes"), { code: "bad-option", message: /MOSAIK_RELAY must be 1 or 0/ });
+});

@@ -25,6 +25,7 @@ export async function optionsFromEnv(
     secret: overrides.secret ?? settings.secret,
     listen: overrides.listen ?? settings.listen,
     bootstrap: overrides.bootstrap ?? settings.bootstrap,
+    relay: overrides.relay ?? settings.relay,
     dataDir: overrides.dataDir ?? settings.optionalDataDir,
     workers: overrides.workers ?? settings.workers,
     tags: overrides.tags ?? tagsOf(settings),

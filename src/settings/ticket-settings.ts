@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Ticket, TicketValidator } from "../discovery/index.ts";
 import { flawOfKeyText, isPem, type PeerId, parseKeyJson, savedText } from "../identity/index.ts";
-import { isWrongSetting, type NodeSettings, wrongSetting } from "./variables.ts";
+import { isOn, isWrongSetting, type NodeSettings, wrongSetting } from "./variables.ts";
 
 export type TicketFunction = (self: PeerId) => Promise<Ticket>;
 
@@ -172,12 +172,6 @@ export function blaming<T>(settings: readonly Pick<Given, "name">[], make: () =>
     if (code !== "bad-option" || isWrongSetting(error)) throw error;
     throw wrongSetting(`${settings.map(({ name }) => name).join(" or ")}: ${message}`);
   }
-}
-
-function isOn(given: Given | undefined): boolean {
-  if (given === undefined || /^(0|false)$/.test(given.text)) return false;
-  if (/^(1|true)$/.test(given.text)) return true;
-  throw wrongSetting(`${given.name} must be 1 or 0`);
 }
 
 function listOf(given: Given | undefined): readonly string[] | undefined {

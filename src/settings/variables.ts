@@ -17,6 +17,13 @@ export function isWrongSetting(error: unknown): error is MosaikError<"bad-option
   return MosaikError.is(error, "bad-option") && error.details.option === ENVIRONMENT;
 }
 
+/** Reads a switch, which is off if it is missing. @throws `bad-option` */
+export function isOn(given: { readonly name: string; readonly text: string } | undefined): boolean {
+  if (given === undefined || /^(0|false)$/.test(given.text)) return false;
+  if (/^(1|true)$/.test(given.text)) return true;
+  throw wrongSetting(`${given.name} must be 1 or 0`);
+}
+
 /** A node's settings, read lazily from environment variables. An empty variable counts as missing. */
 export class NodeSettings {
   /** Warnings about the values read so far: they are valid, but may be unsafe or explain why peers reject this node. */
@@ -40,6 +47,12 @@ export class NodeSettings {
 
   get listen(): string | undefined {
     return this.given("MOSAIK_LISTEN", "listen")?.text;
+  }
+
+  /** Undefined if the variable is missing, because a beacon and other nodes have different defaults. */
+  get relay(): boolean | undefined {
+    const given = this.given("MOSAIK_RELAY");
+    return given && isOn(given);
   }
 
   get workers(): number | undefined {
