@@ -1,8 +1,10 @@
-import { diagnosisOf, realEnv, tryWithin } from "../env/index.ts";
+import { diagnosisOf, LIMITS, realEnv, type Timer, tryWithin } from "../env/index.ts";
 import type { Network, NetworkOptions } from "../index.ts";
+import type { NodeSearch } from "../inspection/index.ts";
 import { HOW_TO_REQUIRE, refuseWholeIssuer, tagsOf, ticketSources, ticketValidators } from "../settings/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure, wrongUsage } from "./failure.ts";
+import { searchNodes, sourcesOf } from "./search-nodes.ts";
 import type { Settings } from "./settings.ts";
 import { adviceIfRefused } from "./visit-network.ts";
 
@@ -11,14 +13,18 @@ const ADVICE = {
   "different-network": "check `--network` or MOSAIK_NETWORK",
 } as const;
 
+/** Addresses that an error message names. */
+const NAMED_MAX = 5;
+
 interface JoinOptions {
   /** The address where this process listens. Default: a free port, on loopback if all bootstrap addresses are there. */
   readonly listen?: string | undefined;
-  /** False for a bootstrap node, which does not wait for peers. */
+  /** False for a bootstrap node, which does not wait for peers. Only such a node announces itself through `mdns` or `dht`. */
   readonly needsPeers?: boolean;
   /** True if the command joins no group. Default: the opposite of `needsPeers`. */
   readonly isBeacon?: boolean;
   readonly dataDir?: string | undefined;
+  readonly relay?: boolean | undefined;
 }
 
 /**
@@ -28,11 +34,13 @@ interface JoinOptions {
  */
 export async function asPeer<R>(
   { settings, signals, output }: Pick<CliCall, "settings" | "signals" | "output">,
-  { listen, needsPeers = true, isBeacon = !needsPeers, dataDir }: JoinOptions,
+  { listen, needsPeers = true, isBeacon = !needsPeers, dataDir, relay }: JoinOptions,
   work: (network: Network) => Promise<R>,
 ): Promise<R> {
   const bootstrap = needsPeers ? settings.knownBootstrap : settings.bootstrap;
   const access = await accessOf(settings, { isBeacon });
+  const { addresses } = await sourcesOf(settings);
+  const search = needsPeers ? await searchNodes({ settings, output }) : undefined;
   // Such a command runs until it is stopped, so its warnings cannot wait for a failure.
   if (!needsPeers) printWarnings(settings, output);
   const { Network } = await import("../index.ts");
@@ -43,14 +51,15 @@ export async function asPeer<R>(
   const network = await Network.create(settings.network, {
     ...access,
     listen: listen ?? (isLocal(bootstrap) ? "127.0.0.1:0" : undefined),
-    bootstrap,
+    bootstrap: search === undefined ? bootstrap : addresses,
     dataDir,
+    relay,
     // MOSAIK_LISTEN may name the port of a service on this host, which will not release it.
     takeoverTimeoutMs: 0,
     ...(settings.hasLog ? {} : { logger: { ...console, debug() {}, info() {}, warn, error: warn } }),
   });
   try {
-    if (needsPeers) await findPeer(network, addressesOf(bootstrap), settings, signals.asked, access.tickets.length > 0);
+    if (needsPeers) await findPeer(network, { addresses, search }, settings, signals.asked, access.tickets.length > 0);
     // Before this point, problems are reported through the thrown error.
     isLogging = true;
     return await work(network);
@@ -83,21 +92,68 @@ async function accessOf(settings: Settings, { isBeacon }: { readonly isBeacon: b
   return { secret, tickets, require, tags: tagsOf(settings) } satisfies NetworkOptions;
 }
 
-/** Waits until a node answers. Fails early if all of them reject this one. */
-async function findPeer(
+interface Sources {
+  readonly addresses: readonly string[];
+  readonly search: NodeSearch | undefined;
+}
+
+/**
+ * Makes the network dial the nodes that the search finds, each by its id.
+ *
+ * @returns false once the search is over and its nodes have had `timeoutMs` to answer. It stays pending after `signal` aborts
+ */
+function dialAnnounced(
   network: Network,
-  addresses: readonly string[],
-  { timeoutMs }: Settings,
+  { addresses, search }: Sources & { readonly search: NodeSearch },
+  { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal },
+): Promise<false> {
+  const announced = (): readonly string[] =>
+    search.found.slice(0, LIMITS.bootstrapMax).map(({ id, address }) => `${id}@${address}`);
+  return new Promise((resolve, reject) => {
+    let timer: Timer | undefined;
+    let dialed = "";
+    const onChange = (): void => {
+      if (search.isOver) timer ??= realEnv().after(timeoutMs, () => resolve(false));
+      const found = announced().join();
+      if (found === dialed) return;
+      dialed = found;
+      // The node calls a new function immediately, and again whenever it has lost its peers.
+      const lookUp = (): readonly string[] => {
+        search.look();
+        return announced();
+      };
+      network.update({ bootstrap: [...addresses, lookUp] }).catch(reject);
+    };
+    const endWatching = search.watch(onChange);
+    signal.addEventListener("abort", () => {
+      endWatching();
+      timer?.cancel();
+    });
+    onChange();
+  });
+}
+
+/** Waits until a node answers. Fails early if all of them reject this one. */
+export async function findPeer(
+  network: Network,
+  { addresses, search }: Sources,
+  { timeoutMs }: Pick<Settings, "timeoutMs">,
   asked: AbortSignal,
   hasTickets: boolean,
 ): Promise<void> {
   const isRefused = (): boolean => network.status().problems.some(({ code }) => code === "refused");
-  const isFound = await tryWithin(realEnv(), { timeoutMs, signal: asked }, (signal) => {
+  const limit = { timeoutMs: search?.timeoutMs ?? timeoutMs, signal: asked };
+  const waiting = new AbortController();
+  const isFound = await tryWithin(realEnv(), limit, (signal) => {
     const dials = Promise.allSettled(addresses.map((address) => network.discovery.dial(address, { signal })));
     const found = network.discovery.when.found({ signal }).then(() => true);
     const allFailed = dials.then((results) => results.every(({ status }) => status === "rejected"));
-    return Promise.race([found, allFailed.then((hasFailed) => (hasFailed && isRefused() ? false : found))]);
-  });
+    const gaveUp =
+      search === undefined
+        ? allFailed.then((hasFailed) => (hasFailed && isRefused() ? false : found))
+        : dialAnnounced(network, { addresses, search }, { timeoutMs, signal: waiting.signal });
+    return Promise.race([found, gaveUp]);
+  }).finally(() => waiting.abort());
   if (!isFound) {
     const { problems } = network.status();
     const [problem] = [...problems.filter(({ code }) => code === "refused"), ...problems];
@@ -105,12 +161,23 @@ async function findPeer(
     const diagnosis = problem && diagnosisOf(problem);
     if (diagnosis?.code === "not-admitted")
       throw new CliFailure(EXIT.unreachable, diagnosis.code, `${diagnosis.summary}. ${adviceIfRefused(hasTickets)}`);
+    if (search !== undefined && problem?.code !== "refused")
+      throw new CliFailure(EXIT.unreachable, "no-answer", nothingFoundText({ addresses, search }));
     const reason =
       diagnosis === undefined
         ? (problem?.message ?? `no node answered at ${addresses.join(", ")}: ${ADVICE["no-node"]}`)
         : `${diagnosis.summary}: ${ADVICE[diagnosis.code]}`;
     throw new CliFailure(EXIT.unreachable, problem?.code ?? "no-answer", reason);
   }
+}
+
+function nothingFoundText({ addresses, search }: Sources & { readonly search: NodeSearch }): string {
+  const silent = [...new Set([...addresses, ...search.found.map(({ address }) => address)])];
+  const more = silent.length > NAMED_MAX ? ` and ${silent.length - NAMED_MAX} more` : "";
+  const advice = "check that a node runs there and that this host can reach it, or start a relay that all can reach";
+  const unanswered = `no node answered at ${silent.slice(0, NAMED_MAX).join(", ")}${more}: ${advice}`;
+  const empty = search.empty.map(({ source, message }) => `${source} ${message}`);
+  return [...empty, ...(silent.length === 0 ? [] : [unanswered])].join("; ");
 }
 
 function addressesOf(bootstrap: string | undefined): readonly string[] {

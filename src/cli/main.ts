@@ -6,6 +6,7 @@ import { type CliFailure, failureOf, wrongUsage } from "./failure.ts";
 import { helpText, overviewText } from "./help.ts";
 import { Output, type TextWriter } from "./output.ts";
 import { ownArguments, parseCall, refuseSecrets } from "./parse.ts";
+import { endSearch } from "./search-nodes.ts";
 import { Settings } from "./settings.ts";
 import type { EndSignals } from "./signals.ts";
 
@@ -53,10 +54,13 @@ async function run(
   }
   const settings = new Settings(call.values, variables);
   let exitCode: number | undefined;
+  // A search can take half a minute, and Ctrl-C should not wait for it.
+  signals.asked.addEventListener("abort", () => void endSearch(settings));
   try {
     exitCode = await command.run({ ...call, settings, output, signals });
     return exitCode;
   } finally {
+    await endSearch(settings);
     if (exitCode !== EXIT.done) for (const warning of settings.warnings) output.note(`mosaik: ${warning}`);
   }
 }

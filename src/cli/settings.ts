@@ -6,7 +6,7 @@ import { shellOptions } from "./shell-word.ts";
 /** The options of every command that looks for peers. */
 export const NETWORK_OPTIONS = {
   network: { type: "string", value: "NAME", help: "network name (default: MOSAIK_NETWORK)" },
-  at: { type: "string", value: "HOST:PORT", help: "a node's address (default: MOSAIK_BOOTSTRAP)" },
+  at: { type: "string", value: "HOST:PORT", help: "a node, mdns or dht (default: MOSAIK_BOOTSTRAP)" },
   timeout: { type: "string", value: "5s", help: "how long to wait for a response" },
 } as const satisfies CliOptions;
 

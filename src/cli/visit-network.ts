@@ -3,6 +3,7 @@ import type { OpenSurvey } from "../inspection/index.ts";
 import { HOW_TO_SHOW, tagsOf, ticketSources } from "../settings/index.ts";
 import type { CliCall } from "./cli-command.ts";
 import type { Output } from "./output.ts";
+import { searchNodes } from "./search-nodes.ts";
 
 export interface CommandSurvey extends OpenSurvey {
   /** The advice for a command that a node does not admit. */
@@ -24,7 +25,9 @@ export async function visitNetwork(
   const sources = hasTickets ? await ticketSources(settings) : [];
   const tags = tagsOf(settings);
   const { openSurvey } = await import("../inspection/index.ts");
-  const survey = openSurvey({ network, secret, addresses, patienceMs, timeoutMs, logger: ticketLogger(output) });
+  const search = await searchNodes({ settings, output });
+  const logger = ticketLogger(output);
+  const survey = openSurvey({ network, secret, addresses, search, patienceMs, timeoutMs, logger });
   try {
     if (sources.length + tags.length > 0) await survey.present(sources, tags);
   } catch (error) {

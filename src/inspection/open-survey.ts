@@ -4,6 +4,7 @@ import { groupIdOf } from "../groups/index.ts";
 import { Identity, secretsOf, UniqueId } from "../identity/index.ts";
 import { tlsTransport } from "../transport/index.ts";
 import { CollectionReader } from "./collection-reader.ts";
+import type { NodeSearch } from "./node-search.ts";
 import { Surveyor } from "./survey.ts";
 import { Visitor } from "./visit.ts";
 
@@ -13,6 +14,8 @@ export interface SurveyTarget {
   readonly secret: OneOrMore<string> | undefined;
   /** Addresses of some nodes, as in `bootstrap`. */
   readonly addresses: string;
+  /** Finds further nodes, if `addresses` has `mdns` or `dht`. The caller closes it. */
+  readonly search?: NodeSearch | undefined;
   readonly patienceMs: number;
   readonly timeoutMs: number;
   /** Receives ticket renewal failures. */
@@ -36,7 +39,7 @@ export interface OpenSurvey {
  * @throws `bad-option` for a secret or an address of wrong form
  */
 export function openSurvey(target: SurveyTarget): OpenSurvey {
-  const { network, secret, addresses, patienceMs, timeoutMs, logger = silentLogger } = target;
+  const { network, secret, addresses, search, patienceMs, timeoutMs, logger = silentLogger } = target;
   const env = realEnv();
   const identity = Identity.fromSeed(env.random.bytes(32));
   const id = UniqueId.from(network);
@@ -49,7 +52,7 @@ export function openSurvey(target: SurveyTarget): OpenSurvey {
     logger,
   });
   const hosts = checkBootstrap(addresses).flatMap((one) => ("address" in one ? one.address.addresses : []));
-  const surveyor = new Surveyor({ env, visitor, addresses: hosts, patienceMs, timeoutMs });
+  const surveyor = new Surveyor({ env, visitor, addresses: hosts, search, patienceMs, timeoutMs });
   return {
     surveyor,
     present: (sources, tags) => visitor.present(sources, tags),

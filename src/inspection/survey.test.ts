@@ -1,8 +1,10 @@
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { test } from "node:test";
+import { FakeSearch } from "../../test/inspection/fake-search.ts";
 import { type Env, Problems, Scope, silentLogger, VirtualWorld } from "../env/index.ts";
 import { hashBytes, Identity, Secret, UniqueId } from "../identity/index.ts";
 import { createEndpoint, MemoryNetwork } from "../transport/index.ts";
+import { NodeSearch } from "./node-search.ts";
 import { InspectionServer } from "./server/inspection-server.ts";
 import { type Survey, Surveyor } from "./survey.ts";
 import { Visitor } from "./visit.ts";
@@ -33,8 +35,8 @@ function reportOf(name: string): object {
  * @param isSilent - packets to the announced addresses are dropped; otherwise the connection is refused
  */
 async function survey(
-  { delaysMs, isSilent }: { readonly delaysMs: readonly number[]; readonly isSilent: boolean },
-  story: (look: () => Promise<Survey>, env: Env) => Promise<void>,
+  { delaysMs = [], isSilent = true, fake }: { delaysMs?: readonly number[]; isSilent?: boolean; fake?: FakeSearch },
+  story: (look: () => Promise<Survey>, env: Env, hellos: readonly string[]) => Promise<void>,
 ): Promise<void> {
   const world = new VirtualWorld({ seed: 1 });
   await world.run(async () => {
@@ -45,6 +47,7 @@ async function survey(
     const wire = new MemoryNetwork({ conditions: { delayUs } });
     const onBug = (cause: unknown): void => ok(false, String(cause));
     const closing: (() => Promise<unknown>)[] = [];
+    const hellos: string[] = [];
     for (const name of NAMES) {
       const identity = identityOf(name);
       const transport = wire.transport({ env, identity, address: publishedAt(name) });
@@ -55,7 +58,7 @@ async function survey(
         clock: env.clock,
         scope,
         admission: { isRequired: false, admits: () => true, decide: () => ({ type: "admitted", untilMs: 0, by: [] }) },
-        needsProof: () => true,
+        needsProof: () => hellos.push(name) > 0,
         problems: new Problems(env.clock, silentLogger),
         onBug,
         read: async () => [],
@@ -71,9 +74,10 @@ async function survey(
     const identity = identityOf("visitor");
     const transport = wire.transport({ env, identity, address: "10.9.9.9:1" });
     const visitor = new Visitor({ env, identity, transport, network, secrets });
-    const addresses = NAMES.map(publishedAt);
-    const surveyor = new Surveyor({ env, visitor, addresses, patienceMs: PATIENCE_MS, timeoutMs: 5_000 });
-    await story(() => surveyor.look(), env);
+    const addresses = fake === undefined ? NAMES.map(publishedAt) : [];
+    const search = fake && new NodeSearch({ env, bootstrap: "dht", open: fake.open, timeoutMs: 30_000 });
+    const surveyor = new Surveyor({ env, visitor, addresses, search, patienceMs: PATIENCE_MS, timeoutMs: 5_000 });
+    await story(() => surveyor.look(), env, hellos);
     await visitor.close();
     for (const close of closing) await close();
     equal(wire.connectionCount, 0, "nothing is left");
@@ -95,3 +99,56 @@ for (const isSilent of [true, false]) {
     });
   });
 }
+
+const recordOf = (name: string, address = publishedAt(name)) => ({ id: identityOf(name).peerId, address });
+
+/** The survey, and the virtual time that it took. */
+async function timed(look: () => Promise<Survey>, { clock }: Env): Promise<Survey & { readonly ms: number }> {
+  const sinceUs = clock.monotonicUs();
+  return { ...(await look()), ms: (clock.monotonicUs() - sinceUs) / 1_000 };
+}
+
+test("a survey waits for a slow search, and neither shows nor redials the records of nodes that are gone", async () => {
+  const fake = new FakeSearch();
+  await survey({ fake }, async (look, env) => {
+    const gone = recordOf("gone", announcedBy("ada"));
+    env.after(1_000, () => fake.change({ found: [gone] }));
+    env.after(12_000, () =>
+      fake.change({ found: [gone, recordOf("gone too", announcedBy("bob")), ...NAMES.map((name) => recordOf(name))] }),
+    );
+    const first = await timed(look, env);
+    deepEqual([answeredIn(first), first.unasked, fake.looks], [NAMES, [], 2]);
+    ok(first.ms < 14_000, `it does not wait for the end of the search: ${first.ms} ms`);
+    const second = await timed(look, env);
+    deepEqual([answeredIn(second), second.ms < PATIENCE_MS], [NAMES, true]);
+  });
+});
+
+test("a host that replays a record gets no hello, and does not hide the real node", async () => {
+  const fake = new FakeSearch();
+  await survey({ fake }, async (look, _env, hellos) => {
+    const replayed = recordOf("ada", publishedAt("bob"));
+    fake.change({ found: [replayed], isSettled: true });
+    const { reports, unasked } = await look();
+    deepEqual([reports, unasked.map(({ failure }) => failure), hellos], [[], ["replaced"], []]);
+    fake.change({ found: [replayed, recordOf("ada")] });
+    deepEqual([answeredIn(await look()), hellos.includes("bob")], [["ada"], false]);
+  });
+});
+
+test("a survey says why a search found nothing, as soon as it is over", async () => {
+  const rows = [
+    [{ isSettled: true }, 4_000, /^has no record of this network: check the network's name and secret/],
+    [{ problem: "no router answers" }, 4_000, /^cannot be searched: no router answers$/],
+    [{}, 30_000, /^did not answer in time/],
+  ] as const;
+  for (const [change, afterMs, message] of rows) {
+    const fake = new FakeSearch();
+    await survey({ fake }, async (look, env) => {
+      env.after(4_000, () => fake.change(change));
+      const { unasked, ms } = await timed(look, env);
+      deepEqual([unasked.map(({ address }) => address), Math.round(ms / 1_000) * 1_000], [["dht"], afterMs]);
+      match(unasked[0]?.message ?? "", message);
+    });
+  }
+});

@@ -2,6 +2,7 @@ import { type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { TOPIC } from "./frames.ts";
 import { type NodeReport, readReport } from "./node-report.ts";
+import type { AnnouncedNode, NodeSearch } from "./node-search.ts";
 import { type ReportedEvent, readEvents } from "./reported-events.ts";
 import { type GroupHistory, readHistory } from "./reported-history.ts";
 import { type Visit, VisitError, type VisitFailure, type Visitor } from "./visit.ts";
@@ -48,6 +49,8 @@ interface Target {
   readonly id: PeerId | undefined;
   readonly name: string;
   readonly addresses: readonly string[];
+  /** The id in the record that a search has found at this address. No node has confirmed it, so `id` is undefined. */
+  readonly announced?: PeerId;
 }
 
 export interface SurveyorOptions {
@@ -55,6 +58,8 @@ export interface SurveyorOptions {
   readonly visitor: Visitor;
   /** `host:port` of some nodes. One that answers is enough to find the others. */
   readonly addresses: readonly string[];
+  /** Finds further addresses. */
+  readonly search?: NodeSearch | undefined;
   /** The timeout for the remaining nodes once one has answered. */
   readonly patienceMs: number;
   /** The timeout while no node has answered. */
@@ -67,6 +72,7 @@ export class Surveyor {
   readonly #visits = new Map<string, Visit>();
   /** The node that answered at each configured address. A link only knows its IP address, not the host name. */
   readonly #found = new Map<string, PeerId>();
+  readonly #tried = new Set<string>();
 
   constructor(options: SurveyorOptions) {
     this.#o = options;
@@ -83,7 +89,7 @@ export class Surveyor {
    */
   async look(options: LookOptions = {}): Promise<Survey> {
     for (const [id, visit] of this.#visits) if (!visit.isOpen) this.#visits.delete(id);
-    const round = new Round(this.#o, { visits: this.#visits, found: this.#found }, options);
+    const round = new Round(this.#o, { visits: this.#visits, found: this.#found, tried: this.#tried }, options);
     await round.run();
     const { reports, unasked, leftOut } = round;
     const atMs = this.#o.env.clock.wallMs();
@@ -95,6 +101,8 @@ export class Surveyor {
 interface Kept {
   readonly visits: Map<string, Visit>;
   readonly found: Map<string, PeerId>;
+  /** The records of the search that were dialed. They outlive their nodes, so they are not dialed again while any node answers. */
+  readonly tried: Set<string>;
 }
 
 /** Queries each node once. */
@@ -106,34 +114,78 @@ class Round {
   readonly #o: SurveyorOptions;
   readonly #visits: Map<string, Visit>;
   readonly #found: Map<string, PeerId>;
+  readonly #tried: Set<string>;
   readonly #wanted: LookOptions;
   /** Nodes that were asked, or wait for it. */
   readonly #known = new Set<string>();
   /** Nodes that have a link over which they are asked, or were. */
   readonly #linked = new Set<string>();
-  /** Ends the attempt to reach a node at the addresses that it announces. */
-  readonly #attempts = new Map<string, AbortController>();
+  /** The attempts to reach a node whose id is known. */
+  readonly #attempts = new Map<AbortController, PeerId>();
+  /** Announced addresses that did not answer. They matter only if no node answers. */
+  readonly #stale: Unasked[] = [];
+  #isSearching = false;
   readonly #waiting: Target[] = [];
   #running = 0;
   #onDone: () => void = () => {};
 
-  constructor(options: SurveyorOptions, { visits, found }: Kept, wanted: LookOptions) {
+  constructor(options: SurveyorOptions, { visits, found, tried }: Kept, wanted: LookOptions) {
     this.#o = options;
     this.#wanted = wanted;
     this.#visits = visits;
     this.#found = found;
+    this.#tried = tried;
   }
 
-  run(): Promise<void> {
-    return new Promise((resolve) => {
+  async run(): Promise<void> {
+    for (const { id, address } of this.#visits.values()) this.#add({ id, name: "", addresses: [address] });
+    for (const address of this.#o.addresses) {
+      if (this.#visits.has(this.#found.get(address) ?? "")) continue;
+      this.#waiting.push({ id: undefined, name: "", addresses: [address] });
+    }
+    const endSearch = this.#o.search && this.#search(this.#o.search);
+    await new Promise<void>((resolve) => {
       this.#onDone = resolve;
-      for (const { id, address } of this.#visits.values()) this.#add({ id, name: "", addresses: [address] });
-      for (const address of this.#o.addresses) {
-        if (this.#visits.has(this.#found.get(address) ?? "")) continue;
-        this.#waiting.push({ id: undefined, name: "", addresses: [address] });
-      }
       this.#next();
     });
+    endSearch?.();
+    if (this.reports.size > 0) return;
+    for (const one of this.#stale) this.unasked.set(one.address, one);
+    for (const { source: address, message } of this.#o.search?.empty ?? [])
+      this.unasked.set(address, { id: undefined, name: "", address, failure: "silent", message });
+  }
+
+  /** Queries announced nodes as they are found. The round waits for the search only until a node answers. Returns a function that stops it. */
+  #search(search: NodeSearch): () => void {
+    const keyOf = ({ id, address }: AnnouncedNode): string => `${id}@${address}`;
+    const current = new Set(this.#visits.size === 0 ? [] : search.found.map(keyOf));
+    for (const key of this.#tried) if (!current.has(key)) this.#tried.delete(key);
+    const takeFound = (): void => {
+      for (const node of search.found) {
+        // A steady supply of new records must not keep the round open.
+        if (this.#tried.has(keyOf(node)) || this.#tried.size >= LIMITS.surveyNodesMax) continue;
+        this.#tried.add(keyOf(node));
+        this.#waiting.push({ id: undefined, name: "", addresses: [node.address], announced: node.id });
+      }
+    };
+    takeFound();
+    // The nodes that are connected report the others.
+    if (this.#visits.size > 0) return () => {};
+    this.#isSearching = !search.isOver;
+    const endWatching = search.watch(() => {
+      if (this.reports.size === 0) takeFound();
+      this.#isSearching = !search.isOver;
+      this.#next();
+    });
+    const deadline = this.#o.env.after(search.timeoutMs, () => {
+      endWatching();
+      this.#isSearching = false;
+      this.#next();
+    });
+    return () => {
+      endWatching();
+      deadline.cancel();
+    };
   }
 
   #add(target: Target & { readonly id: PeerId }): void {
@@ -156,24 +208,27 @@ class Round {
         this.#next();
       });
     }
-    if (this.#running === 0) this.#onDone();
+    if (this.#running === 0 && (this.reports.size > 0 || !this.#isSearching)) this.#onDone();
   }
 
   async #ask(target: Target): Promise<void> {
-    const { name, addresses } = target;
+    const { name, addresses, announced } = target;
     const controller = new AbortController();
     const endWaiting = this.#waitFor(() => controller.abort(new VisitError("silent", "does not answer")));
-    if (target.id !== undefined) this.#attempts.set(target.id, controller);
+    const expected = target.id ?? announced;
+    if (expected !== undefined) this.#attempts.set(controller, expected);
     let visit: Visit | undefined;
     try {
-      visit = await this.#visit(target, controller.signal);
+      visit = await this.#visit(target, controller);
       if (visit !== undefined) await this.#takeReport(visit, controller.signal);
     } catch (cause) {
       const id = visit?.id ?? target.id;
       if (visit === undefined && id !== undefined && this.#linked.has(id)) return;
       const { failure, message } = cause instanceof VisitError ? cause : new VisitError("refused", `sent ${cause}`);
       const address = addresses[0] ?? "";
-      this.unasked.set(id ?? address, { id, name, address, failure, message });
+      const unasked = { id, name, address, failure, message };
+      if (id === undefined && announced !== undefined) this.#stale.push(unasked);
+      else this.unasked.set(id ?? address, unasked);
     } finally {
       endWaiting();
     }
@@ -199,10 +254,12 @@ class Round {
    * The first link to a node is used, whether it goes to a configured or an advertised address. Behind a published port, only the
    * former can be reached.
    */
-  async #visit({ id, addresses }: Target, signal: AbortSignal): Promise<Visit | undefined> {
+  async #visit(target: Target, attempt: AbortController): Promise<Visit | undefined> {
+    const { addresses } = target;
+    const id = target.id ?? target.announced;
     if (id !== undefined && this.#linked.has(id)) return undefined;
     const known = id === undefined ? undefined : this.#visits.get(id);
-    const visit = known?.isOpen === true ? known : await this.#o.visitor.visit(id, addresses, signal);
+    const visit = known?.isOpen === true ? known : await this.#o.visitor.visit(id, addresses, attempt.signal);
     for (const address of id === undefined ? addresses : []) this.#found.set(address, visit.id);
     if (this.#linked.has(visit.id)) {
       void visit.close();
@@ -212,8 +269,10 @@ class Round {
     this.#known.add(visit.id);
     this.#visits.set(visit.id, visit);
     this.unasked.delete(visit.id);
-    if (id === undefined)
-      this.#attempts.get(visit.id)?.abort(new VisitError("silent", "is being queried over another connection"));
+    for (const [other, sought] of this.#attempts) {
+      if (sought === visit.id && other !== attempt)
+        other.abort(new VisitError("silent", "is being queried over another connection"));
+    }
     return visit;
   }
 

@@ -8,11 +8,11 @@ import { asPeer } from "../join-network.ts";
 export const beacon = defineCommand({
   name: "beacon",
   parameters: "",
-  summary: "runs a bootstrap node for other nodes to connect to",
+  summary: "runs a bootstrap node and relay for other nodes",
   details: `
-The node joins no group: it only helps nodes discover each other. Start it at a
-stable address, and set MOSAIK_BOOTSTRAP to that address on all other nodes. It
-runs until you stop it.
+It joins no group. It helps nodes discover each other, and relays connections
+between those behind NAT. Set MOSAIK_BOOTSTRAP to its address on all other
+nodes, or let it announce itself with --at mdns or --at dht.
 
 With --data-dir, it keeps its peer id across restarts, and prints its addresses
 as ID@HOST:PORT. Nodes that use this form accept no other peer at that address.
@@ -22,6 +22,7 @@ It ignores MOSAIK_DATA_DIR, which may belong to a service on the same host.`,
   options: {
     listen: { type: "string", value: "HOST:PORT", help: "default: MOSAIK_LISTEN, or a free port" },
     "data-dir": { type: "string", value: "DIR", help: "where to keep its key (default: a new id on every start)" },
+    "no-relay": { type: "boolean", help: "do not relay (also: MOSAIK_RELAY=0)" },
   },
   async run(call) {
     const dataDir = call.values["data-dir"];
@@ -31,7 +32,8 @@ It ignores MOSAIK_DATA_DIR, which may belong to a service on the same host.`,
         `\`${dataDir}\` holds the groups of another node, and the beacon would take that node's id: pass a new directory as --data-dir`,
       );
     }
-    return asPeer(call, { listen: call.settings.listen, dataDir, needsPeers: false }, async (network) => {
+    const relay = !call.values["no-relay"] && (call.settings.relay ?? true);
+    return asPeer(call, { listen: call.settings.listen, dataDir, relay, needsPeers: false }, async (network) => {
       const { addresses } = network.status();
       const lines = dataDir === undefined ? addresses : addresses.map((address) => `${network.peerId}@${address}`);
       call.output.print({ addresses, peer: network.peerId }, lines.join("\n"));

@@ -36,7 +36,8 @@ MOSAIK_TERM increases with each leader: use it as a fencing token.`,
     if (expect === undefined) throw wrongUsage("pass the number of nodes that form the group, such as `--expect 3`");
     const options = { expect: countOf("expect", expect, EXPECT_MAX) };
     const graceMs = durationMs("grace", grace) ?? GRACE_MS;
-    return asPeer(call, { listen: call.settings.listen, needsPeers: false }, async (network) => {
+    const { listen, relay } = call.settings;
+    return asPeer(call, { listen, relay, needsPeers: false }, async (network) => {
       const { term, end } = await lead(network, options, graceMs, call);
       const exitCode = exitCodeOf(end);
       if (call.output.isJson) call.output.print({ exitCode, term }, "");

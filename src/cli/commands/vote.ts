@@ -30,7 +30,8 @@ service has one. It runs until you stop it.`,
     const ticket = await ticketValidators(settings, "MOSAIK_GROUP_REQUIRE");
     const access = { secret: settings.groupSecret, require: ticket.length === 0 ? undefined : { ticket } };
     // It may start before the service, and must outlast the service's restarts.
-    const node = { listen: settings.listen, dataDir: settings.optionalDataDir, needsPeers: false, isBeacon: false };
+    const { listen, optionalDataDir: dataDir, relay } = settings;
+    const node = { listen, dataDir, relay, needsPeers: false, isBeacon: false };
     // With neither `listen` nor `bootstrap` it could never meet the service, so this getter throws.
     if (node.listen === undefined) void settings.knownBootstrap;
     return asPeer(call, node, async (network) => {
