@@ -36,6 +36,10 @@ export const LIMITS = {
   framesBeforeRestMax: 1_024,
   /** Dial, TLS and hello together. */
   handshakeTimeoutMs: 5_000,
+  /** Time for both ends of a circuit to send their tokens to the relay. */
+  relayTokenMs: 5_000,
+  /** A relay closes a circuit that carried no byte for one to two times this long. Live links send keep-alives much more often. */
+  circuitIdleMs: 60_000,
   /** A peer that does not acknowledge our close within this time is disconnected. */
   closeTimeoutMs: 2_000,
   /** An idle link is probed after the first time without traffic, and closed after the second. */

@@ -19,13 +19,16 @@ export { type DatagramHost, MemoryDatagrams } from "./memory/datagrams.ts";
 export { MemoryNetwork } from "./memory/network.ts";
 export type { NetworkConditions } from "./memory/network-conditions.ts";
 export { RefusedPeers } from "./refused-peers.ts";
+export { TOKEN_BYTES } from "./splices.ts";
 export { tlsTransport } from "./tls/transport.ts";
 export {
   type Address,
+  type Circuit,
   type Connection,
   DialError,
   type DialFailure,
   type PeerAddress,
   type Protocol,
+  type Splice,
   type Transport,
 } from "./types.ts";

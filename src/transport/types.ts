@@ -18,10 +18,39 @@ export interface PeerAddress {
 export interface Connection extends ByteStream {
   readonly protocol: Protocol;
   /**
+   * The relay that the connection passes through. Undefined if it is direct, or if one of its ends is the relay itself.
+   * The `remoteAddress` of a relayed connection names the relay, and is not `host:port`.
+   */
+  readonly relay?: PeerId | undefined;
+  /**
    * Called when the peer has proved that it belongs to the network. Until then an accepted connection counts towards
    * the limits of handshakes.
    */
   endHandshake(): void;
+}
+
+/** One side's way into a relayed connection. */
+export interface Circuit {
+  readonly relay: PeerId;
+  /** Where this node reaches the relay. Undefined if this node is the relay, and takes the other side's socket itself. */
+  readonly address: Address | undefined;
+  readonly token: Uint8Array;
+}
+
+/** A circuit at its relay, which joins the two sockets that send its tokens. */
+export interface Splice {
+  /** One for each side, in any order. Each is valid once, for `LIMITS.relayTokenMs`. */
+  readonly tokens: readonly [Uint8Array, Uint8Array];
+  /** Resolves when the circuit has ended, or when a token was not used in time. Never rejects. */
+  readonly closed: Promise<void>;
+  /** Closes both sockets and revokes unused tokens. Idempotent. */
+  destroy(): void;
+}
+
+export interface DialOptions {
+  readonly signal: AbortSignal;
+  /** Called when a peer has accepted the TCP connection, and the handshake starts. */
+  readonly onAnswer?: (() => void) | undefined;
 }
 
 /** Opens and accepts connections. */
@@ -49,14 +78,24 @@ export interface Transport {
   /**
    * Tries the addresses in order, and resolves when the peer has proved its id. At that time the peer may still reject
    * us. Only its hello shows that it accepts the connection.
-   * @param options.onAnswer - called when a peer has accepted the TCP connection, and the handshake starts
    * @throws DialError; the reason of `signal`
    */
-  dial(
-    peer: PeerAddress,
-    protocol: Protocol,
-    options: { readonly signal: AbortSignal; readonly onAnswer?: (() => void) | undefined },
-  ): Promise<Connection>;
+  dial(peer: PeerAddress, protocol: Protocol, options: DialOptions): Promise<Connection>;
+  /**
+   * Opens a circuit at this node, which must listen. Its sockets do not count towards the limits of incoming
+   * connections, so the caller must limit the number of circuits.
+   */
+  splice(): Splice;
+  /**
+   * Sends the token to the relay, and then dials the peer through it like `dial`.
+   * @throws DialError; the reason of `signal`
+   */
+  dialCircuit(id: PeerId, circuit: Circuit, protocol: Protocol, options: DialOptions): Promise<Connection>;
+  /**
+   * Sends the token to the relay, and accepts one connection from peer `id` through it, which `listen` passes to
+   * `onConnection`. Each relay counts as one address in the limits of incoming connections. Failures are only counted.
+   */
+  acceptCircuit(id: PeerId, circuit: Circuit): void;
   /** Stops listening and destroys all connections. Idempotent. */
   close(): Promise<void>;
   /** Counters for metrics. */

@@ -35,7 +35,7 @@ export function connectionConformance(name: string, makeBench: () => TransportBe
   suite(`${name}: ends`, () => endTests(check));
 }
 
-function checkOn(makeBench: () => TransportBench): Check {
+export function checkOn(makeBench: () => TransportBench): Check {
   return (title, story) => {
     test(title, async () => {
       const bench = makeBench();
@@ -48,9 +48,9 @@ function checkOn(makeBench: () => TransportBench): Check {
   };
 }
 
-type Check = (title: string, story: (bench: TransportBench) => Promise<void>) => void;
+export type Check = (title: string, story: (bench: TransportBench) => Promise<void>) => void;
 
-function isDialError(failure: DialFailure): (error: unknown) => true {
+export function isDialError(failure: DialFailure): (error: unknown) => true {
   return (error) => {
     assert(error instanceof DialError, `a DialError, not ${String(error)}`);
     assert.equal(error.failure, failure, error.message);

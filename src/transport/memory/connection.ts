@@ -1,9 +1,9 @@
 import { assert, type Env } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { ByteStreamHandlers } from "../../wire/index.ts";
-import type { KeyExporter } from "../key-exporter.ts";
+import type { CircuitRoute } from "../splices.ts";
 import type { Address, Connection, Protocol } from "../types.ts";
-import type { Pipe, PipeSignal, PipeSource, PipeTarget } from "./pipe.ts";
+import type { Pipe, PipeSignal, PipeSource, PipeTarget, Session } from "./pipe.ts";
 
 /** Lent bytes are overwritten with this value when their receiver has returned. */
 const TAKEN_BACK = 0xdb;
@@ -23,8 +23,6 @@ export interface MemoryEndOwner {
 export interface MemoryConnectionInit {
   readonly localAddress: Address;
   readonly remoteAddress: Address;
-  readonly protocol: Protocol;
-  readonly exporter: KeyExporter;
   /**
    * True for the side that dials, as with TLS. Lent bytes are overwritten when their receiver has returned, so that a
    * simulation finds code that keeps them.
@@ -43,10 +41,11 @@ export interface MemoryConnectionInit {
  */
 export class MemoryConnection implements Connection, PipeSource, PipeTarget {
   readonly localAddress: Address;
-  readonly remoteAddress: Address;
-  readonly protocol: Protocol;
+  remoteAddress: Address;
+  relay: PeerId | undefined;
   readonly areBytesLent: boolean;
-  readonly #exporter: KeyExporter;
+  /** @internal Set when the hello is sent or received. */
+  session!: Session;
   readonly #onOver: () => void;
   #owner: MemoryEndOwner;
   /** The environment of the node that this end belongs to. Undefined while the end belongs to no node. */
@@ -66,9 +65,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
   constructor(init: MemoryConnectionInit) {
     this.localAddress = init.localAddress;
     this.remoteAddress = init.remoteAddress;
-    this.protocol = init.protocol;
     this.areBytesLent = init.areBytesLent;
-    this.#exporter = init.exporter;
     this.#owner = init.owner;
     this.#onOver = init.onOver;
   }
@@ -101,6 +98,12 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
   adopt(owner: MemoryEndOwner, env: Env): void {
     this.#owner = owner;
     this.#env = env;
+  }
+
+  /** @internal Makes this an end of a circuit. */
+  reroute({ remoteAddress, relay }: CircuitRoute): void {
+    this.remoteAddress = remoteAddress;
+    this.relay = relay;
   }
 
   /** @internal */
@@ -138,8 +141,12 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
     return this.#remoteId;
   }
 
+  get protocol(): Protocol {
+    return this.session.protocol;
+  }
+
   exportKey(label: string, context: Uint8Array, length: number): Uint8Array {
-    return this.#exporter.export(label, context, length);
+    return this.session.exporter.export(label, context, length);
   }
 
   endHandshake(): void {

@@ -1,6 +1,7 @@
 import { strict as assert } from "node:assert";
 import { createHash } from "node:crypto";
 import { suite, test } from "node:test";
+import { circuitConformance } from "../../../test/transport/circuit-conformance.ts";
 import { transportConformance } from "../../../test/transport/conformance.ts";
 import {
   connect,
@@ -26,6 +27,10 @@ transportConformance("memory, virtual time", () => {
 });
 transportConformance("memory, virtual time, slow and choppy", () => {
   const world = new VirtualWorld({ seed: 2 });
+  return bench(world.env("all"), (story) => world.run(story), choppy(world.random.fork("wire")));
+});
+circuitConformance("memory, slow and choppy", () => {
+  const world = new VirtualWorld({ seed: 3 });
   return bench(world.env("all"), (story) => world.run(story), choppy(world.random.fork("wire")));
 });
 

@@ -29,4 +29,6 @@ export interface NetworkConditions {
    * connection. Default: the address itself.
    */
   leadsTo?(from: Address, to: Address, protocol: Protocol): Address;
+  /** True if a new connection gets no answer, as from a host behind NAT. Called once for each, with the result of `leadsTo`. */
+  dropsDial?(from: Address, to: Address): boolean;
 }

@@ -1,7 +1,6 @@
 import { type Env, mosaikError } from "../../env/index.ts";
 import type { Identity } from "../../identity/index.ts";
 import type { TransportLimits } from "../admission.ts";
-import { EXPORTER_SECRET_BYTES, KeyExporter } from "../key-exporter.ts";
 import type { Address, Protocol, Transport } from "../types.ts";
 import { MemoryConnection, type MemoryEndOwner } from "./connection.ts";
 import type { NetworkConditions } from "./network-conditions.ts";
@@ -151,14 +150,13 @@ export class MemoryNetwork implements MemoryEndOwner {
   }
 
   /**
-   * @internal Opens a connection and starts its handshake.
+   * @internal Opens a connection. The dialer then sends a hello or a token.
    * @returns the dialler's end, which belongs to its transport
    */
   connect(dialler: MemoryTransport, address: Address, protocol: Protocol): MemoryConnection {
     const to = this.#conditions.leadsTo?.(dialler.address, address, protocol) ?? address;
-    const exporter = new KeyExporter(dialler.env.random.bytes(EXPORTER_SECRET_BYTES));
     const onOver = (): void => this.#onOver(pair);
-    const common = { protocol, exporter, owner: this, onOver };
+    const common = { owner: this, onOver };
     const near = new MemoryConnection({
       ...common,
       localAddress: dialler.address,
@@ -178,7 +176,7 @@ export class MemoryNetwork implements MemoryEndOwner {
     const pair: Pair = { ends: [near, far], pipes: [there, back] };
     this.#pairs.add(pair);
     near.adopt(dialler, dialler.env);
-    near.send({ type: "hello", peerId: dialler.peerId });
+    if (this.#conditions.dropsDial?.(dialler.address, to)) there.becomeBlackHole();
     return near;
   }
 
@@ -191,7 +189,7 @@ export class MemoryNetwork implements MemoryEndOwner {
   }
 
   onHandshake(end: MemoryConnection, signal: PipeSignal): void {
-    if (signal.type !== "hello") return;
+    if (signal.type !== "hello" && signal.type !== "token") return;
     const listener = this.#listeners.get(end.localAddress);
     if (listener === undefined) {
       const problem = "connection refused";

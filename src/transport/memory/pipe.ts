@@ -1,6 +1,7 @@
 import { assert, type Env, LIMITS, type Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { Address, DialFailure } from "../types.ts";
+import type { KeyExporter } from "../key-exporter.ts";
+import type { Address, DialFailure, Protocol } from "../types.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import type { NetworkConditions } from "./network-conditions.ts";
 
@@ -11,11 +12,18 @@ const SEGMENT_BYTES = 64 * 1024;
 
 /** Signals that travel through the pipe together with bytes. */
 export type PipeSignal =
-  | { readonly type: "hello"; readonly peerId: PeerId }
+  | { readonly type: "token"; readonly token: Uint8Array }
+  | { readonly type: "hello"; readonly peerId: PeerId; readonly session: Session }
   | { readonly type: "verdict"; readonly verdict: HandshakeVerdict }
   | { readonly type: "open" }
   | { readonly type: "end" }
   | { readonly type: "reset" };
+
+/** What the dialer's hello establishes for both ends. */
+export interface Session {
+  readonly protocol: Protocol;
+  readonly exporter: KeyExporter;
+}
 
 /** The acceptor's answer in the handshake. */
 export type HandshakeVerdict =

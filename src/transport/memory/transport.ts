@@ -3,18 +3,24 @@ import type { PeerId } from "../../identity/index.ts";
 import { formatAddress, parseAddress } from "../address.ts";
 import { Admission, type Slot, type TransportLimits, transportLimits } from "../admission.ts";
 import { dialInOrder, withDeadline } from "../dialing.ts";
+import { EXPORTER_SECRET_BYTES, KeyExporter } from "../key-exporter.ts";
+import { routeOf, Splices } from "../splices.ts";
 import {
   type Address,
+  type Circuit,
   type Connection,
   DialError,
+  type DialOptions,
   newTransportCounters,
   type PeerAddress,
   type Protocol,
+  type Splice,
   type Transport,
 } from "../types.ts";
 import type { MemoryConnection, MemoryEndOwner } from "./connection.ts";
+import { joinLegs, MemoryLeg } from "./leg.ts";
 import type { MemoryNetwork, MemoryTransportOptions } from "./network.ts";
-import type { HandshakeVerdict, PipeSignal } from "./pipe.ts";
+import type { HandshakeVerdict, PipeSignal, Session } from "./pipe.ts";
 
 /** Time after which a resolver without an answer asks again, as in glibc. */
 const RESOLVER_RETRY_MS = 5_000;
@@ -30,7 +36,14 @@ interface Dialling {
 interface Accepted {
   readonly slot: Slot;
   readonly deadline: Timer;
+  /** The id in the hello. An end of a circuit knows it in advance, and requires it. */
   readonly peerId: PeerId;
+}
+
+/** A circuit, and the peer at its other end. */
+interface Via {
+  readonly id: PeerId;
+  readonly circuit: Circuit;
 }
 
 interface Listening {
@@ -61,6 +74,8 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
   readonly #ends = new Set<MemoryConnection>();
   readonly #dialling = new Map<MemoryConnection, Dialling>();
   readonly #accepted = new Map<MemoryConnection, Accepted>();
+  readonly #legs = new Map<MemoryConnection, MemoryLeg>();
+  readonly #splices: Splices<MemoryLeg>;
   #listening: Listening | undefined;
   #isClosed = false;
   #onceEmpty: (() => void) | undefined;
@@ -74,6 +89,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     this.peerId = identity.peerId;
     this.#limits = transportLimits(limits);
     this.#admission = new Admission(this.#limits);
+    this.#splices = new Splices(env, (one, other) => joinLegs(this.peerId, one, other));
   }
 
   get localAddresses(): readonly Address[] {
@@ -119,10 +135,28 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     });
   }
 
-  async dial(peer: PeerAddress, protocol: Protocol, { signal }: { readonly signal: AbortSignal }): Promise<Connection> {
+  dial(peer: PeerAddress, protocol: Protocol, { signal }: DialOptions): Promise<Connection> {
+    return this.#dial(peer, protocol, signal, undefined);
+  }
+
+  splice(): Splice {
+    return this.#splices.open();
+  }
+
+  dialCircuit(id: PeerId, circuit: Circuit, protocol: Protocol, { signal }: DialOptions): Promise<Connection> {
+    return this.#dial({ id, addresses: [routeOf(id, circuit).remoteAddress] }, protocol, signal, { id, circuit });
+  }
+
+  acceptCircuit(id: PeerId, circuit: Circuit): void {
+    if (this.#listening === undefined || this.#isClosed) return;
+    const onEnd = (end: MemoryConnection): void => void this.#admit(end, id);
+    this.#enterCircuit({ id, circuit }, onEnd, () => this.counters.handshakesFailed++);
+  }
+
+  async #dial(peer: PeerAddress, protocol: Protocol, signal: AbortSignal, via: Via | undefined): Promise<Connection> {
     try {
       const connection = await dialInOrder(peer, this.peerId, signal, (address) =>
-        this.#dialAddress(peer.id, address, protocol, signal),
+        this.#dialAddress(peer.id, address, protocol, signal, via),
       );
       this.counters.dialled++;
       return connection;
@@ -143,6 +177,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     this.#ends.clear();
     this.#dialling.clear();
     this.#accepted.clear();
+    this.#legs.clear();
   }
 
   async #close(): Promise<void> {
@@ -153,6 +188,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
       end.destroy();
       dialling.reject(closed);
     }
+    this.#splices.close();
     for (const end of [...this.#ends]) end.destroy();
     if (this.#ends.size === 0) return;
     await new Promise<void>((resolve) => {
@@ -165,16 +201,46 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     address: Address,
     protocol: Protocol,
     signal: AbortSignal,
+    via: Via | undefined,
   ): Promise<Connection> {
     if (this.#isClosed) return Promise.reject(transportClosed());
     const timeoutMs = this.#limits.handshakeTimeoutMs;
     const onTimeout = (): DialError => new DialError("unreachable", `${address}: connection timed out`);
     return withDeadline<Connection>({ env: this.env, signal, timeoutMs, onTimeout }, (resolve, reject) => {
+      const greet = (end: MemoryConnection): void => {
+        this.#ends.add(end);
+        this.#dialling.set(end, { expectedId, resolve, reject });
+        end.session = { protocol, exporter: new KeyExporter(this.env.random.bytes(EXPORTER_SECRET_BYTES)) };
+        end.send({ type: "hello", peerId: this.peerId, session: end.session });
+      };
+      const onMissed = (): void => reject(new DialError("unreachable", "the peer did not connect to this relay"));
+      if (via !== undefined) return this.#enterCircuit(via, greet, onMissed);
       const end = this.#network.connect(this, address, protocol);
-      this.#ends.add(end);
-      this.#dialling.set(end, { expectedId, resolve, reject });
+      greet(end);
       return () => end.destroy();
     });
+  }
+
+  /**
+   * Gets this node's end of a circuit: a new connection to the relay, or the other side's leg if this node is the relay.
+   * @returns a function that abandons the circuit
+   */
+  #enterCircuit({ id, circuit }: Via, onEnd: (end: MemoryConnection) => void, onMissed: () => void): () => void {
+    const { address, token } = circuit;
+    if (address === undefined) {
+      const onLeg = (leg: MemoryLeg): void => {
+        if (leg.end.isOver) return onMissed();
+        leg.end.reroute(routeOf(id, circuit));
+        onEnd(leg.end);
+        leg.forwardSignals((signal) => this.#onSignal(leg.end, signal));
+      };
+      return this.#splices.take(token, { onLeg, onMissed });
+    }
+    const end = this.#network.connect(this, address, "");
+    end.reroute(routeOf(id, circuit));
+    end.send({ type: "token", token });
+    onEnd(end);
+    return () => end.destroy();
   }
 
   // ── For the ends ──
@@ -184,7 +250,14 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
   }
 
   onHandshake(end: MemoryConnection, signal: PipeSignal): void {
-    if (signal.type === "hello") this.#onHello(end, signal.peerId);
+    const leg = this.#legs.get(end);
+    if (leg === undefined) this.#onSignal(end, signal);
+    else leg.onSignal(signal);
+  }
+
+  #onSignal(end: MemoryConnection, signal: PipeSignal): void {
+    if (signal.type === "token") this.#onToken(end, signal.token);
+    else if (signal.type === "hello") this.#onHello(end, signal.peerId, signal.session);
     else if (signal.type === "verdict") this.#onVerdict(end, signal.verdict);
     else if (signal.type === "open") this.#onOpen(end);
     else if (signal.type === "reset") this.#onBroken(end);
@@ -196,27 +269,49 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
 
   onGone(end: MemoryConnection): void {
     this.#ends.delete(end);
+    this.#dialling.get(end)?.reject(new DialError("handshake-failed", `${end.remoteAddress}: connection closed`));
     this.#dialling.delete(end);
     const accepted = this.#accepted.get(end);
     accepted?.deadline.cancel();
     accepted?.slot.release();
     this.#accepted.delete(end);
+    this.#legs.get(end)?.onGone();
+    this.#legs.delete(end);
     if (this.#ends.size === 0) this.#onceEmpty?.();
   }
 
-  #onHello(end: MemoryConnection, peerId: PeerId): void {
+  #onToken(end: MemoryConnection, token: Uint8Array): void {
+    const leg = new MemoryLeg(end);
+    this.#ends.add(end);
+    this.#legs.set(end, leg);
+    if (!this.#splices.arrive(token, leg)) this.#refuse(end);
+  }
+
+  /** Starts the handshake of an incoming connection, or destroys it if a limit is reached. */
+  #admit(end: MemoryConnection, peerId: PeerId): Accepted | undefined {
     this.#ends.add(end);
     const slot = this.#admission.enter(parseAddress(end.remoteAddress)?.host ?? end.remoteAddress);
     if (slot === undefined) {
       this.counters.overLimit++;
       end.destroy();
-      return;
+      return undefined;
     }
     const deadline = this.env.after(this.#limits.handshakeTimeoutMs, () => {
       this.counters.handshakesTimedOut++;
       this.#refuse(end);
     });
-    this.#accepted.set(end, { slot, deadline, peerId });
+    const accepted = { slot, deadline, peerId };
+    this.#accepted.set(end, accepted);
+    return accepted;
+  }
+
+  #onHello(end: MemoryConnection, peerId: PeerId, session: Session): void {
+    // Both ends of a circuit have dialed.
+    if (this.#dialling.has(end) || end.isOver) return this.#onBroken(end);
+    const accepted = this.#accepted.get(end) ?? this.#admit(end, peerId);
+    if (accepted === undefined) return;
+    if (accepted.peerId !== peerId) return this.#refuse(end);
+    end.session = session;
     const verdict = this.#judge(end, peerId);
     end.send({ type: "verdict", verdict });
     if (!verdict.ok) this.#refuse(end);
@@ -237,7 +332,8 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
 
   #onVerdict(end: MemoryConnection, verdict: HandshakeVerdict): void {
     const dialling = this.#dialling.get(end);
-    if (dialling === undefined) return;
+    // The accepting end of a circuit gets a verdict if the relay does not listen.
+    if (dialling === undefined) return this.#refuse(end);
     this.#dialling.delete(end);
     const refused = this.#problemWith(verdict, end.remoteAddress, dialling.expectedId);
     if (refused !== undefined || !verdict.ok) {

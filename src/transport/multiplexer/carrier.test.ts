@@ -83,6 +83,11 @@ class CarriedTransport implements Transport {
     this.#carriers.set(address, carrier);
     return (await carrier).open(protocol);
   }
+  splice(): never {
+    assert.fail("carriers do not relay");
+  }
+  dialCircuit = this.splice;
+  acceptCircuit = this.splice;
   close(): Promise<void> {
     return this.#inner.close();
   }

@@ -3,10 +3,12 @@ import { type SecureContext, TLSSocket } from "node:tls";
 import { badOption, type Env, LIMITS, type MosaikError, mosaikError } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { formatAddress, type HostAndPort } from "../address.ts";
-import { Admission, type TransportLimits } from "../admission.ts";
+import { Admission, type Slot, type TransportLimits } from "../admission.ts";
+import { type CircuitRoute, type Splices, TOKEN_MARK } from "../splices.ts";
 import type { Address, Protocol, TransportCounters } from "../types.ts";
 import { plainHost, TlsConnection } from "./connection.ts";
 import { HandshakeQueue } from "./handshake-queue.ts";
+import { readToken, TcpLeg } from "./leg.ts";
 import type { OpenSockets } from "./open-sockets.ts";
 import { checkPeer } from "./peer-check.ts";
 import { EventReader } from "./socket-reader.ts";
@@ -22,13 +24,24 @@ export interface AcceptorOptions {
   readonly protocols: readonly Protocol[];
   readonly onConnection: (connection: TlsConnection) => void;
   readonly sockets: OpenSockets;
+  readonly splices: Splices<TcpLeg>;
+}
+
+/** The other end of a socket that waits for its handshake. */
+interface Client extends CircuitRoute {
+  /** The key for limits and for the queue. */
+  readonly host: string;
+  readonly slot: Slot;
+  /** The id that the client of a circuit must prove. Undefined for a direct client. */
+  readonly id: PeerId | undefined;
 }
 
 /**
  * Accepts TCP connections, enforces the limits, and hands over connections whose peer has proved its id.
  *
  * Socket states: idle, queued, in its TLS handshake, checked, handed over. A socket over a limit is reset
- * immediately. One deadline covers the first three states. A socket that fails a check is destroyed.
+ * immediately. One deadline covers the first three states. A socket that fails a check is destroyed. A socket
+ * that starts with a token instead of TLS goes to its splice.
  */
 export class Acceptor {
   readonly #options: AcceptorOptions;
@@ -68,6 +81,21 @@ export class Acceptor {
     });
   }
 
+  /** Implements `Transport.acceptCircuit`. @param enter - returns this node's socket of the circuit */
+  async acceptCircuit(id: PeerId, route: CircuitRoute, enter: () => Promise<Socket>): Promise<void> {
+    const { counters } = this.#options;
+    const host = route.remoteAddress;
+    const slot = this.#admission.enter(host);
+    if (slot === undefined) {
+      counters.overLimit++;
+      return;
+    }
+    const tcp = await enter().catch(() => undefined);
+    if (tcp !== undefined && !tcp.destroyed) return this.#awaitHello(tcp, { ...route, host, slot, id });
+    counters.handshakesFailed++;
+    slot.release();
+  }
+
   /** Stops accepting connections. Connections that were handed over stay open. */
   close(): void {
     this.#isClosed = true;
@@ -85,44 +113,63 @@ export class Acceptor {
       tcp.resetAndDestroy();
       return;
     }
-    tcp.on("close", slot.release);
     tcp.on("error", () => {});
-    this.#awaitHello(tcp, host, formatAddress(host, port), slot.endHandshake);
+    this.#options.sockets.add(tcp);
+    this.#awaitHello(tcp, { host, slot, id: undefined, remoteAddress: formatAddress(host, port), relay: undefined });
   }
 
   /** Waits for the client's first bytes, then for its turn. An idle client costs a TCP socket, but no TLS handshake. */
-  #awaitHello(tcp: Socket, host: string, remoteAddress: Address, endHandshake: () => void): void {
+  #awaitHello(tcp: Socket, client: Client): void {
     const { env, limits, counters, sockets } = this.#options;
-    sockets.add(tcp);
+    tcp.on("close", client.slot.release);
     let leave = (): void => {};
-    let socket: Socket = tcp;
     const deadline = env.after(limits.handshakeTimeoutMs, () => {
       counters.handshakesTimedOut++;
-      socket.destroy();
+      sockets.destroy(tcp);
     });
     const onEarlyClose = (): void => {
       deadline.cancel();
       leave();
       counters.handshakesFailed++;
     };
-    tcp.once("close", onEarlyClose);
-    tcp.once("readable", () => {
+    const onSpliced = (): void => {
+      tcp.off("close", onEarlyClose);
+      deadline.cancel();
+      // The relay limits its circuits, so many nodes behind one NAT do not use up the slots of their address.
+      client.slot.release();
+    };
+    const onFirstBytes = (): void => {
       // A client that ends before it has sent anything is dropped. Half-open connections are allowed only after the
       // handshake.
       if (tcp.readableLength === 0) tcp.destroy();
       if (tcp.destroyed) return;
-      leave = this.#queue.add(host, () => {
+      if (client.id === undefined && peekByte(tcp) === TOKEN_MARK) return this.#splice(tcp, onSpliced);
+      leave = this.#queue.add(client.host, () => {
+        if (tcp.destroyed) return;
         tcp.off("close", onEarlyClose);
-        socket = this.#handshake(tcp, onEarlyClose, (secured) => {
+        this.#handshake(tcp, onEarlyClose, (secured) => {
           deadline.cancel();
-          this.#onSecure(secured, remoteAddress, endHandshake);
+          this.#onSecure(secured, client);
         });
       });
+    };
+    tcp.once("close", onEarlyClose);
+    if (tcp.readableLength > 0) onFirstBytes();
+    else tcp.once("readable", onFirstBytes);
+  }
+
+  /** Hands a socket that starts with a token to its splice, or destroys it. */
+  #splice(tcp: Socket, onSpliced: () => void): void {
+    const { splices, sockets } = this.#options;
+    if (!splices.isExpecting) return void tcp.destroy();
+    readToken(tcp, (token) => {
+      if (splices.arrive(token, new TcpLeg(tcp, sockets))) onSpliced();
+      else tcp.destroy();
     });
   }
 
   /** Starts TLS on the TCP socket, including the bytes that were read from it. */
-  #handshake(tcp: Socket, onEarlyClose: () => void, onSecure: (socket: TLSSocket) => void): TLSSocket {
+  #handshake(tcp: Socket, onEarlyClose: () => void, onSecure: (socket: TLSSocket) => void): void {
     const { context, protocols, sockets } = this.#options;
     const socket = new TLSSocket(tcp, {
       isServer: true,
@@ -142,21 +189,33 @@ export class Acceptor {
       socket.off("close", onEarlyClose).off("end", onEarlyEnd);
       onSecure(socket);
     });
-    return socket;
   }
 
-  #onSecure(socket: TLSSocket, remoteAddress: Address, endHandshake: () => void): void {
+  #onSecure(socket: TLSSocket, { id, slot, remoteAddress, relay }: Client): void {
     const { selfId, protocols, counters, onConnection } = this.#options;
     const check = checkPeer(socket, protocols, selfId);
-    if (!check.ok) {
+    if (!check.ok || (id !== undefined && check.peerId !== id)) {
       counters.handshakesFailed++;
       socket.destroy();
       return;
     }
     counters.accepted++;
-    const facts = { remoteId: check.peerId, remoteAddress, protocol: check.protocol, endHandshake };
+    const facts = {
+      remoteId: check.peerId,
+      remoteAddress,
+      relay,
+      protocol: check.protocol,
+      endHandshake: slot.endHandshake,
+    };
     onConnection(new TlsConnection(socket, new EventReader(socket), facts));
   }
+}
+
+/** Returns the first buffered byte, and leaves it in the socket. */
+function peekByte(tcp: Socket): number | undefined {
+  const first: Uint8Array = tcp.read(1);
+  tcp.unshift(first);
+  return first[0];
 }
 
 function listenError(address: Address, cause: Error & { code?: string | undefined }): MosaikError {

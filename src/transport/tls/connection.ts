@@ -13,6 +13,7 @@ const LOW_WATER_BYTES = LIMITS.streamHighWaterBytes / 4;
 interface Facts {
   readonly remoteId: PeerId;
   readonly remoteAddress: Address;
+  readonly relay?: PeerId | undefined;
   readonly protocol: Protocol;
   /** `Connection.endHandshake`. Default: does nothing, as for connections that we dialled. */
   readonly endHandshake?: () => void;
@@ -27,6 +28,7 @@ interface Facts {
 export class TlsConnection implements Connection {
   readonly remoteId: PeerId;
   readonly remoteAddress: Address;
+  readonly relay: PeerId | undefined;
   readonly protocol: Protocol;
   readonly endHandshake: () => void;
   /** @internal The local address that the connection uses. */
@@ -48,6 +50,7 @@ export class TlsConnection implements Connection {
   constructor(socket: TLSSocket, reads: SocketReader, facts: Facts) {
     this.remoteId = facts.remoteId;
     this.remoteAddress = facts.remoteAddress;
+    this.relay = facts.relay;
     this.protocol = facts.protocol;
     this.endHandshake = facts.endHandshake ?? (() => {});
     this.localHost = plainHost(socket.localAddress);

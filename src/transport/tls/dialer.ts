@@ -1,15 +1,16 @@
-import { isIP, type OnReadOpts } from "node:net";
+import { connect as connectTcp, isIP, type OnReadOpts, type Socket } from "node:net";
 import { connect as connectTls, type SecureContext, type TLSSocket } from "node:tls";
 import { type Env, LIMITS } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
-import { formatAddress, parseAddress } from "../address.ts";
+import { formatAddress, type HostAndPort, parseAddress } from "../address.ts";
 import { withDeadline } from "../dialing.ts";
+import type { CircuitRoute } from "../splices.ts";
 import { type Address, DialError, type Protocol } from "../types.ts";
 import { TlsConnection } from "./connection.ts";
 import { systemResolver } from "./host-resolver.ts";
 import type { OpenSockets } from "./open-sockets.ts";
 import { checkPeer } from "./peer-check.ts";
-import { SharedBufferReader } from "./socket-reader.ts";
+import { EventReader, SharedBufferReader, type SocketReader } from "./socket-reader.ts";
 
 export interface DialerOptions {
   readonly env: Env;
@@ -39,43 +40,42 @@ const HOSTS_MAX = 8;
 /** The alert of a peer that does not support the protocol (RFC 7301, section 3.2). */
 const NO_ALPN_ALERT = "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
 
-/**
- * Dials one address. It resolves the name and tries its hosts in order, each with an equal share of the time that is
- * left.
- *
- * @throws DialError; the reason of the signal
- */
-export async function dialAddress(options: DialerOptions, target: DialTarget): Promise<TlsConnection> {
+/** Dials one address. @throws DialError; the reason of the signal */
+export function dialAddress(options: DialerOptions, target: DialTarget): Promise<TlsConnection> {
+  return tryHosts(options, target.address, target.signal, (share, to) => dialHost(share, target, to));
+}
+
+/** Resolves the name and tries its hosts in order, each with an equal share of the time that is left. */
+async function tryHosts<T>(
+  options: DialerOptions,
+  address: Address,
+  signal: AbortSignal,
+  attempt: (options: DialerOptions, to: HostAndPort) => Promise<T>,
+): Promise<T> {
   const { env, timeoutMs } = options;
-  const parsed = parseAddress(target.address);
-  if (parsed === undefined)
-    throw new DialError("unreachable", `${target.address} is not a valid \`host:port\` address`);
+  const parsed = parseAddress(address);
+  if (parsed === undefined) throw new DialError("unreachable", `${address} is not a valid \`host:port\` address`);
   const deadlineUs = env.clock.monotonicUs() + timeoutMs * 1000;
   const onTimeout = (): DialError => new DialError("unreachable", `DNS lookup of ${parsed.host} timed out`);
-  const found = await withDeadline<readonly string[]>(
-    { env, signal: target.signal, timeoutMs, onTimeout },
-    (resolve, reject) => {
-      const controller = new AbortController();
-      resolveHost(parsed.host, options.bindHost, controller.signal).then(resolve, reject);
-      return () => controller.abort(new DialError("unreachable", "the dial was canceled"));
-    },
-  );
+  const found = await withDeadline<readonly string[]>({ env, signal, timeoutMs, onTimeout }, (resolve, reject) => {
+    const controller = new AbortController();
+    resolveHost(parsed.host, options.bindHost, controller.signal).then(resolve, reject);
+    return () => controller.abort(new DialError("unreachable", "the dial was canceled"));
+  });
   const hosts = found.slice(0, HOSTS_MAX);
   let last = new DialError("unreachable", `${parsed.host} has no address`);
   for (const [i, host] of hosts.entries()) {
     const leftMs = (deadlineUs - env.clock.monotonicUs()) / 1000;
     try {
-      return await dialHost(
+      return await attempt(
         { ...options, timeoutMs: Math.max(1, leftMs / (hosts.length - i)) },
-        target,
-        host,
-        parsed.port,
+        { host, port: parsed.port },
       );
     } catch (cause) {
       if (!(cause instanceof DialError)) throw cause;
       last = cause;
     }
-    target.signal.throwIfAborted();
+    signal.throwIfAborted();
   }
   throw last;
 }
@@ -103,17 +103,65 @@ export async function resolveHost(
   }
 }
 
-async function dialHost(
+async function dialHost(options: DialerOptions, target: DialTarget, to: HostAndPort): Promise<TlsConnection> {
+  const reads = new SharedBufferReader();
+  const tcp = { ...to, ...bindTo(options.bindHost, to.host), onread: reads.onread };
+  const remoteAddress = formatAddress(to.host, to.port);
+  const socket = await openTls(options, target, tcp, remoteAddress);
+  reads.attach(socket);
+  return checked(options, target, socket, reads, { remoteAddress, relay: undefined });
+}
+
+/** Runs TLS as the client on this node's socket of a circuit. @throws DialError; the reason of the signal */
+export async function dialThrough(
   options: DialerOptions,
   target: DialTarget,
-  host: string,
-  port: number,
+  tcp: Socket,
+  route: CircuitRoute,
 ): Promise<TlsConnection> {
-  const reads = new SharedBufferReader();
-  const socket = await openTls(options, target, { host, port, onread: reads.onread });
-  reads.attach(socket);
-  const check = checkPeer(socket, [target.protocol], options.selfId);
-  const remoteAddress = formatAddress(host, port);
+  try {
+    if (tcp.destroyed) throw new DialError("unreachable", `${target.address}: circuit closed`);
+    const socket = await openTls(options, target, { socket: tcp }, route.remoteAddress);
+    return checked(options, target, socket, new EventReader(socket), route);
+  } catch (cause) {
+    options.sockets.destroy(tcp);
+    throw cause;
+  }
+}
+
+/** Connects to a relay and sends the token. @throws DialError; the reason of the signal */
+export function sendToken(
+  options: DialerOptions,
+  { address, token }: { readonly address: Address; readonly token: Uint8Array },
+  signal: AbortSignal,
+): Promise<Socket> {
+  return tryHosts(options, address, signal, ({ env, timeoutMs, bindHost, sockets }, to) => {
+    const failed = (problem: string, cause?: unknown): DialError =>
+      new DialError("unreachable", `the relay at ${formatAddress(to.host, to.port)}: ${problem}`, cause);
+    const onTimeout = (): DialError => failed("connection timed out");
+    return withDeadline<Socket>({ env, signal, timeoutMs, onTimeout }, (resolve, reject) => {
+      const tcp = connectTcp({ ...to, ...bindTo(bindHost, to.host), allowHalfOpen: true, noDelay: true });
+      sockets.add(tcp);
+      tcp.on("error", (cause: NodeJS.ErrnoException) => reject(failed(cause.code ?? cause.message, cause)));
+      // TLS may take the socket over only when this write is done.
+      tcp.write(token, (cause) => {
+        if (!cause) resolve(tcp);
+      });
+      return () => tcp.destroy();
+    });
+  });
+}
+
+/** Returns the connection if the peer is the expected one, and otherwise destroys the socket. @throws DialError */
+function checked(
+  { selfId }: DialerOptions,
+  target: DialTarget,
+  socket: TLSSocket,
+  reads: SocketReader,
+  route: CircuitRoute,
+): TlsConnection {
+  const check = checkPeer(socket, [target.protocol], selfId);
+  const { remoteAddress } = route;
   const problem = !check.ok
     ? new DialError(check.failure, `${remoteAddress}: ${check.problem}`)
     : target.id !== undefined && check.peerId !== target.id
@@ -123,29 +171,28 @@ async function dialHost(
     socket.destroy();
     throw problem;
   }
-  return new TlsConnection(socket, reads, { remoteId: check.peerId, remoteAddress, protocol: check.protocol });
+  return new TlsConnection(socket, reads, { ...route, remoteId: check.peerId, protocol: check.protocol });
 }
 
-/** Options that `tls.connect` passes on to its TCP socket. */
-interface Tcp {
-  readonly host: string;
-  readonly port: number;
-  readonly onread: OnReadOpts;
-}
+/** Options of `tls.connect`: those for a new TCP socket, or one that is already connected. */
+type Tcp = (HostAndPort & { readonly onread: OnReadOpts }) | { readonly socket: Socket };
 
-function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp): Promise<TLSSocket> {
-  const { env, timeoutMs, bindHost, context, sockets } = options;
+function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp, remoteAddress: Address): Promise<TLSSocket> {
+  const { env, timeoutMs, context, sockets } = options;
   const failed = (problem: string, cause?: unknown): DialError =>
     isConnected
       ? new DialError("handshake-failed", `${target.address}: ${problem}`, cause)
-      : new DialError("unreachable", `${formatAddress(tcp.host, tcp.port)}: ${problem}`, cause);
+      : new DialError("unreachable", `${remoteAddress}: ${problem}`, cause);
   const onTimeout = (): DialError => failed(isConnected ? "TLS handshake timed out" : "connection timed out");
   let isConnected = false;
+  const onConnected = (): void => {
+    isConnected = true;
+    target.onAnswer?.();
+  };
   return withDeadline<TLSSocket>({ env, signal: target.signal, timeoutMs, onTimeout }, (resolve, reject) => {
     // A separate object, because Node's types lack `onread` and `allowHalfOpen` for a literal in the call.
     const connecting = {
       ...tcp,
-      ...bindTo(bindHost, tcp.host),
       allowHalfOpen: true,
       secureContext: context,
       ALPNProtocols: [target.protocol],
@@ -154,11 +201,13 @@ function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp): Promise<
     };
     const socket = connectTls(connecting);
     socket.setNoDelay(true);
-    sockets.add(socket);
-    socket.once("connect", () => {
-      isConnected = true;
-      target.onAnswer?.();
-    });
+    if ("socket" in tcp) {
+      sockets.wrap(tcp.socket, socket);
+      onConnected();
+    } else {
+      sockets.add(socket);
+      socket.once("connect", onConnected);
+    }
     socket.on("error", (cause: NodeJS.ErrnoException) => {
       const isAlpn = cause.code === NO_ALPN_ALERT;
       reject(

@@ -10,6 +10,7 @@ import type { TLSSocket } from "node:tls";
  */
 export class OpenSockets {
   readonly #sockets = new Set<Socket>();
+  readonly #wrappers = new WeakMap<Socket, TLSSocket>();
 
   add(socket: Socket): void {
     this.#sockets.add(socket);
@@ -18,7 +19,13 @@ export class OpenSockets {
 
   wrap(tcp: Socket, tls: TLSSocket): void {
     this.#sockets.delete(tcp);
+    this.#wrappers.set(tcp, tls);
     this.add(tls);
+  }
+
+  /** Destroys a TCP socket, through its TLS socket if it has one by now. */
+  destroy(tcp: Socket): void {
+    (this.#wrappers.get(tcp) ?? tcp).destroy();
   }
 
   /** Destroys all sockets. Resolves after the last `close` event. */

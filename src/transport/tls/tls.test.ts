@@ -1,4 +1,5 @@
 import { createServer, type Server } from "node:net";
+import { circuitConformance } from "../../../test/transport/circuit-conformance.ts";
 import { transportConformance } from "../../../test/transport/conformance.ts";
 import type { TransportBench } from "../../../test/transport/conformance-kit.ts";
 import { realEnv } from "../../env/index.ts";
@@ -6,6 +7,7 @@ import type { Transport } from "../types.ts";
 import { tlsTransport } from "./transport.ts";
 
 transportConformance("tls", makeTlsBench);
+circuitConformance("tls", makeTlsBench);
 
 function makeTlsBench(): TransportBench {
   const env = realEnv();

@@ -1,24 +1,29 @@
-import { isIP } from "node:net";
+import { isIP, type Socket } from "node:net";
 import { type NetworkInterfaceInfo, networkInterfaces } from "node:os";
 import type { SecureContext } from "node:tls";
 import { assert, badOption, type Env, type MosaikError, mosaikError, OpenWaits, type Timer } from "../../env/index.ts";
-import type { Identity } from "../../identity/index.ts";
+import type { Identity, PeerId } from "../../identity/index.ts";
 import { formatAddress, type HostAndPort, parseAddress, serviceNameOf } from "../address.ts";
 import { type TransportLimits, transportLimits } from "../admission.ts";
-import { dialInOrder } from "../dialing.ts";
+import { dialInOrder, withDeadline } from "../dialing.ts";
+import { routeOf, Splices } from "../splices.ts";
 import {
   type Address,
+  type Circuit,
   type Connection,
   DialError,
+  type DialOptions,
   newTransportCounters,
   type PeerAddress,
   type Protocol,
+  type Splice,
   type Transport,
 } from "../types.ts";
 import { Acceptor, type AcceptorOptions } from "./acceptor.ts";
 import { makeCredentials, makeSecureContext } from "./certificate.ts";
 import type { TlsConnection } from "./connection.ts";
-import { dialAddress, resolveHost } from "./dialer.ts";
+import { type DialerOptions, dialAddress, dialThrough, resolveHost, sendToken } from "./dialer.ts";
+import { joinLegs, type TcpLeg } from "./leg.ts";
 import { OpenSockets } from "./open-sockets.ts";
 import { resolveService } from "./service-records.ts";
 
@@ -49,8 +54,6 @@ const SECOND_LOOK_MS = 2_000;
 /** How often a transport checks whether the shared address has become free. */
 const SHARED_RETRY_MS = 1_000;
 
-type DialOptions = Parameters<Transport["dial"]>[2];
-
 class TlsTransport implements Transport {
   readonly counters = newTransportCounters();
   readonly #env: Env;
@@ -60,6 +63,7 @@ class TlsTransport implements Transport {
   readonly #sockets = new OpenSockets();
   readonly #connections = new Set<TlsConnection>();
   readonly #dials = new OpenWaits();
+  readonly #splices: Splices<TcpLeg>;
   #context: SecureContext | undefined;
   #isListening = false;
   #acceptor: Acceptor | undefined;
@@ -86,6 +90,7 @@ class TlsTransport implements Transport {
     this.#env = env;
     this.#identity = identity;
     this.#limits = transportLimits(limits);
+    this.#splices = new Splices(env, joinLegs);
   }
 
   get localAddresses(): readonly Address[] {
@@ -109,6 +114,7 @@ class TlsTransport implements Transport {
         onConnection(connection);
       },
       sockets: this.#sockets,
+      splices: this.#splices,
     };
     this.#acceptor = new Acceptor(options);
     this.#port = await this.#acceptor.listen(this.#listen);
@@ -158,16 +164,32 @@ class TlsTransport implements Transport {
     return hosts.map((host) => formatAddress(host, parsed.port));
   }
 
-  async dial(peer: PeerAddress, protocol: Protocol, { signal, onAnswer }: DialOptions): Promise<Connection> {
-    try {
-      const connection = await this.#dials.run(signal, (either) => this.#dial(peer, protocol, either, onAnswer));
-      this.#own(connection);
-      this.counters.dialled++;
-      return connection;
-    } catch (cause) {
-      this.counters.dialsFailed++;
-      throw cause;
-    }
+  dial(peer: PeerAddress, protocol: Protocol, { signal, onAnswer }: DialOptions): Promise<Connection> {
+    return this.#dial(peer, signal, (address, either) =>
+      dialAddress(this.#dialerOptions(), { id: peer.id, address, protocol, signal: either, onAnswer }),
+    );
+  }
+
+  splice(): Splice {
+    return this.#splices.open();
+  }
+
+  dialCircuit(id: PeerId, circuit: Circuit, protocol: Protocol, options: DialOptions): Promise<Connection> {
+    const route = routeOf(id, circuit);
+    return this.#dial({ id, addresses: [route.remoteAddress] }, options.signal, async (address, signal) => {
+      const { clock } = this.#env;
+      const deadlineUs = clock.monotonicUs() + this.#limits.handshakeTimeoutMs * 1000;
+      const tcp = await this.#enterCircuit(circuit, signal);
+      const timeoutMs = Math.max(1, (deadlineUs - clock.monotonicUs()) / 1000);
+      const target = { id, address, protocol, signal, onAnswer: options.onAnswer };
+      return dialThrough({ ...this.#dialerOptions(), timeoutMs }, target, tcp, route);
+    });
+  }
+
+  acceptCircuit(id: PeerId, circuit: Circuit): void {
+    const enter = (): Promise<Socket> =>
+      this.#dials.run(new AbortController().signal, (signal) => this.#enterCircuit(circuit, signal));
+    void this.#acceptor?.acceptCircuit(id, routeOf(id, circuit), enter);
   }
 
   close(): Promise<void> {
@@ -177,11 +199,34 @@ class TlsTransport implements Transport {
 
   async #dial(
     peer: PeerAddress,
-    protocol: Protocol,
     signal: AbortSignal,
-    onAnswer: (() => void) | undefined,
-  ): Promise<TlsConnection> {
-    const options = {
+    attempt: (address: Address, signal: AbortSignal) => Promise<TlsConnection>,
+  ): Promise<Connection> {
+    try {
+      const connection = await this.#dials.run(signal, (either) =>
+        dialInOrder(peer, this.#identity.peerId, either, (address) => attempt(address, either)),
+      );
+      this.#own(connection);
+      this.counters.dialled++;
+      return connection;
+    } catch (cause) {
+      this.counters.dialsFailed++;
+      throw cause;
+    }
+  }
+
+  /** Returns this node's socket of a circuit: a new one to the relay, or the other side's if this node is the relay. */
+  #enterCircuit({ address, token }: Circuit, signal: AbortSignal): Promise<Socket> {
+    if (address !== undefined) return sendToken(this.#dialerOptions(), { address, token }, signal);
+    const missed = (): DialError => new DialError("unreachable", "the peer did not connect to this relay");
+    const attempt = { env: this.#env, signal, timeoutMs: this.#limits.handshakeTimeoutMs, onTimeout: missed };
+    return withDeadline<Socket>(attempt, (resolve, reject) =>
+      this.#splices.take(token, { onLeg: ({ tcp }) => resolve(tcp), onMissed: () => reject(missed()) }),
+    );
+  }
+
+  #dialerOptions(): DialerOptions {
+    return {
       env: this.#env,
       selfId: this.#identity.peerId,
       context: this.#secureContext(),
@@ -189,9 +234,6 @@ class TlsTransport implements Transport {
       bindHost: this.#bindHost(),
       sockets: this.#sockets,
     };
-    return dialInOrder(peer, options.selfId, signal, (address) =>
-      dialAddress(options, { id: peer.id, address, protocol, signal, onAnswer }),
-    );
   }
 
   async #close(): Promise<void> {
@@ -202,6 +244,7 @@ class TlsTransport implements Transport {
     this.#secondLook?.cancel();
     this.#localAddresses = [];
     for (const connection of this.#connections) connection.destroy();
+    this.#splices.close();
     await this.#sockets.destroyAll();
   }
 
