@@ -77,6 +77,13 @@ export const MEMBERSHIP_FAULTS = [
 const REACH_FAULTS = ["late-name", "silent-name", "self-dial", "dead-address", "move", "new-address"] as const;
 
 /**
+ * Faults of networks with NAT.
+ *
+ * - `nat`: dials that a NAT dropped
+ */
+const NAT_FAULTS = ["nat"] as const;
+
+/**
  * Actions of operators and their scripts. An action counts when the group works again.
  *
  * - `replacement`: all members were replaced, one after the other, each with an empty store
@@ -125,6 +132,7 @@ const FAULT_KINDS = [
   "disk-full",
   ...MEMBERSHIP_FAULTS,
   ...REACH_FAULTS,
+  ...NAT_FAULTS,
   ...OPERATOR_FAULTS,
   ...APPLICATION_FAULTS,
   "rival",

@@ -19,6 +19,7 @@ import { GroupInvariants, type RunInvariantName, RunViolation } from "./group-in
 import { type DelayRange, NetworkFaults } from "./network-faults.ts";
 import type { RunReport } from "./report.ts";
 import { SimulatedDns } from "./simulated-dns.ts";
+import { SimulatedNat } from "./simulated-nat.ts";
 import { SimulatedUdp } from "./simulated-udp.ts";
 import { Trace } from "./trace.ts";
 
@@ -32,6 +33,15 @@ export interface SimulationOptions {
   readonly virtualMsMax?: number | undefined;
   /** Makes the disk of a node, which calls `onStep` with each of its steps. Default: a `SimDisk`. */
   readonly makeDisk?: ((random: SeededRandom, onStep: (step: string) => void) => NodeDisk) | undefined;
+}
+
+export interface HostOptions {
+  /** False: the node's groups are stored in memory, and its disk holds only its key. */
+  readonly isDurable?: boolean | undefined;
+  /** The first value of `SimulatedNode.nat`. */
+  readonly nat?: string | undefined;
+  /** The address that the node advertises. Nodes behind different NATs may have the same one. */
+  readonly privateAddress?: Address | undefined;
 }
 
 const NETWORK_NAME = "simulated";
@@ -103,6 +113,7 @@ export class Simulation {
     this.random = this.world.random.fork("simulation");
     this.networkFaults = new NetworkFaults(this.random.fork("weather"), this.faults, options.usualDelay);
     this.networkFaults.onArrival = (from, to, length) => this.trace.add(to, `takes ${length} bytes from ${from}`);
+    const nat = new SimulatedNat(() => this.#nodes.values(), this.faults);
     this.wire = new MemoryNetwork({
       conditions: {
         delayUs: (from, to) => this.networkFaults.delayUs(from, to),
@@ -110,7 +121,8 @@ export class Simulation {
         isBlocked: (from, to) => this.networkFaults.isBlocked(from, to),
         bytesPerSecond: (from, to) => this.networkFaults.bytesPerSecond(from, to),
         hostsOf: (host, asker) => this.dns.hostsOf(host, asker),
-        leadsTo: (from, to, protocol) => this.dns.leadsTo(from, to, protocol),
+        leadsTo: (from, to, protocol) => nat.leadsTo(from, this.dns.leadsTo(from, to, protocol)),
+        dropsDial: (from, to) => nat.dropsDial(from, to),
       },
     });
     this.udp = new SimulatedUdp(this.networkFaults);
@@ -134,16 +146,11 @@ export class Simulation {
    * Starts another node, which knows the addresses of all others.
    *
    * @param options - the options of its network, at each start
-   * @param storage.isDurable - false: its groups are stored in memory, and its disk holds only its key
    */
-  async addNode(
-    name: string,
-    options: NetworkOptions = {},
-    { isDurable = true }: { readonly isDurable?: boolean } = {},
-  ): Promise<SimulatedNode> {
+  async addNode(name: string, options: NetworkOptions = {}, host: HostOptions = {}): Promise<SimulatedNode> {
     const known = this.#nodes.get(name);
     if (known !== undefined) return known;
-    const node = new SimulatedNode(this, name, this.addressOf(this.#nodes.size), { options, isDurable });
+    const node = new SimulatedNode(this, name, this.addressOf(this.#nodes.size), { ...host, options });
     this.#nodes.set(name, node);
     await node.start();
     return node;
@@ -255,6 +262,9 @@ export interface BackupDisk {
 /** One node over all its restarts. Its disk stays, and its network is new each time. */
 export class SimulatedNode {
   readonly name: string;
+  /** The name of the NAT that the host is behind, if any. A change affects only new connections. */
+  nat: string | undefined;
+  readonly privateAddress: Address | undefined;
   readonly #simulation: Simulation;
   #address: string;
   readonly #options: NetworkOptions;
@@ -276,12 +286,14 @@ export class SimulatedNode {
     simulation: Simulation,
     name: string,
     address: string,
-    { options, isDurable }: { readonly options: NetworkOptions; readonly isDurable: boolean },
+    { options, isDurable = true, nat, privateAddress }: HostOptions & { readonly options: NetworkOptions },
   ) {
     this.#simulation = simulation;
     this.name = name;
     this.#address = address;
-    this.#options = options;
+    this.#options = privateAddress === undefined ? options : { advertise: [privateAddress], ...options };
+    this.nat = nat;
+    this.privateAddress = privateAddress;
     this.#isDurable = isDurable;
     this.#disk = this.#makeDisk();
     this.#identity = this.#loadIdentity();
