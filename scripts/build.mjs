@@ -43,7 +43,7 @@ if (isPreparing && /\bdev\b/.test(process.env.npm_config_omit ?? "")) {
 // A package manager that runs `prepare` has installed the tools, but may lack the files by which `ensureDependencies` knows an installation.
 if (!isPreparing || !TOOLS.every(isInstalled)) ensureDependencies();
 // Imported only here, since a fresh checkout did not have them before.
-const { transform } = await import("esbuild");
+const { build, transform } = await import("esbuild");
 const { rollup } = await import("rollup");
 const { dts } = await import("rollup-plugin-dts");
 
@@ -136,6 +136,7 @@ function bundleOf(input, ...plugins) {
     plugins: [
       ...plugins,
       { name: "packages", resolveId: packageFile, load: builtin },
+      { name: "commonjs", load: commonJsPackage },
       { name: "esbuild", transform: withoutTypes, renderChunk: compact },
     ],
   });
@@ -213,6 +214,25 @@ export const load = process.getBuiltinModule ?? createRequire(process.execPath);
 const ${variable} = load("${name}");
 export default ${variable};
 ${names.map((key) => `const ${key}_ = ${variable}.${key}; export { ${key}_ as ${key} };`).join("\n")}`;
+}
+
+/** Converts `dns-packet` and its dependency to one ES module, because Rollup reads no CommonJS. */
+async function commonJsPackage(path) {
+  if (!/[\\/]node_modules[\\/]dns-packet[\\/]/.test(path)) return null;
+  // An ES module has no `require`, so the package gets the global `Buffer`.
+  const setup = (plugin) => {
+    plugin.onResolve({ filter: /^buffer$/ }, () => ({ path: "buffer", namespace: "global" }));
+    plugin.onLoad({ filter: /^/, namespace: "global" }, () => ({ contents: "exports.Buffer = Buffer;" }));
+  };
+  const options = { bundle: true, format: "esm", write: false, metafile: true, absWorkingDir: dirname(path) };
+  const { outputFiles, metafile } = await build({
+    ...options,
+    entryPoints: [path],
+    plugins: [{ name: "buffer", setup }],
+  });
+  // The watched files decide which licenses are copied.
+  for (const input of Object.keys(metafile.inputs)) this.addWatchFile(resolve(dirname(path), input));
+  return outputFiles[0].text;
 }
 
 function withoutTypes(source, path) {
