@@ -130,6 +130,10 @@ export const LIMITS = {
   /** Open discovery links, incoming and outgoing. */
   discoveryLinksMax: 1_024,
   bootstrapMax: 64,
+  /** Addresses of other nodes that `mdns` remembers, for each secret. Further ones are ignored until one expires. */
+  mdnsAddressesMax: 256,
+  /** IPv4 addresses of this host on which `mdns` opens a socket. */
+  mdnsInterfacesMax: 32,
   /** Peers whose latest entry is cached as verified, for the other nodes in the same process. */
   provenEntriesMax: 4_096,
   /** Concurrent dials to peers that should learn of this node. */

@@ -69,6 +69,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
     names: names("node:net node:tls node:os node:dns/promises node:crypto"),
   },
   { path: /^src\/rendezvous\/(udp|real-host)\.ts$/, names: names("node:dgram node:os node:crypto") },
+  { path: /^src\/rendezvous\/mdns\//, names: names("dns-packet") },
   // Real files, and a lock between processes.
   { path: /^src\/storage\/file\/real-file-system\.ts$/, names: names("node:fs") },
   { path: /^src\/storage\/file\/data-directory\.ts$/, names: names("node:fs node:path") },

@@ -3,6 +3,7 @@ import "./clocks.ts";
 import "./commands.ts";
 import "./founders.ts";
 import "./founding.ts";
+import "./mdns.ts";
 import "./operators.ts";
 import "./partitions.ts";
 import "./reach.ts";

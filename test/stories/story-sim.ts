@@ -1,11 +1,13 @@
 import { ok } from "node:assert/strict";
 import { Director, type Sim, type SimNode } from "../../src/sim/simulate.ts";
 import type { SimulatedDns } from "../../src/sim/simulated-dns.ts";
+import type { Simulation } from "../../src/sim/simulation.ts";
 import { putBackup } from "../disks/backups.ts";
 import { RunViolation } from "../invariants/index.ts";
 
 /** Methods for the scenarios of `test/stories` alone. */
 export interface StorySim extends Sim {
+  readonly simulation: Simulation;
   /** Limits the bandwidth between two nodes, in each direction, until `heal`. */
   slow(one: SimNode, two: SimNode, bytesPerSecond: number): void;
   /** Drops all further data on the present connections of two nodes. Neither node is told. */
@@ -35,6 +37,7 @@ export function asStorySim(sim: Sim): StorySim {
   ok(sim instanceof Director);
   const { simulation } = sim;
   const methods: Omit<StorySim, keyof Sim> = {
+    simulation,
     dns: simulation.dns,
     slow(one, two, bytesPerSecond) {
       const addresses = new Set([one, two].map((node) => sim.nodeOf(node).address));

@@ -33,6 +33,7 @@ export const TOOLS: readonly Tool[] = [
     tests: "test/tools/terminal.tools.ts",
     find: () => debianProgram("bsdutils", ["bin", "script"], /util-linux (\S+)/),
   },
+  { name: "zeroconf", tests: "test/namespaces/mdns.tools.ts", find: findZeroconf },
   { name: "nft", tests: "test/namespaces/namespaces.tools.ts", find: findNamespaces },
 ];
 

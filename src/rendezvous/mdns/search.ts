@@ -1,0 +1,162 @@
+import { isIP } from "node:net";
+import type { FoundAddress, Rendezvous } from "../../discovery/index.ts";
+import { LIMITS, orAborted, Scope, type Timer, tryWithin } from "../../env/index.ts";
+import { type Address, formatAddress, type HostInterface, parseAddress } from "../../transport/index.ts";
+import type { SearchOptions } from "../types.ts";
+import { InterfaceSearch, MANY_NODES } from "./interface-search.ts";
+import { type Instance, ServiceRecords, TTL_SECONDS } from "./records.ts";
+import { nowMs } from "./responder.ts";
+
+/** In a large network a new node is reported after 1 to 2 s. Gossip has usually introduced it by then, so not all nodes dial it. */
+const REPORT_DELAY_MS = 1_000;
+const RESOLVE_TIMEOUT_MS = 5_000;
+const CLOSE_WAIT_MS = 500;
+
+interface Heard extends Instance {
+  heardMs: number;
+}
+
+/** The search under one key, on all interfaces. */
+export class MdnsSearch implements Rendezvous {
+  readonly #options: SearchOptions;
+  readonly #scope: Scope;
+  readonly #service: ServiceRecords;
+  /** By address, prefix and port. */
+  readonly #searches = new Map<string, InterfaceSearch>();
+  readonly #closing = new Set<Promise<void>>();
+  /** By id and address. Only expiry removes an entry, so no packet can displace one. */
+  readonly #heard = new Map<string, Heard>();
+  #interfaces: readonly HostInterface[] = [];
+  /** The addresses of the host name in `listen`, if it has one. */
+  #resolved: readonly Address[] = [];
+  #isResolving = false;
+  #reporting: Timer | undefined;
+  found: readonly FoundAddress[] = [];
+  isSettled = false;
+  problem: string | undefined;
+
+  constructor(options: SearchOptions) {
+    this.#options = options;
+    this.#scope = new Scope(options.env, options.onBug);
+    this.#service = new ServiceRecords(options.key);
+    this.refresh();
+  }
+
+  look(): void {
+    for (const search of this.#searches.values()) search.look();
+  }
+
+  refresh(): void {
+    if (this.#scope.isClosed) return;
+    const expiredMs = nowMs(this.#options.env) - TTL_SECONDS * 1_000;
+    const count = this.#heard.size;
+    for (const [key, { heardMs }] of this.#heard) if (heardMs <= expiredMs) this.#heard.delete(key);
+    const hasChanged = this.#followInterfaces();
+    if (this.#searches.size === 0) this.#resolveListen();
+    if (hasChanged || this.#heard.size < count || this.#searches.size === 0) this.#scope.after(0, () => this.#report());
+  }
+
+  async close(): Promise<void> {
+    for (const key of this.#searches.keys()) this.#end(key);
+    const closed = Promise.all([this.#scope.close(), ...this.#closing]);
+    await tryWithin(this.#options.env, { timeoutMs: CLOSE_WAIT_MS }, (signal) => orAborted(closed, signal));
+  }
+
+  /** A node uses the interfaces on which it listens, and a reader uses all. @returns whether they have changed */
+  #followInterfaces(): boolean {
+    const announcement = this.#options.announcement();
+    const listening = [...(announcement?.localAddresses ?? []), ...this.#resolved].map(parseAddress);
+    const before = [...this.#searches.keys()];
+    const wanted = new Set<string>();
+    this.#interfaces = this.#options.datagrams.interfaces();
+    for (const via of this.#interfaces) {
+      const address = listening.find((one) => one?.host === via.address);
+      const own = announcement && address && { id: announcement.id, ...address };
+      if ((announcement !== undefined && own === undefined) || wanted.size >= LIMITS.mdnsInterfacesMax) continue;
+      const key = `${via.address}/${via.prefixBits}:${own?.port}`;
+      wanted.add(key);
+      const search = this.#searches.get(key) ?? this.#newSearch(via, own);
+      this.#searches.set(key, search);
+      search.open();
+    }
+    for (const key of before) if (!wanted.has(key)) this.#end(key);
+    return before.length !== wanted.size || before.some((key) => !wanted.has(key));
+  }
+
+  #newSearch(via: HostInterface, own: Instance | undefined): InterfaceSearch {
+    return new InterfaceSearch({
+      ...this.#options,
+      via,
+      own,
+      service: this.#service,
+      foundCount: () => this.#heard.size,
+      onInstance: (instance) => {
+        if (instance.id !== own?.id) this.#onInstance(instance);
+      },
+      onChange: () => this.#report(),
+    });
+  }
+
+  #end(key: string): void {
+    const closing = this.#searches.get(key)?.close();
+    this.#searches.delete(key);
+    if (closing === undefined) return;
+    this.#closing.add(closing);
+    void closing.then(() => this.#closing.delete(closing));
+  }
+
+  #resolveListen(): void {
+    const { announcement, resolve } = this.#options;
+    const named = announcement()?.localAddresses.find((address) => isIP(parseAddress(address)?.host ?? "") === 0);
+    if (named === undefined || this.#isResolving) return;
+    this.#isResolving = true;
+    this.#scope.spawn(async (signal) => {
+      this.#resolved = await resolve(named, { signal, timeoutMs: RESOLVE_TIMEOUT_MS }).catch(() => []);
+      this.#isResolving = false;
+      if (this.#scope.isClosed) return;
+      this.#followInterfaces();
+      this.#report();
+    });
+  }
+
+  #onInstance(instance: Instance): void {
+    const { env } = this.#options;
+    const key = `${instance.id}@${formatAddress(instance.host, instance.port)}`;
+    const known = this.#heard.get(key);
+    if (known !== undefined) known.heardMs = nowMs(env);
+    if (known !== undefined || this.#heard.size >= LIMITS.mdnsAddressesMax || this.#isLocalDuplicate(instance)) return;
+    this.#heard.set(key, { ...instance, heardMs: nowMs(env) });
+    if (this.found.length < MANY_NODES) return this.#report();
+    this.#reporting ??= this.#scope.after(REPORT_DELAY_MS + env.random.below(REPORT_DELAY_MS), () => this.#report());
+  }
+
+  /** A node on this host responds on every interface, and one of its addresses is enough. */
+  #isLocalDuplicate({ id, host, port }: Instance): boolean {
+    const isLocal = (one: string): boolean => this.#interfaces.some(({ address }) => address === one);
+    return (
+      isLocal(host) && [...this.#heard.values()].some((one) => one.id === id && one.port === port && isLocal(one.host))
+    );
+  }
+
+  /** Updates the public fields together, so that the search never counts as settled while it withholds a node. */
+  #report(): void {
+    this.#reporting?.cancel();
+    this.#reporting = undefined;
+    const usable = [...this.#searches.values()].filter(({ failure }) => failure === undefined);
+    this.found = [...this.#heard.values()].map(({ id, host, port }) => ({ id, address: formatAddress(host, port) }));
+    this.isSettled = usable.length > 0 && usable.every(({ isSettled }) => isSettled);
+    this.problem =
+      usable.length > 0 || (this.#isResolving && this.problem === undefined) ? undefined : this.#whyUnusable();
+    this.#options.onChange();
+  }
+
+  #whyUnusable(): string {
+    const [first] = this.#searches.values();
+    if (first !== undefined)
+      return `no multicast socket can be opened on UDP port 5353 (${first.failure}): let this process share that port, or put addresses in \`bootstrap\``;
+    const listening = this.#options.announcement()?.localAddresses ?? [];
+    return listening.length === 0
+      ? "this host has no IPv4 interface: connect it to a network, or put addresses in `bootstrap`"
+      : `it listens on no IPv4 interface (${listening.slice(0, 3).join(", ")}): omit \`listen\`, or use \`0.0.0.0:0\``;
+  }
+}
