@@ -97,6 +97,10 @@ export const LIMITS = {
   nodeNameBytesMax: 128,
   addressesMax: 32,
   addressBytesMax: 280,
+  /** Nodes of one network that have a record in the DHT. The others are found through them. */
+  dhtSlots: 8,
+  /** Addresses in one such record. */
+  dhtAddressesMax: 8,
   entryGroupsMax: 256,
   entryStreamsMax: 256,
   entryServicesMax: 256,

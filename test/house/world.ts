@@ -26,7 +26,7 @@ const MODULES: Readonly<Record<string, ReadonlySet<string> | undefined>> = {
   "node:diagnostics_channel": undefined,
   "node:async_hooks": names("AsyncResource"),
   "node:crypto": names(
-    "createHash createHmac createPublicKey createPrivateKey sign verify timingSafeEqual hkdfSync KeyObject X509Certificate",
+    "createHash createHmac createPublicKey createPrivateKey sign verify createCipheriv createDecipheriv timingSafeEqual hkdfSync KeyObject X509Certificate",
   ),
   "node:net": names("isIP isIPv4 isIPv6"),
   "node:zlib": names("deflateRawSync inflateRawSync crc32 constants"),

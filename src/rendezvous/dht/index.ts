@@ -1,5 +1,15 @@
-import type { StartSearch } from "../types.ts";
+/**
+ * `bootstrap: "dht"`: a read-only client of the Mainline DHT (BEP 5, 43 and 44). See docs/internals/rendezvous.md.
+ *
+ * `bencode` and `messages` are the wire format, and `queries` adds timeouts and a rate limit. `routers` enters the DHT, and `lookup` finds the nodes
+ * around a target. `records` encrypts what a node publishes, and `slots` decides which records count and where to write. `client` reads and writes
+ * all slots, and `search` decides when.
+ */
+import type { SearchOptions } from "../types.ts";
+import { DhtSearch } from "./search.ts";
 
-export const startSearch: StartSearch = () => {
-  throw new Error("not implemented");
-};
+export type { DhtSearch, ListedRecord } from "./search.ts";
+
+export function startSearch(options: SearchOptions): DhtSearch {
+  return new DhtSearch(options);
+}

@@ -1,0 +1,118 @@
+import { assert, LIMITS } from "../../env/index.ts";
+import type { SearchOptions } from "../types.ts";
+import { type Holder, type LookupResult, Neighborhood } from "./lookup.ts";
+import type { Item } from "./messages.ts";
+import { Queries } from "./queries.ts";
+import { type DhtRecord, SlotKeys } from "./records.ts";
+import { type Entrance, enter } from "./routers.ts";
+import type { Entry, Slots } from "./slots.ts";
+
+/** `Rendezvous.close` must resolve within 700 ms. */
+const WITHDRAW_MS = 500;
+
+export interface SlotRead extends LookupResult {
+  readonly slot: number;
+  /** The authentic items that any node returned. */
+  readonly entries: ReadonlySet<Entry>;
+}
+
+export interface Read {
+  readonly slots: readonly SlotRead[];
+  /** Why the read is incomplete. Undefined if all lookups were complete. */
+  readonly problem: string | undefined;
+}
+
+/** Reads and writes the slots of one network, and keeps `Slots` up to date. */
+export class DhtClient {
+  readonly #options: SearchOptions;
+  readonly #slots: Slots;
+  readonly #queries: Queries;
+  readonly #places: readonly { readonly keys: SlotKeys; readonly neighborhood: Neighborhood }[];
+  /** Undefined at first and after an incomplete read. Only then are the routers asked. */
+  #entrance: Entrance | undefined;
+
+  constructor(options: SearchOptions, slots: Slots) {
+    this.#options = options;
+    this.#slots = slots;
+    this.#queries = new Queries(options.env, options.datagrams, options.onBug);
+    this.#places = Array.from({ length: LIMITS.dhtSlots }, (_, slot) => {
+      const keys = new SlotKeys(options.key, slot);
+      return { keys, neighborhood: new Neighborhood(keys.target) };
+    });
+  }
+
+  /** Looks up all slots. @param onEntry - called as soon as a new record arrives */
+  async read(signal: AbortSignal, onEntry: () => void): Promise<Read> {
+    const queries = this.#queries;
+    try {
+      await queries.open();
+    } catch (cause) {
+      return { slots: [], problem: `it cannot open a UDP socket (${String(cause)})` };
+    }
+    signal.throwIfAborted();
+    const entrance = this.#entrance ?? (await enter(this.#options, queries, signal));
+    signal.throwIfAborted();
+    const context = { queries, entrance, signal, clock: this.#options.env.clock };
+    const lookups = this.#places.map(async ({ keys, neighborhood }, slot): Promise<SlotRead> => {
+      const entries = new Set<Entry>();
+      const onItem = (item: Item): void => {
+        const known = this.#slots.find(slot, item);
+        if (known !== undefined) return void entries.add(known);
+        const record = keys.open(item);
+        if (record === undefined) return;
+        entries.add(this.#slots.add(slot, item, record));
+        onEntry();
+      };
+      const result = await neighborhood.lookUp({ ...context, onItem });
+      if (result.isComplete) this.#slots.prune(slot, entries);
+      return { ...result, slot, entries };
+    });
+    const slots = await Promise.all(lookups);
+    const isComplete = slots.every((slot) => slot.isComplete);
+    this.#entrance = isComplete ? entrance : undefined;
+    return { slots, problem: isComplete ? undefined : describeFailure(entrance, slots) };
+  }
+
+  /** Sends a record to the holders of a slot. Only a later read shows whether they stored it, because nodes also acknowledge writes that they ignore. */
+  write({ slot, holders }: SlotRead, record: DhtRecord): { readonly entry: Entry; readonly sent: Promise<unknown> } {
+    return this.#put(slot, this.#slots.nextSequence(slot), record, holders, ({ item }) => item?.sequence);
+  }
+
+  /** Ends all lookups, and replaces this node's entry with `record` on the holders that still have it. */
+  async withdraw(own: Entry, holders: readonly Holder[], record: DhtRecord): Promise<void> {
+    this.#queries.cancel();
+    const timer = this.#options.env.after(WITHDRAW_MS, () => this.#queries.cancel());
+    await this.#put(own.slot, own.sequence + 1, record, holders, () => own.sequence).sent;
+    timer.cancel();
+  }
+
+  close(): Promise<void> {
+    return this.#queries.close();
+  }
+
+  #put(
+    slot: number,
+    sequence: number,
+    record: DhtRecord,
+    holders: readonly Holder[],
+    expectedAt: (holder: Holder) => number | undefined,
+  ): { readonly entry: Entry; readonly sent: Promise<unknown> } {
+    const keys = this.#places[slot]?.keys;
+    assert(keys !== undefined, "the slot exists");
+    const item = keys.seal(record, sequence, this.#options.env.random);
+    const puts = holders.map((to) =>
+      this.#queries.ask(to, { method: "put", item, token: to.token, expected: expectedAt(to) }),
+    );
+    return { entry: this.#slots.add(slot, item, record), sent: Promise.all(puts) };
+  }
+}
+
+function describeFailure({ routerCount, answerCount }: Entrance, slots: readonly SlotRead[]): string {
+  const fix = "check that this host can send and receive UDP, or add the address of a node to `bootstrap`";
+  if (answerCount > 0 || slots.some(({ holders }) => holders.length > 0)) {
+    const count = slots.filter(({ isComplete }) => !isComplete).length;
+    return `too few DHT nodes answer for ${count} of ${slots.length} slots: ${fix}`;
+  }
+  if (routerCount === 0) return "no DHT router resolves to a usable IPv4 address: check DNS and the routers' names";
+  return `no DHT router answers (tried ${routerCount}): ${fix}`;
+}

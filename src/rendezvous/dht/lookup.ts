@@ -1,0 +1,173 @@
+import type { Clock } from "../../env/index.ts";
+import { addressOf, type Contact, distanceOf, rangeOf } from "./contacts.ts";
+import type { Item } from "./messages.ts";
+import type { Outcome, Queries } from "./queries.ts";
+import { type Entrance, usableContacts } from "./routers.ts";
+
+/** An item is stored on this many nodes, the closest to its target. It is also the number of queries that a lookup has in flight. */
+const CLOSEST = 8;
+const QUERIES_MAX = 128;
+const DURATION_MAX_MS = 30_000;
+/** Even in a healthy public DHT about half of all contacts are dead. With this many among the closest nodes, two thirds are. */
+const UNRESPONSIVE_MAX = 2 * CLOSEST;
+/** After a complete lookup, the nodes that timed out are skipped for this long. */
+const SKIP_MS = 5 * 60_000;
+
+/** A node that has answered, and that stores items. */
+export interface Holder extends Contact {
+  readonly token: Uint8Array;
+  readonly item: Item | undefined;
+}
+
+export interface LookupResult {
+  /** The closest nodes that answered, at most 8. */
+  readonly holders: readonly Holder[];
+  /** The number of copies that make a majority of the nodes which should hold the item. */
+  readonly quorum: number;
+  /** Enough of the closest nodes answered, so a missing item does not exist. */
+  readonly isComplete: boolean;
+}
+
+export interface LookupContext {
+  readonly queries: Queries;
+  readonly clock: Clock;
+  readonly entrance: Entrance;
+  readonly signal: AbortSignal;
+  /** Called with the item of every reply, even from a node that is not among the closest. */
+  onItem(item: Item): void;
+}
+
+interface Candidate {
+  contact: Contact;
+  distance: string;
+  /** `useless`: it answered but stores no items, or shares its public host with a holder. */
+  state: "new" | "asked" | "timeout" | "useless" | Holder;
+  /** The number of replies that named it. */
+  mentions: number;
+}
+
+/** The nodes around one target. Each lookup starts at the closest nodes of the previous one, so it usually takes 8 queries. */
+export class Neighborhood {
+  readonly #target: Uint8Array;
+  #closest: readonly Contact[] = [];
+  #wasComplete = false;
+  /** Until when each address is skipped. Holds only candidates of the last lookup. */
+  #skipped: ReadonlyMap<string, number> = new Map();
+
+  constructor(target: Uint8Array) {
+    this.#target = target;
+  }
+
+  async lookUp(context: LookupContext): Promise<LookupResult> {
+    const nowMs = context.clock.monotonicUs() / 1_000;
+    const skipped = new Map([...this.#skipped].filter(([, untilMs]) => untilMs > nowMs));
+    const lookup = new Lookup(this.#target, context, skipped);
+    const isWarm = this.#wasComplete && this.#closest.length === CLOSEST;
+    const result = await lookup.run([...this.#closest, ...(isWarm ? [] : context.entrance.contacts)]);
+    if (result.holders.length > 0) this.#closest = result.holders;
+    this.#wasComplete = result.isComplete;
+    const timedOut = result.isComplete ? lookup.timedOut() : [];
+    this.#skipped = new Map(timedOut.map((address) => [address, skipped.get(address) ?? nowMs + SKIP_MS]));
+    return result;
+  }
+}
+
+/** One iterative lookup (BEP 5): it queries the closest known nodes until they have all answered. */
+class Lookup {
+  readonly #target: Uint8Array;
+  readonly #context: LookupContext;
+  readonly #skipped: ReadonlyMap<string, unknown>;
+  /** By address. Bounded by the limits on queries and on contacts per reply. */
+  readonly #candidates = new Map<string, Candidate>();
+
+  constructor(target: Uint8Array, context: LookupContext, skipped: ReadonlyMap<string, unknown>) {
+    this.#target = target;
+    this.#context = context;
+    this.#skipped = skipped;
+  }
+
+  async run(start: readonly Contact[]): Promise<LookupResult> {
+    const { clock, signal } = this.#context;
+    const endUs = clock.monotonicUs() + DURATION_MAX_MS * 1_000;
+    const inFlight = new Map<Candidate, Promise<readonly [Candidate, Outcome]>>();
+    let queriesLeft = QUERIES_MAX;
+    for (const contact of start) this.#add(contact);
+    for (;;) {
+      const closest = this.#sorted().filter(({ state }) => state !== "timeout" && state !== "useless");
+      const open = closest.slice(0, CLOSEST).filter(({ state }) => typeof state === "string");
+      if (open.length === 0) return this.#result(true);
+      for (const candidate of open) {
+        const mayAsk = inFlight.size < CLOSEST && queriesLeft > 0 && clock.monotonicUs() < endUs;
+        if (candidate.state !== "new" || !mayAsk) continue;
+        queriesLeft--;
+        inFlight.set(candidate, this.#ask(candidate));
+      }
+      if (inFlight.size === 0) return this.#result(false);
+      const [candidate, outcome] = await Promise.race(inFlight.values());
+      signal.throwIfAborted();
+      inFlight.delete(candidate);
+      this.#record(candidate, outcome);
+    }
+  }
+
+  timedOut(): readonly string[] {
+    return [...this.#candidates].filter(([, { state }]) => state === "timeout").map(([address]) => address);
+  }
+
+  async #ask(candidate: Candidate): Promise<readonly [Candidate, Outcome]> {
+    candidate.state = "asked";
+    return [candidate, await this.#context.queries.ask(candidate.contact, { method: "get", target: this.#target })];
+  }
+
+  /** The closest claimed id counts until the node answers, so a false id cannot hide a node. */
+  #add(contact: Contact): Candidate {
+    const address = addressOf(contact);
+    const distance = distanceOf(contact.id, this.#target);
+    const state = this.#skipped.has(address) ? "timeout" : "new";
+    const candidate = this.#candidates.get(address) ?? { contact, distance, state, mentions: 0 };
+    if (candidate.state === "new" && distance < candidate.distance) Object.assign(candidate, { contact, distance });
+    this.#candidates.set(address, candidate);
+    return candidate;
+  }
+
+  #record(candidate: Candidate, outcome: Outcome): void {
+    if (typeof outcome === "string") {
+      candidate.state = outcome === "timeout" ? "timeout" : "useless";
+      return;
+    }
+    const { host, port } = candidate.contact;
+    const { id, token, item } = outcome;
+    const isRepeated =
+      rangeOf(candidate.contact) === "public" &&
+      [...this.#candidates.values()].some(({ state }) => typeof state !== "string" && state.host === host);
+    candidate.state = token === undefined || isRepeated ? "useless" : { host, port, id, token, item };
+    candidate.distance = distanceOf(id, this.#target);
+    const named = usableContacts(outcome, this.#context.entrance.ranges).map((contact) => this.#add(contact));
+    for (const one of new Set(named)) one.mentions++;
+    if (item !== undefined) this.#context.onItem(item);
+  }
+
+  #sorted(): readonly Candidate[] {
+    return [...this.#candidates.values()].sort((a, b) =>
+      a.distance < b.distance ? -1 : Number(a.distance > b.distance),
+    );
+  }
+
+  /** With fewer than 8 holders the lookup has tried every node that it knows, and needs answers from a majority of them. */
+  #result(hasConverged: boolean): LookupResult {
+    const holders: Holder[] = [];
+    const timeouts: Candidate[] = [];
+    for (const candidate of this.#sorted()) {
+      if (holders.length === CLOSEST) break;
+      if (typeof candidate.state !== "string") holders.push(candidate.state);
+      else if (candidate.state === "timeout") timeouts.push(candidate);
+    }
+    // A single node can invent any number of contacts, so only those count that two replies have named.
+    const isEnough =
+      holders.length === CLOSEST
+        ? timeouts.filter(({ mentions }) => mentions > 1).length < UNRESPONSIVE_MAX
+        : !this.#context.entrance.isPublic && holders.length > timeouts.length;
+    const quorum = Math.floor(Math.min(CLOSEST, holders.length + timeouts.length) / 2) + 1;
+    return { holders, quorum, isComplete: hasConverged && isEnough };
+  }
+}

@@ -1,0 +1,228 @@
+import type { FoundAddress, Rendezvous } from "../../discovery/index.ts";
+import { backoffMs, Scope, type Timer } from "../../env/index.ts";
+import type { Announcement, SearchOptions } from "../types.ts";
+import { DhtClient, type Read, type SlotRead } from "./client.ts";
+import type { Holder } from "./lookup.ts";
+import { type DhtRecord, fittingAddresses } from "./records.ts";
+import { type Entry, isSameItem, Slots } from "./slots.ts";
+
+/** The time from a write to the read that checks it. A concurrent write of another node has arrived by then. */
+const READ_BACK_MS = 5_000;
+const RENEW_MS = 3 * 60_000;
+/**
+ * The least time between two reads: a twelfth of the time since the records last changed, within these bounds. Reading less often delays no node
+ * that can dial this one, and no other node forms a group meanwhile, because it sees this node's record.
+ */
+const READ_MS = { min: 5_000, max: 60_000, quietShare: 12 };
+const RETRY_MS = { firstMs: 2_000, maxMs: 60_000 };
+const LOST_WRITES_MAX = 3;
+const FOUND_PEERS_MAX = 16;
+
+/** This node's last write. */
+interface Claim {
+  readonly entry: Entry;
+  /** Their tokens let `close` write without a lookup. */
+  holders: readonly Holder[];
+  /** No read has checked it yet. */
+  isNew: boolean;
+}
+
+/** A record as `mosaik dht` lists it. */
+export interface ListedRecord extends Pick<DhtRecord, "peer" | "addresses"> {
+  readonly slot: number;
+  readonly ageMs: number;
+}
+
+/**
+ * Runs rounds, one at a time: read all slots, then write this node's record if that is due.
+ *
+ * A node settles only if a complete read that started after its write shows its own record and no other. Of two nodes, the one that wrote later
+ * therefore sees the other.
+ */
+export class DhtSearch implements Rendezvous {
+  found: readonly FoundAddress[] = [];
+  problem: string | undefined;
+  readonly #options: SearchOptions;
+  readonly #scope: Scope;
+  readonly #slots: Slots;
+  readonly #client: DhtClient;
+  #claim: Claim | undefined;
+  /** The last read was complete. If this node announces itself, that read also showed its record and no other. */
+  #isConfirmed = false;
+  #hasRead = false;
+  #failedReads = 0;
+  /** Writes in a row that the DHT did not keep, although no other node took the slot. */
+  #lostWrites = 0;
+  /** The next round. Undefined during a round. */
+  #next: { readonly atMs: number; readonly timer: Timer } | undefined;
+  /** Neither `look` nor `refresh` starts a round before this time. */
+  #earliestMs = 0;
+  #readMs = 0;
+  #changedMs: number;
+  #reported = "";
+  #closing: Promise<void> | undefined;
+
+  constructor(options: SearchOptions) {
+    this.#options = options;
+    this.#scope = new Scope(options.env, options.onBug);
+    this.#slots = new Slots(options.env);
+    this.#client = new DhtClient(options, this.#slots);
+    this.#changedMs = this.#nowMs();
+    this.#plan(this.#nowMs());
+  }
+
+  get isSettled(): boolean {
+    if (!this.#isConfirmed) return false;
+    if (this.#options.announcement() === undefined) return true;
+    // The record of a suspended process expires before its next round.
+    return this.#claim !== undefined && this.#slots.isFresh(this.#claim.entry) && this.#isAlone();
+  }
+
+  get records(): readonly ListedRecord[] {
+    return this.#others().map((entry) => {
+      const { peer, addresses } = entry.record;
+      return { slot: entry.slot, peer, addresses, ageMs: Math.round(this.#slots.ageMs(entry)) };
+    });
+  }
+
+  look(): void {
+    const quietMs = (this.#readMs - this.#changedMs) / READ_MS.quietShare;
+    this.#advance(this.#readMs + Math.min(READ_MS.max, Math.max(READ_MS.min, quietMs)));
+  }
+
+  refresh(): void {
+    const self = this.#options.announcement();
+    if (self !== undefined && this.#claim !== undefined && this.#isOutdated(this.#claim.entry, self)) this.#advance(0);
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    const ended = this.#scope.close();
+    if (this.#claim !== undefined) {
+      const { entry, holders } = this.#claim;
+      const record = this.#recordOf({ id: entry.record.peer, addresses: [], isRelay: false });
+      await this.#client.withdraw(entry, holders, { ...record, isWithdrawn: true });
+    }
+    await Promise.all([this.#client.close(), ended]);
+  }
+
+  #plan(atMs: number): void {
+    this.#next?.timer.cancel();
+    const timer = this.#scope.after(Math.max(0, atMs - this.#nowMs()), () => {
+      this.#next = undefined;
+      this.#scope.spawn((signal) => this.#round(signal));
+    });
+    this.#next = { atMs, timer };
+  }
+
+  #advance(wantedMs: number): void {
+    const atMs = Math.max(wantedMs, this.#earliestMs);
+    if (this.#next !== undefined && atMs < this.#next.atMs) this.#plan(atMs);
+  }
+
+  async #round(signal: AbortSignal): Promise<void> {
+    this.#readMs = this.#nowMs();
+    const read = await this.#client.read(signal, () => this.#report());
+    signal.throwIfAborted();
+    const self = this.#options.announcement();
+    const held = this.#checkClaim(read);
+    this.#isConfirmed = read.problem === undefined && (self === undefined || (held !== undefined && this.#isAlone()));
+    this.#hasRead ||= read.problem === undefined;
+    this.#failedReads = read.problem === undefined ? 0 : this.#failedReads + 1;
+    const sent = self === undefined ? undefined : this.#announce(self, read, held);
+    this.problem = this.#problemOf(read);
+    this.#report();
+    await sent;
+
+    const failures = Math.max(this.#failedReads, this.#lostWrites);
+    const retryMs = failures === 0 ? 0 : backoffMs(failures, RETRY_MS, this.#options.env.random);
+    const waitMs = Math.max(retryMs, sent === undefined ? 0 : READ_BACK_MS);
+    const ageMs = this.#claim === undefined ? 0 : this.#slots.ageMs(this.#claim.entry);
+    this.#earliestMs = Math.max(this.#nowMs() + waitMs, waitMs > 0 ? 0 : this.#readMs + READ_MS.min);
+    this.#plan(waitMs > 0 ? this.#earliestMs : this.#nowMs() + Math.max(READ_MS.min, RENEW_MS - ageMs));
+  }
+
+  /** Returns the read of this node's slot, if the node still holds it. */
+  #checkClaim(read: Read): SlotRead | undefined {
+    const claim = this.#claim;
+    const own = read.slots.find(({ slot, isComplete }) => isComplete && slot === claim?.entry.slot);
+    if (claim === undefined || own === undefined) return undefined;
+    const { entry } = claim;
+    const isTaken = [...own.entries].some((other) => other.sequence >= entry.sequence && !isSameItem(other, entry));
+    const isStored = own.holders.filter(({ item }) => isSameItem(entry, item)).length >= own.quorum;
+    if (claim.isNew) this.#lostWrites = isStored || isTaken ? 0 : this.#lostWrites + 1;
+    claim.isNew = false;
+    claim.holders = own.holders;
+    // A replay can bring back a newer record from a previous process with this id, which would hide the current one from readers.
+    const isNewest = isSameItem(entry, this.#slots.newest().get(entry.record.peer));
+    return isStored && isNewest && !isTaken ? own : undefined;
+  }
+
+  /** Renews the record or takes a slot. @returns undefined if nothing was written */
+  #announce(self: Announcement, read: Read, held: SlotRead | undefined): Promise<unknown> | undefined {
+    const previous = this.#claim?.entry;
+    if (held !== undefined && previous !== undefined && !this.#isOutdated(previous, self)) return undefined;
+    const usable = read.slots.filter(({ isComplete }) => isComplete).map(({ slot }) => slot);
+    // The holders of a slot may drop writes, so another slot is tried first.
+    const untried = usable.filter((slot) => this.#lostWrites === 0 || slot !== previous?.slot);
+    const slot = held?.slot ?? this.#slots.choose(self, untried) ?? this.#slots.choose(self, usable);
+    const place = read.slots.find((one) => one.slot === slot);
+    if (place === undefined) {
+      if (read.problem === undefined) [this.#claim, this.#lostWrites] = [undefined, 0];
+      return undefined;
+    }
+    const { entry, sent } = this.#client.write(place, this.#recordOf(self));
+    this.#claim = { entry, holders: place.holders, isNew: true };
+    return sent;
+  }
+
+  #recordOf({ id, addresses, isRelay }: Omit<Announcement, "localAddresses">): DhtRecord {
+    const wallMs = Math.max(0, this.#options.env.clock.wallMs());
+    const version = Math.max(wallMs, (this.#slots.newest().get(id)?.record.version ?? 0) + 1);
+    return { peer: id, version, wallMs, isRelay, isWithdrawn: false, addresses: fittingAddresses(addresses) };
+  }
+
+  #isOutdated(entry: Entry, self: Announcement): boolean {
+    const hasMoved = entry.record.addresses.join() !== fittingAddresses(self.addresses).join();
+    return hasMoved || this.#slots.ageMs(entry) >= RENEW_MS;
+  }
+
+  /** One incomplete read after a complete one is normal in the public DHT. */
+  #problemOf(read: Read): string | undefined {
+    if (this.#failedReads > (this.#hasRead ? 1 : 0)) return read.problem;
+    if (this.#lostWrites < LOST_WRITES_MAX) return undefined;
+    return "the DHT answers, but does not store this node's record: use a DHT whose nodes support BEP 44";
+  }
+
+  #others(): readonly Entry[] {
+    const id = this.#options.announcement()?.id;
+    return this.#slots.announced().filter(({ record }) => record.peer !== id);
+  }
+
+  #isAlone(): boolean {
+    return !this.#others().some((entry) => this.#slots.isFresh(entry));
+  }
+
+  #report(): void {
+    const found = this.#others()
+      .filter((entry) => this.#slots.isWorthDialing(entry))
+      .sort((a, b) => this.#slots.ageMs(a) - this.#slots.ageMs(b))
+      .slice(0, FOUND_PEERS_MAX)
+      .flatMap(({ record }) => record.addresses.map((address) => ({ id: record.peer, address })));
+    const addresses = found.map(({ id, address }) => `${id}@${address}`).sort();
+    const state = [this.isSettled, this.problem, ...addresses].join();
+    if (state === this.#reported) return;
+    this.#reported = state;
+    this.#changedMs = this.#nowMs();
+    this.found = found;
+    this.#options.onChange();
+  }
+
+  #nowMs(): number {
+    return this.#options.env.clock.monotonicUs() / 1_000;
+  }
+}

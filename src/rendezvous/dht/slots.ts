@@ -1,0 +1,101 @@
+import { type Env, LIMITS } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Announcement } from "../types.ts";
+import type { Item } from "./messages.ts";
+import type { DhtRecord } from "./records.ts";
+
+/** Records are renewed every 3 minutes, so clocks may differ by 6 minutes before a live record looks expired. */
+const EXPIRY_MS = 10 * 60_000;
+/** A record that looks expired is still dialed for this long after it was first read, in case its writer's clock is far behind. */
+const TRIAL_MS = 60_000;
+/** A slot has several values after a collision or a replay. Those with the highest sequence numbers are kept. */
+const ENTRIES_PER_SLOT_MAX = 4;
+
+/** An authentic item that this node has read or written. */
+export interface Entry extends Item {
+  readonly slot: number;
+  readonly record: DhtRecord;
+  /** When this node first saw it, by its monotonic clock. */
+  readonly seenMs: number;
+}
+
+export function isSameItem(a: Item, b: Item | undefined): boolean {
+  return a.sequence === b?.sequence && Buffer.compare(a.value, b.value) === 0;
+}
+
+/** What this node knows about the slots, and which one it may take. It does no I/O. */
+export class Slots {
+  readonly #env: Env;
+  /** By slot, with the highest sequence number first. */
+  readonly #entries: (readonly Entry[])[] = Array.from({ length: LIMITS.dhtSlots }, () => []);
+
+  constructor(env: Env) {
+    this.#env = env;
+  }
+
+  find(slot: number, item: Item): Entry | undefined {
+    return this.#entries[slot]?.find((entry) => isSameItem(entry, item));
+  }
+
+  add(slot: number, { sequence, value }: Item, record: DhtRecord): Entry {
+    const entry = { slot, sequence, value, record, seenMs: this.#env.clock.monotonicUs() / 1_000 };
+    const entries = [...(this.#entries[slot] ?? []), entry].sort((a, b) => b.sequence - a.sequence);
+    this.#entries[slot] = entries.slice(0, ENTRIES_PER_SLOT_MAX);
+    return entry;
+  }
+
+  /** Forgets the entries that a complete lookup shows to be overwritten. One that is merely missing stays, because the DHT may have lost it. */
+  prune(slot: number, returned: ReadonlySet<Entry>): void {
+    const highest = Math.max(0, ...[...returned].map(({ sequence }) => sequence));
+    const entries = this.#entries[slot] ?? [];
+    this.#entries[slot] = entries.filter((entry) => returned.has(entry) || entry.sequence >= highest);
+  }
+
+  /** Two nodes that take a slot together choose the same number, so DHT nodes keep the first write, even without compare-and-swap. */
+  nextSequence(slot: number): number {
+    return (this.#entries[slot]?.[0]?.sequence ?? 0) + 1;
+  }
+
+  /** The newest entry of each peer, which may be a withdrawal. */
+  newest(): ReadonlyMap<PeerId, Entry> {
+    const entries = this.#entries.flat().sort((a, b) => a.record.version - b.record.version);
+    return new Map(entries.map((entry) => [entry.record.peer, entry]));
+  }
+
+  /** The newest entry of each peer that has not closed, by slot. */
+  announced(): readonly Entry[] {
+    return [...this.newest().values()].filter(({ record }) => !record.isWithdrawn).sort((a, b) => a.slot - b.slot);
+  }
+
+  /** At least the time since this node first saw the entry, so a record from the future expires too. */
+  ageMs(entry: Entry): number {
+    return Math.max(this.#env.clock.wallMs() - entry.record.wallMs, this.#knownForMs(entry));
+  }
+
+  isFresh(entry: Entry): boolean {
+    return this.ageMs(entry) < EXPIRY_MS;
+  }
+
+  isWorthDialing(entry: Entry): boolean {
+    return this.isFresh(entry) || this.#knownForMs(entry) < TRIAL_MS;
+  }
+
+  /**
+   * Chooses where to write: the slot of this node's previous record, else a random free one. If there is none, a relay displaces a node that is
+   * not a relay, so that unreachable nodes cannot fill all slots.
+   */
+  choose({ id, isRelay }: Pick<Announcement, "id" | "isRelay">, candidates: readonly number[]): number | undefined {
+    const others = this.announced().filter((entry) => entry.record.peer !== id && this.isFresh(entry));
+    const without = (entries: readonly Entry[]): readonly number[] =>
+      candidates.filter((slot) => !entries.some((entry) => entry.slot === slot));
+    const free = without(others);
+    const previous = this.newest().get(id)?.slot;
+    if (previous !== undefined && free.includes(previous)) return previous;
+    const choices = free.length === 0 && isRelay ? without(others.filter(({ record }) => record.isRelay)) : free;
+    return choices.length === 0 ? undefined : choices[this.#env.random.below(choices.length)];
+  }
+
+  #knownForMs({ seenMs }: Entry): number {
+    return this.#env.clock.monotonicUs() / 1_000 - seenMs;
+  }
+}
