@@ -3,7 +3,7 @@ import { suite } from "node:test";
 import type { PeerId } from "../../src/identity/index.ts";
 import { parseAddress } from "../../src/transport/address.ts";
 import { type Circuit, DialError, type Splice, type Transport } from "../../src/transport/types.ts";
-import { type Check, checkOn, connectionConformance, isDialError } from "./conformance.ts";
+import { type Check, checkOn, isDialError } from "./conformance.ts";
 import {
   never,
   newIdentity,
@@ -18,7 +18,6 @@ import {
 /** Tests that the circuits of every transport must pass. */
 export function circuitConformance(name: string, makeBench: () => TransportBench): void {
   const check = checkOn(makeBench);
-  connectionConformance(`${name}, through a relay`, () => throughRelay(makeBench()));
   suite(`${name}: circuits`, () => {
     handshakeTests(check);
     tokenTests(check);
@@ -27,7 +26,7 @@ export function circuitConformance(name: string, makeBench: () => TransportBench
 }
 
 /** Returns a bench in which every dial goes through one relay. */
-function throughRelay(bench: TransportBench): TransportBench {
+export function throughRelay(bench: TransportBench): TransportBench {
   const transports = new Map<PeerId, Transport>();
   let starting: Promise<TransportNode> | undefined;
   return {

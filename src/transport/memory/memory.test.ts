@@ -1,82 +1,44 @@
 import { strict as assert } from "node:assert";
 import { createHash } from "node:crypto";
 import { suite, test } from "node:test";
-import { circuitConformance } from "../../../test/transport/circuit-conformance.ts";
+import { choppy, type MemoryBench, memoryBench } from "../../../test/transport/benches.ts";
+import {
+  assertCarries,
+  circuitAt,
+  circuitConformance,
+  openCircuit,
+  startTrio,
+} from "../../../test/transport/circuit-conformance.ts";
 import { transportConformance } from "../../../test/transport/conformance.ts";
 import {
   connect,
   never,
   newIdentity,
   PROTOCOL,
+  passTime,
   Reader,
   sequence,
   sizesUpTo,
-  type TransportBench,
   TransportNode,
   Writer,
 } from "../../../test/transport/conformance-kit.ts";
-import { type Env, type Random, realEnv, VirtualWorld } from "../../env/index.ts";
-import { DialError, type DialFailure, type Transport } from "../types.ts";
-import { MemoryNetwork } from "./network.ts";
+import { LIMITS, realEnv, VirtualWorld } from "../../env/index.ts";
+import { DialError, type DialFailure } from "../types.ts";
 import type { NetworkConditions } from "./network-conditions.ts";
 
-transportConformance("memory, real time", () => bench(realEnv(), (story) => story()));
+transportConformance("memory, real time", () => memoryBench(realEnv(), (story) => story()));
 transportConformance("memory, virtual time", () => {
   const world = new VirtualWorld({ seed: 1 });
-  return bench(world.env("all"), (story) => world.run(story));
+  return memoryBench(world.env("all"), (story) => world.run(story));
 });
 transportConformance("memory, virtual time, slow and choppy", () => {
   const world = new VirtualWorld({ seed: 2 });
-  return bench(world.env("all"), (story) => world.run(story), choppy(world.random.fork("wire")));
+  return memoryBench(world.env("all"), (story) => world.run(story), choppy(world.random.fork("wire")));
 });
 circuitConformance("memory, slow and choppy", () => {
   const world = new VirtualWorld({ seed: 3 });
-  return bench(world.env("all"), (story) => world.run(story), choppy(world.random.fork("wire")));
+  return memoryBench(world.env("all"), (story) => world.run(story), choppy(world.random.fork("wire")));
 });
-
-/** A network that delays bytes by up to 3 ms and cuts them anywhere. */
-function choppy(random: Random): NetworkConditions {
-  return {
-    delayUs: () => random.below(3_000),
-    cutAt: (_from, _to, length) => (random.below(4) === 0 ? 1 + random.below(length) : length),
-  };
-}
-
-interface MemoryBench extends TransportBench {
-  readonly network: MemoryNetwork;
-}
-
-function bench(
-  env: Env,
-  run: (story: () => Promise<void>) => Promise<void>,
-  conditions: NetworkConditions = {},
-  envOf: (address: string) => Env = () => env,
-): MemoryBench {
-  const transports: Transport[] = [];
-  const network = new MemoryNetwork({
-    conditions: {
-      ...conditions,
-      isBlocked: (from, to) => to === "mute:1" || conditions.isBlocked?.(from, to) === true,
-    },
-  });
-  return {
-    env,
-    network,
-    make(identity, address = `node:${transports.length + 1}`) {
-      const transport = network.transport({ env: envOf(address), identity, address });
-      transports.push(transport);
-      return transport;
-    },
-    nobody: async () => "nobody:1",
-    mute: async () => "mute:1",
-    run: (story) =>
-      run(async () => {
-        await story();
-        await Promise.all(transports.map((transport) => transport.close()));
-      }),
-    close: async () => assert.equal(network.connectionCount, 0, "nothing is left"),
-  };
-}
 
 /** A world in virtual time. Each node has its own environment, named by its address. The test can block the network. */
 function faults(title: string, story: (world: FaultWorld) => Promise<void>): void {
@@ -89,7 +51,7 @@ function faults(title: string, story: (world: FaultWorld) => Promise<void>): voi
       bytesPerSecond: () => wire.bytesPerSecond,
     };
     const run = (inner: () => Promise<void>): Promise<void> => world.run(inner);
-    const nodes = bench(world.env("sim"), run, conditions, (address) => world.env(address));
+    const nodes = memoryBench(world.env("sim"), run, conditions, (address) => world.env(address));
     const sleep = (delayMs: number): Promise<void> =>
       new Promise((resolve) => void world.env("sim").after(delayMs, resolve));
     await nodes.run(() => story({ ...nodes, world, wire, sleep }));
@@ -104,6 +66,66 @@ interface FaultWorld extends MemoryBench {
 
 const isDialError = (failure: DialFailure) => (error: unknown) =>
   error instanceof DialError && error.failure === failure;
+
+suite("memory: faults of a relay", () => {
+  faults("a partition or a pause of the relay holds bytes back, and its crash breaks the circuit", async (bench) => {
+    const trio = await startTrio(bench);
+    const { here, there } = await openCircuit(trio);
+    const relay = bench.world.node(trio.relay.address);
+    bench.wire.isCut = true;
+    here.connection.write(Buffer.from("held"));
+    await bench.sleep(1_000);
+    relay.pause();
+    bench.wire.isCut = false;
+    bench.network.wake();
+    await bench.sleep(1_000);
+    assert.equal(there.text, "");
+    relay.resume();
+    await there.until(() => there.text === "held");
+    bench.network.crash(trio.relay.address);
+    await Promise.all([here.over(), there.over()]);
+  });
+
+  faults("a token expires after 5 s, and the side that came in time is closed", async (bench) => {
+    const trio = await startTrio(bench);
+    const [inTime, late] = [trio.relay.transport.splice(), trio.relay.transport.splice()];
+    await bench.sleep(LIMITS.relayTokenMs - 10);
+    const open = await openCircuit(trio, inTime);
+    const { a, b, relay } = trio;
+    const dialing = a.transport.dialCircuit(b.identity.peerId, circuitAt(relay, late.tokens[0]), PROTOCOL, {
+      signal: never(),
+    });
+    await Promise.all([assert.rejects(dialing, /connection closed/), late.closed]);
+    await assert.rejects(openCircuit(trio, late), isDialError("handshake-failed"));
+    await assertCarries(open);
+  });
+
+  faults("a circuit lasts while bytes flow one way, and is closed when both ends have vanished", async (bench) => {
+    const trio = await startTrio(bench);
+    const { splice, here, there } = await openCircuit(trio);
+    there.connection.end();
+    for (let i = 1; i <= 6; i++) {
+      await bench.sleep(LIMITS.circuitIdleMs / 2);
+      here.connection.write(Uint8Array.of(i));
+      await there.until(() => there.length === i);
+    }
+    for (const { address } of [trio.a, trio.b]) bench.network.crash(address, { silent: true });
+    const beforeUs = bench.world.nowUs;
+    await splice.closed;
+    assert(bench.world.nowUs - beforeUs <= 2 * LIMITS.circuitIdleMs * 1000);
+  });
+
+  faults("unfinished handshakes through one relay are limited like those from one address", async (bench) => {
+    const { relay, a, b } = await startTrio(bench);
+    for (let i = 0; i <= LIMITS.handshakesPerAddressMax; i++) {
+      b.transport.acceptCircuit(a.identity.peerId, circuitAt(relay, relay.transport.splice().tokens[0]));
+    }
+    assert.equal(b.transport.counters.overLimit, 1);
+    await passTime(a, b, 1);
+    await bench.sleep(LIMITS.handshakeTimeoutMs + 10);
+    await assertCarries(await openCircuit({ relay, a, b }));
+  });
+});
 
 suite("memory: faults", () => {
   faults("a partition holds bytes back, and they come in order after the heal", async (bench) => {
@@ -271,7 +293,9 @@ suite("memory: determinism", () => {
     const digest = createHash("sha256");
     const world = new VirtualWorld({ seed, onEvent: (timeUs, node) => digest.update(`${timeUs} ${node}\n`) });
     const run = (story: () => Promise<void>): Promise<void> => world.run(story);
-    const nodes = bench(world.env("sim"), run, choppy(world.random.fork("wire")), (address) => world.env(address));
+    const nodes = memoryBench(world.env("sim"), run, choppy(world.random.fork("wire")), (address) =>
+      world.env(address),
+    );
     const identities = [1, 2].map(() => newIdentity());
     await nodes.run(async () => {
       const [a, b] = identities.map((identity, i) => new TransportNode(nodes, `node:${i + 1}`, identity)) as [
