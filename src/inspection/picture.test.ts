@@ -80,6 +80,13 @@ test("a lost voter is one problem, whichever node reports it, with its name, add
   deepEqual([name, address, hasAnswered, heardMs], ["cyd", "cyd:7000", false, NOW_MS - 9_000]);
 });
 
+test("a frozen voter has been unreachable for at least as long as its problem, though followers notice it later", () => {
+  const here = ["ada", "bob"].map((name) =>
+    report(name, [orders(["cyd"])], [lost("cyd", { sinceMs: NOW_MS - 17_000 })]),
+  );
+  equal(pictureOf(survey(here, ["cyd"])).nodes[2]?.heardMs, NOW_MS - 17_000);
+});
+
 test("each node has its role in each group", () => {
   const voterIds = ids("ada", "bob");
   const jobs = orders(["bob"], { id: hash("jobs"), name: "jobs", voterIds, leader: idOf("ada") });

@@ -443,6 +443,10 @@ class Names {
         if (heard > (this.#heardMs.get(id) ?? 0)) this.#heardMs.set(id, heard);
       }
     }
+    // Followers count a frozen voter as heard until its connections time out, but the leader notices it within seconds.
+    for (const { code, key, sinceMs } of toldBy(survey)) {
+      if (code === "voter-lost" && sinceMs < (this.#heardMs.get(key) ?? 0)) this.#heardMs.set(key, sinceMs);
+    }
   }
 
   heardMs(id: string): number | undefined {
