@@ -93,6 +93,9 @@ export interface GroupProblems extends ProblemReporter {
   forget(): void;
 }
 
+const FROZEN_US = 3_000_000;
+const RECONNECT_US = 5_000_000;
+
 interface OpenProblem {
   readonly code: ProblemCode;
   readonly key: string;
@@ -121,6 +124,8 @@ export class Problems implements ProblemReporter {
   readonly #open = new Map<string, OpenProblem>();
   /** When each problem was last logged, oldest first. */
   readonly #toldUs = new Map<string, number>();
+  #tickedUs = Number.POSITIVE_INFINITY;
+  #resumedUs = Number.NEGATIVE_INFINITY;
 
   /** @param events - records when problems start and end. Without it, they are only logged */
   constructor(clock: Clock, logger: Logger, events?: EventLog) {
@@ -172,7 +177,15 @@ export class Problems implements ProblemReporter {
     };
   }
 
-  /** Called about once per second. Expires problems after `lastsMs`, and logs them after `quietMs`. */
+  /** Called once per second, so a longer gap means that the process was frozen. */
+  tick(): void {
+    const nowUs = this.#clock.monotonicUs();
+    if (nowUs - this.#tickedUs > FROZEN_US) this.#resumedUs = nowUs;
+    this.#tickedUs = nowUs;
+    this.sweep();
+  }
+
+  /** Expires problems after `lastsMs`, and logs them after `quietMs`. */
   sweep(): void {
     const nowUs = this.#clock.monotonicUs();
     for (const [id, problem] of [...this.#open]) {
@@ -203,11 +216,18 @@ export class Problems implements ProblemReporter {
     if (problem.isLogged || problem.told === problem.message) return;
     const lastUs = this.#toldUs.get(id) ?? Number.NEGATIVE_INFINITY;
     if (nowUs - problem.sinceUs < problem.quietMs * 1_000 || nowUs - lastUs < TOLD_EVERY_US) return;
+    if (this.#isReconnecting(problem, nowUs)) return;
     problem.told = problem.message;
     this.#toldUs.delete(id);
     this.#toldUs.set(id, nowUs);
     if (this.#toldUs.size > LIMITS.problemsMax) this.#toldUs.delete(this.#toldUs.keys().next().value as string);
     this.#logger.warn({ ...headOf(problem), ...problem.fields }, problem.message);
+  }
+
+  /** Peers drop their connections to a frozen process. When it resumes, it must not blame them before it could reconnect. */
+  #isReconnecting({ code, sinceUs }: OpenProblem, nowUs: number): boolean {
+    if ((code !== "no-quorum" && code !== "voter-lost") || nowUs - sinceUs >= RECONNECT_US) return false;
+    return nowUs - this.#tickedUs > FROZEN_US || sinceUs - this.#resumedUs < RECONNECT_US;
   }
 
   #remember(type: "began" | "over", { code, key, group }: Pick<OpenProblem, "code" | "key" | "group">): void {

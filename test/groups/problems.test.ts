@@ -118,6 +118,43 @@ for (const role of ["leader", "follower"]) {
   });
 }
 
+scenario("a leader that steps down does not report that a frozen voter is back", async (nodes) => {
+  const names = ["ada", "bob", "cyd"];
+  const groups = await nodes.online(names, { expect: 3 });
+  await nodes.sleep(2_000);
+  const leads = groups.findIndex(({ isLeader }) => isLeader);
+  const [leader = "", next = "", frozen = ""] = [...names.slice(leads), ...names];
+  const resolved = (): string[] => lines(nodes, leader, "info").filter((line) => line.startsWith("resolved: voter"));
+  nodes.cut([frozen], [leader, next]);
+  await nodes.sleep(4_000);
+  deepEqual(codes(nodes.network(leader)), ["voter-lost"]);
+  await groups[leads]?.transferLeadership(nodes.network(next).peerId);
+  await nodes.sleep(15_000);
+  deepEqual([resolved(), codes(nodes.network(leader))], [[], ["voter-lost"]]);
+  nodes.heal();
+  await nodes.sleep(15_000);
+  deepEqual(codes(nodes.network(leader)), []);
+});
+
+scenario("a node that resumes after a freeze gets time to reconnect before it logs a lost quorum", async (nodes) => {
+  await nodes.online(["ada", "bob", "cyd"], { expect: 3 });
+  await nodes.sleep(2_000);
+  const host = nodes.world.node("cyd");
+  for (const [reconnectMs, warnings] of [
+    [2_500, 0],
+    [20_000, 1],
+  ] as const) {
+    host.pause();
+    await nodes.sleep(20_000);
+    nodes.deafen(["ada", "bob"], ["cyd"]);
+    host.resume();
+    await nodes.sleep(reconnectMs);
+    nodes.heal();
+    await nodes.sleep(10_000);
+    equal(lines(nodes, "cyd", "warn").filter((line) => line.includes("no quorum")).length, warnings);
+  }
+});
+
 scenario(
   "the log tells at once that a voter was killed, and of one that closed only if it stays away",
   async (nodes) => {

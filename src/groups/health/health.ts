@@ -73,7 +73,9 @@ export class Health {
   /** Only another `look` notices that an unresponsive voter is back, or that a warning is due. */
   get needsLook(): boolean {
     if (this.#pair.isPending) return true;
-    return this.#o.member.raftNode?.voters.some((voter) => this.#silentVoters.has(voter)) === true;
+    const isSuspect = (voter: MemberId): boolean =>
+      this.#silentVoters.has(voter) || this.#silentVoters.isInDoubt(voter);
+    return this.#o.member.raftNode?.voters.some(isSuspect) === true;
   }
 
   /** True if the group has only two members that may vote, and is not just forming or being deployed. */
@@ -238,13 +240,14 @@ export class Health {
   #tellLost(isJudge: boolean): void {
     const { problems, group, events, member } = this.#o;
     const silent = this.missingVoters;
+    const inDoubt = member.raftNode?.voters.filter((voter) => this.#silentVoters.isInDoubt(voter)).map(peerOf) ?? [];
     for (const [peer, isOpen] of this.#lost) {
-      if (member.raftNode !== undefined && !silent.includes(peer)) {
+      if (member.raftNode !== undefined && !silent.includes(peer) && !inDoubt.includes(peer)) {
         this.#lost.delete(peer);
         if (isOpen) problems.end("voter-lost", peer);
         else events?.add({ type: "over", code: "voter-lost", key: peer, group });
-      } else if (!isJudge) {
-        // The voter is still missing, so neither the log nor the history may say that it is back.
+      } else if (!isJudge || !silent.includes(peer)) {
+        // The voter may still be missing, so neither the log nor the history may say that it is back.
         this.#lost.set(peer, false);
         problems.withdraw("voter-lost", peer);
       }

@@ -1,4 +1,4 @@
-import type { Clock } from "../../env/index.ts";
+import { type Clock, LIMITS } from "../../env/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { Bond } from "../bonds/index.ts";
 import { TICK_MS, type Timing } from "../driver/index.ts";
@@ -14,6 +14,8 @@ const FORGETTING = 0.9;
 const ELECTION_TIMEOUTS_SILENT = 4;
 /** A longer gap between two checks means that this process was frozen or the group hibernated, which proves nothing about the others. */
 const LOOKS_MAX_US = 2_000_000;
+/** A connection that is still open this long after the last response has a live peer, because keep-alives would have closed it. */
+const KEPT_ALIVE_US = (2 * LIMITS.keepAliveIntervalMs + LIMITS.keepAliveTimeoutMs) * 1_000;
 
 interface Heard {
   readonly atUs: number;
@@ -23,6 +25,8 @@ interface Heard {
   readonly longestMs: number;
   /** The voter counts as unresponsive after this time. */
   readonly patienceMs: number;
+  /** True if this member measured heartbeat responses as the leader. */
+  readonly asLeader: boolean;
 }
 
 /**
@@ -35,6 +39,8 @@ export class SilentVoters {
   readonly #clock: Clock;
   readonly #timing: Timing;
   readonly #heard = new Map<MemberId, Heard>();
+  /** Until when `isInDoubt` holds at most. */
+  readonly #doubts = new Map<MemberId, number>();
   #lookedUs = 0;
 
   constructor(clock: Clock, timing: Timing) {
@@ -47,14 +53,22 @@ export class SilentVoters {
     return heard !== undefined && this.#lookedUs - heard.atUs > heard.patienceMs * 1_000;
   }
 
+  /** True if the voter was unresponsive when this member's role changed, and has shown no sign of life since. */
+  isInDoubt(voter: MemberId): boolean {
+    return this.#doubts.has(voter);
+  }
+
   /** Called at least once a second, unless the group hibernates. */
   look(raftNode: RaftNode | undefined, bonds: readonly Bond[]): void {
     const nowUs = this.#clock.monotonicUs();
     const wasFrozen = nowUs - this.#lookedUs > LOOKS_MAX_US;
+    const wereSilent = [...this.#heard.keys()].filter((voter) => this.has(voter));
     this.#lookedUs = nowUs;
     const voters = bonds.filter(({ member }) => raftNode?.voters.includes(member) === true);
     for (const voter of this.#heard.keys())
       if (!voters.some(({ member }) => member === voter)) this.#heard.delete(voter);
+    for (const [voter, untilUs] of this.#doubts)
+      if (nowUs >= untilUs || !this.#heard.has(voter)) this.#doubts.delete(voter);
     const { heartbeatIntervalMs, electionTimeoutMs, electionFactor, neverLeads = false } = this.#timing;
     const progress = raftNode?.isLeader === true ? raftNode.driver.raft.progress() : [];
     const isAsking = raftNode?.role === "voter" && raftNode.leader === undefined && !neverLeads;
@@ -62,16 +76,20 @@ export class SilentVoters {
       const before = this.#heard.get(member);
       const bytes = link.receivedBytes;
       const answer = progress.find((one) => one.member === member);
+      const wasSilent = wereSilent.includes(member);
+      if (before?.bytes !== bytes || (wasSilent && before.asLeader && answer !== undefined))
+        this.#doubts.delete(member);
+      else if (wasSilent) this.#doubts.set(member, before.atUs + KEPT_ALIVE_US);
       if (answer !== undefined) {
         const atUs = nowUs - answer.silentTicks * TICK_MS * 1_000;
         const gapMs = before === undefined || wasFrozen ? 0 : (atUs - before.atUs) / 1_000;
         const longestMs = Math.min(LONGEST_MS_MAX, Math.max(gapMs, (before?.longestMs ?? 0) * FORGETTING));
         const heartbeatsMs = HEARTBEATS_SILENT.count * heartbeatIntervalMs;
         const patienceMs = Math.max(HEARTBEATS_SILENT.ms, heartbeatsMs, longestMs * SLOW_LINE_FACTOR);
-        this.#heard.set(member, { atUs, bytes, longestMs, patienceMs });
+        this.#heard.set(member, { atUs, bytes, longestMs, patienceMs, asLeader: true });
       } else if (wasFrozen || !isAsking || before?.bytes !== bytes) {
         const patienceMs = ELECTION_TIMEOUTS_SILENT * electionTimeoutMs * electionFactor;
-        this.#heard.set(member, { atUs: nowUs, bytes, longestMs: 0, patienceMs });
+        this.#heard.set(member, { atUs: nowUs, bytes, longestMs: 0, patienceMs, asLeader: false });
       }
     }
   }
