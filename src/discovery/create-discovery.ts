@@ -34,6 +34,8 @@ export interface DiscoveryOptions {
   readonly openRendezvous?: OpenRendezvous;
   /** Whether the system chooses the port that this node listens on. Default: no. */
   readonly hasRandomPort?: boolean;
+  /** Whether this node announces itself as a relay. Default: no. */
+  readonly isRelay?: boolean;
   readonly tags: readonly string[];
   readonly attributes: Readonly<Record<string, string | undefined>>;
   /** Default: none. */
@@ -89,6 +91,7 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
   const bootstrap = checkBootstrap(options.bootstrap);
   const content = {
     name: options.name ?? "",
+    isRelay: options.isRelay === true,
     tags: checkTags(options.tags),
     attributes: checkAttributes(options.attributes),
     tickets: checkTickets(options.tickets),
@@ -105,7 +108,7 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
     onMeasured: (entry) => directory.tell({ type: "changed", entry }),
     onFailure,
   });
-  const directory = new Directory({ local, roundTrips, driver: () => driver });
+  const directory = new Directory({ clock: env.clock, local, roundTrips, driver: () => driver });
   const driver: DiscoveryDriver = new DiscoveryDriver({
     env,
     logger,

@@ -204,6 +204,7 @@ export class DiscoveryDriver implements LinkTableOwner {
     if (isSameContent(before, local.entry)) return;
     onSelfChange();
     if (change.tickets !== undefined) this.retryRefused();
+    if (change.relays !== undefined) this.#reachability.report();
   }
 
   /** Immediately redials the peers that rejected this node, because it has new tickets or secrets. */
@@ -253,6 +254,19 @@ export class DiscoveryDriver implements LinkTableOwner {
     // A dialler at the entrance waits for our entry. It checks it while this node verifies the dialler's.
     if (!link.isInitiator && this.admission.isRequired) this.links.flushTo(link.remoteId);
     release();
+  }
+
+  /** Dials a relayed neighbor again. `LinkTable` prefers the direct link. After a failure the relayed one stays, and the endpoint tries again later. */
+  #moveToDirect(id: PeerId): void {
+    const isRelayed = (): boolean => this.links.get(id)?.link.relay !== undefined;
+    const addresses = this.admission.get(id)?.addresses;
+    if (addresses === undefined || !isRelayed()) return;
+    this.#scope.spawn((signal) =>
+      this.dial({ id, addresses }, signal, isRelayed).then(
+        (link) => this.adopt(link),
+        () => {},
+      ),
+    );
   }
 
   #onAccepted(link: Link): void {
@@ -500,6 +514,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       links: this.links,
       problems: this.#init.problems,
       peerCount: () => this.catalog.size,
+      isRelayed: () => this.#init.local.entry.relays !== undefined && this.#init.local.entry.isRelay !== true,
       onReached: () => this.checkOwnAddresses(),
     });
   }
@@ -538,6 +553,7 @@ export class DiscoveryDriver implements LinkTableOwner {
         return { payload: encodeDiscoveryHello(this.#now().wallMs, this.admission.isRequired) };
       },
       onLink: (link) => this.#onAccepted(link),
+      onDirect: (id) => this.#moveToDirect(id),
     });
   }
 

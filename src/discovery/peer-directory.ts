@@ -1,10 +1,13 @@
-import { LIMITS, mosaikError } from "../env/index.ts";
+import { type Clock, LIMITS, mosaikError } from "../env/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import type { RuleWatch, RuleWatchOptions } from "./admission/index.ts";
 import type { DirectoryChange, LocalEntry, PeerEntry } from "./catalog/index.ts";
 import type { DiscoveryDriver } from "./driver.ts";
 import { makePeer, type Peer, unmeasuredPeer } from "./options/index.ts";
 import type { RoundTrips } from "./round-trips/index.ts";
+
+/** How long this node, and each member of a group, gets to connect to a relay before a group may form without it. */
+export const RELAY_WAIT_MS = 5_000;
 
 /** The catalog as groups, streams and services use it. */
 export interface PeerDirectory {
@@ -44,6 +47,10 @@ export interface PeerDirectory {
   /** As `advertiseStream`, with `LIMITS.entryServicesMax`. */
   advertiseService(service: UniqueId): void;
   withdrawService(service: UniqueId): void;
+  /** Replaces the relays in this node's entry. @throws `too-large` if the whole entry is too large */
+  advertiseRelays(relays: readonly PeerId[]): void;
+  /** Whether this node is a relay, or has ever seen one, or a peer that uses one. Peers may then be behind NAT. */
+  readonly hasRelays: boolean;
   /**
    * Dials a peer that has rejected this node as unknown. Over the new discovery link it gets this node's entry first.
    *
@@ -63,7 +70,10 @@ export interface PeerDirectory {
   watch(options: RuleWatchOptions): RuleWatch;
   /** Calls the listener at each `network.update`, after which rules may reach different verdicts on the same peers. The returned function unsubscribes. */
   onRejudge(listener: () => void): () => void;
-  /** Whether a bootstrap address has answered, or none is configured, and no known peer waits for its verdict. Only then may a node form a group by itself. */
+  /**
+   * Whether a bootstrap address has answered (or none is configured), no known peer waits for its verdict, and this node has had time to connect to a
+   * relay. Only then may a node form a group by itself.
+   */
   readonly isBootstrapped: boolean;
   /** The peers that answered last at the bootstrap addresses. They are in the network to which the operator wants this node to belong. */
   readonly bootstrapPeers: readonly PeerId[];
@@ -72,6 +82,7 @@ export interface PeerDirectory {
 /** Exposes the catalog, round trips and this node's entry to the layers above. */
 export class Directory implements PeerDirectory {
   readonly selfId: PeerId;
+  readonly #clock: Clock;
   readonly #local: LocalEntry;
   readonly #roundTrips: RoundTrips;
   readonly #driver: () => DiscoveryDriver;
@@ -79,14 +90,18 @@ export class Directory implements PeerDirectory {
   readonly #selfListeners = new Set<() => void>();
   /** The peers with a round trip, by entry. A new one is made for each version of the entry, and for each measurement. */
   readonly #peers = new WeakMap<PeerEntry, Peer>();
+  /** When another peer first showed that the network has relays. */
+  #relaysSeenUs: number | undefined;
 
   /** @param driver - a function, because the driver is created after the directory, to which it reports changes */
   constructor(init: {
+    readonly clock: Clock;
     readonly local: LocalEntry;
     readonly roundTrips: RoundTrips;
     readonly driver: () => DiscoveryDriver;
   }) {
     this.selfId = init.local.entry.id;
+    this.#clock = init.clock;
     this.#local = init.local;
     this.#roundTrips = init.roundTrips;
     this.#driver = init.driver;
@@ -94,7 +109,16 @@ export class Directory implements PeerDirectory {
 
   get isBootstrapped(): boolean {
     const { bootstrap, admission } = this.#driver();
-    return bootstrap.isBootstrapped && !admission.hasUndecided;
+    return bootstrap.isBootstrapped && !admission.hasUndecided && !this.#awaitsRelay;
+  }
+
+  get #awaitsRelay(): boolean {
+    if (this.#relaysSeenUs === undefined || this.self.relays !== undefined || this.self.isRelay === true) return false;
+    return this.#clock.monotonicUs() - this.#relaysSeenUs < RELAY_WAIT_MS * 1_000;
+  }
+
+  get hasRelays(): boolean {
+    return this.#relaysSeenUs !== undefined || this.self.isRelay === true;
   }
 
   get bootstrapPeers(): readonly PeerId[] {
@@ -162,6 +186,11 @@ export class Directory implements PeerDirectory {
     this.#withdraw("services", service);
   }
 
+  advertiseRelays(relays: readonly PeerId[]): void {
+    const isSame = [...relays].sort().join() === (this.self.relays ?? []).join();
+    if (!isSame && !this.#driver().isClosed) this.#driver().changeLocal({ relays });
+  }
+
   introduce(id: PeerId): void {
     this.#driver().introduce(id);
   }
@@ -180,6 +209,8 @@ export class Directory implements PeerDirectory {
 
   /** Calls all listeners. One that is added or removed meanwhile is not called. */
   tell(change: DirectoryChange): void {
+    const { isRelay, relays } = change.entry;
+    if (isRelay === true || relays !== undefined) this.#relaysSeenUs ??= this.#clock.monotonicUs();
     for (const listener of [...this.#listeners]) if (this.#listeners.has(listener)) listener(change);
   }
 

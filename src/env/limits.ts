@@ -88,6 +88,14 @@ export const LIMITS = {
   /** Peers whose last good address a node remembers. */
   reachedAddressesMax: 4_096,
 
+  // ── Relays ──
+  /** Nodes that keep a link to one relay. */
+  relayLinksMax: 4_096,
+  /** Connections that one relay carries. */
+  circuitsMax: 2_048,
+  /** Connections that one relay carries from and to one peer. */
+  circuitsPerPeerMax: 256,
+
   // ── Discovery ──
   /** One signed catalog entry. */
   entryBytesMax: 16 * KiB,
@@ -104,6 +112,8 @@ export const LIMITS = {
   entryGroupsMax: 256,
   entryStreamsMax: 256,
   entryServicesMax: 256,
+  /** A node names two relays. Later versions may name more. */
+  entryRelaysMax: 8,
   ticketsMax: 16,
   ticketBytesMax: 8 * KiB,
   /** Keys of one issuer. */

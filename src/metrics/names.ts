@@ -34,6 +34,9 @@ export const METRICS = {
     "reason",
     "Rejected links. The reason is secret, network, version, overloaded or other.",
   ),
+  relayCircuits: gauge("relay_circuits", "", "Connections that this relay carries. Only relays report it."),
+  relayOpened: counter("relay_opened_total", "", "Connections that this relay has agreed to carry."),
+  relayRejected: counter("relay_rejected_total", "", "Connections that this relay rejected because of a limit."),
   clockOffset: gauge(
     "clock_offset_seconds",
     "",

@@ -5,6 +5,7 @@ import { type PeerId, UniqueId } from "../identity/index.ts";
 import { INSPECTION_PROTOCOL } from "../inspection/index.ts";
 import { peersWithoutFirstSecret } from "../inspection/server/index.ts";
 import { type Labels, METRICS, type Metric, MetricsRegistry, RELEASED_METRICS, type Value } from "../metrics/index.ts";
+import type { RelayServer } from "../relay/index.ts";
 import type { ServiceFigures, ServiceRegistry } from "../services/index.ts";
 import type { DiskFigures } from "../storage/index.ts";
 import type { StreamRegistry } from "../streams/index.ts";
@@ -21,6 +22,8 @@ interface NodeParts {
   readonly peerId: PeerId;
   readonly endpoint: CountingEndpoint;
   readonly discovery: DiscoveryService;
+  /** Undefined unless the node is a relay. */
+  readonly relay: RelayServer | undefined;
   readonly streams: StreamRegistry;
   readonly services: ServiceRegistry;
   /** The earliest expiry of this node's tickets, by the wall clock. `Infinity` if none expires. */
@@ -156,7 +159,7 @@ export class NetworkMetrics {
     };
   }
 
-  #addNode({ name, peerId, endpoint, discovery, disk }: NodeParts): void {
+  #addNode({ name, peerId, endpoint, discovery, relay, disk }: NodeParts): void {
     const info = { node: name, peer: UniqueId.short(peerId), version: VERSION };
     this.#registry.register(METRICS.nodeInfo, () => 1, info);
     addAll(this.#registry, {}, [
@@ -164,6 +167,9 @@ export class NetworkMetrics {
       [METRICS.sentBytes, () => endpoint.traffic.sentBytes],
       [METRICS.receivedBytes, () => endpoint.traffic.receivedBytes],
       [METRICS.clockOffset, () => discovery.clockOffsetMs / 1_000],
+      [METRICS.relayCircuits, () => relay?.circuitCount],
+      [METRICS.relayOpened, () => relay?.counters.opened],
+      [METRICS.relayRejected, () => relay?.counters.overLimit],
       [METRICS.storageFree, () => disk?.freeBytes],
       [METRICS.storageSync, () => disk?.syncs],
     ]);

@@ -39,6 +39,7 @@ import {
 import { type Identity, type PeerId, UniqueId } from "../identity/index.ts";
 import { offerInspection, peersWithoutFirstSecret } from "../inspection/server/index.ts";
 import { OperatorDesk, performTask } from "../operate/index.ts";
+import { Relays } from "../relay/index.ts";
 import { type LoadSearch, loadRealSearch, rendezvousOf, type Searcher } from "../rendezvous/index.ts";
 import { giveUpOnAbort, ServiceRegistry, type Services } from "../services/index.ts";
 import type { DataDirectory, DiskFigures, StorageFactory } from "../storage/index.ts";
@@ -116,6 +117,7 @@ export class Node {
   readonly closed: Promise<MosaikError | undefined>;
   readonly #endpoint: CountingEndpoint;
   readonly #discovery: DiscoveryService;
+  readonly #relays: Relays;
   readonly #streams: StreamRegistry;
   readonly #services: ServiceRegistry;
   readonly #groups: GroupRegistry;
@@ -152,10 +154,16 @@ export class Node {
     this.clock = { nowMs: () => env.clock.wallMs(), sleep: (ms, wait = {}) => this.#sleep(ms, wait) };
     this.when = requireCalls({ ready: (wait = {}) => allowUnhandled(this.#whenReady(wait), wait.signal) });
     const common = { env, logger, problems: this.#problems };
+    const transport = world.transport({
+      env,
+      identity,
+      listen: options.listen,
+      onSharedError: this.#checkSharedPort(),
+    });
     this.#endpoint = createEndpoint({
       ...common,
       selfId: identity.peerId,
-      transport: world.transport({ env, identity, listen: options.listen, onSharedError: this.#checkSharedPort() }),
+      transport,
       network: this.id,
       secrets: options.secrets,
       ...(options.advertise === undefined ? {} : { advertise: options.advertise }),
@@ -166,6 +174,7 @@ export class Node {
     this.#updates = new NetworkUpdates({ ...common, ...parts, options, tickets });
     world.onTickets?.(this.#discovery.changeTickets);
     const linking = { networkId: this.id, endpoint: this.#endpoint, directory: this.#discovery.directory, onBug };
+    this.#relays = new Relays({ env, logger, transport, ...linking });
     this.#streams = new StreamRegistry({ env, logger, ...linking });
     this.#services = new ServiceRegistry({ ...common, ...linking });
     this.#groups = new GroupRegistry({
@@ -207,6 +216,7 @@ export class Node {
       network: this.id,
       name: options.nodeName ?? host ?? "",
       maxRttMs: options.maxRttMs,
+      isRelay: options.relay,
       openRendezvous: rendezvousOf(this.#searcher(), this.#world.loadSearch ?? loadRealSearch),
       hasRandomPort: options.listen.endsWith(":0"),
       hasSecret: () => this.#endpoint.secrets.length > 0,
@@ -240,6 +250,7 @@ export class Node {
       peerId: this.peerId,
       endpoint: this.#endpoint,
       discovery: this.#discovery,
+      relay: this.#relays.server,
       streams: this.#streams,
       services: this.#services,
       isTicketOverdue: () => this.#problems.keyed.some(({ code, key }) => code === "ticket" && key.startsWith("own/")),
@@ -382,6 +393,7 @@ export class Node {
     const links = [...this.#endpoint.links].map((link) => ({
       peer: link.remoteId,
       address: link.remoteAddress,
+      ...(link.relay === undefined ? {} : { relay: link.relay }),
       protocol: link.protocol,
       version: link.version,
       isInitiator: link.isInitiator,
@@ -463,7 +475,7 @@ export class Node {
       this.#streams.close(),
       this.#collections.close().then(() => this.#groups.close()),
     ]);
-    await Promise.all([this.#updates.close(), this.#discovery.close()]);
+    await Promise.all([this.#updates.close(), this.#discovery.close(), this.#relays.close()]);
     await this.#endpoint.close();
     await this.#scope.close(mosaikError("closed", "the network is closed"));
     await this.#rememberedVoters.write();

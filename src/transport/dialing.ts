@@ -88,3 +88,18 @@ export function withDeadline<T>(
     }
   });
 }
+
+/**
+ * True if every address refused the connection or now belongs to a different peer. An unresponsive address proves
+ * nothing. Nor does a peer's loopback address, which leads to this node itself if all hosts use the same port. In a
+ * network with relays, `Routes` passes such failures on only from a host where the peer has been.
+ */
+export function isProofOfEnd(error: unknown): boolean {
+  if (!(error instanceof DialError)) return false;
+  const { cause } = error;
+  if (cause instanceof AggregateError) {
+    const others = cause.errors.filter((one) => !(one instanceof DialError && one.failure === "self"));
+    return others.length > 0 && others.every(isProofOfEnd);
+  }
+  return error.failure === "wrong-peer" || (cause as { code?: unknown } | undefined)?.code === "ECONNREFUSED";
+}

@@ -1,5 +1,6 @@
+import type { PeerId } from "../identity/index.ts";
 import type { AcceptDecision, HelloSections, Link, LinkClose, ReceivedHello } from "../wire/index.ts";
-import type { PeerAddress, Protocol } from "./types.ts";
+import type { Address, Circuit, PeerAddress, Protocol } from "./types.ts";
 
 /** The limits, versions and callbacks of one protocol. */
 export interface ProtocolHandler {
@@ -23,6 +24,23 @@ export interface ProtocolHandler {
   accept(hello: ReceivedHello, stream: Pick<Link, "remoteId" | "remoteAddress" | "exportKey">): AcceptDecision;
   /** Called with each accepted link. It must call `link.start` before it returns. */
   onLink(link: Link): void;
+  /**
+   * Called when a peer with relayed links has become directly reachable, so that the protocol can dial it again. Default: its links stay relayed until
+   * they close.
+   */
+  onDirect?(peer: PeerId): void;
+}
+
+/** Supplies circuits, for peers that a dial does not reach at their addresses. */
+export interface CircuitSource {
+  /** False as long as no relay has been seen. Dials are then only direct. */
+  readonly hasRelays: boolean;
+  /** The relays that may reach the peer, in the order in which to ask them. */
+  relaysOf(peer: PeerId): readonly PeerId[];
+  /** Asks a relay for one circuit. @throws DialError; the reason of `signal`, which has a deadline */
+  request(relay: PeerId, peer: PeerId, signal: AbortSignal): Promise<Circuit>;
+  /** Where to try a relayed peer directly. */
+  addressesOf(peer: PeerId): readonly Address[];
 }
 
 /** Decides which peers are admitted to the network. Checked for every link in both directions, unless its protocol sets `judgesItself`. */
@@ -65,6 +83,8 @@ export interface Endpoint {
   handle(protocol: Protocol, handler: ProtocolHandler): void;
   /** Sets the gate. Must be called before `listen`. Default: only the secret is checked. */
   guard(gate: Gate): void;
+  /** Lets each dial with an id fall back on relays. Default: dials are only direct. */
+  useCircuits(source: CircuitSource): void;
   /** Closes all links with a peer. No frame of them is delivered after this call. @param closeOf - the code and reason for each link */
   cut(peer: Link["remoteId"], closeOf: (link: Link) => Pick<LinkClose, "code" | "reason">): void;
   /** Whether there is a link of any protocol with this peer. */
@@ -75,7 +95,8 @@ export interface Endpoint {
    * the same event-loop tick in which it receives the link.
    *
    * A limited number of dials run at the same time (`DialLimiter`). Once a dial has its turn, it tries the next address
-   * after 250 ms while the first attempt continues. Each address has `LIMITS.handshakeTimeoutMs`.
+   * after 250 ms while the first attempt continues. Each address has `LIMITS.handshakeTimeoutMs`. The peer's
+   * relays come last (`Routes`).
    *
    * `payload` and `sections` of our hello are called when the connection is open, since they may need `exportKey`. The
    * peer's version is unknown at that time. So the payload keeps the layout that 0.1.0 reads, and new fields go into
@@ -94,6 +115,8 @@ export interface Endpoint {
        * has a dedicated connection.
        */
       readonly isCarried?: boolean;
+      /** Never use a relay. */
+      readonly isDirect?: boolean;
       readonly payload?: (stream: { readonly remoteId: Link["remoteId"]; exportKey: Link["exportKey"] }) => Uint8Array;
       readonly sections?: (stream: {
         readonly remoteId: Link["remoteId"];

@@ -18,17 +18,20 @@ import {
   type LinkClose,
   type LinkOptions,
 } from "../wire/index.ts";
-import { raceAddresses } from "./address-race.ts";
+import { type AddressRaceInit, raceAddresses } from "./address-race.ts";
 import { provesIdAt } from "./dial-back.ts";
 import { DialLimiter, type DialRequest } from "./dial-limiter.ts";
 import { withDeadline } from "./dialing.ts";
-import { type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
+import { type CircuitSource, type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
 import { LinkSecrets } from "./link-secrets.ts";
+import { CarriedHandshakes } from "./multiplexer/carried-handshakes.ts";
 import { CarriedStream } from "./multiplexer/carried-stream.ts";
 import type { Carrier } from "./multiplexer/carrier.ts";
 import { Carriers } from "./multiplexer/carriers.ts";
 import { CARRIER_PROTOCOL } from "./multiplexer/frames.ts";
 import { RefusedPeers } from "./refused-peers.ts";
+import { withProgress } from "./route-race.ts";
+import { Routes, setNewest, type Ways } from "./routes.ts";
 import { type Address, type Connection, DialError, type PeerAddress, type Protocol, type Transport } from "./types.ts";
 import { UnreachablePeers } from "./unreachable-peers.ts";
 
@@ -126,6 +129,7 @@ class LinkEndpoint implements CountingEndpoint {
   readonly #secrets: LinkSecrets;
   readonly #refusals: RefusedPeers;
   readonly #unreached: UnreachablePeers;
+  readonly #routes: Routes;
   #gate = OPEN_GATE;
   #advertised: readonly Address[] | undefined;
   #isListening = false;
@@ -150,6 +154,17 @@ class LinkEndpoint implements CountingEndpoint {
     const problems = options.problems ?? new Problems(clock, options.logger);
     this.#refusals = new RefusedPeers(clock, problems);
     this.#unreached = new UnreachablePeers(clock, problems);
+    const isMovable = ({ relay, protocol }: Link): boolean =>
+      relay !== undefined && this.#handlers.get(protocol)?.onDirect !== undefined;
+    this.#routes = new Routes({
+      env: options.env,
+      movableLinks: () => [...this.#links].filter(isMovable),
+      answersDirectly: (...target) => this.#answersDirectly(...target),
+      onDirect: (peer) => {
+        this.#carriers.retireRelayed(peer);
+        for (const handler of this.#handlers.values()) handler.onDirect?.(peer);
+      },
+    });
   }
 
   get addresses(): readonly Address[] {
@@ -187,6 +202,10 @@ class LinkEndpoint implements CountingEndpoint {
   guard(gate: Gate): void {
     assert(!this.#isListening, "the gate must be set before the endpoint listens");
     this.#gate = gate;
+  }
+
+  useCircuits(source: CircuitSource): void {
+    this.#routes.source = source;
   }
 
   isLinked(peer: PeerId): boolean {
@@ -267,7 +286,8 @@ class LinkEndpoint implements CountingEndpoint {
     if (transport.localAddresses.includes(address)) return Promise.resolve(false);
     for (const link of this.#links) {
       // The peer proved its id when this link was dialled. On a slow, busy line another connection would only fail.
-      if (link.remoteId === id && link.isInitiator && link.remoteAddress === address) return Promise.resolve(true);
+      const isDialled = link.remoteId === id && link.isInitiator && link.relay === undefined;
+      if (isDialled && link.remoteAddress === address) return Promise.resolve(true);
     }
     return this.#handshakes.run(options.signal, (signal) =>
       this.#limiter.run({ peer: id, protocol, isSecond: true, signal }, (onAnswer) =>
@@ -284,6 +304,7 @@ class LinkEndpoint implements CountingEndpoint {
   async #close(): Promise<void> {
     this.#handshakes.endAll(endpointClosed());
     this.#secrets.close();
+    this.#routes.close();
     await Promise.all([...this.#linksByPeer.keys()].map((peer) => this.#closeAllOf(peer)));
     await this.#options.transport.close();
   }
@@ -371,24 +392,63 @@ class LinkEndpoint implements CountingEndpoint {
   }
 
   #dialFastest(peer: PeerAddress, protocol: Protocol, options: AttemptOptions): Promise<Link> {
+    const { id } = peer;
+    const direct: Ways["direct"] = (signal, onProgress, onTry) =>
+      this.#race(peer, signal, (address, either, onAnswer) => {
+        onTry(address);
+        return withProgress(onProgress, [onAnswer, options.onAnswer], (onAnswers) =>
+          this.#dialAddress(id, address, protocol, { ...options, signal: either, onAnswer: onAnswers }),
+        );
+      });
+    if (id === undefined || options.isDirect === true) return direct(options.signal, noop, noop);
+    const relayed: Ways["relayed"] = (signal, onProgress, circuit) =>
+      withProgress(onProgress, [options.onAnswer], async (onAnswer) => {
+        this.#requireNoRefusal(id);
+        return this.#dialInEachForm(protocol, { ...options, signal, onAnswer }, async (either) =>
+          this.#options.transport.dialCircuit(id, await circuit(), protocol, either),
+        );
+      });
+    return this.#routes.dial(id, options.signal, { direct, relayed });
+  }
+
+  #race<T extends Link | Connection>(
+    peer: PeerAddress,
+    signal: AbortSignal,
+    attempt: AddressRaceInit<T>["attempt"],
+  ): Promise<T> {
     const reached = peer.id === undefined ? undefined : this.#reached.get(peer.id);
-    return raceAddresses<Link>({
+    return raceAddresses<T>({
       env: this.#options.env,
       addresses: reached === undefined ? peer.addresses : [reached, ...peer.addresses],
-      signal: options.signal,
+      signal,
       resolve: (address, either) => this.#resolve(address, either, LIMITS.handshakeTimeoutMs),
-      attempt: (address, either, onAnswer) => {
-        const onAnswers = (): void => {
-          onAnswer();
-          options.onAnswer();
-        };
-        return this.#dialAddress(peer.id, address, protocol, { ...options, signal: either, onAnswer: onAnswers });
-      },
+      attempt,
       // A peer that was dialled by id rejects us at every address. Without an id, another peer may answer at the next
       // address.
       isFinal: (cause) => !(cause instanceof DialError) && !(cause instanceof LinkRefused && peer.id === undefined),
       discard: (late) => late.destroy(),
     });
+  }
+
+  /** Closes the connection after the TLS handshake. The address is tried first from now on. */
+  async #answersDirectly(id: PeerId, addresses: readonly Address[], protocol: Protocol): Promise<boolean> {
+    const probe = (signal: AbortSignal, onAnswer: () => void): Promise<Connection> =>
+      this.#race({ id, addresses }, signal, async (address, either) => {
+        this.#requireForeign(address);
+        const connection = await this.#connect(id, address, protocol, { signal: either, onAnswer });
+        setNewest(this.#reached, id, address);
+        return connection;
+      });
+    try {
+      const connection = await this.#handshakes.run(undefined, (signal) =>
+        this.#limiter.run({ peer: id, protocol, isSecond: true, signal }, (onAnswer) => probe(signal, onAnswer)),
+      );
+      connection.destroy();
+      return true;
+    } catch (cause) {
+      if (!(cause instanceof DialError)) this.#options.onBug(cause);
+      return false;
+    }
   }
 
   async #dialAddress(
@@ -397,16 +457,22 @@ class LinkEndpoint implements CountingEndpoint {
     protocol: Protocol,
     options: AttemptOptions,
   ): Promise<Link> {
-    if (this.#options.transport.localAddresses.includes(address)) {
-      throw new DialError("self", `${address} is an address of this node`);
-    }
-    const refusal = id === undefined ? undefined : this.#secrets.recentRefusalOf(id);
-    if (refusal !== undefined) throw new LinkRefused(refusal);
+    this.#requireForeign(address);
+    if (id !== undefined) this.#requireNoRefusal(id);
     const link = await this.#dialInEachForm(protocol, options, (either) =>
       this.#connect(id, address, protocol, either),
     );
-    this.#remember(link.remoteId, address);
+    setNewest(this.#reached, link.remoteId, address);
     return link;
+  }
+
+  #requireForeign(address: Address): void {
+    if (this.localAddresses.includes(address)) throw new DialError("self", `${address} is an address of this node`);
+  }
+
+  #requireNoRefusal(id: PeerId): void {
+    const refusal = this.#secrets.recentRefusalOf(id);
+    if (refusal !== undefined) throw new LinkRefused(refusal);
   }
 
   /**
@@ -477,12 +543,6 @@ class LinkEndpoint implements CountingEndpoint {
       if (id !== undefined && !options.signal.aborted && this.#reached.get(id) === address) this.#reached.delete(id);
       throw cause;
     }
-  }
-
-  #remember(id: PeerId, address: Address): void {
-    this.#reached.delete(id);
-    if (this.#reached.size >= LIMITS.reachedAddressesMax) this.#reached.delete([...this.#reached.keys()][0] as PeerId);
-    this.#reached.set(id, address);
   }
 
   /**
@@ -579,6 +639,7 @@ class LinkEndpoint implements CountingEndpoint {
     this.#linksByPeer.set(link.remoteId, ofPeer.add(link));
     this.#secrets.add(link, connection);
     if (!(connection instanceof CarriedStream)) this.#ownConnections.add(link);
+    this.#routes.onLink(link);
     this.#refusals.onLinked(link.remoteId);
     this.#unreached.onLinked(link.remoteId);
     void link.closed.then(({ code }) => {
@@ -596,29 +657,6 @@ class LinkEndpoint implements CountingEndpoint {
     countCode(this.counters.refused, close.code);
     const fields = { peer: UniqueId.short(remoteId), address: remoteAddress, protocol, ...close };
     this.#options.logger.debug(fields, "link rejected");
-  }
-}
-
-/** Limits the streams of carriers whose hello has not arrived yet. One peer may have a quarter of them. */
-class CarriedHandshakes {
-  readonly #byPeer = new Map<PeerId, number>();
-  #all = 0;
-
-  /** Counts a new stream. Returns false if there are too many. */
-  begin(peer: PeerId): boolean {
-    const count = this.#byPeer.get(peer) ?? 0;
-    if (this.#all >= LIMITS.carriedHandshakesMax || count >= LIMITS.carriedHandshakesMax / 4) return false;
-    this.#byPeer.set(peer, count + 1);
-    this.#all++;
-    return true;
-  }
-
-  /** Must be called once for each stream that was counted. */
-  end(peer: PeerId): void {
-    const left = (this.#byPeer.get(peer) ?? 0) - 1;
-    if (left > 0) this.#byPeer.set(peer, left);
-    else this.#byPeer.delete(peer);
-    this.#all--;
   }
 }
 

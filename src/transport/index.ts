@@ -13,8 +13,9 @@ export { formatAddress, type HostAndPort, isInSubnet, parseAddress, parsePeerAdd
 export type { TransportLimits } from "./admission.ts";
 export type { DatagramOptions, DatagramSocket, Datagrams, HostInterface } from "./datagram-types.ts";
 export { DialSlots } from "./dial-slots.ts";
+export { isProofOfEnd } from "./dialing.ts";
 export { type CountingEndpoint, createEndpoint } from "./endpoint.ts";
-export { type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
+export { type CircuitSource, type Endpoint, type Gate, LinkRefused, type ProtocolHandler } from "./endpoint-types.ts";
 export { type DatagramHost, MemoryDatagrams } from "./memory/datagrams.ts";
 export { MemoryNetwork } from "./memory/network.ts";
 export type { NetworkConditions } from "./memory/network-conditions.ts";

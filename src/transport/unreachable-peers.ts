@@ -41,7 +41,9 @@ export class UnreachablePeers {
     if (this.#failing.size > PEERS_MAX) this.#failing.delete(this.#failing.keys().next().value as PeerId);
     if (!isAlive || nowUs - sinceUs < ALIVE_US) return;
     const where = addresses.length === 0 ? "advertises no address" : `does not answer at ${addresses.join(" or ")}`;
-    const fix = "if it is running, set its `advertise` option to an address that this node can reach, or open the port";
+    const fix =
+      "if it is running, set its `advertise` option to an address that this node can reach, or open the port; " +
+      "behind NAT, set `relay: true` on a node that both can reach";
     const text = `peer ${UniqueId.short(id)} is in the network but ${where}; ${fix}`;
     this.#problems.begin("unreachable", id, text, { lastsMs: GAP_US / 1_000 });
   }

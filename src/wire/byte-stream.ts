@@ -9,6 +9,8 @@ export interface ByteStream {
   readonly remoteId: PeerId;
   /** The peer's address as `host:port`, for display. */
   readonly remoteAddress: string;
+  /** The peer that carries this stream, if it is relayed. */
+  readonly relay?: PeerId | undefined;
   /**
    * Derives key material that only the two ends of this connection know (RFC 5705). The same arguments yield the same
    * bytes on both ends.

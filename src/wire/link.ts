@@ -23,6 +23,7 @@ export interface Agreement {
 export class FramedLink implements Link, ChannelSink {
   readonly remoteId: PeerId;
   readonly remoteAddress: string;
+  readonly relay: PeerId | undefined;
   readonly protocol: string;
   readonly isInitiator: boolean;
   readonly version: number;
@@ -40,6 +41,7 @@ export class FramedLink implements Link, ChannelSink {
   constructor(channel: FrameChannel, agreement: Agreement) {
     this.remoteId = channel.stream.remoteId;
     this.remoteAddress = channel.stream.remoteAddress;
+    this.relay = channel.stream.relay;
     this.protocol = agreement.protocol;
     this.isInitiator = agreement.isInitiator;
     this.version = agreement.version;

@@ -26,6 +26,7 @@ const Counter = defineMachine("counter", {
 });
 const Prices = defineStream<number>("prices");
 const Half = defineService<number, number>("half");
+const Echo = defineService<number, number>("echo");
 const Carts = defineMap<string, number>("carts");
 
 /** What a 0.1.0 node with a group and a stream exports, with the type that `promtool` accepts for that name. */
@@ -65,9 +66,10 @@ describe("the metrics of a live node", () => {
       tickets: (peer) => issueJwt({ key, peer, expiresInMs: 3_600_000 }),
       require: { ticket: jwtValidator({ keys: key }) },
     };
-    ada = await Network.create("shop", { ...common, dataDir, nodeName: "ada" });
+    ada = await Network.create("shop", { ...common, dataDir, nodeName: "ada", relay: true });
     const bootstrap = ada.status().addresses;
-    const bob = await Network.create("shop", { ...common, bootstrap, nodeName: "bob" });
+    // Bob advertises ada's address, as if both were behind NAT, so ada reaches him only as his relay.
+    const bob = await Network.create("shop", { ...common, bootstrap, nodeName: "bob", advertise: bootstrap });
     open.push(ada, bob);
     const orders = ada.groups.join("orders", { machine: Counter, expect: 1 });
     const shelf = ada.collections.join("carts", { expect: 1 });
@@ -83,6 +85,8 @@ describe("the metrics of a live node", () => {
     const half = ada.services.connect(Half);
     equal(await half.call(4), 2);
     await rejects(half.call(3), { code: "call-failed" });
+    bob.services.serve(Echo, (value) => value);
+    equal(await ada.services.connect(Echo).call(1, within()), 1);
     // The sizes of files are measured every few seconds.
     while (!ada.metrics().includes("mosaik_group_storage_bytes")) await sleep(50, undefined, within());
     text = ada.metrics();
@@ -128,6 +132,8 @@ describe("the metrics of a live node", () => {
       ok(text.includes(`\n${line}\n`), `${line} is missing in\n${text}`);
     for (const name of ["mosaik_network_sent_bytes_total", "mosaik_network_received_bytes_total"])
       ok(Number(seriesOf(text, name)[0]?.split(" ")[1]) > 100, name);
+    for (const name of ["mosaik_relay_circuits", "mosaik_relay_opened_total"])
+      ok(Number(seriesOf(text, name)[0]?.split(" ")[1]) > 0, name);
   });
 
   it("count failed calls by the code of their error", async () => {

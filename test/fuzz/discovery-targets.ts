@@ -117,6 +117,8 @@ function entry(chance: FuzzRandom): SignedEntry {
       groups: sorted(() => id(chance)) as UniqueId[],
       streams: sorted(() => id(chance)) as UniqueId[],
       ...(chance.isOneIn(2) && { services: sorted(() => id(chance)) as UniqueId[] }),
+      ...(chance.isOneIn(4) && { isRelay: true }),
+      ...(chance.isOneIn(2) && { relays: [id(chance) as PeerId] }),
       tickets: sorted(() => id(chance)).map((one) => ({
         class: one as UniqueId,
         data: chance.bytes(chance.size(100)),

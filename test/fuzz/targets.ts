@@ -25,6 +25,7 @@ import { fileTargets } from "./file-targets.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";
 import { groupTargets } from "./group-targets.ts";
 import { inspectionTargets } from "./inspection-targets.ts";
+import { relayTargets } from "./relay-targets.ts";
 import { serviceTargets } from "./service-targets.ts";
 import { storageTargets } from "./storage-targets.ts";
 import { streamTargets } from "./stream-targets.ts";
@@ -126,6 +127,7 @@ export const TARGETS: readonly FuzzTarget[] = [
   ...storageTargets,
   ...fileTargets,
   ...discoveryTargets,
+  ...relayTargets,
   ...inspectionTargets,
   ...exportTargets,
   ...streamTargets,

@@ -17,6 +17,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   discovery: 2,
   matching: 2.5,
   rendezvous: 2.5,
+  relay: 2.5,
   streams: 3,
   groups: 3,
   services: 3.5,

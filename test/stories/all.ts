@@ -8,6 +8,7 @@ import "./operators.ts";
 import "./partitions.ts";
 import "./reach.ts";
 import "./recover.ts";
+import "./relays.ts";
 import "./removals.ts";
 import "./restarts.ts";
 import "./restore.ts";

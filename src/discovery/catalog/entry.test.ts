@@ -3,10 +3,11 @@ import { test } from "node:test";
 import { entryOf, identityOf, NETWORK, signedOf } from "../../../test/discovery/fixtures.ts";
 import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
-import { hashBytes, UniqueId } from "../../identity/index.ts";
+import { hashBytes, type PeerId, UniqueId } from "../../identity/index.ts";
 import { ByteWriter, DecodeError } from "../../wire/index.ts";
 import {
   checkDeparture,
+  decodeEntry,
   decodeSignedEntry,
   encodeEntry,
   isKnownForm,
@@ -154,7 +155,7 @@ function withSections(sections: readonly (readonly [number, Uint8Array])[]): Uin
 test("sections of a later version are skipped, and still signed", () => {
   const sign = (bytes: Uint8Array): Uint8Array => identityOf(1).sign(hashBytes("mosaik/entry/1", bytes));
   const later = withSections([
-    [3, new Uint8Array(5)],
+    [8, new Uint8Array(5)],
     [9, new Uint8Array(0)],
   ]);
   const { entry, bytes } = decodeSignedEntry(later, sign(later), NETWORK);
@@ -181,6 +182,26 @@ test("the name of a node is in a section, which 0.1.0 skips", () => {
     const wrong = withSections([[1, new ByteWriter().text(name).finish()]]);
     assert.throws(() => decodeSignedEntry(wrong, sign(wrong), NETWORK), DecodeError);
   }
+});
+
+test("relays are in sections 3 and 4, which 0.2.0 skips, and an entry without them keeps its bytes", () => {
+  const relays = [identityOf(2).peerId, identityOf(3).peerId].sort();
+  const list = Buffer.from(`02${relays.join("")}`, "hex");
+  const sections = (more: number[]): Uint8Array =>
+    withSections([
+      [3, Uint8Array.from(more)],
+      [4, Uint8Array.from([...list, ...more])],
+    ]);
+  const entry = entryOf(1, { isRelay: true, relays });
+  assert.deepEqual(encodeEntry(entry), sections([]));
+  // Later versions may append fields to both.
+  for (const more of [[], [7, 7]]) assert.deepEqual(decodeEntry(sections(more), NETWORK), entry);
+  const tooMany = sorted(Array.from({ length: LIMITS.entryRelaysMax + 1 }, (_, i) => id(`relay ${i}`))) as PeerId[];
+  assert.throws(() => decodeEntry(encodeEntry(entryOf(1, { relays: tooMany })), NETWORK), DecodeError);
+
+  const content = { addresses: entry.addresses, isRelay: false, relays: [] };
+  const local = new LocalEntry({ identity: identityOf(1), network: NETWORK, startMs: 1_000, content });
+  assert.deepEqual(local.signed.bytes, withSections([]));
 });
 
 test("a departure holds for its network, peer and start only", () => {

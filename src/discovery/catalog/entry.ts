@@ -28,6 +28,10 @@ const SECTIONS_MAX = 16;
 const SECTION_NAME = 1;
 /** The section with the ids of the services that the node serves. Later versions may append fields to the list. */
 const SECTION_SERVICES = 2;
+/** An empty section that marks a relay. Later versions may add fields. */
+const SECTION_IS_RELAY = 3;
+/** The section with the ids of the node's relays. Later versions may append fields to the list. */
+const SECTION_RELAYS = 4;
 
 /** Signs this node's own entry. */
 export function signEntry(entry: PeerEntry, identity: Identity): SignedEntry {
@@ -108,13 +112,17 @@ export function encodeEntry(entry: PeerEntry): Uint8Array {
   writeTickets(writer, entry.tickets);
   const sections: [number, ByteWriter][] = [];
   if (entry.name !== "") sections.push([SECTION_NAME, new ByteWriter().text(entry.name)]);
-  if (entry.services !== undefined) {
-    const section = new ByteWriter();
-    writeList(section, entry.services, (service) => section.id(service));
-    sections.push([SECTION_SERVICES, section]);
-  }
+  if (entry.services !== undefined) sections.push([SECTION_SERVICES, sectionOfIds(entry.services)]);
+  if (entry.isRelay === true) sections.push([SECTION_IS_RELAY, new ByteWriter()]);
+  if (entry.relays !== undefined) sections.push([SECTION_RELAYS, sectionOfIds(entry.relays)]);
   writeList(writer, sections, ([number, section]) => writer.varint(number).bytes(section.finish()));
   return writer.finish();
+}
+
+function sectionOfIds(ids: readonly UniqueId[]): ByteWriter {
+  const section = new ByteWriter();
+  writeList(section, ids, (id) => section.id(id));
+  return section;
 }
 
 /** Decodes an entry whose signature is not verified. @throws DecodeError */
@@ -135,7 +143,13 @@ export function decodeEntry(bytes: Uint8Array, network: UniqueId): PeerEntry {
   };
   const sections = readSections(reader);
   reader.end();
-  return { ...entry, name: readName(sections.get(SECTION_NAME)), ...readServices(sections.get(SECTION_SERVICES)) };
+  return {
+    ...entry,
+    name: readName(sections.get(SECTION_NAME)),
+    ...readServices(sections.get(SECTION_SERVICES)),
+    ...(sections.has(SECTION_IS_RELAY) ? { isRelay: true } : {}),
+    ...readRelays(sections.get(SECTION_RELAYS)),
+  };
 }
 
 function readVersion(reader: ByteReader): EntryVersion {
@@ -217,6 +231,10 @@ function readName(section: Uint8Array | undefined): string {
 
 function readServices(section: Uint8Array | undefined): Pick<PeerEntry, "services"> {
   return section === undefined ? {} : { services: readIds(new ByteReader(section), LIMITS.entryServicesMax) };
+}
+
+function readRelays(section: Uint8Array | undefined): Pick<PeerEntry, "relays"> {
+  return section === undefined ? {} : { relays: readIds(new ByteReader(section), LIMITS.entryRelaysMax) as PeerId[] };
 }
 
 function writeList<T>(writer: ByteWriter, items: readonly T[], write: (item: T) => void): void {

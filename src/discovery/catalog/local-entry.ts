@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { LIMITS, mosaikError } from "../../env/index.ts";
-import { type Identity, SIGNATURE_BYTES, type UniqueId } from "../../identity/index.ts";
+import { type Identity, type PeerId, SIGNATURE_BYTES, type UniqueId } from "../../identity/index.ts";
 import { compareTickets, encodeEntry, signEntry } from "./entry.ts";
 import type { EntryVersion, PeerEntry, SignedEntry, Ticket } from "./types.ts";
 import { isNewer, nextVersion } from "./version.ts";
@@ -15,6 +15,8 @@ export interface LocalContent {
   readonly groups: readonly UniqueId[];
   readonly streams: readonly UniqueId[];
   readonly services?: readonly UniqueId[];
+  readonly isRelay?: boolean;
+  readonly relays?: readonly PeerId[];
   readonly tickets: readonly Ticket[];
 }
 
@@ -121,6 +123,7 @@ export function isSameContent(a: PeerEntry, b: PeerEntry): boolean {
 function canonical(content: LocalContent): LocalContent {
   const keys = Object.keys(content.attributes).sort();
   const services = sortedSet(content.services ?? []);
+  const relays = sortedSet(content.relays ?? []);
   return {
     name: content.name,
     addresses: [...new Set(content.addresses)],
@@ -129,6 +132,8 @@ function canonical(content: LocalContent): LocalContent {
     groups: sortedSet(content.groups),
     streams: sortedSet(content.streams),
     ...(services.length === 0 ? {} : { services }),
+    ...(content.isRelay === true ? { isRelay: true } : {}),
+    ...(relays.length === 0 ? {} : { relays }),
     tickets: sortedTickets(content.tickets),
   };
 }

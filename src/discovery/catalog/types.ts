@@ -37,6 +37,10 @@ export interface PeerEntry {
   readonly streams: readonly UniqueId[];
   /** The services that the peer serves, sorted. Missing if there are none. */
   readonly services?: readonly UniqueId[];
+  /** Set if the peer relays connections for others. */
+  readonly isRelay?: boolean;
+  /** The relays through which the peer can be reached, sorted. Missing if there are none. */
+  readonly relays?: readonly PeerId[];
   /** Sorted by class, then data. */
   readonly tickets: readonly Ticket[];
 }

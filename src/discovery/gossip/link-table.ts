@@ -168,10 +168,11 @@ export class LinkTable {
   /**
    * Whether a new link replaces the existing one. Both ends must choose the same link, although the two can come up in a different order at each end.
    *
-   * The link that the lower id has dialled stays. Of two links from the same side the key material decides, because both ends share it. But an
-   * existing link that is older than `SETTLED_MS` is replaced, because the side that dialled again has probably lost it.
+   * A direct link beats a relayed one. Otherwise the link that the lower id has dialled stays. Of two links from the same side the key material decides,
+   * because both ends share it. But an existing link that is older than `SETTLED_MS` is replaced, because the side that dialled again has probably lost it.
    */
   #prefers(link: Link, existing: Neighbour): boolean {
+    if ((link.relay === undefined) !== (existing.link.relay === undefined)) return link.relay === undefined;
     if (link.isInitiator !== existing.link.isInitiator) return link.isInitiator === this.#selfId < link.remoteId;
     if (this.#nowMs() - existing.upMs > SETTLED_MS) return true;
     return Buffer.compare(tieBreak(link), tieBreak(existing.link)) > 0;

@@ -149,7 +149,7 @@ inWorld("only who was asked is heard; who does not know the question is not aske
   const links = { all: () => [released, newer].map((link) => ({ link }) as Neighbour) } as unknown as LinkTable;
   const common = { env: world.env("n1"), scope, links, problems, peerCount: () => 2 };
   let orders = 0;
-  const reachability = new Reachability({ ...common, onReached: () => orders++ });
+  const reachability = new Reachability({ isRelayed: () => false, ...common, onReached: () => orders++ });
   const [inner, outer] = ["172.17.0.2:7000", "203.0.113.1:7000"];
   const told = [inner, outer];
   const nowhere: DialBackResult = new Map(told.map((address) => [address, false]));
@@ -208,7 +208,15 @@ inWorld(
       return { link } as Neighbour;
     });
     const links = { all: () => [...neighbours] } as unknown as LinkTable;
-    const reachability = new Reachability({ env, scope, links, problems, peerCount: () => 6, onReached: () => {} });
+    const reachability = new Reachability({
+      isRelayed: () => false,
+      env,
+      scope,
+      links,
+      problems,
+      peerCount: () => 6,
+      onReached: () => {},
+    });
     reachability.order([outer, dead]);
     await scope.sleep(900_000);
     for (let minutes = 0; minutes < 120; minutes++) {

@@ -37,6 +37,8 @@ export interface ReachabilityInit {
   readonly links: LinkTable;
   readonly problems: ProblemReporter;
   readonly peerCount: () => number;
+  /** Whether others reach this node through a relay. False for a relay, which needs a reachable address. */
+  readonly isRelayed: () => boolean;
   /** Called when the set of reachable addresses changes, because `order` may now return a different order. */
   readonly onReached: () => void;
 }
@@ -96,7 +98,7 @@ export class Reachability {
       this.#judgements.delete(address);
       this.#judgements.set(address, answers);
     }
-    this.#report();
+    this.report();
     this.#settle();
     const after = this.#reached();
     if (after.size !== before.size || [...after].some((address) => !before.has(address))) this.#init.onReached();
@@ -135,7 +137,7 @@ export class Reachability {
     const before = new Map(this.#judgements);
     this.#judgements.clear();
     for (const address of addresses) this.#judgements.set(address, before.get(address) ?? new Map());
-    this.#report();
+    this.report();
     this.#rounds = 0;
     this.#isSettled = false;
     this.#askOnceFormed(0);
@@ -180,20 +182,23 @@ export class Reachability {
     this.#askIn(backoffMs(Math.max(1, this.#rounds), AGAIN, env.random));
   }
 
-  #report(): void {
+  /** Starts or ends the problem. */
+  report(): void {
     const { problems } = this.#init;
     const all = [...this.#judgements];
     const answers = all.map(([, each]) => [...each.values()].map(({ failures }) => failures));
     const areFew = answers.some(
       (each) => each.reduce((sum, failures) => sum + Math.max(0, failures), 0) < FAILURES_MIN,
     );
-    if (all.length === 0 || areFew || this.#reached().size > 0) {
+    if (all.length === 0 || areFew || this.#reached().size > 0 || this.#init.isRelayed()) {
       problems.end("unreachable", "");
       return;
     }
     const named = all.slice(0, NAMED_MAX).map(([address]) => address);
     const more = all.length > NAMED_MAX ? `, or at ${all.length - NAMED_MAX} more` : "";
-    const fix = "set `advertise` on this node to an address that its peers can reach, or open the port";
+    const fix =
+      "set `advertise` on this node to an address that its peers can reach, or open the port; " +
+      "behind NAT, set `relay: true` on a node that all others can reach";
     const who = answers.flat().some((failures) => failures <= 0) ? "almost no neighbour" : "no neighbour";
     const text = `${who} can reach this node at ${named.sort().join(" or ")}${more}; ${fix}`;
     problems.begin("unreachable", "", text, { lastsMs: LASTS_MS });

@@ -329,6 +329,9 @@ export class GroupRegistry implements Groups {
         link.start({ onFrame: () => {}, onClose: () => {} });
         void link.close(CLOSE.groupNotFound, "not in this group");
       },
+      onDirect: (peer) => {
+        for (const { member } of this.#joined.values()) member.bonds.moveToDirect(peer);
+      },
     };
   }
 }

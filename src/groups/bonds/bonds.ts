@@ -1,7 +1,7 @@
-import type { PeerDirectory } from "../../discovery/index.ts";
+import { type PeerDirectory, RELAY_WAIT_MS } from "../../discovery/index.ts";
 import { backoffMs, type Env, LIMITS, type Timer, withAnySignal } from "../../env/index.ts";
 import type { PeerId, UniqueId } from "../../identity/index.ts";
-import { DialError, type Endpoint, LinkRefused } from "../../transport/index.ts";
+import { DialError, type Endpoint, isProofOfEnd, LinkRefused } from "../../transport/index.ts";
 import { CLOSE, DecodeError, type Hello, type HelloSections, type Link, type LinkClose } from "../../wire/index.ts";
 import { RELEASED_FORMAT } from "../entries/index.ts";
 import { Bond, type BondHandlers } from "./bond.ts";
@@ -28,6 +28,8 @@ const RETRY_OPENING_MS = { firstMs: 100, maxMs: 100 };
 const RETRIES_OPENING_MAX = 20;
 /** If a member has not evaluated `require` for this node yet, it is redialled this many times, with the usual back-off, before the dial counts as failed. */
 const RETRIES_JUDGING_MAX = 5;
+/** A member that may still be connecting to its relays is dialed more often, because group formation waits for it. */
+const RETRY_RELAYED_MS = { firstMs: 100, maxMs: 1_000 };
 /** A member without an incarnation asks this many observers whether the group exists already. */
 const WITNESSES = 2;
 
@@ -46,6 +48,12 @@ interface DialState {
   controller: AbortController | undefined;
   /** A dial was answered, rejected or failed since the peer's entry last changed. */
   wasTried: boolean;
+  /** When the first dial started. */
+  firstUs?: number;
+  /** The last dial did not reach the peer, but a relay may do so soon. It matters only in a network with relays. */
+  mayBeRelayed?: boolean;
+  /** The dial replaces a relayed connection with a direct one. */
+  isMove?: boolean;
   /** The peer answered the last dial, but had not evaluated `require` for this node yet. */
   isJudging: boolean;
   /** Where to dial a peer that discovery has dropped. */
@@ -136,10 +144,12 @@ export class Bonds {
     return this.#o.isObserver;
   }
 
-  /** Members to wait for before forming a group: those whose first dial is still pending, and those in `keptApart`. */
+  /** Members to wait for before forming a group: those whose first dial is still pending, those that a relay may reach soon, and those in `keptApart`. */
   get awaited(): readonly PeerId[] {
     const ids = this.#observerPeers === undefined ? this.#wanted() : [...this.#attempts.keys()];
-    const untried = ids.filter((id) => !this.#bonds.has(id) && this.#attempts.get(id)?.wasTried !== true);
+    const isPending = (attempt: DialState | undefined): boolean =>
+      attempt?.wasTried !== true || this.#awaitsRelay(attempt);
+    const untried = ids.filter((id) => !this.#bonds.has(id) && isPending(this.#attempts.get(id)));
     return [...new Set([...untried, ...this.keptApart.map(({ peer }) => peer)])];
   }
 
@@ -204,6 +214,12 @@ export class Bonds {
     if (this.#observerPeers === undefined || this.#isClosed || this.#bonds.has(peer) || this.#attempts.has(peer))
       return;
     this.#try(peer, 0, { ...FIRST_DIAL, lastAddresses });
+  }
+
+  /** Called when a peer has become directly reachable. A relayed connection to it keeps working until the new one replaces it. */
+  moveToDirect(peer: PeerId): void {
+    if (this.#isClosed || this.#bonds.get(peer)?.link.relay === undefined || this.#attempts.has(peer)) return;
+    this.#try(peer, this.#headStartMs(peer), { ...FIRST_DIAL, isMove: true });
   }
 
   /** Accepts or rejects an incoming link. The peer has already proved that it belongs to the network. @throws DecodeError */
@@ -376,7 +392,8 @@ export class Bonds {
     const { lastAddresses } = attempt;
     const entry = this.#o.directory.get(peer) ?? (lastAddresses && { addresses: lastAddresses, groups: [] });
     if (entry === undefined && this.#observerPeers !== undefined) this.#attempts.delete(peer);
-    if (entry === undefined || this.#isClosed || this.#bonds.has(peer) || attempt.controller !== undefined) return;
+    const isBonded = this.#bonds.has(peer) && attempt.isMove !== true;
+    if (entry === undefined || this.#isClosed || isBonded || attempt.controller !== undefined) return;
     // The hello reveals this member's status, so a peer that is not admitted is not dialled. An observer may have chosen it as the leader.
     if (!this.#isAdmitted(peer)) {
       this.#attempts.delete(peer);
@@ -384,6 +401,10 @@ export class Bonds {
     }
     const controller = new AbortController();
     attempt.controller = controller;
+    const startUs = this.#o.env.clock.monotonicUs();
+    attempt.firstUs ??= startUs;
+    const isEarly = startUs - attempt.firstUs < RELAY_WAIT_MS * 1_000;
+    const knewOfRelays = this.#o.directory.hasRelays;
     let dialled: ProvenLink | undefined;
     try {
       const link = await withAnySignal([controller.signal, this.#o.scope.signal], (signal) =>
@@ -406,7 +427,9 @@ export class Bonds {
       if (!(error instanceof DialError || error instanceof LinkRefused || error instanceof DecodeError)) throw error;
       const canRetryProof =
         error instanceof LinkRefused && dialled && this.#handshake.canRetryProof(dialled, error.close);
+      attempt.mayBeRelayed = error instanceof DialError && (!knewOfRelays || (isEarly && !isProofOfEnd(error)));
       if (canRetryProof === true) this.#arm(peer, attempt, 0);
+      else if (attempt.isMove === true && this.#bonds.has(peer)) this.#attempts.delete(peer);
       else this.#onDialFailed(peer, attempt, error);
     }
   }
@@ -438,8 +461,12 @@ export class Bonds {
     attempt.wasTried ||= code !== CLOSE.groupAlreadyBonded;
     if (error instanceof LinkRefused) this.#onRefused(peer, error.close);
     if (this.#observerPeers !== undefined) this.#giveUp(peer, error, this.#observerPeers);
-    else this.#backOff(peer, attempt, attempt.failures);
+    else this.#backOff(peer, attempt, attempt.failures, this.#awaitsRelay(attempt) ? RETRY_RELAYED_MS : RETRY_MS);
     this.#o.handlers.onAttempted(peer, error);
+  }
+
+  #awaitsRelay({ mayBeRelayed }: DialState): boolean {
+    return mayBeRelayed === true && this.#o.directory.hasRelays;
   }
 
   /** An observer does not retry a failed peer, because any other will do. */

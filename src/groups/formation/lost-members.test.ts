@@ -2,11 +2,11 @@ import { deepEqual, equal } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { peer, statusOf, store } from "../../../test/groups/kit.ts";
 import type { MemberId } from "../../raft/index.ts";
-import { DialError } from "../../transport/index.ts";
+import { DialError, isProofOfEnd } from "../../transport/index.ts";
 import { CLOSE } from "../../wire/index.ts";
 import { type Bond, LOST_TOLD_MAX } from "../bonds/index.ts";
 import { memberId } from "../entries/index.ts";
-import { isProofOfEnd, LostMembers } from "./lost-members.ts";
+import { LostMembers } from "./lost-members.ts";
 
 function bondOf(name: string, at = name, isVolatile = true): Bond {
   const status = statusOf({ storeId: store(at), isVolatile });

@@ -1,7 +1,7 @@
 import { LIMITS } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { MemberId } from "../../raft/index.ts";
-import { DialError } from "../../transport/index.ts";
+import { isProofOfEnd } from "../../transport/index.ts";
 import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import { type Bond, LOST_TOLD_MAX } from "../bonds/index.ts";
 import { peerOf } from "../entries/index.ts";
@@ -78,18 +78,4 @@ export class LostMembers {
     const member = this.#seen.get(peer);
     if (member !== undefined) this.note([member]);
   }
-}
-
-/**
- * True if every address refused the connection or now belongs to a different peer. An unresponsive address proves
- * nothing. Nor does a peer's loopback address, which leads to this node itself if all hosts use the same port.
- */
-export function isProofOfEnd(error: unknown): boolean {
-  if (!(error instanceof DialError)) return false;
-  const { cause } = error;
-  if (cause instanceof AggregateError) {
-    const others = cause.errors.filter((one) => !(one instanceof DialError && one.failure === "self"));
-    return others.length > 0 && others.every(isProofOfEnd);
-  }
-  return error.failure === "wrong-peer" || (cause as { code?: unknown } | undefined)?.code === "ECONNREFUSED";
 }

@@ -15,6 +15,7 @@ import {
   type Storage,
   type StorageFactory,
 } from "../../storage/index.ts";
+import { CLOSE } from "../../wire/index.ts";
 import { type CheckedRule, GroupRoles } from "../access/index.ts";
 import {
   type Bond,
@@ -355,7 +356,7 @@ export class GroupMember implements MemberView {
         onClose: (bond, close) => {
           this.#lost.noteClosed(bond, close);
           this.health.noteClosed(bond.peer, close);
-          this.#onBondDown(bond);
+          this.#onBondDown(bond, bond.link.relay !== undefined && close.code === CLOSE.groupAlreadyBonded);
         },
         onAttempted: (peer, error) => {
           this.#lost.noteAttempt(peer, error);
@@ -493,9 +494,9 @@ export class GroupMember implements MemberView {
     this.#onChange();
   }
 
-  #onBondDown(bond: Bond): void {
+  #onBondDown(bond: Bond, isMoved: boolean): void {
     this.#ticker.stir();
-    this.#raftNode?.onBondDown(bond);
+    this.#raftNode?.onBondDown(bond, isMoved);
     this.spreading.onPeersChange();
     this.founder.evaluate();
     this.#onChange();

@@ -418,7 +418,8 @@ export class RaftNode {
     this.#updateFetcher();
   }
 
-  onBondDown(bond: Bond): void {
+  /** @param isMoved - a new connection replaces this relayed one. The peer is alive, so Raft starts no election */
+  onBondDown(bond: Bond, isMoved: boolean): void {
     this.#logServer.onBondDown(bond);
     this.#fetcher.onBondDown(bond);
     this.#runner.onBondDown(bond);
@@ -426,7 +427,7 @@ export class RaftNode {
     const known = this.#linked.get(bond.peer);
     if (known?.bond === bond) {
       this.#linked.delete(bond.peer);
-      this.driver.onLinkClosed(known.member, this.#c.groupCount());
+      if (!isMoved) this.driver.onLinkClosed(known.member, this.#c.groupCount());
     }
     this.#updateFetcher();
   }

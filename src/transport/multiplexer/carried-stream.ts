@@ -12,6 +12,7 @@ const LOW_WATER_BYTES = LIMITS.streamHighWaterBytes / 4;
 export interface CarriedStreamHost {
   readonly remoteId: PeerId;
   readonly remoteAddress: Address;
+  readonly relay: PeerId | undefined;
   readonly clock: Clock;
   /** All bytes that the carrier was given to send. */
   readonly sentBytes: number;
@@ -89,6 +90,10 @@ export class CarriedStream implements Connection {
 
   get remoteAddress(): Address {
     return this.#carrier.remoteAddress;
+  }
+
+  get relay(): PeerId | undefined {
+    return this.#carrier.relay;
   }
 
   /** Each stream has its own secret, so a proof for one stream is invalid on any other. */

@@ -42,6 +42,7 @@ export class Carrier implements CarriedStreamHost {
   #remoteIdMin: number;
   #remoteStreams = 0;
   #isFull = false;
+  #isRetired = false;
   /** The link's `receivedBytes` when a stream last got no answer. While that number stays the same, the peer may be dead. */
   #doubtedAtBytes = -1;
   #idle: Timer | undefined;
@@ -65,6 +66,7 @@ export class Carrier implements CarriedStreamHost {
 
   /** True if another stream may be opened. */
   get hasRoom(): boolean {
+    if (this.#isRetired) return false;
     const isDoubted = this.link.receivedBytes === this.#doubtedAtBytes;
     return this.link.isOpen && !isDoubted && this.#streams.size - this.#remoteStreams < LIMITS.carriedStreamsMax;
   }
@@ -85,6 +87,11 @@ export class Carrier implements CarriedStreamHost {
     this.#doubtedAtBytes = this.link.receivedBytes;
   }
 
+  /** Stops opening streams, because a better connection is possible. The carrier closes after its last stream. */
+  retire(): void {
+    this.#isRetired = true;
+  }
+
   // ── For its streams ──
 
   get remoteId(): PeerId {
@@ -93,6 +100,10 @@ export class Carrier implements CarriedStreamHost {
 
   get remoteAddress(): Address {
     return this.link.remoteAddress;
+  }
+
+  get relay(): PeerId | undefined {
+    return this.link.relay;
   }
 
   get clock(): Clock {

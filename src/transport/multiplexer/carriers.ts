@@ -41,6 +41,11 @@ export class Carriers {
     return (this.#carriers.get(peer)?.size ?? 0) >= LIMITS.carriersPerPeerMax;
   }
 
+  /** Called when the peer is directly reachable, so that the next stream gets a direct carrier. */
+  retireRelayed(peer: PeerId): void {
+    for (const carrier of this.#carriers.get(peer) ?? []) if (carrier.relay !== undefined) carrier.retire();
+  }
+
   isDialling(peer: PeerId): boolean {
     return this.#attempts.has(peer);
   }

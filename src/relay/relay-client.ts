@@ -1,0 +1,197 @@
+import { type DirectoryChange, describePeer, type PeerDirectory } from "../discovery/index.ts";
+import { backoffMs, type Env, type Logger, MosaikError, orAborted, type Scope, type Timer } from "../env/index.ts";
+import { type PeerId, UniqueId } from "../identity/index.ts";
+import { type Circuit, DialError, type Endpoint, LinkRefused, type Transport } from "../transport/index.ts";
+import { CLOSE } from "../wire/index.ts";
+import { RELAY_PROTOCOL } from "./messages.ts";
+import { RelayLink } from "./relay-link.ts";
+
+/** A node names this many relays, so that it stays reachable when one fails. */
+const RELAYS = 2;
+const RETRY_MS = { firstMs: 200, maxMs: 30_000 };
+/** The back-off while no other relay is left, and this node may be unreachable. */
+const URGENT_RETRY_MS = { firstMs: 200, maxMs: 3_000 };
+/** A link that closes sooner counts as a failed dial. */
+const STEADY_US = 10_000_000;
+/** Links that come up within this time are announced in one entry, because each entry is sent to the whole network. */
+const ANNOUNCE_AFTER_MS = 100;
+/** How often links to other relays than the named ones are released. */
+const RELEASE_MS = 60_000;
+/** This many consecutive failures are logged, once. */
+const FAILURES_LOGGED = 5;
+
+export interface RelayClientOptions {
+  readonly env: Env;
+  readonly scope: Scope;
+  readonly logger: Logger;
+  readonly endpoint: Endpoint;
+  readonly transport: Transport;
+  readonly directory: PeerDirectory;
+}
+
+/** A relay in the catalog. */
+interface Candidate {
+  readonly id: PeerId;
+  /** A hash of both ids. Each node prefers different relays, and few nodes switch when a relay joins or leaves. */
+  readonly rank: string;
+  startMs: number;
+  link: RelayLink | undefined;
+  dialing: Promise<RelayLink | DialError> | undefined;
+  failures: number;
+  /** Set during the back-off. */
+  pause: Timer | undefined;
+}
+
+/** Keeps links to two relays and names them in this node's entry. Links to any other relay when a dial needs it. */
+export class RelayClient {
+  readonly #o: RelayClientOptions;
+  /** Sorted by rank. */
+  #candidates: readonly Candidate[] = [];
+  #announcing: Timer | undefined;
+  #releasing: Timer | undefined;
+
+  constructor(options: RelayClientOptions) {
+    this.#o = options;
+    options.directory.onChange((change) => this.#onChange(change));
+  }
+
+  isLinked(relay: PeerId): boolean {
+    return this.#find(relay)?.link !== undefined;
+  }
+
+  /** @param signal - must have a deadline @throws DialError; the reason of `signal` */
+  async request(relay: PeerId, target: PeerId, signal: AbortSignal): Promise<Circuit> {
+    const candidate = this.#find(relay);
+    if (candidate === undefined) throw new DialError("unreachable", "the relay is not in the network");
+    const link = candidate.link ?? (await orAborted(this.#connect(candidate), signal));
+    if (link instanceof DialError) throw link;
+    return link.request(target, signal);
+  }
+
+  #find(relay: PeerId): Candidate | undefined {
+    return this.#candidates.find(({ id }) => id === relay);
+  }
+
+  #onChange({ type, entry }: DirectoryChange): void {
+    const { id, version, isRelay } = entry;
+    const known = this.#find(id);
+    if (type === "left" || isRelay !== true) {
+      // An open link stays, because discovery may have dropped a relay that is still working.
+      if (known === undefined || known.link !== undefined) return;
+      this.#forget(known);
+    } else if (known === undefined) this.#add(id, version.startMs);
+    else if (known.startMs !== version.startMs) {
+      known.pause?.cancel();
+      Object.assign(known, { startMs: version.startMs, failures: 0, pause: undefined });
+    } else return;
+    this.#choose();
+  }
+
+  #add(id: PeerId, startMs: number): void {
+    const rank = UniqueId.from(`relay ${id} for ${this.#o.directory.selfId}`);
+    const added: Candidate = { id, rank, startMs, link: undefined, dialing: undefined, failures: 0, pause: undefined };
+    this.#candidates = [...this.#candidates, added].sort((a, b) => (a.rank < b.rank ? -1 : 1));
+    this.#releasing ??= this.#o.scope.every(RELEASE_MS, () => this.#releaseSurplus());
+  }
+
+  #forget(candidate: Candidate): void {
+    candidate.pause?.cancel();
+    this.#candidates = this.#candidates.filter((other) => other !== candidate);
+  }
+
+  /** Dials the best relays. One that has failed is retried, but does not count, so the next one is dialed too. */
+  #choose(): void {
+    let missing = RELAYS;
+    for (const candidate of this.#candidates) {
+      if (missing === 0) return;
+      if (candidate.link === undefined) void this.#connect(candidate);
+      if (candidate.link !== undefined || candidate.failures === 0) missing--;
+    }
+  }
+
+  /** Callers share one dial. The promise never rejects. */
+  #connect(candidate: Candidate): Promise<RelayLink | DialError> {
+    const { scope } = this.#o;
+    if (candidate.pause !== undefined || scope.isClosed)
+      return Promise.resolve(new DialError("unreachable", "the relay is not reachable"));
+    candidate.dialing ??= new Promise((resolve) => scope.spawn(() => this.#dial(candidate).then(resolve)));
+    return candidate.dialing;
+  }
+
+  async #dial(candidate: Candidate): Promise<RelayLink | DialError> {
+    const { endpoint, directory, scope, transport } = this.#o;
+    const { id } = candidate;
+    const peer = { id, addresses: directory.get(id)?.addresses ?? [] };
+    try {
+      const link = await endpoint.dial(peer, RELAY_PROTOCOL, { signal: scope.signal, isDirect: true });
+      return this.#adopt(candidate, new RelayLink(link, transport));
+    } catch (cause) {
+      if (scope.isClosed) return new DialError("unreachable", "the network is closed");
+      if (!(cause instanceof DialError || cause instanceof LinkRefused)) throw cause;
+      // The relay may lack this node's entry, which its `require` needs.
+      if (cause instanceof LinkRefused && cause.close.code === CLOSE.unknownPeer) directory.introduce(id);
+      candidate.dialing = undefined;
+      this.#onFailed(candidate, cause.message);
+      return new DialError("unreachable", `the relay is not reachable (${cause.message})`);
+    }
+  }
+
+  #adopt(candidate: Candidate, relayLink: RelayLink): RelayLink {
+    const { clock } = this.#o.env;
+    const upUs = clock.monotonicUs();
+    candidate.dialing = undefined;
+    candidate.link = relayLink;
+    // The relay has left the catalog during the dial.
+    if (!this.#candidates.includes(candidate)) relayLink.link.destroy();
+    this.#announceSoon();
+    void relayLink.link.closed.then(({ code, reason }) => {
+      candidate.link = undefined;
+      this.#announceSoon();
+      if (this.#o.directory.get(candidate.id)?.isRelay !== true) this.#forget(candidate);
+      const isSteady = clock.monotonicUs() - upUs >= STEADY_US;
+      if (isSteady) candidate.failures = 0;
+      if (isSteady && code === CLOSE.success) this.#choose();
+      else this.#onFailed(candidate, reason);
+    });
+    return relayLink;
+  }
+
+  #onFailed(candidate: Candidate, problem: string): void {
+    const { env, scope, logger, directory } = this.#o;
+    if (++candidate.failures === FAILURES_LOGGED) {
+      const relay = describePeer(candidate.id, directory.get(candidate.id));
+      logger.info(
+        { problem },
+        `cannot connect to the relay ${relay}; a relay needs an address that all nodes can reach`,
+      );
+    }
+    const bounds = this.#linked().length === 0 ? URGENT_RETRY_MS : RETRY_MS;
+    candidate.pause = scope.after(backoffMs(candidate.failures, bounds, env.random), () => {
+      candidate.pause = undefined;
+      this.#choose();
+    });
+    this.#choose();
+  }
+
+  #linked(): readonly Candidate[] {
+    return this.#candidates.filter(({ link }) => link !== undefined);
+  }
+
+  #announceSoon(): void {
+    const { scope, directory, logger } = this.#o;
+    this.#announcing ??= scope.after(ANNOUNCE_AFTER_MS, () => {
+      this.#announcing = undefined;
+      const named = this.#linked().slice(0, RELAYS);
+      try {
+        directory.advertiseRelays(named.map(({ id }) => id));
+      } catch (cause) {
+        if (!MosaikError.is(cause, "too-large")) throw cause;
+        logger.warn({ cause }, "this node's relays do not fit in its catalog entry, so some peers may not reach it");
+      }
+    });
+  }
+
+  #releaseSurplus(): void {
+    for (const { link } of this.#linked().slice(RELAYS)) link?.release();
+  }
+}

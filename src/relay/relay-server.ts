@@ -1,0 +1,132 @@
+import { LIMITS } from "../env/index.ts";
+import type { PeerId } from "../identity/index.ts";
+import { DialError, type Splice, type Transport } from "../transport/index.ts";
+import { CLOSE, type Link } from "../wire/index.ts";
+import { decodeMessage, send } from "./messages.ts";
+
+interface OpenCircuit {
+  readonly splice: Splice;
+  /** The links of both sides, or only the target's if this node is the dialer. */
+  readonly links: readonly Link[];
+}
+
+/**
+ * The relay's side: accepts relay links, and grants circuits between their peers.
+ *
+ * A circuit ends with the link of either side. The endpoint closes a link when its peer loses its admission, has no valid secret, or stops
+ * responding, so no circuit outlives any of these.
+ */
+export class RelayServer {
+  /** They only grow. */
+  readonly counters = { opened: 0, overLimit: 0 };
+  readonly #selfId: PeerId;
+  readonly #transport: Pick<Transport, "splice">;
+  readonly #links = new Map<PeerId, Link>();
+  readonly #circuits = new Set<OpenCircuit>();
+  readonly #circuitsByPeer = new Map<PeerId, Set<OpenCircuit>>();
+  /** Links whose end is being awaited. */
+  readonly #watched = new WeakSet<Link>();
+
+  constructor(selfId: PeerId, transport: Pick<Transport, "splice">) {
+    this.#selfId = selfId;
+    this.#transport = transport;
+  }
+
+  get circuitCount(): number {
+    return this.#circuits.size;
+  }
+
+  isLinked(peer: PeerId): boolean {
+    return this.#links.has(peer);
+  }
+
+  hasRoomFor(peer: PeerId): boolean {
+    return this.#links.size < LIMITS.relayLinksMax || this.#links.has(peer);
+  }
+
+  onLink(link: Link): void {
+    const { remoteId } = link;
+    link.start({
+      onFrame: (kind, payload) => this.#onFrame(link, kind, payload),
+      onClose: () => {
+        if (this.#links.get(remoteId) === link) this.#links.delete(remoteId);
+      },
+    });
+    // Several links may have been accepted while there was room for one.
+    if (!this.hasRoomFor(remoteId)) return void link.close(CLOSE.overloaded, "too many relay links");
+    // A peer dials again only after it has lost its link.
+    this.#links.get(remoteId)?.destroy();
+    this.#links.set(remoteId, link);
+  }
+
+  /**
+   * Opens a circuit, and returns the dialer's token.
+   *
+   * @param from - the dialer's link, of any protocol, whose peer must be admitted. The circuit ends with it. Undefined if this node is the dialer
+   * @throws DialError if the target has no link to this relay, or a limit is reached
+   */
+  openCircuit(from: Link | undefined, to: PeerId): Uint8Array {
+    const target = this.#links.get(to);
+    if (target?.isOpen !== true || from?.isOpen === false || from?.remoteId === to)
+      throw new DialError("unreachable", "the peer is not connected to the relay");
+    const links = from === undefined ? [target] : [from, target];
+    this.#requireRoom(links);
+    const circuit = { splice: this.#transport.splice(), links };
+    this.#add(circuit);
+    const [dialerToken, token] = circuit.splice.tokens;
+    send(target, { type: "incoming", from: from?.remoteId ?? this.#selfId, token });
+    return dialerToken;
+  }
+
+  #requireRoom(links: readonly Link[]): void {
+    const { circuitsMax, circuitsPerPeerMax } = LIMITS;
+    const isFull = this.#circuits.size >= circuitsMax;
+    if (!isFull && links.every(({ remoteId }) => this.#circuitsOf(remoteId).size < circuitsPerPeerMax)) return;
+    this.counters.overLimit++;
+    const limit = isFull ? `${circuitsMax} circuits` : `${circuitsPerPeerMax} circuits for one peer`;
+    throw new DialError("unreachable", `the relay has reached its limit of ${limit}`);
+  }
+
+  #add(circuit: OpenCircuit): void {
+    this.counters.opened++;
+    this.#circuits.add(circuit);
+    for (const link of circuit.links) {
+      this.#circuitsByPeer.set(link.remoteId, this.#circuitsOf(link.remoteId).add(circuit));
+      if (this.#watched.has(link)) continue;
+      this.#watched.add(link);
+      void link.closed.then(() => {
+        for (const { splice } of this.#dependingOn(link)) splice.destroy();
+      });
+    }
+    void circuit.splice.closed.then(() => {
+      this.#circuits.delete(circuit);
+      for (const { remoteId } of circuit.links) {
+        const ofPeer = this.#circuitsOf(remoteId);
+        ofPeer.delete(circuit);
+        if (ofPeer.size === 0) this.#circuitsByPeer.delete(remoteId);
+      }
+    });
+  }
+
+  #circuitsOf(peer: PeerId): Set<OpenCircuit> {
+    return this.#circuitsByPeer.get(peer) ?? new Set();
+  }
+
+  #dependingOn(link: Link): readonly OpenCircuit[] {
+    return [...this.#circuitsOf(link.remoteId)].filter(({ links }) => links.includes(link));
+  }
+
+  #onFrame(link: Link, kind: number, payload: Uint8Array): void {
+    const message = decodeMessage(kind, payload);
+    if (message?.type === "release" && this.#dependingOn(link).length === 0)
+      void link.close(CLOSE.success, "no longer needed");
+    if (message?.type !== "request") return;
+    const { number, target } = message;
+    try {
+      send(link, { type: "grant", number, token: this.openCircuit(link, target) });
+    } catch (cause) {
+      if (!(cause instanceof DialError)) throw cause;
+      send(link, { type: "deny", number, reason: cause.message });
+    }
+  }
+}

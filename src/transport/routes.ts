@@ -1,0 +1,155 @@
+import { type Env, LIMITS, type Timer, withTimeout } from "../env/index.ts";
+import { type PeerId, UniqueId } from "../identity/index.ts";
+import type { Link } from "../wire/index.ts";
+import { parseAddress } from "./address.ts";
+import type { CircuitSource } from "./endpoint-types.ts";
+import { type OnProgress, ROUTE_HEAD_START_MS, type Route, raceRoutes } from "./route-race.ts";
+import { type Address, type Circuit, DialError } from "./types.ts";
+
+/** How often relayed peers are tried directly. After a failure, dials use a relay without a head start for this long. */
+const RETRY_DIRECT_MS = 60_000;
+
+export interface RoutesOptions {
+  readonly env: Env;
+  /** The relayed links that their protocols would replace with direct ones. */
+  readonly movableLinks: () => readonly Link[];
+  /** Resolves with true if the peer proves its id at one of the addresses. Never rejects. */
+  readonly answersDirectly: (peer: PeerId, addresses: readonly Address[], protocol: string) => Promise<boolean>;
+  readonly onDirect: (peer: PeerId) => void;
+}
+
+/** The ways to open one link. */
+export interface Ways {
+  /** Races the peer's addresses. @param onTry - must be called with each numeric address */
+  readonly direct: (signal: AbortSignal, onProgress: OnProgress, onTry: (address: Address) => void) => Promise<Link>;
+  /** @param circuit - returns a new circuit for each connection */
+  readonly relayed: (signal: AbortSignal, onProgress: OnProgress, circuit: () => Promise<Circuit>) => Promise<Link>;
+}
+
+/** Decides when a dial uses a relay, and notices when a relayed peer becomes directly reachable. */
+export class Routes {
+  source: CircuitSource | undefined;
+  readonly #o: RoutesOptions;
+  /** When a direct dial last failed, for peers that a relay reached. */
+  readonly #failedUs = new Map<PeerId, number>();
+  /** The host at the other end of the last direct connection with each peer. */
+  readonly #hosts = new Map<PeerId, string>();
+  readonly #probing = new Set<PeerId>();
+  #timer: Timer | undefined;
+  #isClosed = false;
+
+  constructor(options: RoutesOptions) {
+    this.#o = options;
+  }
+
+  /** Tries the peer's addresses, and then each of its relays. */
+  dial(peer: PeerId, signal: AbortSignal, ways: Ways): Promise<Link> {
+    const { source } = this;
+    if (source?.hasRelays === true) return this.#race(source, peer, signal, ways);
+    return ways.direct(signal, noop, noop);
+  }
+
+  /** Called with each new link. */
+  onLink({ remoteId, remoteAddress, relay }: Link): void {
+    const host = parseAddress(remoteAddress)?.host;
+    if (relay !== undefined) this.#probeLater();
+    else if (host !== undefined) setNewest(this.#hosts, remoteId, host);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  async #race(source: CircuitSource, peer: PeerId, signal: AbortSignal, ways: Ways): Promise<Link> {
+    const { env } = this.#o;
+    const isKnownToFail = this.#nowUs() - (this.#failedUs.get(peer) ?? -Infinity) < RETRY_DIRECT_MS * 1_000;
+    const hosts = new Set<string>();
+    const asked = new Set<PeerId>();
+    const failures: string[] = [];
+    let directFailure: unknown;
+    let directLink: Link | undefined;
+    const direct: Route<Link> = async (either, onProgress) => {
+      try {
+        directLink = await ways.direct(either, onProgress, (address) =>
+          hosts.add(parseAddress(address)?.host ?? address),
+        );
+        return directLink;
+      } catch (cause) {
+        directFailure = cause;
+        throw cause;
+      }
+    };
+    const nextRelay = (): Route<Link> | undefined => {
+      const relay = source.relaysOf(peer).find((id) => !asked.has(id));
+      if (relay === undefined || asked.size >= LIMITS.entryRelaysMax) return undefined;
+      asked.add(relay);
+      return (either, onProgress) =>
+        ways
+          .relayed(either, onProgress, () => this.#request(source, relay, peer, either))
+          .catch((cause: unknown) => {
+            if (cause instanceof DialError) failures.push(`relay ${UniqueId.short(relay)}: ${cause.message}`);
+            throw cause;
+          });
+    };
+    const first = [direct];
+    try {
+      const link = await raceRoutes<Link>({
+        ...{ env, signal, next: () => first.pop() ?? nextRelay() },
+        firstMs: isKnownToFail ? 0 : ROUTE_HEAD_START_MS,
+        discard: (late) => late.destroy(),
+      });
+      if (link === directLink) this.#failedUs.delete(peer);
+      else if (!isKnownToFail) setNewest(this.#failedUs, peer, this.#nowUs());
+      if (link !== directLink && link.relay !== undefined) this.#hosts.delete(peer);
+      return link;
+    } catch (cause) {
+      if (signal.aborted || !(cause instanceof DialError) || !(directFailure instanceof DialError)) throw cause;
+      // Callers take a refused connection or a different peer as proof that the process has exited. Private addresses repeat behind each NAT, so
+      // that holds only at a host where the peer is known to have been.
+      if (hosts.has(this.#hosts.get(peer) ?? "")) throw directFailure;
+      const isElsewhere = directFailure.failure === "self" || directFailure.failure === "wrong-peer";
+      const message = [directFailure.message, ...failures].join("; ");
+      throw new DialError(isElsewhere ? "unreachable" : directFailure.failure, message);
+    }
+  }
+
+  #request(source: CircuitSource, relay: PeerId, peer: PeerId, signal: AbortSignal): Promise<Circuit> {
+    const reason = (): DialError => new DialError("unreachable", "the relay did not answer");
+    const limit = { timeoutMs: LIMITS.handshakeTimeoutMs, signal, reason };
+    return withTimeout(this.#o.env, limit, (either) => source.request(relay, peer, either));
+  }
+
+  #probeLater(): void {
+    if (this.#isClosed) return;
+    this.#timer ??= this.#o.env.after(RETRY_DIRECT_MS, () => {
+      this.#timer = undefined;
+      const links = this.#o.movableLinks();
+      if (links.length > 0) this.#probeLater();
+      for (const link of links) if (!this.#probing.has(link.remoteId)) void this.#probe(link);
+    });
+  }
+
+  async #probe({ remoteId: peer, protocol }: Link): Promise<void> {
+    this.#probing.add(peer);
+    const isDirect = await this.#o.answersDirectly(peer, this.source?.addressesOf(peer) ?? [], protocol);
+    this.#probing.delete(peer);
+    if (this.#isClosed) return;
+    if (!isDirect) return setNewest(this.#failedUs, peer, this.#nowUs());
+    this.#failedUs.delete(peer);
+    this.#o.onDirect(peer);
+  }
+
+  #nowUs(): number {
+    return this.#o.env.clock.monotonicUs();
+  }
+}
+
+const noop = (): void => {};
+
+/** Sets a value in a bounded map, which drops the peer that was set longest ago. */
+export function setNewest<T>(map: Map<PeerId, T>, peer: PeerId, value: T): void {
+  map.delete(peer);
+  if (map.size >= LIMITS.reachedAddressesMax) map.delete(map.keys().next().value as PeerId);
+  map.set(peer, value);
+}
