@@ -1,5 +1,5 @@
 import type { FoundAddress, Rendezvous, RendezvousItem } from "../discovery/index.ts";
-import { isError } from "../env/index.ts";
+import { isError, queueMicrotask } from "../env/index.ts";
 import { UniqueId } from "../identity/index.ts";
 import type { RendezvousHost, Searcher, StartSearch } from "./types.ts";
 
@@ -60,6 +60,12 @@ export class Searches implements Rendezvous {
     if (this.#isClosed) return;
     const texts = this.#searcher.secrets().map((secret) => secret.reveal());
     const wanted = texts.length === 0 ? [""] : [...new Set(texts)].slice(0, SECRETS_MAX);
+    // The addresses that were found under a removed secret must not be dialed any longer.
+    if ([...this.#slots.keys()].some((secret) => !wanted.includes(secret))) {
+      queueMicrotask(() => {
+        if (!this.#isClosed) this.#onChange();
+      });
+    }
     for (const [secret, { search, failure }] of this.#slots) {
       if (wanted.includes(secret) && failure === undefined) search?.refresh();
       else this.#end(secret);
