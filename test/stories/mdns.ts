@@ -64,15 +64,17 @@ story("mdns: hosts with several networks meet, and use an interface that comes l
   deepEqual(nodes.flatMap(problems), []);
 });
 
-story("mdns: lone founders that start together form one group", async (sim) => {
-  const groups = [];
-  for (const name of ["ada", "bob"]) {
-    groups.push(joinAlone(await sim.node(name, MDNS)));
-    await sim.sleep(sim.random() * 200);
-  }
-  await Promise.all(groups.map((group) => group.execute({ add: 1 })));
-  for (const group of groups) equal((await group.query("value")).result, 2);
-});
+for (const lossMs of [0, 1_500]) {
+  story(`mdns: two lone founders form one group, with ${lossMs} ms of packet loss at the start`, async (sim) => {
+    const [ada, bob] = [await sim.node("ada", MDNS), await sim.node("bob", MDNS)];
+    const groups = [ada, bob].map(joinAlone);
+    sim.cut(ada, bob);
+    await sim.sleep(lossMs);
+    sim.heal();
+    await Promise.all(groups.map((group) => group.execute({ add: 1 })));
+    for (const group of groups) equal((await group.query("value")).result, 2);
+  });
+}
 
 story("mdns: replayed records and goodbyes of a dead node do not block a founder", async (sim) => {
   const stranger = await eavesdrop(sim);
@@ -162,4 +164,20 @@ story("mdns: nodes that started in a partition meet when it heals", async (sim) 
   equal(others(ada), 0);
   sim.heal();
   await sim.meets(() => others(ada) === 1 && others(bob) === 1, { withinMs: 10_000 });
+});
+
+story("mdns: a founder that is blocked at its start, and then loses packets, still finds the group", async (sim) => {
+  const ada = await sim.node("ada", MDNS);
+  await joinAlone(ada).execute({ add: 1 });
+  const bob = await sim.node("bob", MDNS);
+  const group = joinAlone(bob);
+  await sim.sleep(5);
+  bob.pause();
+  sim.cut(ada, bob);
+  await sim.sleep(3_200);
+  bob.resume();
+  await sim.sleep(1_500);
+  sim.heal();
+  await group.execute({ add: 1 });
+  equal((await group.query("value")).result, 2);
 });

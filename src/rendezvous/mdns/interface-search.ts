@@ -5,9 +5,8 @@ import { decodePacket, encodeQuery, isSameName } from "./packets.ts";
 import type { Instance, ServiceRecords } from "./records.ts";
 import { GROUP, nowMs, Responder, spreadMs } from "./responder.ts";
 
-/** A new socket announces and asks at these times, because multicast loses packets. */
-const START_MS = [0, 1_000, 2_000];
-const SETTLED_MS = 3_000;
+/** A new socket announces and asks several times, because multicast loses packets. It is settled after the last round. */
+const START = { rounds: 3, gapMs: 1_000 };
 /** With this many known nodes, one lost packet no longer matters, and each query causes many responses. */
 export const MANY_NODES = 8;
 /** A later query waits this long after any node's last one, for each known node. So all nodes together send about one response per second. */
@@ -46,7 +45,7 @@ export class InterfaceSearch {
   /** Opens the socket, unless it is open already. */
   open(): void {
     if (this.#socket !== undefined || this.#isOpening) return;
-    const { datagrams, via, logger, onBug, onChange } = this.#init;
+    const { env, datagrams, via, logger, onBug, onChange } = this.#init;
     const onPacket = (bytes: Uint8Array, from: HostAndPort): void => {
       try {
         if (!this.#scope.isClosed) this.#onPacket(bytes, from);
@@ -60,7 +59,7 @@ export class InterfaceSearch {
       try {
         this.#socket = await datagrams.open({ multicast: { group: GROUP, via: via.address }, onPacket });
         this.failure = undefined;
-        this.#start();
+        this.#scope.after(spreadMs(env), () => this.#startRound(0));
       } catch (cause) {
         this.failure = isError(cause) ? cause.message : "unknown error";
       }
@@ -84,19 +83,16 @@ export class InterfaceSearch {
     await this.#socket?.close();
   }
 
-  #start(): void {
-    const { env, foundCount, onChange } = this.#init;
-    const delayMs = spreadMs(env);
-    for (const atMs of START_MS) {
-      this.#scope.after(delayMs + atMs, () => {
-        this.#responder?.announce(0);
-        if (atMs === 0 || foundCount() < MANY_NODES) this.#ask();
-      });
-    }
-    this.#scope.after(SETTLED_MS, () => {
+  /** Each round starts the timer of the next, so a process that was blocked for seconds still gives others time to respond. */
+  #startRound(round: number): void {
+    const { foundCount, onChange } = this.#init;
+    if (round === START.rounds) {
       this.isSettled = true;
-      onChange();
-    });
+      return onChange();
+    }
+    this.#responder?.announce(0);
+    if (round === 0 || foundCount() < MANY_NODES) this.#ask();
+    this.#scope.after(START.gapMs, () => this.#startRound(round + 1));
   }
 
   #ask(): void {
