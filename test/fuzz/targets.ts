@@ -25,6 +25,7 @@ import { fileTargets } from "./file-targets.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";
 import { groupTargets } from "./group-targets.ts";
 import { inspectionTargets } from "./inspection-targets.ts";
+import { mdnsTargets } from "./mdns-targets.ts";
 import { relayTargets } from "./relay-targets.ts";
 import { serviceTargets } from "./service-targets.ts";
 import { storageTargets } from "./storage-targets.ts";
@@ -134,6 +135,7 @@ export const TARGETS: readonly FuzzTarget[] = [
   ...serviceTargets,
   ...collectionTargets,
   ...ticketTargets,
+  ...mdnsTargets,
 ];
 
 /** Makes a random value of plain data. @param more - makes additional kinds of values */

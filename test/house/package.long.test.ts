@@ -238,6 +238,40 @@ describe("the package", () => {
     }
   });
 
+  test("a plain import, a plain node and the command load no code of mdns, the DHT or UDP", () => {
+    const unwanted = /\/rendezvous\/(mdns\/|dht\/|udp|real-host)|\/(dns-packet|bencode)\//;
+    ok(sourcesLoadedBy("shared-mdns.js", /\/dns-packet\//).length > 0);
+    for (const file of ["index.js", "shared-node.js", "cli.js", "testing.js"])
+      deepEqual(sourcesLoadedBy(file, unwanted), [], file);
+    const program = `
+      require("mosaik").Network.create("plain", { bootstrap: "127.0.0.1:1", logger: false }).then(async (network) => {
+        await network.groups.join("lone", { expect: 1 }).when.online({ timeoutMs: 50 }).catch(() => {});
+        await network.close();
+        console.log(Object.keys(require.cache).join());
+      });`;
+    const { stdout } = run(project, process.execPath, [
+      "--no-experimental-require-module",
+      "--input-type=commonjs",
+      "-e",
+      program,
+    ]);
+    match(stdout, /shared-node\.cjs/);
+    deepEqual(stdout.match(/mdns\.cjs|dht\.cjs|real-host\.cjs/g), null);
+  });
+
+  test("bundles dns-packet in both module formats, with its licenses", () => {
+    for (const name of ["dns-packet", "leichtgewicht-ip-codec"])
+      ok(packedFiles.includes(`dist/${name}.LICENSE.txt`), name);
+    const scenario = `.simulate(async (sim) => {
+      const { network } = await sim.node("ada", { bootstrap: "mdns" });
+      await sim.node("bob", { bootstrap: "mdns" });
+      await sim.until(() => network.discovery.peers().length === 1, { withinMs: 1_000 });
+    }, { seeds: 1 })`;
+    run(project, process.execPath, ["--input-type=module", "-e", `await (await import("mosaik/sim"))${scenario}`]);
+    const asCommonJs = ["--no-experimental-require-module", "--input-type=commonjs"];
+    run(project, process.execPath, [...asCommonJs, "-e", `require("mosaik/sim")${scenario}`]);
+  });
+
   test("has every file that its exports name", () => {
     const { exports } = JSON.parse(readFileSync(join(packaged, "package.json"), "utf8"));
     const paths = Object.values<string | Record<string, string>>(exports).flatMap((target) =>
