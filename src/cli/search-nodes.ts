@@ -5,7 +5,7 @@ import { wrongUsage } from "./failure.ts";
 import type { Settings } from "./settings.ts";
 
 /** A lookup in the public DHT passes many nodes that are gone, and takes much longer than a connection. */
-const DHT_TIMEOUT_MS = 30_000;
+export const DHT_TIMEOUT_MS = 30_000;
 
 /** The search of the running command. A command that joins the network and also inspects it searches only once. */
 const searches = new WeakMap<Settings, NodeSearch>();

@@ -12,6 +12,7 @@
 export { formatAddress, type HostAndPort, isInSubnet, parseAddress, parsePeerAddress } from "./address.ts";
 export type { TransportLimits } from "./admission.ts";
 export type { DatagramOptions, DatagramSocket, Datagrams, HostInterface } from "./datagram-types.ts";
+export { provesIdAt } from "./dial-back.ts";
 export { DialSlots } from "./dial-slots.ts";
 export { isProofOfEnd } from "./dialing.ts";
 export { type CountingEndpoint, createEndpoint } from "./endpoint.ts";

@@ -1,14 +1,16 @@
 // The example of each command works as typed, in a shell that has the variables of a service.
-import { deepEqual, equal, match } from "node:assert/strict";
+import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { after, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { COMMANDS } from "../../src/cli/commands/index.ts";
 import { defineService, defineStream, Network } from "../../src/index.ts";
 import { program } from "../program.ts";
+import { loopbackDht } from "../rendezvous/loopback-dht.ts";
 import { buildPage } from "./mosaik.ts";
 
 const SECRET = "a secret of this test only";
@@ -23,6 +25,8 @@ mkdirSync(join(folder, "new-data"));
 
 buildPage();
 
+const router = await loopbackDht();
+
 // The service that the examples are about.
 const service = await Network.create("shop", {
   ...{ secret: SECRET, listen: "127.0.0.1:0", logger: false, nodeName: "orders-0" },
@@ -34,8 +38,11 @@ const heard = service.streams.consume(defineStream<unknown>("prices"), {
   require: { where: ({ id }) => id !== service.peerId },
 });
 service.services.serve(defineService<{ symbol: string }, unknown>("quote"), ({ symbol }) => ({ symbol, cents: 1_200 }));
+await service.update({ bootstrap: router.bootstrap });
+while (router.dht.targetCount === 0) await sleep(10);
 after(async () => {
   await service.close();
+  router.close();
   rmSync(folder, { recursive: true });
 });
 
@@ -59,6 +66,7 @@ const PRINTED: Readonly<Record<string, RegExp>> = {
   recover: /^orders: 1 of 1 voters is connected, 1 needed\n/,
   vote: /^127\.0\.0\.1:\d+\n$/,
   beacon: /^127\.0\.0\.1:\d+\n$/,
+  dht: /^SLOT +PEER +AGE +ANSWERS +ADDRESSES\n\d +[0-9a-f]{10} +\d+ \w+ +yes +127\.0\.0\.1:\d+\n$/,
   secret: /^$/,
   ticket: /^issuer\.key signs tokens/,
   completion: /^$/,
@@ -68,7 +76,10 @@ describe("the example of", () => {
   for (const { name, example } of COMMANDS) {
     it(`${name}: ${example}`, async () => {
       // Another program may have the port of the text.
-      const shell = spawn("bash", ["-c", example.replace(/:7000\b/, ":0").replace(/^mosaik/, "exec mosaik")], {
+      const line = example.replace(/:7000\b/, ":0").replace(/dht:\S+/, router.bootstrap);
+      // Without a router of this test, the command would contact the public ones.
+      ok(name !== "dht" || line.includes(router.bootstrap));
+      const shell = spawn("bash", ["-c", line.replace(/^mosaik/, "exec mosaik")], {
         cwd: folder,
         stdio: ["ignore", "pipe", "inherit"],
         env: {

@@ -48,7 +48,12 @@ export class SimulatedDht {
   readonly queries: { readonly method: string; readonly from: string; readonly to: string }[] = [];
   readonly #env: Env;
 
-  constructor(wire: MemoryDatagrams, env: Env, size: number, behaviorOf: (index: number) => Behavior = () => "honest") {
+  constructor(
+    wire: Pick<MemoryDatagrams, "of">,
+    env: Env,
+    size: number,
+    behaviorOf: (index: number) => Behavior = () => "honest",
+  ) {
     this.#env = env;
     this.nodes = Array.from({ length: size }, (_, index) => {
       const place = { id: env.random.bytes(20), host: `198.51.100.${index + 1}`, port: PORT };

@@ -3,6 +3,7 @@ import { backup } from "./backup.ts";
 import { beacon } from "./beacon.ts";
 import { callService } from "./call.ts";
 import { completionFor } from "./completion.ts";
+import { dht } from "./dht.ts";
 import { doctor } from "./doctor.ts";
 import { get } from "./get.ts";
 import { lead } from "./lead.ts";
@@ -40,6 +41,7 @@ export const COMMANDS: readonly CliCommand[] = [
   recover,
   vote,
   beacon,
+  dht,
   secret,
   ticket,
   completionFor(() => COMMANDS),

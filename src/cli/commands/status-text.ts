@@ -93,7 +93,7 @@ function wrapped(text: string): string {
   return lines.join("\n");
 }
 
-function table(texts: readonly (readonly string[])[]): string {
+export function table(texts: readonly (readonly string[])[]): string {
   const rows = texts.map((row) => row.map(oneLine));
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => (row[column] ?? "").length)));
   return rows
