@@ -19,6 +19,7 @@ import {
   messagePack,
 } from "../../src/wire/index.ts";
 import { collectionTargets } from "./collection-targets.ts";
+import { dhtTargets } from "./dht-targets.ts";
 import { discoveryTargets } from "./discovery-targets.ts";
 import { exportTargets } from "./export-targets.ts";
 import { fileTargets } from "./file-targets.ts";
@@ -136,6 +137,7 @@ export const TARGETS: readonly FuzzTarget[] = [
   ...collectionTargets,
   ...ticketTargets,
   ...mdnsTargets,
+  ...dhtTargets,
 ];
 
 /** Makes a random value of plain data. @param more - makes additional kinds of values */

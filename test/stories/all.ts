@@ -1,6 +1,7 @@
 import "./carriers.ts";
 import "./clocks.ts";
 import "./commands.ts";
+import "./dht.ts";
 import "./founders.ts";
 import "./founding.ts";
 import "./mdns.ts";

@@ -4,6 +4,7 @@ import type { SimulatedDns } from "../../src/sim/simulated-dns.ts";
 import type { Simulation } from "../../src/sim/simulation.ts";
 import { putBackup } from "../disks/backups.ts";
 import { RunViolation } from "../invariants/index.ts";
+import { type Behavior, SimulatedDht } from "./simulated-dht.ts";
 
 /** Methods for the scenarios of `test/stories` alone. */
 export interface StorySim extends Sim {
@@ -21,6 +22,8 @@ export interface StorySim extends Sim {
    * were first started.
    */
   readonly dns: SimulatedDns;
+  /** Starts a DHT with this many nodes. */
+  dht(size: number, behaviorOf?: (index: number) => Behavior): SimulatedDht;
   /** Drops all data that is sent to this address. */
   silence(address: string): void;
   /** Gives the node's machine another address. */
@@ -39,6 +42,7 @@ export function asStorySim(sim: Sim): StorySim {
   const methods: Omit<StorySim, keyof Sim> = {
     simulation,
     dns: simulation.dns,
+    dht: (size, behaviorOf) => new SimulatedDht(simulation.udp.wire, simulation.world.env("dht"), size, behaviorOf),
     slow(one, two, bytesPerSecond) {
       const addresses = new Set([one, two].map((node) => sim.nodeOf(node).address));
       const concerns = (from: string, to: string): boolean => addresses.has(from) && addresses.has(to);

@@ -35,6 +35,7 @@ export const TOOLS: readonly Tool[] = [
   },
   { name: "zeroconf", tests: "test/namespaces/mdns.tools.ts", find: findZeroconf },
   { name: "nft", tests: "test/namespaces/namespaces.tools.ts", find: findNamespaces },
+  { name: "libtorrent", tests: "test/namespaces/dht.tools.ts", find: findLibtorrent },
 ];
 
 /** For the tests of that tool, which run only where it is. */

@@ -1,0 +1,56 @@
+import { deepEqual, equal, match } from "node:assert/strict";
+import type { Group } from "../../src/groups/index.ts";
+import type { SimNode } from "../../src/sim/index.ts";
+import { Counter } from "./cast.ts";
+import type { Behavior } from "./simulated-dht.ts";
+import { story } from "./story.ts";
+
+const secret = "the secret of the simulated network";
+const join = (node: SimNode): Group<typeof Counter> =>
+  node.network.groups.join("counter", { machine: Counter, expect: 1 });
+const problemOf = (node: SimNode): string =>
+  node.network.status().problems.find(({ code }) => code === "no-bootstrap")?.message ?? "";
+
+story("two lone founders that start together in a DHT with silent and lying nodes form one group", async (sim) => {
+  const faulty: readonly Behavior[] = ["silent", "forging", "silent", "garbling", "forgetful", "careless", "replaying"];
+  const { bootstrap } = sim.dht(20, (index) => faulty[index - 1] ?? "honest");
+  const nodes = await Promise.all(["ada", "bob"].map((name) => sim.node(name, { bootstrap, secret })));
+  const sums = await Promise.all(
+    nodes.map(async (node) => {
+      const group = join(node);
+      await group.when.online();
+      return (await group.execute({ add: 1 })).result;
+    }),
+  );
+  deepEqual(sums.sort(), [1, 2]);
+});
+
+story("a lone founder reports a silent DHT, and forms its group only once the DHT answers", async (sim) => {
+  const dht = sim.dht(3);
+  dht.setAll("silent");
+  const ada = await sim.node("ada", { bootstrap: dht.bootstrap, secret });
+  const group = join(ada);
+  await sim.sleep(60_000);
+  equal(group.state, "joining");
+  match(problemOf(ada), /^this node cannot find others with `dht:.+`: no DHT router answers \(tried 1\)/);
+  dht.setAll("honest");
+  await sim.until(() => group.state === "online", { withinMs: 80_000 });
+  equal(problemOf(ada), "");
+});
+
+story("a lone founder waits for a node that it sees in the DHT but cannot reach", async (sim) => {
+  const { bootstrap } = sim.dht(1);
+  const ada = await sim.node("ada", { bootstrap, secret });
+  const first = join(ada);
+  await sim.until(() => first.state === "online", { withinMs: 20_000 });
+  await first.execute({ add: 1 });
+  const bob = await sim.node("bob", { bootstrap, secret });
+  sim.cut(ada, bob);
+  const second = join(bob);
+  await sim.sleep(45_000);
+  if (second.state === "online") await second.execute({ add: 1 });
+  match(problemOf(bob), /no announced node lets it connect/);
+  sim.heal();
+  await sim.until(() => second.state === "online", { withinMs: 30_000 });
+  equal((await second.query("value")).result, 1);
+});
