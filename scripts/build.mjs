@@ -186,7 +186,7 @@ export { nextVersion } from "./discovery/catalog/version.ts";`;
   const bundle = await bundleOf(entry, { name: "visitor", resolveId: only(entry), load: only(source) });
   const { output } = await bundle.generate({ format: "es" });
   await bundle.close();
-  return new Set([join(ROOT, "src", "inspection", "index.ts"), ...Object.keys(output[0].modules)]);
+  return new Set([join(ROOT, "src", "inspection", "index.ts"), ...modulesLoadedWith(entry, output)]);
 }
 
 function packageFile(name, importer) {
