@@ -34,6 +34,7 @@ import { idle } from "./idle.ts";
 import { importing } from "./import.ts";
 import { inspection } from "./inspection.ts";
 import { ETCD, NATS, RAW_TLS, REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK } from "./peers.ts";
+import { DIRECT, relay } from "./relay.ts";
 import { rpc } from "./rpc.ts";
 import { snapshot } from "./snapshot.ts";
 import { streams } from "./streams.ts";
@@ -55,6 +56,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["snapshot", { run: snapshot, peers: [RAW_TLS] }],
   ["formation", { run: formation, peers: [RAW_TLS] }],
   ["streams", { run: streams, peers: [NATS, RAW_TLS], takesBuild: true }],
+  ["relay", { run: relay, peers: [DIRECT] }],
   ["rpc", { run: rpc, peers: [NATS, RAW_TLS] }],
   ["collections", { run: collections, peers: [REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK, ETCD], takesBuild: true }],
   ["failover", { run: failover, peers: [RAW_TLS] }],

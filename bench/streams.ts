@@ -5,15 +5,15 @@ import { type Nats, startNats } from "./nats.ts";
 import { ifAvailable, isWanted, MESSAGE_BYTES, NATS, RAW_TLS, type RawPair, rawPair, rawPingPong } from "./peers.ts";
 import { meterOf } from "./processor.ts";
 
-const LARGE_BYTES = 64 * 1024;
-const MB = 1_000_000;
+export const LARGE_BYTES = 64 * 1024;
+export const MB = 1_000_000;
 /** The number of runs on each side before those that count. */
 const WARM_UPS = 4;
 /** The target for one way, compared with the round trip of the peer. */
 const LATENCY_RATIO = 1 / 0.65;
 
 /** A process that produces, and one that consumes. */
-interface Ends {
+export interface Ends {
   readonly near: Part;
   readonly far: Part;
   readonly servers?: Nats["servers"];
@@ -51,7 +51,7 @@ export async function* streams(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
 }
 
 /** Warms up both sides, so that figures are those of a service that has run for a while, and not those of the engine's compiler. */
-async function warmUp({ ours, peer }: Case): Promise<void> {
+export async function warmUp({ ours, peer }: Case): Promise<void> {
   for (let i = 0; i < WARM_UPS; i++) {
     await ours();
     await peer();
@@ -77,7 +77,7 @@ async function start(plan: Plan, hosts: Hosts): Promise<Sides> {
 async function endsOf(hosts: Hosts): Promise<Ends> {
   const near = await hosts.start().make("stream", "StreamEnd");
   const far = await hosts.start().make("stream", "StreamEnd");
-  await far.call("create", await near.call<string>("create"));
+  await far.call("create", { bootstrap: await near.call<string>("create") });
   return { near, far };
 }
 
@@ -181,7 +181,7 @@ function throughput(
 }
 
 /** Values per second, from the first one that is sent until each consumer has all. */
-async function rateOf({ near, far }: Ends, name: string, { bytes, count, consumers }: Shape): Promise<number> {
+export async function rateOf({ near, far }: Ends, name: string, { bytes, count, consumers }: Shape): Promise<number> {
   const [beganUs, received] = await Promise.all([
     near.call<number>("send", name, { bytes, count }),
     far.call<{ doneUs: number; bytes: number }>("received", count),

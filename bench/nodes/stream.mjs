@@ -1,5 +1,5 @@
 // Our side: one end of a stream. It uses only the public API.
-import { built, Intake, medianOf, nowUs } from "./measure.mjs";
+import { built, Intake, medianOf, memoryWithoutGarbage, nowUs } from "./measure.mjs";
 
 const { defineStream, Network } = await built("index.js");
 
@@ -9,12 +9,13 @@ const Pong = defineStream("bench-pong");
 export class StreamEnd {
   #network;
   #intakes = [];
+  #stalled;
   #producers = new Map();
 
   /** Makes the network. @returns the address at which others reach it */
-  async create(bootstrap) {
-    const options = { secret: "secret of the streams bench", listen: "127.0.0.1:0", logger: false };
-    this.#network = await Network.create("bench", bootstrap === undefined ? options : { ...options, bootstrap });
+  async create(more = {}) {
+    const options = { secret: "secret of the streams bench", listen: "127.0.0.1:0", logger: false, ...more };
+    this.#network = await Network.create("bench", options);
     return this.#network.status().addresses[0];
   }
 
@@ -44,6 +45,27 @@ export class StreamEnd {
     const beganUs = nowUs();
     await this.#producers.get(name).sendMany(repeated(value, count));
     return beganUs;
+  }
+
+  /** Opens a consumer that reads nothing until `resume`. */
+  stall(name) {
+    this.#stalled = this.#network.streams.consume(defineStream(name));
+  }
+
+  resume() {
+    this.#intakes = [new Intake()];
+    void this.#intakes[0].read(this.#stalled, (value) => value.length);
+  }
+
+  /** The number of open links to other nodes that pass through a relay. */
+  relayedLinks() {
+    return this.#network.inspect().links.filter(({ relay }) => relay).length;
+  }
+
+  /** Heap and buffers without garbage, in MiB. */
+  memoryMiB() {
+    const { heapUsed, arrayBuffers } = memoryWithoutGarbage();
+    return (heapUsed + arrayBuffers) / 1_048_576;
   }
 
   async echo() {
