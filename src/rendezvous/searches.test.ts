@@ -40,7 +40,7 @@ function setUp(secrets: readonly string[]) {
   const state = { secrets, changes: 0, failure: undefined as Error | undefined };
   const started: FakeSearch[] = [];
   const searcher: Searcher = {
-    env: realEnv,
+    env: realEnv(),
     logger: silentLogger,
     network: NETWORK,
     secrets: () => state.secrets.map((text) => new Secret(text)),

@@ -92,7 +92,7 @@ story("mdns: replayed records and goodbyes of a dead node do not block a founder
   ok(dialed.length > 0 && dialed.length < 10, `${dialed.length} dials`);
 });
 
-story("mdns: a stranger who replays and damages packets is never dialed, and the nodes meet", async (sim) => {
+story("mdns: a host that replays and damages packets is never dialed, and the nodes meet", async (sim) => {
   const stranger = await eavesdrop(sim);
   const dialed = watchDials(sim);
   const anyOf = (length: number): number => Math.floor(sim.random() * length);

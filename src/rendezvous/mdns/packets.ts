@@ -13,7 +13,7 @@ const TYPE = { a: 1, ptr: 12, txt: 16, srv: 33 } as const;
 const CLASS = { mask: 0x7fff, internet: 1, any: 255 } as const;
 
 /** The parts of a packet that can concern this service. */
-export interface Packet {
+export interface MdnsPacket {
   readonly id: number;
   readonly isResponse: boolean;
   readonly questions: readonly Question[];
@@ -33,7 +33,7 @@ const DECODERS = dnsPacket as unknown as { readonly question: Decoder<Question>;
  * `dns-packet` trusts counts and lengths, and follows chains of compression pointers of any length. So this function finds the
  * boundaries itself, and passes on only questions and records that are cheap to decode.
  */
-export function decodePacket(given: Uint8Array): Packet | undefined {
+export function decodePacket(given: Uint8Array): MdnsPacket | undefined {
   if (given.length < HEADER_BYTES || given.length > PACKET_BYTES_MAX) return undefined;
   const bytes = Buffer.from(given.buffer, given.byteOffset, given.length);
   const flags = bytes.readUInt16BE(2);
@@ -112,7 +112,7 @@ function isWantedRecord(bytes: Buffer, fields: number): boolean {
     case TYPE.srv:
       return isShortName(bytes, data + 6);
     case TYPE.txt:
-      // Each byte can be a string of its own, which costs an allocation. Our record has about 110 bytes.
+      // Each byte can be a separate string, which costs an allocation. Our record has about 110 bytes.
       return bytes.length - data <= 512;
     default:
       return false;

@@ -1,7 +1,7 @@
 import type { Answer, Question } from "dns-packet";
 import type { Env, Scope, Timer } from "../../env/index.ts";
 import type { HostAndPort } from "../../transport/index.ts";
-import { encodeResponse, isSameName, type Packet } from "./packets.ts";
+import { encodeResponse, isSameName, type MdnsPacket } from "./packets.ts";
 import { SERVICE_TYPES, TTL_SECONDS } from "./records.ts";
 
 export const GROUP: HostAndPort = { host: "224.0.0.251", port: 5_353 };
@@ -50,7 +50,7 @@ export class Responder {
     });
   }
 
-  onQuery(query: Packet, from: HostAndPort): void {
+  onQuery(query: MdnsPacket, from: HostAndPort): void {
     if (from.port !== GROUP.port) return this.#answerLegacy(query, from);
     const isKnown = (own: Answer): boolean => query.records.some((one) => isSame(one, own) && isFresh(one));
     const asked = query.questions.flatMap((question) => this.#answersTo(question));
@@ -58,7 +58,7 @@ export class Responder {
   }
 
   /** Corrects the caches of other hosts if somebody else withdraws our records (RFC 6762, section 6.6). */
-  onResponse({ records }: Packet): void {
+  onResponse({ records }: MdnsPacket): void {
     const expiring = records.filter((record) => !isFresh(record));
     const isHit = this.#instanceRecords().some((own) => expiring.some((one) => isSame(one, own)));
     if (isHit) this.announce(spreadMs(this.#init.env));
@@ -80,7 +80,7 @@ export class Responder {
     return matching.length > 0 ? matching : named.filter((record) => record.type === "NSEC");
   }
 
-  #answerLegacy({ id, questions: [question] }: Packet, from: HostAndPort): void {
+  #answerLegacy({ id, questions: [question] }: MdnsPacket, from: HostAndPort): void {
     const { env, records, send } = this.#init;
     if (question === undefined || nowMs(env) - this.#legacyMs < LEGACY.gapMs) return;
     const answers = this.#answersTo(question);
