@@ -1,6 +1,5 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import type { NetworkOptions } from "../../src/index.ts";
-import { GROUP } from "../../src/rendezvous/mdns/responder.ts";
 import type { SimNode } from "../../src/sim/index.ts";
 import type { HostAndPort } from "../../src/transport/index.ts";
 import { RunViolation } from "../invariants/index.ts";
@@ -11,7 +10,8 @@ import type { StorySim } from "./story-sim.ts";
 const SECRET = "the first secret of the mdns stories";
 const NEXT_SECRET = "the second secret of the mdns stories";
 const MDNS: NetworkOptions = { bootstrap: "mdns", secret: SECRET };
-const STRANGER = "10.0.0.99";
+const OUTSIDER = "10.0.0.99";
+const GROUP: HostAndPort = { host: "224.0.0.251", port: 5_353 };
 
 const others = (node: SimNode): number => node.network.discovery.peers().length;
 const problems = (node: SimNode): readonly string[] => node.network.status().problems.map(({ code }) => code);
@@ -21,14 +21,14 @@ const joinAlone = (node: SimNode) => node.network.groups.join("counter", { machi
 /** A host on the nodes' LAN that does not know the secret. It records the packets of all other hosts. */
 async function eavesdrop(sim: StorySim) {
   const { udp, world } = sim.simulation;
-  const env = world.env("stranger");
+  const env = world.env("outsider");
   const packets: Uint8Array[] = [];
   const onPacket = (bytes: Uint8Array, from: HostAndPort): void => {
-    if (from.host !== STRANGER) packets.push(bytes);
+    if (from.host !== OUTSIDER) packets.push(bytes);
   };
   const socket = await udp.wire
-    .of({ env, interfaces: () => [{ address: STRANGER, prefixBits: 24 }] })
-    .open({ multicast: { group: GROUP, via: STRANGER }, onPacket });
+    .of({ env, interfaces: () => [{ address: OUTSIDER, prefixBits: 24 }] })
+    .open({ multicast: { group: GROUP, via: OUTSIDER }, onPacket });
   /** Sends the packets now, and then twice per second. */
   const repeat = (some: () => readonly Uint8Array[]): void => {
     for (const bytes of some()) socket.send(bytes, GROUP);
@@ -77,14 +77,14 @@ for (const lossMs of [0, 1_500]) {
 }
 
 story("mdns: replayed records and goodbyes of a dead node do not block a founder", async (sim) => {
-  const stranger = await eavesdrop(sim);
+  const outsider = await eavesdrop(sim);
   const dead = await sim.node("ada", MDNS);
   await sim.sleep(500);
   await dead.network.close();
   await sim.sleep(500);
   sim.silence("10.0.0.1:7000");
-  const recorded = [...stranger.packets];
-  stranger.repeat(() => recorded);
+  const recorded = [...outsider.packets];
+  outsider.repeat(() => recorded);
   const dialed = watchDials(sim);
   const group = joinAlone(await sim.node("bob", MDNS));
   await sim.until(() => group.state === "online", { withinMs: 15_000 });
@@ -93,20 +93,20 @@ story("mdns: replayed records and goodbyes of a dead node do not block a founder
 });
 
 story("mdns: a host that replays and damages packets is never dialed, and the nodes meet", async (sim) => {
-  const stranger = await eavesdrop(sim);
+  const outsider = await eavesdrop(sim);
   const dialed = watchDials(sim);
   const anyOf = (length: number): number => Math.floor(sim.random() * length);
   const damaged = (bytes: Uint8Array): Uint8Array => {
     const at = anyOf(bytes.length);
     return bytes.map((byte, place) => (place === at ? anyOf(256) : byte));
   };
-  /** Puts the stranger's address into the A record. */
+  /** Puts the outsider's address into the A record. */
   const redirected = (bytes: Uint8Array): Uint8Array => {
     const at = Buffer.from(bytes).indexOf(Uint8Array.of(0, 4, 10, 0, 0)) + 5;
     return bytes.map((byte, place) => (at > 5 && place === at ? 99 : byte));
   };
-  stranger.repeat(() =>
-    stranger.packets
+  outsider.repeat(() =>
+    outsider.packets
       .slice(0, 6)
       .flatMap((bytes) => [bytes, redirected(bytes), damaged(bytes), bytes.slice(0, anyOf(bytes.length))]),
   );
@@ -140,18 +140,18 @@ story("mdns: nodes meet at each step of a secret rotation, and a retired secret 
 });
 
 story("mdns: an update starts and stops the search", async (sim) => {
-  const stranger = await eavesdrop(sim);
+  const outsider = await eavesdrop(sim);
   const ada = await sim.node("ada", { secret: SECRET, bootstrap: [] });
   await sim.sleep(6_000);
-  equal(stranger.packets.length, 0);
+  equal(outsider.packets.length, 0);
   const bob = await sim.node("bob", MDNS);
   await ada.network.update({ bootstrap: "mdns" });
   await sim.meets(() => others(ada) === 1 && others(bob) === 1, { withinMs: 2_000 });
   for (const node of [ada, bob]) await node.network.update({ bootstrap: [] });
   await sim.sleep(100);
-  stranger.packets.length = 0;
+  outsider.packets.length = 0;
   await sim.sleep(20_000);
-  equal(stranger.packets.length, 0);
+  equal(outsider.packets.length, 0);
   const cyd = await sim.node("cyd", MDNS);
   await sim.sleep(6_000);
   deepEqual([ada, bob, cyd].map(others), [1, 1, 0]);
