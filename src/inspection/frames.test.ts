@@ -1,12 +1,16 @@
 import { deepEqual, equal, throws } from "node:assert/strict";
 import { test } from "node:test";
 import { LIMITS } from "../env/index.ts";
-import { UniqueId } from "../identity/index.ts";
+import { type PeerId, UniqueId } from "../identity/index.ts";
 import { DecodeError } from "../wire/index.ts";
 import {
+  decodeCircuit,
+  decodeGrant,
   decodeQuestion,
   decodeRefused,
   decodeShown,
+  encodeCircuit,
+  encodeGrant,
   encodeQuestion,
   encodeRefused,
   encodeShown,
@@ -59,4 +63,12 @@ test("the tickets of a visitor have these bytes, and are no larger than an entry
   equal(hex(encodeShown(shown)), bytes);
   deepEqual(decodeShown(Uint8Array.from(Buffer.from(`${bytes}ffff`, "hex"))), shown);
   throws(() => decodeShown(Buffer.concat([encodeShown(shown), Buffer.alloc(LIMITS.entryBytesMax)])), DecodeError);
+});
+
+test("the frames for circuits have these bytes, and may gain fields", () => {
+  const target = GROUP as string as PeerId;
+  const [id, grant] = [hex(UniqueId.toBytes(target)), { target, token: Uint8Array.of(1, 2), reason: "a" }];
+  deepEqual([hex(encodeCircuit(target)), hex(encodeGrant(grant))], [id, `${id}0201020161`]);
+  const longer = (bytes: Uint8Array): Uint8Array => Uint8Array.of(...bytes, 255);
+  deepEqual([decodeCircuit(longer(encodeCircuit(target))), decodeGrant(longer(encodeGrant(grant)))], [target, grant]);
 });

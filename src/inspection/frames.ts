@@ -1,12 +1,12 @@
 import { decodeTickets, encodeTickets, type Ticket } from "../discovery/index.ts";
 import { LIMITS } from "../env/index.ts";
-import { UniqueId } from "../identity/index.ts";
+import { type PeerId, UniqueId } from "../identity/index.ts";
 import { ByteReader, ByteWriter, cutText, DecodeError, type Link } from "../wire/index.ts";
 
 /** The protocol that inspection clients use to query a node. */
 export const INSPECTION_PROTOCOL = "mosaik/inspect/1";
 /** Unknown kinds are ignored, because a later version may add more. */
-export const INSPECTION_FRAME = { ask: 16, answer: 17, refused: 18, tickets: 19 } as const;
+export const INSPECTION_FRAME = { ask: 16, answer: 17, refused: 18, tickets: 19, circuit: 20, grant: 21 } as const;
 
 /** The topics of a question. Each answer is a JSON document with a `version`. Later versions add fields and topics. */
 export const TOPIC = {
@@ -162,6 +162,37 @@ export function encodeRefused({ id, code, reason }: QuestionRefusal): Uint8Array
 export function decodeRefused(payload: Uint8Array): QuestionRefusal {
   const reader = new ByteReader(payload);
   return { id: reader.varint(), code: reader.varint(), reason: reader.text(LIMITS.refusalReasonBytesMax) };
+}
+
+/** A relay's answer to a request for a circuit. */
+export interface Grant {
+  readonly target: PeerId;
+  /** Empty if the request is denied. */
+  readonly token: Uint8Array;
+  /** Why the request is denied. */
+  readonly reason: string;
+}
+
+const TOKEN_BYTES_MAX = 64;
+
+export function encodeCircuit(target: PeerId): Uint8Array {
+  return new ByteWriter(32).id(target).finish();
+}
+
+/** Fields that a later version appends are skipped. @throws DecodeError */
+export function decodeCircuit(payload: Uint8Array): PeerId {
+  return new ByteReader(payload).id() as PeerId;
+}
+
+export function encodeGrant({ target, token, reason }: Grant): Uint8Array {
+  return new ByteWriter(80).id(target).bytes(token).text(reason).finish();
+}
+
+/** Fields that a later version appends are skipped. @throws DecodeError */
+export function decodeGrant(payload: Uint8Array): Grant {
+  const reader = new ByteReader(payload);
+  const [target, token] = [reader.id() as PeerId, reader.bytesCopy(TOKEN_BYTES_MAX)];
+  return { target, token, reason: reader.text(LIMITS.refusalReasonBytesMax) };
 }
 
 /** Joins the pieces of one answer and parses it. @throws DecodeError */

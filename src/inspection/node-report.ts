@@ -87,6 +87,11 @@ const peerReport = object({
   heardMs: optional(number),
   /** The validators' descriptions of its tickets, and their expiry. Undefined if no rule has admitted it. */
   admitted: optional(object({ by: texts, untilMs: optional(number) })),
+  isRelay: optional(boolean),
+  /** Only from a relay: whether it can open a circuit to this peer. */
+  hasRelayLink: optional(boolean),
+  /** The relays that carry links between the reporting node and this peer. */
+  relayedBy: optional(list(peerId)),
 });
 
 export type StreamPeerReport = ReturnType<typeof streamPeerReport>;
@@ -171,6 +176,7 @@ export const readReport = object({
   id: text,
   name: text,
   addresses: texts,
+  isRelay: optional(boolean),
   /** The version of mosaik. */
   software: text,
   isReady: boolean,

@@ -4,6 +4,7 @@ import { nodeNames } from "./node-names.ts";
 import type { GroupReport, NodeReport, ReportedProblem } from "./node-report.ts";
 import { type PictureAdmission, pictureAdmissions } from "./picture-access.ts";
 import { type PictureCollections, pictureCollections } from "./picture-collections.ts";
+import { type PictureRelayedLink, pictureRelayedLinks, relayIds } from "./picture-relays.ts";
 import { type PictureRotation, pictureRotation } from "./picture-rotation.ts";
 import { type PictureService, pictureServices } from "./picture-services.ts";
 import { type PictureStream, pictureStreams } from "./picture-streams.ts";
@@ -25,6 +26,8 @@ export interface Picture {
   readonly notes: readonly string[];
   readonly groups: readonly PictureGroup[];
   readonly nodes: readonly PictureNode[];
+  /** Undefined if no link between these nodes is relayed. */
+  readonly relayedLinks?: readonly PictureRelayedLink[] | undefined;
   /** Who is admitted by what. Undefined if no node has `require`, or if the picture is of one group. */
   readonly admissions?: readonly PictureAdmission[] | undefined;
   /** Undefined unless the secret is being rotated. Its message is the first of the notes. */
@@ -84,6 +87,10 @@ export interface PictureNode {
   readonly id: string | null;
   readonly name: string;
   readonly address: string | null;
+  /** Only on a node that relays. */
+  readonly isRelay?: true;
+  /** The name of the relay through which the node was queried. Missing if it answered directly, or not at all. */
+  readonly via?: string;
   readonly hasAnswered: boolean;
   /** Why there is no answer. Null if there is one. */
   readonly reason: string | null;
@@ -154,6 +161,7 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
   const nodes = nodesOf(survey, names)
     .filter(({ id }) => only === undefined || (id !== null && members.has(id)))
     .map((node) => ({ ...node, groups: rolesOf(node, views, groups) }));
+  const relayedLinks = pictureRelayedLinks(survey.reports, names.of, (id) => only === undefined || members.has(id));
   const rotation = pictureRotation(survey, names.of);
   const told = survey.reports.map((report) => [report, aheadMs(report)] as const);
   const admissions = only === undefined ? pictureAdmissions(told, names.of) : [];
@@ -164,6 +172,7 @@ export function pictureOf(survey: Survey, only?: { readonly id: string; readonly
     notes: [...(rotation === null ? [] : [rotation.message]), ...notes, ...notesOfUnasked(survey, nodes, lost.ids)],
     groups,
     nodes,
+    ...(relayedLinks.length === 0 ? {} : { relayedLinks }),
     ...(admissions.length === 0 ? {} : { admissions }),
     ...(rotation === null ? {} : { rotation }),
     streams: only === undefined ? pictureStreams(survey.reports, names.of) : [],
@@ -384,6 +393,7 @@ function nodesOf({ atMs, reports, unasked }: Survey, names: Names): readonly Pic
     id: report.id,
     name: names.of(report.id),
     address: report.addresses[0] ?? null,
+    ...(report.relay === undefined ? {} : { via: names.of(report.relay) }),
     hasAnswered: true,
     reason: null,
     heardMs: atMs,
@@ -396,7 +406,10 @@ function nodesOf({ atMs, reports, unasked }: Survey, names: Names): readonly Pic
   const silent = unasked
     .filter(({ id, failure }) => id !== undefined && failure !== "replaced")
     .map((one) => nodeWithoutAnswer({ ...one, name: names.of(one.id as string) }, names.heardMs(one.id as string)));
-  return [...answered, ...silent].sort((a, b) => compare(a.name, b.name));
+  const relays = relayIds(reports);
+  return [...answered, ...silent]
+    .map((node): PictureNode => (relays.has(node.id ?? "") ? { ...node, isRelay: true } : node))
+    .sort((a, b) => compare(a.name, b.name));
 }
 
 function nodeWithoutAnswer({ id, name, address, message }: Unasked, heardMs: number | undefined): PictureNode {

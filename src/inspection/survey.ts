@@ -5,7 +5,12 @@ import { type NodeReport, readReport } from "./node-report.ts";
 import type { AnnouncedNode, NodeSearch } from "./node-search.ts";
 import { type ReportedEvent, readEvents } from "./reported-events.ts";
 import { type GroupHistory, readHistory } from "./reported-history.ts";
-import { type Visit, VisitError, type VisitFailure, type Visitor } from "./visit.ts";
+import { NOT_RELAYED, type Visit, VisitError, type VisitFailure, type Visitor } from "./visit.ts";
+
+/** A node that has not answered at its addresses within this time is also tried through a relay. */
+const DIRECT_HEAD_START_MS = 500;
+/** The least time for a relayed query, which takes about twice as many round trips over two hops. */
+const RELAYED_PATIENCE_MS = 2_000;
 
 /** The reports of all nodes of a network, and the reason for each missing report. */
 export interface Survey {
@@ -21,6 +26,8 @@ export interface Survey {
 export interface ReceivedReport extends NodeReport {
   /** The wall clock of the visitor when the report came. */
   readonly receivedMs: number;
+  /** The relay through which the report came. */
+  readonly relay?: string | undefined;
   /** Empty unless events were asked for. */
   readonly events: readonly ReportedEvent[];
   /** Empty unless the history was asked for. */
@@ -51,6 +58,8 @@ interface Target {
   readonly addresses: readonly string[];
   /** The id in the record that a search has found at this address. No node has confirmed it, so `id` is undefined. */
   readonly announced?: PeerId;
+  /** Dial the node through its relays instead of at its addresses. */
+  readonly isRelayed?: boolean;
 }
 
 export interface SurveyorOptions {
@@ -124,6 +133,12 @@ class Round {
   readonly #attempts = new Map<AbortController, PeerId>();
   /** Announced addresses that did not answer. They matter only if no node answers. */
   readonly #stale: Unasked[] = [];
+  /** For each node, the links to the relays that can reach it. */
+  readonly #relays = new Map<string, readonly Visit[]>();
+  /** Nodes whose addresses have failed or are slow. */
+  readonly #notDirect = new Map<string, Target>();
+  /** Nodes that were tried through their relays, or wait for it. */
+  readonly #relayed = new Set<string>();
   #isSearching = false;
   readonly #waiting: Target[] = [];
   #running = 0;
@@ -212,9 +227,15 @@ class Round {
   }
 
   async #ask(target: Target): Promise<void> {
-    const { name, addresses, announced } = target;
+    const { name, addresses, announced, isRelayed = false } = target;
     const controller = new AbortController();
-    const endWaiting = this.#waitFor(() => controller.abort(new VisitError("silent", "does not answer")));
+    const endWaiting = this.#waitFor(isRelayed, () =>
+      controller.abort(new VisitError("silent", isRelayed ? NOT_RELAYED : "does not answer")),
+    );
+    const headStart = this.#o.env.after(DIRECT_HEAD_START_MS, () => {
+      this.#noteNotDirect(target);
+      this.#next();
+    });
     const expected = target.id ?? announced;
     if (expected !== undefined) this.#attempts.set(controller, expected);
     let visit: Visit | undefined;
@@ -224,6 +245,9 @@ class Round {
     } catch (cause) {
       const id = visit?.id ?? target.id;
       if (visit === undefined && id !== undefined && this.#linked.has(id)) return;
+      this.#noteNotDirect(target);
+      // A private address may belong to a different host here, so the result of the relayed attempt counts.
+      if (visit === undefined && !isRelayed && this.#relayed.has(id ?? "")) return;
       const { failure, message } = cause instanceof VisitError ? cause : new VisitError("refused", `sent ${cause}`);
       const address = addresses[0] ?? "";
       const unasked = { id, name, address, failure, message };
@@ -231,12 +255,28 @@ class Round {
       else this.unasked.set(id ?? address, unasked);
     } finally {
       endWaiting();
+      headStart.cancel();
     }
   }
 
+  #noteNotDirect(target: Target): void {
+    if (target.id === undefined) return;
+    this.#notDirect.set(target.id, target);
+    this.#tryRelays(target.id);
+  }
+
+  /** Called when a node's addresses have had their chance, and when a relay names it, which may happen in either order. */
+  #tryRelays(id: string): void {
+    const target = this.#notDirect.get(id);
+    if (target === undefined || !this.#relays.has(id) || this.#linked.has(id) || this.#relayed.has(id)) return;
+    this.#relayed.add(id);
+    this.#waiting.unshift({ ...target, isRelayed: true });
+  }
+
   /** Calls `giveUp` when a node has had its time. Returns a function that ends the wait. */
-  #waitFor(giveUp: () => void): () => void {
-    const { env, patienceMs, timeoutMs } = this.#o;
+  #waitFor(isRelayed: boolean, giveUp: () => void): () => void {
+    const { env, timeoutMs } = this.#o;
+    const patienceMs = Math.max(this.#o.patienceMs, isRelayed ? RELAYED_PATIENCE_MS : 0);
     let leftMs = timeoutMs;
     let timer: Timer;
     const wait = (): void => {
@@ -259,7 +299,7 @@ class Round {
     const id = target.id ?? target.announced;
     if (id !== undefined && this.#linked.has(id)) return undefined;
     const known = id === undefined ? undefined : this.#visits.get(id);
-    const visit = known?.isOpen === true ? known : await this.#o.visitor.visit(id, addresses, attempt.signal);
+    const visit = known?.isOpen === true ? known : await this.#dial(target, id, attempt.signal);
     for (const address of id === undefined ? addresses : []) this.#found.set(address, visit.id);
     if (this.#linked.has(visit.id)) {
       void visit.close();
@@ -276,6 +316,12 @@ class Round {
     return visit;
   }
 
+  #dial({ addresses, isRelayed }: Target, id: PeerId | undefined, signal: AbortSignal): Promise<Visit> {
+    const { visitor } = this.#o;
+    if (id === undefined || isRelayed !== true) return visitor.visit(id, addresses, signal);
+    return visitor.visitThrough(this.#relays.get(id) ?? [], id, addresses[0] ?? "", signal);
+  }
+
   async #takeReport(visit: Visit, signal: AbortSignal): Promise<void> {
     const endListening = whenAborted(signal, () => visit.destroy());
     try {
@@ -286,8 +332,14 @@ class Round {
       const events = hasEvents ? readEvents(await visit.ask(TOPIC.events)) : [];
       const since = historySince?.(visit.id);
       const history = since === undefined ? [] : readHistory(await visit.ask(TOPIC.history, since));
-      this.reports.set(visit.id, { ...report, id: visit.id, receivedMs, events, history });
-      for (const peer of report.peers) this.#add(peer);
+      this.reports.set(visit.id, { ...report, id: visit.id, relay: visit.relay, receivedMs, events, history });
+      for (const { id, name, addresses, hasRelayLink } of report.peers) {
+        this.#add({ id, name, addresses });
+        // A circuit starts at the relay's address, so the relay must be reached directly.
+        if (hasRelayLink !== true || visit.relay !== undefined || !this.#known.has(id)) continue;
+        this.#relays.set(id, [...(this.#relays.get(id) ?? []), visit]);
+        this.#tryRelays(id);
+      }
     } catch (cause) {
       this.#visits.delete(visit.id);
       visit.destroy();

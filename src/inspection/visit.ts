@@ -1,14 +1,24 @@
 import { checkTags, type Ticket, TicketRenewal, type TicketSource } from "../discovery/index.ts";
-import { type Env, LIMITS, type Logger, mosaikError, Problems, silentLogger } from "../env/index.ts";
+import { type Env, LIMITS, type Logger, mosaikError, orAborted, Problems, silentLogger } from "../env/index.ts";
 import type { Identity, PeerId, Secret, UniqueId } from "../identity/index.ts";
-import { createEndpoint, DialError, type Endpoint, LinkRefused, type Transport } from "../transport/index.ts";
+import {
+  type Circuit,
+  createEndpoint,
+  DialError,
+  type Endpoint,
+  LinkRefused,
+  type Transport,
+} from "../transport/index.ts";
 import { CLOSE, DecodeError, type Link, type LinkClose } from "../wire/index.ts";
 import {
   decodeAnswer,
+  decodeGrant,
   decodeRefused,
+  encodeCircuit,
   encodeQuestion,
   encodeShown,
   exportedFor,
+  type Grant,
   INSPECTION_FRAME,
   INSPECTION_PROTOCOL,
   parseAnswer,
@@ -59,6 +69,8 @@ export class VisitError extends Error {
   }
 }
 
+export const NOT_RELAYED = "does not answer, directly or through its relay";
+
 interface Waiting {
   readonly id: number;
   readonly pieces: Uint8Array[];
@@ -76,6 +88,8 @@ export class Visitor {
   readonly #endpoint: Endpoint;
   readonly #selfId: PeerId;
   readonly #renewal: TicketRenewal;
+  /** For each dial through relays that is in flight, the links to those relays. */
+  readonly #relays = new Map<PeerId, readonly Visit[]>();
   #tags: readonly string[] = [];
   /** The payload that shows the tickets. Undefined if there is nothing to show. */
   #shown: Uint8Array | undefined;
@@ -95,6 +109,16 @@ export class Visitor {
       features: 0,
       accept: () => ({ refuse: CLOSE.unknownPeer, reason: "an inspection client accepts no connections" }),
       onLink: (link) => link.destroy(),
+    });
+    this.#endpoint.useCircuits({
+      hasRelays: true,
+      addressesOf: () => [],
+      relaysOf: (peer) => (this.#relays.get(peer) ?? []).map(({ id }) => id),
+      request: async (relay, peer, signal) => {
+        const visit = this.#relays.get(peer)?.find(({ id }) => id === relay);
+        if (visit === undefined) throw new DialError("unreachable", "the dial has ended");
+        return visit.circuitTo(peer, signal);
+      },
     });
   }
 
@@ -126,11 +150,31 @@ export class Visitor {
    */
   async visit(id: PeerId | undefined, addresses: readonly string[], signal: AbortSignal): Promise<Visit> {
     try {
-      const link = await this.#endpoint.dial({ id, addresses }, INSPECTION_PROTOCOL, { signal });
+      const link = await this.#endpoint.dial({ id, addresses }, INSPECTION_PROTOCOL, { signal, isDirect: true });
       return new Visit(link, this.#selfId, () => this.#shown);
     } catch (cause) {
       signal.throwIfAborted();
       throw visitError(cause);
+    }
+  }
+
+  /**
+   * Opens a link to a node through one of these relays. It ends with the link to that relay.
+   *
+   * @param address - the node's own address, for messages
+   * @throws VisitError; the reason of `signal`
+   */
+  async visitThrough(relays: readonly Visit[], id: PeerId, address: string, signal: AbortSignal): Promise<Visit> {
+    this.#relays.set(id, relays);
+    try {
+      const link = await this.#endpoint.dial({ id, addresses: [] }, INSPECTION_PROTOCOL, { signal });
+      return new Visit(link, this.#selfId, () => this.#shown, address);
+    } catch (cause) {
+      signal.throwIfAborted();
+      const error = visitError(cause);
+      throw error.failure === "silent" ? new VisitError("silent", NOT_RELAYED, cause) : error;
+    } finally {
+      this.#relays.delete(id);
     }
   }
 
@@ -143,6 +187,10 @@ export class Visitor {
 export class Visit {
   readonly id: PeerId;
   readonly address: string;
+  /** The relay that carries the link. Undefined if it is direct. */
+  readonly relay: PeerId | undefined;
+  /** The requests for circuits that are in flight, by target. */
+  readonly #circuits = new Map<PeerId, (grant: Omit<Grant, "target">) => void>();
   readonly #link: Link;
   readonly #selfId: PeerId;
   readonly #toShow: () => Uint8Array | undefined;
@@ -156,17 +204,19 @@ export class Visit {
    *
    * @param toShow - returns the payload with the visitor's latest tickets
    */
-  constructor(link: Link, selfId: PeerId, toShow: () => Uint8Array | undefined) {
+  constructor(link: Link, selfId: PeerId, toShow: () => Uint8Array | undefined, address = link.remoteAddress) {
     this.#toShow = toShow;
     this.#link = link;
     this.#selfId = selfId;
     this.id = link.remoteId;
-    this.address = link.remoteAddress;
+    this.address = address;
+    this.relay = link.relay;
     link.start({
       onFrame: (kind, payload) => this.#onFrame(kind, payload),
       onClose: (close) => {
         this.#close = close;
         this.#waiting?.reject(refusedBy(close));
+        for (const deny of this.#circuits.values()) deny({ token: new Uint8Array(0), reason: "the link has closed" });
       },
     });
   }
@@ -209,6 +259,20 @@ export class Visit {
     return readCollection(await this.ask(TOPIC.content, 0, { ...request, proof }, onPiece));
   }
 
+  /**
+   * Asks a relay that has answered a question for a circuit. May be called while a question is in flight.
+   *
+   * @throws DialError; the reason of `signal`
+   */
+  async circuitTo(target: PeerId, signal: AbortSignal): Promise<Circuit> {
+    if (!this.isOpen) throw new DialError("unreachable", "the link has closed");
+    const granted = new Promise<Omit<Grant, "target">>((resolve) => this.#circuits.set(target, resolve));
+    this.#link.send(INSPECTION_FRAME.circuit, encodeCircuit(target));
+    const { token, reason } = await orAborted(granted, signal).finally(() => this.#circuits.delete(target));
+    if (token.length === 0) throw new DialError("unreachable", reason);
+    return { relay: this.id, address: this.address, token };
+  }
+
   async close(): Promise<void> {
     await this.#link.close(CLOSE.success, "seen enough");
   }
@@ -221,6 +285,10 @@ export class Visit {
   /** @throws DecodeError */
   #onFrame(kind: number, payload: Uint8Array): void {
     const waiting = this.#waiting;
+    if (kind === INSPECTION_FRAME.grant) {
+      const grant = decodeGrant(payload);
+      return this.#circuits.get(grant.target)?.(grant);
+    }
     if (kind === INSPECTION_FRAME.refused) {
       const { id, code, reason } = decodeRefused(payload);
       if (id === waiting?.id)

@@ -292,6 +292,7 @@ export class Node {
       clock: this.#world.env.clock,
       startedUs: this.#world.env.clock.monotonicUs(),
       admission,
+      relay: this.#relays.server,
       requiresTicket: () => this.#updates.requiresTicket,
       knownVoters: this.#rememberedVoters.voters,
       memoryBytes: this.#world.memoryBytes,

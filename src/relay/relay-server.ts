@@ -40,6 +40,11 @@ export class RelayServer {
     return this.#links.has(peer);
   }
 
+  /** Whether closing this link would end a circuit. */
+  carries(link: Link): boolean {
+    return this.#dependingOn(link).length > 0;
+  }
+
   hasRoomFor(peer: PeerId): boolean {
     return this.#links.size < LIMITS.relayLinksMax || this.#links.has(peer);
   }
@@ -118,8 +123,7 @@ export class RelayServer {
 
   #onFrame(link: Link, kind: number, payload: Uint8Array): void {
     const message = decodeMessage(kind, payload);
-    if (message?.type === "release" && this.#dependingOn(link).length === 0)
-      void link.close(CLOSE.success, "no longer needed");
+    if (message?.type === "release" && !this.carries(link)) void link.close(CLOSE.success, "no longer needed");
     if (message?.type !== "request") return;
     const { number, target } = message;
     try {

@@ -1,10 +1,14 @@
 import type { PeerId, UniqueId } from "../../src/identity/index.ts";
 import {
   decodeAnswer,
+  decodeCircuit,
+  decodeGrant,
   decodeQuestion,
   decodeRefused,
   decodeShown,
   encodeAnswer,
+  encodeCircuit,
+  encodeGrant,
   encodeQuestion,
   encodeRefused,
   encodeShown,
@@ -78,6 +82,13 @@ export const inspectionTargets: readonly FuzzTarget[] = [
     name: "inspection-refused",
     make: (chance) => encodeRefused({ id: chance.number(), code: chance.below(1_000), reason: text(chance, 60) }),
     decode: decodeRefused,
+  },
+  { name: "inspection-circuit", make: (chance) => encodeCircuit(id(chance) as PeerId), decode: decodeCircuit },
+  {
+    name: "inspection-grant",
+    make: (chance) =>
+      encodeGrant({ target: id(chance) as PeerId, token: chance.bytes(chance.size(64)), reason: text(chance, 60) }),
+    decode: decodeGrant,
   },
   {
     name: "inspection-report",

@@ -119,14 +119,14 @@ export async function ticketChecks(settings: Settings): Promise<{ checks: readon
 
 /** Returns a check for each queried node and each configured address. */
 export function nodeChecks({ reports, unasked }: Survey, adviceIfRefused: string): readonly Check[] {
-  const answered = reports.map(({ name, id, addresses, atMs, receivedMs }): Check => {
+  const answered = reports.map(({ name, id, addresses, relay, atMs, receivedMs }): Check => {
     const offMs = Math.abs(receivedMs - atMs);
     const isGood = offMs < CLOCK_MS_MAX;
     const clock = `its clock differs from ours by ${Math.round(offMs / 1_000)} s. Synchronize both with NTP`;
     return {
       name: addresses[0] ?? id,
       isGood,
-      text: `${name || id.slice(0, 8)} answers${isGood ? "" : `, but ${clock}`}`,
+      text: `${name || id.slice(0, 8)} answers${relay === undefined ? "" : " through a relay"}${isGood ? "" : `, but ${clock}`}`,
     };
   });
   const silent = unasked.map(({ id, name, address, failure, message }): Check => {
@@ -134,7 +134,7 @@ export function nodeChecks({ reports, unasked }: Survey, adviceIfRefused: string
     const isAdvertised = id !== undefined && failure === "silent";
     const who = id === undefined ? "" : `${name || id.slice(0, 8)} `;
     const advice = isAdvertised
-      ? ". If it is running, other nodes may not be able to reach it either: set its `advertise` option"
+      ? ". If it is running, other nodes may not be able to reach it either: set its `advertise` option, or start a relay"
       : "";
     if (failure === "not-admitted")
       return { name: address, isGood: false, text: `${who}${message}. ${adviceIfRefused}` };

@@ -8,12 +8,14 @@ const WIDTH = 100;
 const EVENTS_MAX = 12;
 /** A service with more servers shows their number. `--json` has all names. */
 const SERVERS_MAX = 3;
+/** `--json` has all relayed links. */
+const RELAYED_LINKS_MAX = 10;
 const SERVICE_COLUMNS = ["SERVICE", "SERVERS", "CALLS", "FAILED", "UNANSWERED", "IN FLIGHT", "QUEUED"];
 const MARK: Readonly<Record<"down" | "degraded", string>> = { down: "✗", degraded: "!" };
 
 /** Formats the output of `mosaik status`. Line breaks in text from nodes are escaped. */
 export function statusText(network: string, picture: Picture, atMs: number): string {
-  const { summary, problems, notes, groups, services, nodes, admissions = [], events } = picture;
+  const { summary, problems, notes, groups, services, nodes, relayedLinks = [], admissions = [], events } = picture;
   const answered = nodes.filter(({ hasAnswered }) => hasAnswered).length;
   const parts = [`${network}: ${summary}   ${answered} of ${nodes.length} nodes answered`];
   const lines = problems.map(({ level, message, sinceMs }) =>
@@ -26,6 +28,7 @@ export function statusText(network: string, picture: Picture, atMs: number): str
   if (nodes.length > 0) {
     parts.push(table([["NODE", "ADDRESS", "UP", "MEMORY", "DISK FREE"], ...nodes.map((node) => nodeRow(node, atMs))]));
   }
+  if (relayedLinks.length > 0) parts.push(relayedLinksText(relayedLinks));
   if (admissions.length > 0)
     parts.push(table([["NODE", "EXPIRES", "ADMITTED BY"], ...admissions.flatMap((one) => admissionRows(one, atMs))]));
   const past = events.slice(-EVENTS_MAX).map(({ atMs: then, message }) => [`${lengthOf(atMs - then)} ago`, message]);
@@ -59,12 +62,27 @@ function serviceRow({ name, servers, calls, failed, unanswered, inFlight, queued
   return [name, names || "none", ...[calls, failed, unanswered, inFlight, queued].map(String)];
 }
 
-function nodeRow(
-  { name, address, hasAnswered, reason, heardMs, upMs, memoryBytes, diskFreeBytes }: PictureNode,
-  atMs: number,
-): readonly string[] {
+/** A node's address, with its part in relaying. */
+export function addressText({ address, isRelay, via }: PictureNode): string {
+  return [address, isRelay && "(relay)", via && `via ${via}`].filter(Boolean).join(" ");
+}
+
+function relayedLinksText(links: NonNullable<Picture["relayedLinks"]>): string {
+  const rows = links.slice(0, RELAYED_LINKS_MAX).map(({ between, relay }) => [between.join(" ↔ "), relay]);
+  const more = links.length > rows.length ? [[`and ${links.length - rows.length} more`]] : [];
+  return table([["RELAYED LINK", "RELAY"], ...rows, ...more]);
+}
+
+function nodeRow(node: PictureNode, atMs: number): readonly string[] {
+  const { name, hasAnswered, reason, heardMs, upMs, memoryBytes, diskFreeBytes } = node;
   const silence = heardMs === null ? (reason ?? "") : `unreachable for ${lengthOf(atMs - heardMs)}`;
-  return [name, address ?? "", hasAnswered ? lengthOf(upMs ?? 0) : silence, sizeOf(memoryBytes), sizeOf(diskFreeBytes)];
+  return [
+    name,
+    addressText(node),
+    hasAnswered ? lengthOf(upMs ?? 0) : silence,
+    sizeOf(memoryBytes),
+    sizeOf(diskFreeBytes),
+  ];
 }
 
 function admissionRows(admission: PictureAdmission, atMs: number): readonly (readonly string[])[] {

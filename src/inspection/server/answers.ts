@@ -13,7 +13,9 @@ import { type ReportedNode, reportGroup, reportOf } from "./report.ts";
 import { StreamHistory } from "./stream-history.ts";
 
 /** A node that visitors may ask. */
-export interface InspectedNode extends Omit<ReportedNode, "history" | "streamHistory" | "secretHistory">, ReadableNode {
+export interface InspectedNode
+  extends Omit<ReportedNode, "history" | "streamHistory" | "secretHistory" | "links">,
+    ReadableNode {
   readonly groups: ReportedNode["groups"];
   readonly scope: Scope;
   readonly logger: Logger;
@@ -31,7 +33,7 @@ type Answering = InspectedNode & ReportedNode;
 
 /** Starts recording history and serving inspection requests. Must be called before the endpoint listens. */
 export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode): void {
-  const { clock, scope, logger, admission, problems, groups, streams } = node;
+  const { clock, scope, logger, admission, problems, groups, streams, relay } = node;
   const history = new History(clock);
   const streamHistory = new StreamHistory();
   const secretHistory = new SecretHistory(endpoint, node.directory.selfId);
@@ -42,10 +44,10 @@ export function offerInspection(endpoint: CountingEndpoint, node: InspectedNode)
   });
   const onBug = (cause: unknown): void => logger.error({ cause }, "an inspection request failed because of a bug");
   const tell = (topic: number, since: number, visitor: PeerId): object | undefined =>
-    answerOn(topic, since, visitor, { ...node, history, streamHistory, secretHistory });
+    answerOn(topic, since, visitor, { ...node, history, streamHistory, secretHistory, links: endpoint.links });
   const needsProof = (): boolean => endpoint.secrets.length > 0 || node.requiresTicket();
   const read: InspectionServerOptions["read"] = (link, request, signal) => readFor(link, request, node, signal);
-  new InspectionServer({ clock, scope, admission, problems, needsProof, onBug, tell, read }).offer(endpoint);
+  new InspectionServer({ clock, scope, admission, problems, needsProof, onBug, tell, read, relay }).offer(endpoint);
 }
 
 function answerOn(topic: number, since: number, visitor: PeerId, node: Answering): object | undefined {

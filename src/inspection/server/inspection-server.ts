@@ -2,12 +2,15 @@ import { Buffer } from "node:buffer";
 import type { Credentials } from "../../discovery/index.ts";
 import { LIMITS, orAborted, type Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { Endpoint } from "../../transport/index.ts";
+import type { RelayServer } from "../../relay/index.ts";
+import { DialError, type Endpoint } from "../../transport/index.ts";
 import { CLOSE, DecodeError, type Link } from "../../wire/index.ts";
 import {
+  decodeCircuit,
   decodeQuestion,
   decodeShown,
   encodeAnswer,
+  encodeGrant,
   encodeRefused,
   INSPECTION_FRAME,
   INSPECTION_PROTOCOL,
@@ -23,6 +26,8 @@ export interface InspectionServerOptions extends VisitorGateOptions {
   readonly tell: (topic: number, since: number, visitor: PeerId) => object | undefined;
   /** The content of a collection, as JSON in parts. @throws ReadRefusal; the reason of `signal` */
   readonly read: (visitor: VisitorLink, request: ReadRequest, signal: AbortSignal) => Promise<Iterable<string>>;
+  /** Undefined unless this node is a relay. */
+  readonly relay?: Pick<RelayServer, "openCircuit" | "carries"> | undefined;
   /** Called if `tell` throws. That is a bug, but the node keeps running. */
   readonly onBug: (cause: unknown) => void;
 }
@@ -134,6 +139,7 @@ class Visitor {
 
   /** @throws DecodeError */
   onFrame(kind: number, payload: Uint8Array): void {
+    if (kind === INSPECTION_FRAME.circuit) return this.#onCircuit(decodeCircuit(payload));
     if (kind !== INSPECTION_FRAME.ask && kind !== INSPECTION_FRAME.tickets) return;
     if (this.#reading !== undefined) throw new DecodeError("received a request before the previous one was answered");
     if (kind === INSPECTION_FRAME.tickets) return this.#onTickets(payload);
@@ -150,6 +156,25 @@ class Visitor {
     this.#hasShown = true;
     this.#shown = credentialsOf(this.#link, decodeShown(payload));
     this.#judge(() => this.#entry.onActive());
+  }
+
+  /** Circuits are not questions: a client needs many concurrently, and the relay has its own limits for them. @throws DecodeError */
+  #onCircuit(target: PeerId): void {
+    if (!this.#isJudged) throw new DecodeError("received a request for a circuit before admission");
+    if (!this.#entry.gate.lets(this.#link)) return;
+    this.#isSlow = !this.#link.send(INSPECTION_FRAME.grant, encodeGrant({ target, ...this.#circuitTo(target) }));
+    if (this.#isSlow) this.#link.pause();
+  }
+
+  #circuitTo(target: PeerId): { readonly token: Uint8Array; readonly reason: string } {
+    const { relay } = this.#o;
+    if (relay === undefined) return { token: NOTHING, reason: "this node is not a relay" };
+    try {
+      return { token: relay.openCircuit(this.#link, target), reason: "" };
+    } catch (cause) {
+      if (!(cause instanceof DialError)) throw cause;
+      return { token: NOTHING, reason: cause.message };
+    }
   }
 
   /** Pauses the link until the rule has decided. */
@@ -272,6 +297,10 @@ class Visitor {
 
   #wait(): void {
     this.#idle?.cancel();
-    this.#idle = this.#o.scope.after(LIMITS.visitorIdleMs, () => void this.#link.close(CLOSE.success, "idle timeout"));
+    this.#idle = this.#o.scope.after(LIMITS.visitorIdleMs, () => {
+      // The target of a circuit has its own idle timeout.
+      if (this.#o.relay?.carries(this.#link) === true) this.#wait();
+      else void this.#link.close(CLOSE.success, "idle timeout");
+    });
   }
 }

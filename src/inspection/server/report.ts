@@ -2,7 +2,9 @@ import type { PeerDirectory, PeerEntry } from "../../discovery/index.ts";
 import { type Clock, type KeyedProblem, type Problems, VERSION } from "../../env/index.ts";
 import { type GroupRegistry, groupIdOf, type JoinedMember, type KnownVoters, peerOf } from "../../groups/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
+import type { RelayServer } from "../../relay/index.ts";
 import type { ServiceRegistry } from "../../services/index.ts";
+import type { Link } from "../../wire/index.ts";
 import type { History } from "../history.ts";
 import type { CollectionsReport, GroupReport, NodeReport, PeerReport, ReportedProblem } from "../node-report.ts";
 import { admittedBy, type ReportedAdmission, reportAdmission, type SecretHistory } from "./access-report.ts";
@@ -28,6 +30,9 @@ export interface ReportedNode {
   readonly startedUs: number;
   readonly directory: PeerDirectory;
   readonly admission: ReportedAdmission;
+  /** Undefined unless this node is a relay. */
+  readonly relay: RelayServer | undefined;
+  readonly links: ReadonlySet<Link>;
   readonly secretHistory: SecretHistory;
   readonly groups: GroupRegistry;
   readonly problems: Problems;
@@ -50,13 +55,14 @@ export function reportOf(node: ReportedNode, visitor: PeerId): NodeReport {
   const { clock, directory, groups, problems } = node;
   const members = groups.members;
   for (const { member } of members) member.updateProblems();
-  const { id, name, addresses } = directory.self;
+  const { id, name, addresses, isRelay } = directory.self;
   return {
     version: REPORT_VERSION,
     atMs: clock.wallMs(),
     id,
     name,
     addresses,
+    isRelay,
     software: VERSION,
     isReady: node.isReady(),
     upMs: Math.floor((clock.monotonicUs() - node.startedUs) / 1_000),
@@ -128,7 +134,12 @@ function lagOf({ raftNode, bonds }: JoinedMember["member"]): number | undefined 
   return Math.max(0, ...here.map(({ match }) => commit - match));
 }
 
-function reportPeers({ directory, knownVoters, groups, admission }: ReportedNode): readonly PeerReport[] {
+function reportPeers({ directory, knownVoters, groups, admission, relay, links }: ReportedNode): readonly PeerReport[] {
+  const relayedBy = new Map<PeerId, readonly PeerId[]>();
+  for (const { remoteId, relay: by } of links) {
+    const known = relayedBy.get(remoteId) ?? [];
+    if (by !== undefined && !known.includes(by)) relayedBy.set(remoteId, [...known, by]);
+  }
   const voters = new Set(groups.members.flatMap(({ member }) => member.raftNode?.voters.map(peerOf) ?? []));
   const missing = new Set(groups.members.flatMap(({ member }) => member.health.missingVoters));
   const peers = new Map<PeerId, PeerReport>();
@@ -137,7 +148,8 @@ function reportPeers({ directory, knownVoters, groups, admission }: ReportedNode
     if (id === directory.selfId || peers.has(id) || peers.size >= PEERS_MAX) return;
     const { name = "", addresses = [] } = known ?? {};
     const heardMs = missing.has(id) ? knownVoters.get(id)?.heardMs : undefined;
-    peers.set(id, { id, name, addresses, heardMs, admitted: admittedBy(admission, id) });
+    const relaying = { isRelay: entry?.isRelay, hasRelayLink: relay?.isLinked(id), relayedBy: relayedBy.get(id) };
+    peers.set(id, { id, name, addresses, heardMs, admitted: admittedBy(admission, id), ...relaying });
   };
   for (const id of voters) add(id, directory.get(id));
   for (const { id } of directory.peers()) add(id, directory.get(id));

@@ -10,6 +10,7 @@ import { History } from "./history.tsx";
 import { Locks } from "./locks.tsx";
 import { Nodes } from "./nodes.tsx";
 import { Problems } from "./problems.tsx";
+import { RelayedLinks } from "./relayed-links.tsx";
 import { Services } from "./services.tsx";
 import { Streams } from "./streams.tsx";
 import { Verdict } from "./verdict.tsx";
@@ -43,6 +44,7 @@ function App() {
             <Problems {...picture} />
             <Groups {...picture} />
             <Nodes {...picture} />
+            <RelayedLinks {...picture} />
             <Admissions {...picture} />
             <History {...picture} />
             <Events {...picture} />

@@ -1,5 +1,5 @@
 import type { PictureNode, PictureRole } from "../../../inspection/index.ts";
-import { lengthOf, sizeOf } from "../../commands/status-text.ts";
+import { addressText, lengthOf, sizeOf } from "../../commands/status-text.ts";
 import type { PagePicture } from "../page-picture.ts";
 import { byName, useFirst } from "./parts.tsx";
 
@@ -42,7 +42,7 @@ export function Nodes({ nodes, groups, atMs }: PagePicture) {
           {shown.map((node) => (
             <tr key={node.id ?? node.address}>
               <th scope="row">
-                {node.name} {node.address !== node.name && <span class="soft">{node.address}</span>}
+                {node.name} {node.address !== node.name && <span class="soft">{addressText(node)}</span>}
               </th>
               {columns?.map(({ id, name }) => {
                 const role = node.groups.find((one) => one.id === id)?.role;
