@@ -247,7 +247,7 @@ scenario(
   async (all) => {
     const ada = all.start("ada", { onChange: () => ok(!ada.isSettled || all.dht.nodes[1]?.behavior === "honest") });
     await all.look(30_000, ada);
-    match(ada.problem ?? "", /^too few DHT nodes answer for \d of 8 slots/);
+    match(ada.problem ?? "", /^too few DHT nodes answer/);
     all.dht.setAll("honest");
     await all.look(30_000, ada);
     deepEqual([ada.isSettled, ada.problem], [true, undefined]);

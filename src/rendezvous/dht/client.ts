@@ -9,6 +9,8 @@ import type { Entry, Slots } from "./slots.ts";
 
 /** `Rendezvous.close` must resolve within 700 ms. */
 const WITHDRAW_MS = 500;
+/** Of the closest nodes of all slots together, this share must answer. A single slot may have fewer by chance. */
+const ANSWERING_SHARE_MIN = 0.5;
 
 export interface SlotRead extends LookupResult {
   readonly slot: number;
@@ -18,7 +20,7 @@ export interface SlotRead extends LookupResult {
 
 export interface Read {
   readonly slots: readonly SlotRead[];
-  /** Why the read is incomplete. Undefined if all lookups were complete. */
+  /** Why the read is incomplete. Undefined if it is complete. */
   readonly problem: string | undefined;
 }
 
@@ -30,6 +32,8 @@ export class DhtClient {
   readonly #places: readonly { readonly keys: SlotKeys; readonly neighborhood: Neighborhood }[];
   /** Undefined at first and after an incomplete read. Only then are the routers asked. */
   #entrance: Entrance | undefined;
+  /** The holders of all slots in the last read. A lookup that ran out of live contacts continues with them the next time. */
+  #responsive: readonly Holder[] = [];
 
   constructor(options: SearchOptions, slots: Slots) {
     this.#options = options;
@@ -52,7 +56,8 @@ export class DhtClient {
     signal.throwIfAborted();
     const entrance = this.#entrance ?? (await enter(this.#options, queries, signal));
     signal.throwIfAborted();
-    const context = { queries, entrance, signal, clock: this.#options.env.clock };
+    const contacts = [...entrance.contacts, ...this.#responsive];
+    const context = { queries, entrance: { ...entrance, contacts }, signal, clock: this.#options.env.clock };
     const lookups = this.#places.map(async ({ keys, neighborhood }, slot): Promise<SlotRead> => {
       const entries = new Set<Entry>();
       const onItem = (item: Item): void => {
@@ -68,9 +73,10 @@ export class DhtClient {
       return { ...result, slot, entries };
     });
     const slots = await Promise.all(lookups);
-    const isComplete = slots.every((slot) => slot.isComplete);
-    this.#entrance = isComplete ? entrance : undefined;
-    return { slots, problem: isComplete ? undefined : describeFailure(entrance, slots) };
+    const problem = problemOf(entrance, slots);
+    this.#responsive = slots.flatMap(({ holders }) => holders);
+    this.#entrance = problem === undefined ? entrance : undefined;
+    return { slots, problem };
   }
 
   /** Sends a record to the holders of a slot. Only a later read shows whether they stored it, because nodes also acknowledge writes that they ignore. */
@@ -107,12 +113,12 @@ export class DhtClient {
   }
 }
 
-function describeFailure({ routerCount, answerCount }: Entrance, slots: readonly SlotRead[]): string {
+function problemOf({ routerCount, answerCount }: Entrance, slots: readonly SlotRead[]): string | undefined {
+  const answered = slots.reduce((sum, { holders }) => sum + holders.length, 0);
+  const asked = slots.reduce((sum, { missing }) => sum + missing, answered);
+  if (slots.every(({ isComplete }) => isComplete) && answered >= ANSWERING_SHARE_MIN * asked) return undefined;
   const fix = "check that this host can send and receive UDP, or add the address of a node to `bootstrap`";
-  if (answerCount > 0 || slots.some(({ holders }) => holders.length > 0)) {
-    const count = slots.filter(({ isComplete }) => !isComplete).length;
-    return `too few DHT nodes answer for ${count} of ${slots.length} slots: ${fix}`;
-  }
+  if (answerCount + answered > 0) return `too few DHT nodes answer: ${fix}`;
   if (routerCount === 0) return "no DHT router resolves to a usable IPv4 address: check DNS and the routers' names";
   return `no DHT router answers (tried ${routerCount}): ${fix}`;
 }

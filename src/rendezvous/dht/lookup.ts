@@ -8,7 +8,7 @@ import { type Entrance, usableContacts } from "./routers.ts";
 const CLOSEST = 8;
 const QUERIES_MAX = 128;
 const DURATION_MAX_MS = 30_000;
-/** Even in a healthy public DHT about half of all contacts are dead. With this many among the closest nodes, two thirds are. */
+/** Dead contacts are common in the public DHT, so a lookup fails only if two thirds of the closest nodes are unresponsive. */
 const UNRESPONSIVE_MAX = 2 * CLOSEST;
 /** After a complete lookup, the nodes that timed out are skipped for this long. */
 const SKIP_MS = 5 * 60_000;
@@ -22,6 +22,8 @@ export interface Holder extends Contact {
 export interface LookupResult {
   /** The closest nodes that answered, at most 8. */
   readonly holders: readonly Holder[];
+  /** The number of nodes among them that did not answer. */
+  readonly missing: number;
   /** The number of copies that make a majority of the nodes which should hold the item. */
   readonly quorum: number;
   /** Enough of the closest nodes answered, so a missing item does not exist. */
@@ -64,9 +66,11 @@ export class Neighborhood {
     const lookup = new Lookup(this.#target, context, skipped);
     const isWarm = this.#wasComplete && this.#closest.length === CLOSEST;
     const result = await lookup.run([...this.#closest, ...(isWarm ? [] : context.entrance.contacts)]);
+    // A node that answered the previous lookup may just have lost a packet.
+    const recent = this.#closest.map(addressOf);
+    const timedOut = result.isComplete ? lookup.timedOut().filter((address) => !recent.includes(address)) : [];
     if (result.holders.length > 0) this.#closest = result.holders;
     this.#wasComplete = result.isComplete;
-    const timedOut = result.isComplete ? lookup.timedOut() : [];
     this.#skipped = new Map(timedOut.map((address) => [address, skipped.get(address) ?? nowMs + SKIP_MS]));
     return result;
   }
@@ -162,12 +166,15 @@ class Lookup {
       if (typeof candidate.state !== "string") holders.push(candidate.state);
       else if (candidate.state === "timeout") timeouts.push(candidate);
     }
-    // A single node can invent any number of contacts, so only those count that two replies have named.
+    // A single node can invent any number of contacts, so only routers count, and contacts that a second node confirms, if there is one.
+    const missing = timeouts.filter(
+      ({ contact, mentions }) => contact.id === undefined || mentions >= Math.min(2, holders.length),
+    ).length;
     const isEnough =
       holders.length === CLOSEST
-        ? timeouts.filter(({ mentions }) => mentions > 1).length < UNRESPONSIVE_MAX
-        : !this.#context.entrance.isPublic && holders.length > timeouts.length;
-    const quorum = Math.floor(Math.min(CLOSEST, holders.length + timeouts.length) / 2) + 1;
-    return { holders, quorum, isComplete: hasConverged && isEnough };
+        ? missing < UNRESPONSIVE_MAX
+        : !this.#context.entrance.isPublic && holders.length > missing;
+    const quorum = Math.floor(Math.min(CLOSEST, holders.length + missing) / 2) + 1;
+    return { holders, missing, quorum, isComplete: hasConverged && isEnough };
   }
 }
