@@ -9,8 +9,8 @@ import type { Entry, Slots } from "./slots.ts";
 
 /** `Rendezvous.close` must resolve within 700 ms. */
 const WITHDRAW_MS = 500;
-/** Of the closest nodes of all slots together, this share must answer. A single slot may have fewer by chance. */
-const ANSWERING_SHARE_MIN = 0.5;
+/** Of the closest nodes of all slots together, this share must answer. Even a healthy public DHT has many dead contacts. */
+const ANSWERING_SHARE_MIN = { private: 0.5, public: 0.4 };
 
 export interface SlotRead extends LookupResult {
   readonly slot: number;
@@ -76,6 +76,10 @@ export class DhtClient {
     const problem = problemOf(entrance, slots);
     this.#responsive = slots.flatMap(({ holders }) => holders);
     this.#entrance = problem === undefined ? entrance : undefined;
+    // One failed lookup is no reason to repeat the work of the others.
+    const failed = slots.filter(({ isComplete }) => !isComplete);
+    for (const { slot } of problem !== undefined && failed.length === 0 ? slots : failed)
+      this.#places[slot]?.neighborhood.distrust();
     return { slots, problem };
   }
 
@@ -113,10 +117,15 @@ export class DhtClient {
   }
 }
 
-function problemOf({ routerCount, answerCount }: Entrance, slots: readonly SlotRead[]): string | undefined {
+/** Returns undefined if the lookups together make a complete read. */
+export function problemOf(
+  { routerCount, answerCount, isPublic }: Entrance,
+  slots: readonly SlotRead[],
+): string | undefined {
   const answered = slots.reduce((sum, { holders }) => sum + holders.length, 0);
   const asked = slots.reduce((sum, { missing }) => sum + missing, answered);
-  if (slots.every(({ isComplete }) => isComplete) && answered >= ANSWERING_SHARE_MIN * asked) return undefined;
+  const share = ANSWERING_SHARE_MIN[isPublic ? "public" : "private"];
+  if (slots.every(({ isComplete }) => isComplete) && answered >= share * asked) return undefined;
   const fix = "check that this host can send and receive UDP, or add the address of a node to `bootstrap`";
   if (answerCount + answered > 0) return `too few DHT nodes answer: ${fix}`;
   if (routerCount === 0) return "no DHT router resolves to a usable IPv4 address: check DNS and the routers' names";

@@ -10,7 +10,7 @@ const QUERIES_MAX = 128;
 const DURATION_MAX_MS = 30_000;
 /** Dead contacts are common in the public DHT, so a lookup fails only if two thirds of the closest nodes are unresponsive. */
 const UNRESPONSIVE_MAX = 2 * CLOSEST;
-/** After a complete lookup, the nodes that timed out are skipped for this long. */
+/** Nodes that timed out are skipped for this long. */
 const SKIP_MS = 5 * 60_000;
 
 /** A node that has answered, and that stores items. */
@@ -44,15 +44,15 @@ interface Candidate {
   distance: string;
   /** `useless`: it answered but stores no items, or shares its public host with a holder. */
   state: "new" | "asked" | "timeout" | "useless" | Holder;
-  /** The number of replies that named it. */
-  mentions: number;
+  /** The contacts in its reply. */
+  named: readonly Candidate[];
 }
 
 /** The nodes around one target. Each lookup starts at the closest nodes of the previous one, so it usually takes 8 queries. */
 export class Neighborhood {
   readonly #target: Uint8Array;
   #closest: readonly Contact[] = [];
-  #wasComplete = false;
+  #hasFailed = false;
   /** Until when each address is skipped. Holds only candidates of the last lookup. */
   #skipped: ReadonlyMap<string, number> = new Map();
 
@@ -60,17 +60,23 @@ export class Neighborhood {
     this.#target = target;
   }
 
+  /** Makes the next lookup start at the entrance too, and skip no node. */
+  distrust(): void {
+    this.#hasFailed = true;
+    this.#skipped = new Map();
+  }
+
   async lookUp(context: LookupContext): Promise<LookupResult> {
     const nowMs = context.clock.monotonicUs() / 1_000;
     const skipped = new Map([...this.#skipped].filter(([, untilMs]) => untilMs > nowMs));
     const lookup = new Lookup(this.#target, context, skipped);
-    const isWarm = this.#wasComplete && this.#closest.length === CLOSEST;
+    const isWarm = !this.#hasFailed && this.#closest.length === CLOSEST;
     const result = await lookup.run([...this.#closest, ...(isWarm ? [] : context.entrance.contacts)]);
     // A node that answered the previous lookup may just have lost a packet.
     const recent = this.#closest.map(addressOf);
-    const timedOut = result.isComplete ? lookup.timedOut().filter((address) => !recent.includes(address)) : [];
+    const timedOut = lookup.timedOut().filter((address) => !recent.includes(address));
     if (result.holders.length > 0) this.#closest = result.holders;
-    this.#wasComplete = result.isComplete;
+    this.#hasFailed = false;
     this.#skipped = new Map(timedOut.map((address) => [address, skipped.get(address) ?? nowMs + SKIP_MS]));
     return result;
   }
@@ -128,7 +134,7 @@ class Lookup {
     const address = addressOf(contact);
     const distance = distanceOf(contact.id, this.#target);
     const state = this.#skipped.has(address) ? "timeout" : "new";
-    const candidate = this.#candidates.get(address) ?? { contact, distance, state, mentions: 0 };
+    const candidate = this.#candidates.get(address) ?? { contact, distance, state, named: [] };
     if (candidate.state === "new" && distance < candidate.distance) Object.assign(candidate, { contact, distance });
     this.#candidates.set(address, candidate);
     return candidate;
@@ -146,8 +152,7 @@ class Lookup {
       [...this.#candidates.values()].some(({ state }) => typeof state !== "string" && state.host === host);
     candidate.state = token === undefined || isRepeated ? "useless" : { host, port, id, token, item };
     candidate.distance = distanceOf(id, this.#target);
-    const named = usableContacts(outcome, this.#context.entrance.ranges).map((contact) => this.#add(contact));
-    for (const one of new Set(named)) one.mentions++;
+    candidate.named = usableContacts(outcome, this.#context.entrance.ranges).map((contact) => this.#add(contact));
     if (item !== undefined) this.#context.onItem(item);
   }
 
@@ -155,6 +160,13 @@ class Lookup {
     return [...this.#candidates.values()].sort((a, b) =>
       a.distance < b.distance ? -1 : Number(a.distance > b.distance),
     );
+  }
+
+  /** Some nodes invent contacts. So a contact is no sign of a failing DHT if only one node has named it, and none of that node's contacts answered. */
+  #invented(): ReadonlySet<Candidate> {
+    const lists = [...this.#candidates.values()].map(({ named }) => named).filter((named) => named.length > 0);
+    const dead = lists.filter((named) => named.every(({ state }) => state === "timeout" || state === "new"));
+    return new Set(dead.flat().filter((one) => lists.filter((named) => named.includes(one)).length === 1));
   }
 
   /** With fewer than 8 holders the lookup has tried every node that it knows, and needs answers from a majority of them. */
@@ -166,10 +178,8 @@ class Lookup {
       if (typeof candidate.state !== "string") holders.push(candidate.state);
       else if (candidate.state === "timeout") timeouts.push(candidate);
     }
-    // A single node can invent any number of contacts, so only routers count, and contacts that a second node confirms, if there is one.
-    const missing = timeouts.filter(
-      ({ contact, mentions }) => contact.id === undefined || mentions >= Math.min(2, holders.length),
-    ).length;
+    const invented = holders.length > 1 ? this.#invented() : new Set();
+    const missing = timeouts.filter((candidate) => !invented.has(candidate)).length;
     const isEnough =
       holders.length === CLOSEST
         ? missing < UNRESPONSIVE_MAX
