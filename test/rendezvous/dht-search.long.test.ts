@@ -122,7 +122,9 @@ scenario("two nodes that take the same slot do not both settle, and end in diffe
   const settled = new Set<string>();
   const start = (name: string): DhtSearch => {
     const env = all.world.env(name);
-    const random = { uint32: () => 0, below: () => 0, bytes: (length: number) => env.random.bytes(length) };
+    let draws = 0;
+    const below = (bound: number): number => (draws++ === 0 ? 0 : env.random.below(bound));
+    const random = { uint32: () => 0, below, bytes: (length: number) => env.random.bytes(length) };
     const search = all.start(name, {
       env: { ...env, clock: env.clock, random, after: (ms, callback) => env.after(ms, callback) },
       onChange: () => search.isSettled && settled.add(name),
@@ -130,7 +132,9 @@ scenario("two nodes that take the same slot do not both settle, and end in diffe
     return search;
   };
   const [ada, bob] = [start("ada"), start("bob")];
-  await all.look(20_000, ada, bob);
+  await all.sleep(2_000);
+  equal(all.dht.targetCount, 1);
+  await all.look(40_000, ada, bob);
   deepEqual([addressesOf(ada), addressesOf(bob)], [["10.0.0.2:7000"], ["10.0.0.1:7000"]]);
   ok(settled.size < 2);
   ok(ada.records[0]?.slot !== bob.records[0]?.slot);
@@ -243,7 +247,7 @@ scenario("when all slots are taken, only a relay displaces a node", 1, async (al
 
 scenario(
   "a mostly silent DHT is a problem until it recovers",
-  32,
+  33,
   async (all) => {
     const ada = all.start("ada", { onChange: () => ok(!ada.isSettled || all.dht.nodes[1]?.behavior === "honest") });
     await all.look(30_000, ada);
@@ -266,6 +270,13 @@ scenario(
     deepEqual([ada.isSettled, bob.isSettled], [false, true]);
   },
 );
+
+scenario("one node that invents contacts does not make a small DHT look silent", 4, async (all) => {
+  Object.assign(all.dht.nodes[1] ?? {}, { behavior: "forging" });
+  const ada = all.start("ada");
+  await all.sleep(20_000);
+  equal(ada.isSettled, true);
+});
 
 scenario("a DHT that acknowledges writes and drops them is a problem", 2, async (all) => {
   all.dht.setAll("forgetful");

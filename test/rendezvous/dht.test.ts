@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { SeededRandom, VirtualWorld } from "../../src/env/index.ts";
 import { type PeerId, UniqueId, verifySignature } from "../../src/identity/index.ts";
 import { bdecode, bencode, type Encodable } from "../../src/rendezvous/dht/bencode.ts";
+import { problemOf } from "../../src/rendezvous/dht/client.ts";
 import { newClientId } from "../../src/rendezvous/dht/contacts.ts";
 import { Neighborhood } from "../../src/rendezvous/dht/lookup.ts";
 import { decodeResponse, signedBytesOf, targetOf } from "../../src/rendezvous/dht/messages.ts";
@@ -202,4 +203,20 @@ test("a lookup that is led to ever closer nodes stops after 128 queries, and is 
       deepEqual([isComplete, sent.length], [false, 128]);
     },
   );
+});
+
+test("a read is incomplete if most of the closest nodes are silent, even if each lookup has reached 8", () => {
+  const holders = Array.from({ length: 8 }, () => ({ ...ROUTER, id: ID, token: ID, item: undefined }));
+  const isComplete = (isPublic: boolean, ...counts: readonly number[]): boolean => {
+    const slots = counts.map((missing, slot) => ({ slot, holders, missing, quorum: 5, isComplete: true }));
+    const entrance = { contacts: [], ranges: new Set([]), isPublic, routerCount: 1, answerCount: 1 };
+    return (
+      problemOf(
+        entrance,
+        slots.map((slot) => ({ ...slot, entries: new Set() })),
+      ) === undefined
+    );
+  };
+  deepEqual([isComplete(false, 1, 15), isComplete(false, 2, 15)], [true, false]);
+  deepEqual([isComplete(true, 9, 15), isComplete(true, 10, 15)], [true, false]);
 });

@@ -1,4 +1,5 @@
 import { deepEqual, equal, match } from "node:assert/strict";
+import { LIMITS } from "../../src/env/index.ts";
 import type { Group } from "../../src/groups/index.ts";
 import type { SimNode } from "../../src/sim/index.ts";
 import { Counter } from "./cast.ts";
@@ -53,4 +54,23 @@ story("a lone founder waits for a node that it sees in the DHT but cannot reach"
   sim.heal();
   await sim.until(() => second.state === "online", { withinMs: 30_000 });
   equal((await second.query("value")).result, 1);
+});
+
+story("nodes behind NAT that hold all slots of the DHT meet through a relay that starts later", async (sim) => {
+  const dht = sim.dht(1);
+  const options = { bootstrap: dht.bootstrap, secret };
+  for (let count = 0; count < LIMITS.dhtSlots; count++) {
+    await sim.simulation.addNode(`home ${count}`, options, { nat: `nat ${count}`, privateAddress: "192.168.1.2:7000" });
+    await sim.sleep(200);
+  }
+  await sim.sleep(10_000);
+  equal(dht.targetCount, LIMITS.dhtSlots);
+  await sim.node("relay", { ...options, relay: true });
+  const knowsAll = ({ network }: Pick<SimNode, "network">): boolean =>
+    network.discovery.peers().length === LIMITS.dhtSlots;
+  await sim.meets(() => sim.simulation.nodes.every(knowsAll), { withinMs: 300_000 });
+  const groups = ["home 0", "home 7"].map((name) =>
+    sim.simulation.node(name).network.groups.join("counter", { machine: Counter, expect: 2 }),
+  );
+  await sim.until(() => groups.every(({ state }) => state === "online"), { withinMs: 30_000 });
 });
