@@ -11,6 +11,8 @@ const RELAYS = 2;
 const RETRY_MS = { firstMs: 200, maxMs: 30_000 };
 /** The back-off while no other relay is left, and this node may be unreachable. */
 const URGENT_RETRY_MS = { firstMs: 200, maxMs: 3_000 };
+/** If a dial takes longer, the next relay is dialed too. */
+const SLOW_MS = 1_000;
 /** A link that closes sooner counts as a failed dial. */
 const STEADY_US = 10_000_000;
 /** Links that come up within this time are announced in one entry, because each entry is sent to the whole network. */
@@ -37,6 +39,7 @@ interface Candidate {
   startMs: number;
   link: RelayLink | undefined;
   dialing: Promise<RelayLink | DialError> | undefined;
+  isSlow: boolean;
   failures: number;
   /** Set during the back-off. */
   pause: Timer | undefined;
@@ -89,7 +92,8 @@ export class RelayClient {
 
   #add(id: PeerId, startMs: number): void {
     const rank = UniqueId.from(`relay ${id} for ${this.#o.directory.selfId}`);
-    const added: Candidate = { id, rank, startMs, link: undefined, dialing: undefined, failures: 0, pause: undefined };
+    const unused = { link: undefined, dialing: undefined, isSlow: false, failures: 0, pause: undefined };
+    const added: Candidate = { id, rank, startMs, ...unused };
     this.#candidates = [...this.#candidates, added].sort((a, b) => (a.rank < b.rank ? -1 : 1));
     this.#releasing ??= this.#o.scope.every(RELEASE_MS, () => this.#releaseSurplus());
   }
@@ -99,13 +103,13 @@ export class RelayClient {
     this.#candidates = this.#candidates.filter((other) => other !== candidate);
   }
 
-  /** Dials the best relays. One that has failed is retried, but does not count, so the next one is dialed too. */
+  /** Dials the best relays. One that is slow or has failed does not count, so the next one is dialed too. */
   #choose(): void {
     let missing = RELAYS;
     for (const candidate of this.#candidates) {
       if (missing === 0) return;
       if (candidate.link === undefined) void this.#connect(candidate);
-      if (candidate.link !== undefined || candidate.failures === 0) missing--;
+      if (candidate.link !== undefined || (candidate.failures === 0 && !candidate.isSlow)) missing--;
     }
   }
 
@@ -122,6 +126,10 @@ export class RelayClient {
     const { endpoint, directory, scope, transport } = this.#o;
     const { id } = candidate;
     const peer = { id, addresses: directory.get(id)?.addresses ?? [] };
+    const slow = scope.after(SLOW_MS, () => {
+      candidate.isSlow = true;
+      this.#choose();
+    });
     try {
       const link = await endpoint.dial(peer, RELAY_PROTOCOL, { signal: scope.signal, isDirect: true });
       return this.#adopt(candidate, new RelayLink(link, transport));
@@ -133,6 +141,9 @@ export class RelayClient {
       candidate.dialing = undefined;
       this.#onFailed(candidate, cause.message);
       return new DialError("unreachable", `the relay is not reachable (${cause.message})`);
+    } finally {
+      slow.cancel();
+      candidate.isSlow = false;
     }
   }
 

@@ -31,8 +31,10 @@ function startHidden(sim: StorySim, name: string): Promise<SimulatedNode> {
   return sim.simulation.addNode(name, { bootstrap: FIRST }, { nat: name });
 }
 
-function linksOf({ network }: SimulatedNode, protocol: string): readonly { peer: string; relay?: string }[] {
-  const links = network.inspect().links as readonly { peer: string; relay?: string; protocol: string }[];
+type InspectedLink = Readonly<{ peer: string; relay?: string; protocol: string; isInitiator: boolean }>;
+
+function linksOf({ network }: SimulatedNode, protocol: string): readonly InspectedLink[] {
+  const links = network.inspect().links as readonly InspectedLink[];
   return links.filter((link) => link.protocol === `mosaik/${protocol}/1`);
 }
 
@@ -138,26 +140,22 @@ story("a relayed group serves again after its relay returns with a different id"
 });
 
 story("an in-memory member behind NAT does not count as dead because another node has its address", async (sim) => {
-  await startRelay(sim);
-  const nodes: SimulatedNode[] = [];
-  for (const name of ["ada", "bob", "cyd"]) {
-    const host = { nat: name === "cyd" ? "office" : name, privateAddress: `192.168.1.${name === "cyd" ? 3 : 2}:7000` };
-    nodes.push(await sim.simulation.addNode(name, { bootstrap: FIRST }, { ...host, isDurable: false }));
-  }
-  const [ada, bob, cyd] = nodes as [SimulatedNode, SimulatedNode, SimulatedNode];
-  // In cyd's office, the address of ada and bob belongs to an unrelated node.
-  await sim.simulation.addNode("dan", { bootstrap: FIRST }, { nat: "office", privateAddress: "192.168.1.2:7000" });
-  const groups = nodes.map((node) => joinCounter(node, 1));
-  await Promise.all(groups.map((group) => group.execute({ add: 1 }, { timeoutMs: 30_000 })));
-  await sim.sleep(10_000);
-  sim.cut(cyd, [ada, bob]);
-  for (const node of [ada, bob]) sim.halfOpen(node, cyd);
   const relay = await startRelay(sim);
-  sim.cut(cyd, relay);
-  const write = groups[2]?.execute({ add: 1 }, { timeoutMs: 90_000 });
-  await sim.sleep(45_000);
-  sim.heal();
-  equal((await write)?.result, 4);
+  const ada = await startAtHome(sim, "ada");
+  // In bob's office, ada's address belongs to cyd.
+  const startInOffice = (name: string, privateAddress: string) =>
+    sim.simulation.addNode(name, { bootstrap: FIRST }, { nat: "office", privateAddress });
+  const bob = await startInOffice("bob", "192.168.1.3:7000");
+  await startInOffice("cyd", "192.168.1.2:7000");
+  const options = { machine: Counter, expect: 1, maxVoters: 1, storage: "memory" } as const;
+  await ada.network.groups.join("counter", options).execute({ add: 1 });
+  const group = bob.network.groups.join("counter", options);
+  await group.execute({ add: 1 });
+  ada.pause();
+  sim.simulation.breakConnections("reset", ada, relay);
+  await sim.sleep(60_000);
+  ada.resume();
+  equal((await group.execute({ add: 1 }, { timeoutMs: 60_000 })).result, 3);
 });
 
 story(
@@ -224,7 +222,11 @@ story("nodes spread over the relays, reach each other through any, and replace a
 
   // Links to other relays close once no circuit needs them.
   for (const node of nodes.slice(0, -1)) await node.close();
-  await sim.meets(() => linksOf(nodes.at(-1) as SimulatedNode, "relay").length === 2, { withinMs: 61_000 });
+  const eve = nodes.at(-1) as SimulatedNode;
+  const isNeeded = ({ peer }: { peer: string }): boolean =>
+    named(eve).includes(peer) ||
+    linksOf(eve, "discovery").some((link) => link.relay === peer || (link.peer === peer && !link.isInitiator));
+  await sim.meets(() => linksOf(eve, "relay").every(isNeeded), { withinMs: 61_000 });
 });
 
 story("circuits end when the relay no longer admits one side", async (sim) => {
@@ -240,4 +242,17 @@ story("circuits end when the relay no longer admits one side", async (sim) => {
   equal(producer.consumers.length, 0);
   await relay.network.update({ require: { tags: "staff" } });
   await sim.meets(() => producer.consumers.length === 1, { withinMs: 60_000 });
+});
+
+story("a bootstrap source behind NAT responds through the relay, until the relay drops the secret", async (sim) => {
+  const [old, next] = ["the first secret of this network", "the second secret of this network"];
+  const relay = await startRelay(sim, "relay", { secret: [old, next], insecure: false });
+  const ada = await startAtHome(sim, "ada", { secret: [old, next], insecure: false });
+  const bootstrap = [FIRST, `${ada.peerId}@192.168.1.2:7000`];
+  const bob = await startAtHome(sim, "bob", { secret: old, insecure: false, bootstrap });
+  await sim.meets(() => linksOf(bob, "discovery").length === 2, { withinMs: 5_000 });
+  await sim.sleep(10_000);
+  deepEqual(bob.network.status().problems, []);
+  await relay.network.update({ secret: next });
+  await sim.meets(() => bob.network.inspect().links.length === 0, { withinMs: 31_000 });
 });

@@ -48,7 +48,7 @@ interface DialState {
   controller: AbortController | undefined;
   /** A dial was answered, rejected or failed since the peer's entry last changed. */
   wasTried: boolean;
-  /** When the first dial started. */
+  /** When the first dial started, once this node knew of relays. */
   firstUs?: number;
   /** The last dial did not reach the peer, but a relay may do so soon. It matters only in a network with relays. */
   mayBeRelayed?: boolean;
@@ -402,9 +402,9 @@ export class Bonds {
     const controller = new AbortController();
     attempt.controller = controller;
     const startUs = this.#o.env.clock.monotonicUs();
-    attempt.firstUs ??= startUs;
-    const isEarly = startUs - attempt.firstUs < RELAY_WAIT_MS * 1_000;
     const knewOfRelays = this.#o.directory.hasRelays;
+    if (knewOfRelays) attempt.firstUs ??= startUs;
+    const isEarly = startUs - (attempt.firstUs ?? startUs) < RELAY_WAIT_MS * 1_000;
     let dialled: ProvenLink | undefined;
     try {
       const link = await withAnySignal([controller.signal, this.#o.scope.signal], (signal) =>
