@@ -2,7 +2,7 @@ import { type Env, type Logger, type Options, type ProblemReporter, Problems } f
 import type { Identity, UniqueId } from "../identity/index.ts";
 import type { Endpoint } from "../transport/index.ts";
 import type { NetworkGate, Standing } from "./admission/index.ts";
-import { LocalEntry, type Ticket } from "./catalog/index.ts";
+import { type LocalContent, LocalEntry, type Ticket } from "./catalog/index.ts";
 import type { OpenRendezvous } from "./dialling/index.ts";
 import { type Discovery, PublicDiscovery } from "./discovery.ts";
 import { DiscoveryDriver } from "./driver.ts";
@@ -89,13 +89,7 @@ export interface DiscoveryService {
 export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
   const { env, identity, endpoint, network, logger } = options;
   const bootstrap = checkBootstrap(options.bootstrap);
-  const content = {
-    name: options.name ?? "",
-    isRelay: options.isRelay === true,
-    tags: checkTags(options.tags),
-    attributes: checkAttributes(options.attributes),
-    tickets: checkTickets(options.tickets),
-  };
+  const content = contentOf(options);
   const startMs = options.startMs ?? env.clock.wallMs();
   const local = new LocalEntry({ identity, network, startMs, content });
   const onFailure = options.onFailure ?? ((cause: unknown) => logger.error({ cause }, "discovery failed"));
@@ -156,6 +150,17 @@ export function createDiscovery(options: DiscoveryOptions): DiscoveryService {
       await closing;
     },
     inspect: () => inspect(driver, local, roundTrips),
+  };
+}
+
+/** @throws `bad-option` */
+function contentOf(options: DiscoveryOptions): Partial<LocalContent> {
+  return {
+    name: options.name ?? "",
+    isRelay: options.isRelay === true,
+    tags: checkTags(options.tags),
+    attributes: checkAttributes(options.attributes),
+    tickets: checkTickets(options.tickets),
   };
 }
 

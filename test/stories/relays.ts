@@ -183,8 +183,14 @@ story(
     const writers = groups.slice(-3).map(async (group) => {
       for (; !isMoved; await sim.sleep(100)) await group.execute({ add: 1 }, { timeoutMs: 2_000 });
     });
-    await sim.sleep(15_000);
-    await sim.meets(() => metricOf(relay, "circuits") === 1, { withinMs: 75_000 });
+    for (let waitedMs = 0; waitedMs % 1_000 > 0 || metricOf(relay, "circuits") > 1; waitedMs += 20) {
+      ok(waitedMs < 90_000, "links are still relayed");
+      ok(
+        groups.every(({ leader }) => leader !== undefined),
+        "a member has lost its leader",
+      );
+      await sim.sleep(20);
+    }
     isMoved = true;
     await Promise.all(writers);
     for (const node of nodes) equal(linksOf(node, "group").length, 2 * GROUPS);
