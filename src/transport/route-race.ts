@@ -7,13 +7,13 @@ export const ROUTE_HEAD_START_MS = 1_000;
 /** Reports the connections of a route: `true` when one is accepted, and `false` when an accepted one fails. */
 export type OnProgress = (isAccepted: boolean) => void;
 /** One way to a peer: its addresses, or one of its relays. The promise must settle, soon after `signal` aborts. */
-export type Route<T> = (signal: AbortSignal, onProgress: OnProgress) => Promise<T>;
+export type DialRoute<T> = (signal: AbortSignal, onProgress: OnProgress) => Promise<T>;
 
 export interface RouteRaceInit<T> {
   readonly env: Env;
   readonly signal: AbortSignal;
   /** Returns the next route, or undefined if there is none at present. */
-  readonly next: () => Route<T> | undefined;
+  readonly next: () => DialRoute<T> | undefined;
   /** The head start of the first route. */
   readonly firstMs: number;
   /** Receives a result that arrived after another one had won. */
@@ -52,7 +52,7 @@ export function raceRoutes<T>({ env, signal, next, firstMs, discard }: RouteRace
       if (route !== undefined) start(route);
       wait(ROUTE_HEAD_START_MS);
     };
-    const start = (route: Route<T>): void => {
+    const start = (route: DialRoute<T>): void => {
       const controller = new AbortController();
       running.set(controller, 0);
       const onProgress = (isAccepted: boolean): void => {

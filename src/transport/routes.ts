@@ -3,7 +3,7 @@ import { type PeerId, UniqueId } from "../identity/index.ts";
 import type { Link } from "../wire/index.ts";
 import { parseAddress } from "./address.ts";
 import type { CircuitSource } from "./endpoint-types.ts";
-import { type OnProgress, ROUTE_HEAD_START_MS, type Route, raceRoutes } from "./route-race.ts";
+import { type DialRoute, type OnProgress, ROUTE_HEAD_START_MS, raceRoutes } from "./route-race.ts";
 import { type Address, type Circuit, DialError } from "./types.ts";
 
 /** How often relayed peers are tried directly. After a failure, dials use a relay without a head start for this long. */
@@ -69,7 +69,7 @@ export class Routes {
     const failures: string[] = [];
     let directFailure: unknown;
     let directLink: Link | undefined;
-    const direct: Route<Link> = async (either, onProgress) => {
+    const direct: DialRoute<Link> = async (either, onProgress) => {
       try {
         directLink = await ways.direct(either, onProgress, (address) =>
           hosts.add(parseAddress(address)?.host ?? address),
@@ -80,7 +80,7 @@ export class Routes {
         throw cause;
       }
     };
-    const nextRelay = (): Route<Link> | undefined => {
+    const nextRelay = (): DialRoute<Link> | undefined => {
       const relay = source.relaysOf(peer).find((id) => !asked.has(id));
       if (relay === undefined || asked.size >= LIMITS.entryRelaysMax) return undefined;
       asked.add(relay);
