@@ -165,6 +165,20 @@ describe("mosaik beacon", () => {
     match((await ended).stderr, /MOSAIK_SECRET is empty.*MOSAIK_REQUIRE_ROOTS_FILE is empty/s);
   });
 
+  it("relays, unless it has `--no-relay`", async () => {
+    const relays = async (...options: string[]): Promise<unknown> => {
+      const child = startMosaik(["beacon", "--listen", "127.0.0.1:0", ...options], {
+        env: { ...env, MOSAIK_BOOTSTRAP: "" },
+      });
+      const at = String(await once(child.stdout!, "data")).trim();
+      const { stdout } = await mosaik(["status", "--json", "--at", at, "--timeout", "30s"], env);
+      child.kill("SIGTERM");
+      await once(child, "exit");
+      return JSON.parse(stdout).nodes[0].isRelay;
+    };
+    deepEqual([await relays(), await relays("--no-relay")], [true, undefined]);
+  });
+
   it("keeps its id in `--data-dir`, and ignores MOSAIK_DATA_DIR", async (t) => {
     const folder = mkdtempSync(join(tmpdir(), "mosaik-beacon-"));
     t.after(() => rmSync(folder, { recursive: true, force: true }));
