@@ -1,8 +1,15 @@
 import type { Env } from "../../src/env/index.ts";
 import { type PeerId, UniqueId, verifySignature } from "../../src/identity/index.ts";
-import { type Bencoded, bdecode, bencode, type Encodable } from "../../src/rendezvous/dht/bencode.ts";
-import { distanceOf } from "../../src/rendezvous/dht/contacts.ts";
-import { type Item, signedBytesOf, targetOf } from "../../src/rendezvous/dht/messages.ts";
+import {
+  type Bencoded,
+  bdecode,
+  bencode,
+  distanceOf,
+  type Encodable,
+  type Item,
+  signedBytesOf,
+  targetOf,
+} from "../../src/rendezvous/dht/index.ts";
 import type { HostAndPort, MemoryDatagrams } from "../../src/transport/index.ts";
 
 /**

@@ -4,8 +4,8 @@ import { type Holder, type LookupResult, Neighborhood } from "./lookup.ts";
 import type { Item } from "./messages.ts";
 import { Queries } from "./queries.ts";
 import { type DhtRecord, SlotKeys } from "./records.ts";
-import { type Entrance, enter } from "./routers.ts";
-import type { Entry, Slots } from "./slots.ts";
+import { type DhtEntrance, enter } from "./routers.ts";
+import type { SlotEntry, SlotTable } from "./slots.ts";
 
 /** `Rendezvous.close` must resolve within 700 ms. */
 const WITHDRAW_MS = 500;
@@ -15,7 +15,7 @@ const ANSWERING_SHARE_MIN = { private: 0.5, public: 0.4 };
 export interface SlotRead extends LookupResult {
   readonly slot: number;
   /** The authentic items that any node returned. */
-  readonly entries: ReadonlySet<Entry>;
+  readonly entries: ReadonlySet<SlotEntry>;
 }
 
 export interface Read {
@@ -24,18 +24,18 @@ export interface Read {
   readonly problem: string | undefined;
 }
 
-/** Reads and writes the slots of one network, and keeps `Slots` up to date. */
+/** Reads and writes the slots of one network, and keeps `SlotTable` up to date. */
 export class DhtClient {
   readonly #options: SearchOptions;
-  readonly #slots: Slots;
+  readonly #slots: SlotTable;
   readonly #queries: Queries;
   readonly #places: readonly { readonly keys: SlotKeys; readonly neighborhood: Neighborhood }[];
   /** Undefined at first and after an incomplete read. Only then are the routers asked. */
-  #entrance: Entrance | undefined;
+  #entrance: DhtEntrance | undefined;
   /** The holders of all slots in the last read. A lookup that ran out of live contacts continues with them the next time. */
   #responsive: readonly Holder[] = [];
 
-  constructor(options: SearchOptions, slots: Slots) {
+  constructor(options: SearchOptions, slots: SlotTable) {
     this.#options = options;
     this.#slots = slots;
     this.#queries = new Queries(options.env, options.datagrams, options.onBug);
@@ -59,7 +59,7 @@ export class DhtClient {
     const contacts = [...entrance.contacts, ...this.#responsive];
     const context = { queries, entrance: { ...entrance, contacts }, signal, clock: this.#options.env.clock };
     const lookups = this.#places.map(async ({ keys, neighborhood }, slot): Promise<SlotRead> => {
-      const entries = new Set<Entry>();
+      const entries = new Set<SlotEntry>();
       const onItem = (item: Item): void => {
         const known = this.#slots.find(slot, item);
         if (known !== undefined) return void entries.add(known);
@@ -84,12 +84,15 @@ export class DhtClient {
   }
 
   /** Sends a record to the holders of a slot. Only a later read shows whether they stored it, because nodes also acknowledge writes that they ignore. */
-  write({ slot, holders }: SlotRead, record: DhtRecord): { readonly entry: Entry; readonly sent: Promise<unknown> } {
+  write(
+    { slot, holders }: SlotRead,
+    record: DhtRecord,
+  ): { readonly entry: SlotEntry; readonly sent: Promise<unknown> } {
     return this.#put(slot, this.#slots.nextSequence(slot), record, holders, ({ item }) => item?.sequence);
   }
 
   /** Ends all lookups, and replaces this node's entry with `record` on the holders that still have it. */
-  async withdraw(own: Entry, holders: readonly Holder[], record: DhtRecord): Promise<void> {
+  async withdraw(own: SlotEntry, holders: readonly Holder[], record: DhtRecord): Promise<void> {
     this.#queries.cancel();
     const timer = this.#options.env.after(WITHDRAW_MS, () => this.#queries.cancel());
     await this.#put(own.slot, own.sequence + 1, record, holders, () => own.sequence).sent;
@@ -106,7 +109,7 @@ export class DhtClient {
     record: DhtRecord,
     holders: readonly Holder[],
     expectedAt: (holder: Holder) => number | undefined,
-  ): { readonly entry: Entry; readonly sent: Promise<unknown> } {
+  ): { readonly entry: SlotEntry; readonly sent: Promise<unknown> } {
     const keys = this.#places[slot]?.keys;
     assert(keys !== undefined, "the slot exists");
     const item = keys.seal(record, sequence, this.#options.env.random);
@@ -119,7 +122,7 @@ export class DhtClient {
 
 /** Returns undefined if the lookups together make a complete read. */
 export function problemOf(
-  { routerCount, answerCount, isPublic }: Entrance,
+  { routerCount, answerCount, isPublic }: DhtEntrance,
   slots: readonly SlotRead[],
 ): string | undefined {
   const answered = slots.reduce((sum, { holders }) => sum + holders.length, 0);

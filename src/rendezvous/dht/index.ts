@@ -8,6 +8,10 @@
 import type { SearchOptions } from "../types.ts";
 import { DhtSearch } from "./search.ts";
 
+// The simulated DHT of the tests speaks the same wire format.
+export { type Bencoded, bdecode, bencode, type Encodable } from "./bencode.ts";
+export { distanceOf } from "./contacts.ts";
+export { type Item, signedBytesOf, targetOf } from "./messages.ts";
 export type { DhtSearch, ListedRecord } from "./search.ts";
 
 export function startSearch(options: SearchOptions): DhtSearch {

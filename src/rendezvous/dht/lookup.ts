@@ -1,8 +1,8 @@
 import type { Clock } from "../../env/index.ts";
 import { addressOf, type Contact, distanceOf, rangeOf } from "./contacts.ts";
 import type { Item } from "./messages.ts";
-import type { Outcome, Queries } from "./queries.ts";
-import { type Entrance, usableContacts } from "./routers.ts";
+import type { Queries, QueryOutcome } from "./queries.ts";
+import { type DhtEntrance, usableContacts } from "./routers.ts";
 
 /** An item is stored on this many nodes, the closest to its target. It is also the number of queries that a lookup has in flight. */
 const CLOSEST = 8;
@@ -33,7 +33,7 @@ export interface LookupResult {
 export interface LookupContext {
   readonly queries: Queries;
   readonly clock: Clock;
-  readonly entrance: Entrance;
+  readonly entrance: DhtEntrance;
   readonly signal: AbortSignal;
   /** Called with the item of every reply, even from a node that is not among the closest. */
   onItem(item: Item): void;
@@ -99,7 +99,7 @@ class Lookup {
   async run(start: readonly Contact[]): Promise<LookupResult> {
     const { clock, signal } = this.#context;
     const endUs = clock.monotonicUs() + DURATION_MAX_MS * 1_000;
-    const inFlight = new Map<Candidate, Promise<readonly [Candidate, Outcome]>>();
+    const inFlight = new Map<Candidate, Promise<readonly [Candidate, QueryOutcome]>>();
     let queriesLeft = QUERIES_MAX;
     for (const contact of start) this.#add(contact);
     for (;;) {
@@ -124,7 +124,7 @@ class Lookup {
     return [...this.#candidates].filter(([, { state }]) => state === "timeout").map(([address]) => address);
   }
 
-  async #ask(candidate: Candidate): Promise<readonly [Candidate, Outcome]> {
+  async #ask(candidate: Candidate): Promise<readonly [Candidate, QueryOutcome]> {
     candidate.state = "asked";
     return [candidate, await this.#context.queries.ask(candidate.contact, { method: "get", target: this.#target })];
   }
@@ -140,7 +140,7 @@ class Lookup {
     return candidate;
   }
 
-  #record(candidate: Candidate, outcome: Outcome): void {
+  #record(candidate: Candidate, outcome: QueryOutcome): void {
     if (typeof outcome === "string") {
       candidate.state = outcome === "timeout" ? "timeout" : "useless";
       return;

@@ -23,7 +23,7 @@ export interface SignedItem extends Item {
   readonly signature: Uint8Array;
 }
 
-export type Query =
+export type DhtQuery =
   | { readonly method: "find_node" | "get"; readonly target: Uint8Array }
   | {
       readonly method: "put";
@@ -58,7 +58,7 @@ export function signedBytesOf({ sequence, value }: Item): Uint8Array {
 }
 
 /** `ro` marks the sender as read-only (BEP 43), so that other nodes do not query it. */
-export function encodeQuery(query: Query, id: Uint8Array, transaction: Uint8Array): Uint8Array {
+export function encodeQuery(query: DhtQuery, id: Uint8Array, transaction: Uint8Array): Uint8Array {
   const envelope = { q: query.method, ro: 1, t: transaction, y: "q" };
   if (query.method !== "put") return bencode({ ...envelope, a: { id, target: query.target } });
   const { item, token, expected } = query;

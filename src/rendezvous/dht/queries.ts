@@ -2,7 +2,7 @@ import type { Env, Timer } from "../../env/index.ts";
 import type { DatagramSocket, Datagrams, HostAndPort } from "../../transport/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { newClientId } from "./contacts.ts";
-import { decodeResponse, encodeQuery, type Query, type Reply } from "./messages.ts";
+import { type DhtQuery, decodeResponse, encodeQuery, type Reply } from "./messages.ts";
 
 /** A query is sent again after this time, and fails after twice this time. */
 const RESEND_MS = 1_000;
@@ -11,12 +11,12 @@ const SPACING_MS = 10;
 const BURST = 64;
 const TRANSACTION_BYTES = 4;
 
-export type Outcome = Reply | "error" | "timeout";
+export type QueryOutcome = Reply | "error" | "timeout";
 
 interface Pending {
   readonly to: HostAndPort;
   readonly transaction: Uint8Array;
-  readonly resolve: (outcome: Outcome) => void;
+  readonly resolve: (outcome: QueryOutcome) => void;
   timer: Timer | undefined;
 }
 
@@ -45,7 +45,7 @@ export class Queries {
   }
 
   /** Never rejects. A `put` skips the rate limit, because there are few of them and `close` cannot wait. */
-  ask(to: HostAndPort, query: Query): Promise<Outcome> {
+  ask(to: HostAndPort, query: DhtQuery): Promise<QueryOutcome> {
     if (this.#isClosed) return Promise.resolve("timeout");
     return new Promise((resolve) => {
       const transaction = this.#env.random.bytes(TRANSACTION_BYTES);
@@ -94,7 +94,7 @@ export class Queries {
     }
   }
 
-  #finish(pending: Pending, outcome: Outcome): void {
+  #finish(pending: Pending, outcome: QueryOutcome): void {
     pending.timer?.cancel();
     this.#pending.delete(pending);
     pending.resolve(outcome);

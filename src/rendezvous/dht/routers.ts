@@ -16,7 +16,7 @@ const ADDRESSES_PER_NAME_MAX = 8;
 const ROUTERS_MAX = 32;
 
 /** The way into the DHT. */
-export interface Entrance {
+export interface DhtEntrance {
   /** Where lookups start: the nodes that the routers returned, and the configured routers, which may store items too. */
   readonly contacts: readonly Contact[];
   /** The addresses that may be contacted. */
@@ -32,7 +32,7 @@ export async function enter(
   { item, resolve }: Pick<SearchOptions, "item" | "resolve">,
   queries: Queries,
   signal: AbortSignal,
-): Promise<Entrance> {
+): Promise<DhtEntrance> {
   const resolveAll = async (names: readonly Address[]): Promise<readonly HostAndPort[]> => {
     const lists = names.map((name) => resolve(name, { signal, timeoutMs: RESOLVE_TIMEOUT_MS }).catch(() => []));
     const usable = (list: readonly Address[]): readonly HostAndPort[] =>
@@ -61,7 +61,7 @@ export async function enter(
 }
 
 /** The contacts of a reply that may be queried. Only one port per public host counts, so a reply cannot aim many packets at one victim. */
-export function usableContacts({ contacts }: Reply, ranges: Entrance["ranges"]): readonly Contact[] {
+export function usableContacts({ contacts }: Reply, ranges: DhtEntrance["ranges"]): readonly Contact[] {
   return contacts.filter((contact, index) => {
     const range = rangeOf(contact);
     const isRepeated = range === "public" && contacts.findIndex(({ host }) => host === contact.host) < index;

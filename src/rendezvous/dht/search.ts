@@ -4,7 +4,7 @@ import type { Announcement, SearchOptions } from "../types.ts";
 import { DhtClient, type Read, type SlotRead } from "./client.ts";
 import type { Holder } from "./lookup.ts";
 import { type DhtRecord, fittingAddresses } from "./records.ts";
-import { type Entry, isSameItem, Slots } from "./slots.ts";
+import { isSameItem, type SlotEntry, SlotTable } from "./slots.ts";
 
 /** The time from a write to the read that checks it. A concurrent write of another node has arrived by then. */
 const READ_BACK_MS = 5_000;
@@ -20,7 +20,7 @@ const FOUND_PEERS_MAX = 16;
 
 /** This node's last write. */
 interface Claim {
-  readonly entry: Entry;
+  readonly entry: SlotEntry;
   /** Their tokens let `close` write without a lookup. */
   holders: readonly Holder[];
   /** No read has checked it yet. */
@@ -44,7 +44,7 @@ export class DhtSearch implements Rendezvous {
   problem: string | undefined;
   readonly #options: SearchOptions;
   readonly #scope: Scope;
-  readonly #slots: Slots;
+  readonly #slots: SlotTable;
   readonly #client: DhtClient;
   #claim: Claim | undefined;
   /** The last read was complete. If this node announces itself, that read also showed its record and no other. */
@@ -65,7 +65,7 @@ export class DhtSearch implements Rendezvous {
   constructor(options: SearchOptions) {
     this.#options = options;
     this.#scope = new Scope(options.env, options.onBug);
-    this.#slots = new Slots(options.env);
+    this.#slots = new SlotTable(options.env);
     this.#client = new DhtClient(options, this.#slots);
     this.#changedMs = this.#nowMs();
     this.#plan(this.#nowMs());
@@ -186,7 +186,7 @@ export class DhtSearch implements Rendezvous {
     return { peer: id, version, wallMs, isRelay, isWithdrawn: false, addresses: fittingAddresses(addresses) };
   }
 
-  #isOutdated(entry: Entry, self: Announcement): boolean {
+  #isOutdated(entry: SlotEntry, self: Announcement): boolean {
     const hasMoved = entry.record.addresses.join() !== fittingAddresses(self.addresses).join();
     return hasMoved || this.#slots.ageMs(entry) >= RENEW_MS;
   }
@@ -198,7 +198,7 @@ export class DhtSearch implements Rendezvous {
     return "the DHT answers, but does not store this node's record: use a DHT whose nodes support BEP 44";
   }
 
-  #others(): readonly Entry[] {
+  #others(): readonly SlotEntry[] {
     const id = this.#options.announcement()?.id;
     return this.#slots.announced().filter(({ record }) => record.peer !== id);
   }

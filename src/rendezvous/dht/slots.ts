@@ -12,7 +12,7 @@ const TRIAL_MS = 60_000;
 const ENTRIES_PER_SLOT_MAX = 4;
 
 /** An authentic item that this node has read or written. */
-export interface Entry extends Item {
+export interface SlotEntry extends Item {
   readonly slot: number;
   readonly record: DhtRecord;
   /** When this node first saw it, by its monotonic clock. */
@@ -24,20 +24,20 @@ export function isSameItem(a: Item, b: Item | undefined): boolean {
 }
 
 /** What this node knows about the slots, and which one it may take. It does no I/O. */
-export class Slots {
+export class SlotTable {
   readonly #env: Env;
   /** By slot, with the highest sequence number first. */
-  readonly #entries: (readonly Entry[])[] = Array.from({ length: LIMITS.dhtSlots }, () => []);
+  readonly #entries: (readonly SlotEntry[])[] = Array.from({ length: LIMITS.dhtSlots }, () => []);
 
   constructor(env: Env) {
     this.#env = env;
   }
 
-  find(slot: number, item: Item): Entry | undefined {
+  find(slot: number, item: Item): SlotEntry | undefined {
     return this.#entries[slot]?.find((entry) => isSameItem(entry, item));
   }
 
-  add(slot: number, { sequence, value }: Item, record: DhtRecord): Entry {
+  add(slot: number, { sequence, value }: Item, record: DhtRecord): SlotEntry {
     const entry = { slot, sequence, value, record, seenMs: this.#env.clock.monotonicUs() / 1_000 };
     const entries = [...(this.#entries[slot] ?? []), entry].sort((a, b) => b.sequence - a.sequence);
     this.#entries[slot] = entries.slice(0, ENTRIES_PER_SLOT_MAX);
@@ -45,7 +45,7 @@ export class Slots {
   }
 
   /** Forgets the entries that a complete lookup shows to be overwritten. One that is merely missing stays, because the DHT may have lost it. */
-  prune(slot: number, returned: ReadonlySet<Entry>): void {
+  prune(slot: number, returned: ReadonlySet<SlotEntry>): void {
     const highest = Math.max(0, ...[...returned].map(({ sequence }) => sequence));
     const entries = this.#entries[slot] ?? [];
     this.#entries[slot] = entries.filter((entry) => returned.has(entry) || entry.sequence >= highest);
@@ -57,26 +57,26 @@ export class Slots {
   }
 
   /** The newest entry of each peer, which may be a withdrawal. */
-  newest(): ReadonlyMap<PeerId, Entry> {
+  newest(): ReadonlyMap<PeerId, SlotEntry> {
     const entries = this.#entries.flat().sort((a, b) => a.record.version - b.record.version);
     return new Map(entries.map((entry) => [entry.record.peer, entry]));
   }
 
   /** The newest entry of each peer that has not closed, by slot. */
-  announced(): readonly Entry[] {
+  announced(): readonly SlotEntry[] {
     return [...this.newest().values()].filter(({ record }) => !record.isWithdrawn).sort((a, b) => a.slot - b.slot);
   }
 
   /** At least the time since this node first saw the entry, so a record from the future expires too. */
-  ageMs(entry: Entry): number {
+  ageMs(entry: SlotEntry): number {
     return Math.max(this.#env.clock.wallMs() - entry.record.wallMs, this.#knownForMs(entry));
   }
 
-  isFresh(entry: Entry): boolean {
+  isFresh(entry: SlotEntry): boolean {
     return this.ageMs(entry) < EXPIRY_MS;
   }
 
-  isWorthDialing(entry: Entry): boolean {
+  isWorthDialing(entry: SlotEntry): boolean {
     return this.isFresh(entry) || this.#knownForMs(entry) < TRIAL_MS;
   }
 
@@ -86,7 +86,7 @@ export class Slots {
    */
   choose({ id, isRelay }: Pick<Announcement, "id" | "isRelay">, candidates: readonly number[]): number | undefined {
     const others = this.announced().filter((entry) => entry.record.peer !== id && this.isFresh(entry));
-    const without = (entries: readonly Entry[]): readonly number[] =>
+    const without = (entries: readonly SlotEntry[]): readonly number[] =>
       candidates.filter((slot) => !entries.some((entry) => entry.slot === slot));
     const free = without(others);
     const previous = this.newest().get(id)?.slot;
@@ -95,7 +95,7 @@ export class Slots {
     return choices.length === 0 ? undefined : choices[this.#env.random.below(choices.length)];
   }
 
-  #knownForMs({ seenMs }: Entry): number {
+  #knownForMs({ seenMs }: SlotEntry): number {
     return this.#env.clock.monotonicUs() / 1_000 - seenMs;
   }
 }
