@@ -36,6 +36,8 @@ export const TOOLS: readonly Tool[] = [
   { name: "zeroconf", tests: "test/namespaces/mdns.tools.ts", find: findZeroconf },
   { name: "nft", tests: "test/namespaces/namespaces.tools.ts", find: findNamespaces },
   { name: "libtorrent", tests: "test/namespaces/dht.tools.ts", find: findLibtorrent },
+  { name: "nft", tests: "test/namespaces/relay.tools.ts", find: findNamespaces },
+  { name: "tmux", tests: "test/namespaces/chat.tools.ts", find: findTmux },
 ];
 
 /** For the tests of that tool, which run only where it is. */
@@ -84,6 +86,15 @@ export function findNamespaces(): Program {
     nft -v'`);
   if (status !== 0) throw new MissingPeer(`no network namespaces with NAT: ${stderr.trim().split("\n")[0]}`);
   return { path: "nft", version: /v(\d\S+)/.exec(stdout)?.[1] ?? "", env: ADMIN_ENV };
+}
+
+function findTmux(): Program {
+  findNamespaces();
+  const probe = () => spawnSync("tmux", ["-V"], { encoding: "utf8" });
+  if (probe().status !== 0) install("tmux");
+  const { stdout, status } = probe();
+  if (status !== 0) throw new MissingPeer("tmux was not found, and cannot be installed");
+  return { path: "tmux", version: /tmux (\S+)/.exec(stdout)?.[1] ?? "", env: process.env };
 }
 
 /** Returns a Python that can import `zeroconf`. Run it only in test/namespaces. */
