@@ -80,8 +80,11 @@ const REACH_FAULTS = ["late-name", "silent-name", "self-dial", "dead-address", "
  * Faults of networks with NAT.
  *
  * - `nat`: dials that a NAT dropped
+ * - `relayed`: connections that went through a relay
+ * - `relay-loss`: relays that died while they had circuits
+ * - `nat-gone`: NATs that went away, after which a direct link opened
  */
-const NAT_FAULTS = ["nat"] as const;
+const NAT_FAULTS = ["nat", "relayed", "relay-loss", "nat-gone"] as const;
 
 /**
  * Actions of operators and their scripts. An action counts when the group works again.

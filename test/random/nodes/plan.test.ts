@@ -19,6 +19,13 @@ test("random runs find each other in every way, and have every act of an operato
   ok(plans.some(({ reach }) => reach.withDeadAddress.size > 0 && reach.bootstrap === "addresses"));
 });
 
+test("some random runs have NAT, with one relay or two, and at least two initial members behind it", () => {
+  const withNat = plans.filter(({ nat }) => nat.relays.length > 0);
+  ok(withNat.length > 25 && withNat.length < 75, `${withNat.length} of 300`);
+  ok(withNat.some(({ nat }) => nat.relays.length === 2) && withNat.some(({ faults }) => faults.includes("nat-gone")));
+  for (const { founders, nat } of withNat) ok(founders.length - nat.relays.length >= 2);
+});
+
 test("in some random runs all links of the group go over carriers", () => {
   const carried = plans.filter(({ areLinksCarried }) => areLinksCarried).length;
   ok(carried > 30 && carried < 150, `${carried} of 300`);

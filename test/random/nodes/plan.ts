@@ -2,7 +2,8 @@ import { LIMITS, type SeededRandom } from "../../../src/env/index.ts";
 import type { GroupTuning, LeadershipPreference } from "../../../src/groups/index.ts";
 import { type FaultKind, MEMBERSHIP_FAULTS, WORLD_FAULTS } from "../../../src/sim/fault-counter.ts";
 import { type BuildPlan, drawBuilds } from "./builds.ts";
-import { drawReach, type ReachPlan } from "./reach.ts";
+import { drawNat, type NatPlan, NO_NAT } from "./nat.ts";
+import { behindNat, drawReach, type ReachPlan } from "./reach.ts";
 
 /** Faults that only a node with a disk can have. `disk-full` counts members that reported a write without room, and occurs only in runs of disks. */
 export const DISK_FAULTS: readonly FaultKind[] = [
@@ -25,9 +26,10 @@ export const DISK_FAULTS: readonly FaultKind[] = [
  * - `disks`: three members with faults of disks and power, and no others
  * - `sessions`: three members that are cut off and die, over and over, and whose sessions end soon. Only by request: it finds nothing that `steady`
  *   cannot find, but finds it sooner
+ * - `nat`: `steady`, `churn` or `memory` with NAT, which one in five of them has anyway. Only by request
  */
-export type RunStyle = "steady" | "churn" | "memory" | "rivals" | "disks" | "sessions";
-export const RUN_STYLES: readonly RunStyle[] = ["steady", "churn", "memory", "rivals", "disks", "sessions"];
+export type RunStyle = "steady" | "churn" | "memory" | "rivals" | "disks" | "sessions" | "nat";
+export const RUN_STYLES: readonly RunStyle[] = ["steady", "churn", "memory", "rivals", "disks", "sessions", "nat"];
 
 /** The conditions of one node run, drawn from its seed. Different conditions find different faults ("swarm testing"). */
 export interface NodePlan {
@@ -48,6 +50,7 @@ export interface NodePlan {
   readonly observers: ReadonlySet<string>;
   readonly builds: BuildPlan;
   readonly reach: ReachPlan;
+  readonly nat: NatPlan;
   /** Each clock runs at its own speed. */
   readonly hasSkew: boolean;
   /** Links of the group go over carriers, as they do in a node with many groups. */
@@ -73,23 +76,37 @@ export function drawNodePlan(random: SeededRandom, wanted?: RunStyle): NodePlan 
   // In memory each restart loses a store, and runs of rivals have no time for a deploy.
   const isUpdated = plan.isDurable && plan.style !== "rivals" && plan.style !== "sessions";
   const builds = drawBuilds(random.fork("builds"), plan.founders, plan.expect, isUpdated);
-  const reach = drawReach(random.fork("reach"), [...plan.founders, ...plan.joiners], plan.firstSide === 0);
+  const natRandom = random.fork("firewalls");
+  const hasNat = wanted === "nat" || (NAT_STYLES.includes(plan.style) && natRandom.chance(1, 5));
+  const nat = hasNat ? drawNat(natRandom.fork("plan"), plan.founders) : NO_NAT;
+  const direct = drawReach(random.fork("reach"), [...plan.founders, ...plan.joiners], plan.firstSide === 0);
+  const reach = hasNat ? behindNat(direct, nat) : direct;
   const deploys: readonly FaultKind[] = builds.releases.length > 1 ? ["deploy"] : [];
   return {
     ...plan,
     builds,
     reach,
+    nat,
     hasSkew: random.fork("skew").chance(1, 2),
     areLinksCarried: random.fork("carriers").chance(1, 4),
     quietPhases: random.fork("quiet").pick([0, 1, 3]),
     wrongExpectOf: canExpectMore(plan) && random.fork("expect").chance(1, 6) ? plan.founders[0] : undefined,
-    faults: [...plan.faults, ...deploys, ...reach.faults, ...drawOperator(random.fork("operator"), plan)],
+    faults: [
+      ...plan.faults,
+      ...deploys,
+      ...reach.faults,
+      ...nat.faults,
+      ...drawOperator(random.fork("operator"), plan),
+    ],
     tuning: isShort ? { ...tuning, sessionTtlMs: SHORT_TTL_MS } : tuning,
   };
 }
 
 /** The part of a plan that its style decides. The machine and the addresses do not depend on the style. */
-type StylePlan = Omit<NodePlan, "builds" | "reach" | "hasSkew" | "areLinksCarried" | "quietPhases" | "wrongExpectOf">;
+type StylePlan = Omit<
+  NodePlan,
+  "builds" | "reach" | "nat" | "hasSkew" | "areLinksCarried" | "quietPhases" | "wrongExpectOf"
+>;
 
 function ofStyle(style: RunStyle, random: SeededRandom): StylePlan {
   switch (style) {
@@ -103,6 +120,8 @@ function ofStyle(style: RunStyle, random: SeededRandom): StylePlan {
       return rivals(random);
     case "disks":
       return disks(random);
+    case "nat":
+      return ofStyle(random.fork("style").pick(NAT_STYLES), random);
     case "sessions":
       return {
         ...disks(random),
@@ -116,6 +135,8 @@ const STYLES: readonly RunStyle[] = [
   ...(["steady", "steady", "steady"] as const),
   ...(["churn", "churn", "churn", "churn", "memory", "rivals", "disks"] as const),
 ];
+
+const NAT_STYLES: readonly RunStyle[] = ["steady", "churn", "memory"];
 
 function steady(random: SeededRandom): StylePlan {
   const size = random.pick([3, 3, 4, 5]);

@@ -3,6 +3,7 @@ import type { NetworkOptions } from "../../../src/network/index.ts";
 import type { FaultKind } from "../../../src/sim/fault-counter.ts";
 import type { SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
 import { type Address, parseAddress } from "../../../src/transport/index.ts";
+import type { NatPlan } from "./nat.ts";
 import type { Episode, NodeEpisodeContext } from "./scene.ts";
 
 /**
@@ -70,6 +71,19 @@ export function drawReach(random: SeededRandom, names: readonly string[], isWhol
     selfDials: random.between(1, 3),
     withDeadAddress: new Set(dead),
     faults,
+  };
+}
+
+/**
+ * Adapts a plan to NAT. A load balancer would lead to nodes that cannot be dialed, and a private address takes the place of the addresses that
+ * others would watch change. A relay with a fixed address cannot move, because it cannot dial the others to announce its new one.
+ */
+export function behindNat(plan: ReachPlan, { hasSameAddress }: NatPlan): ReachPlan {
+  const mayMove = plan.bootstrap !== "addresses" && !hasSameAddress;
+  return {
+    ...plan,
+    bootstrap: plan.bootstrap === "balancer" ? "name" : plan.bootstrap,
+    faults: plan.faults.filter((kind) => kind !== "self-dial" && (kind !== "move" || mayMove)),
   };
 }
 

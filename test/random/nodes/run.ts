@@ -16,6 +16,7 @@ import { driftApart } from "./drift.ts";
 import { GROUP_EPISODES } from "./episodes.ts";
 import { FinalChecks } from "./final-checks.ts";
 import { LeaderWork } from "./leader-work.ts";
+import { NAT_EPISODES, Nats } from "./nat.ts";
 import { OPERATOR_EPISODES } from "./operators.ts";
 import { drawNodePlan, type NodePlan, type RunStyle } from "./plan.ts";
 import { BootstrapPlan, move, silenceNames } from "./reach.ts";
@@ -48,6 +49,7 @@ const OTHER_EPISODES: Readonly<Partial<Record<FaultKind, Episode<NodeEpisodeCont
   move,
   "silent-name": silenceNames,
   ...OPERATOR_EPISODES,
+  ...NAT_EPISODES,
 };
 /** Faults that may hit initial members before their group exists. Each of their stores is still needed. */
 const STORM: readonly FaultKind[] = ["delay", "stall", "cut-one-way", "cut", "reset", "crash", "power-loss", "pause"];
@@ -88,6 +90,7 @@ class NodeRun {
   readonly #cast: GroupMembers;
   readonly #builds: Builds;
   readonly #reach: BootstrapPlan;
+  readonly #nats: Nats;
   readonly #records: Records;
   readonly #waits: PendingCalls;
   readonly #leaderWork: LeaderWork;
@@ -123,6 +126,7 @@ class NodeRun {
     this.#joiners = [...this.plan.joiners];
     simulation.trace.add("sim", `a ${this.plan.style} run of ${this.plan.founders.length} nodes`);
     this.#reach = new BootstrapPlan(simulation, this.plan.reach);
+    this.#nats = new Nats(simulation, this.plan.nat, this.plan.founders);
   }
 
   get operations(): RunReport["operations"] {
@@ -164,7 +168,12 @@ class NodeRun {
   /** Adds a node. In half of the runs each clock runs at its own speed. */
   async #addNode(name: string): Promise<SimulatedNode> {
     const address = this.#simulation.addressOf(this.#simulation.nodes.length);
-    const node = await this.#simulation.addNode(name, this.#reach.optionsOf(name, address), this.plan);
+    const options = {
+      ...this.#reach.optionsOf(name, address),
+      ...this.#nats.optionsOf(name, this.plan.reach.bootstrap),
+    };
+    const host = { ...this.#nats.hostOf(name), isDurable: this.plan.isDurable };
+    const node = await this.#simulation.addNode(name, options, host);
     if (this.plan.hasSkew) node.machine.setDrift(this.#random.between(-DRIFT_PPM_MAX, DRIFT_PPM_MAX));
     return node;
   }
@@ -250,6 +259,7 @@ class NodeRun {
       builds: this.#builds,
       cast,
       reach: this.#reach,
+      nats: this.#nats,
       isDurable: plan.isDurable,
       victim: (wanted) => cast.victim(wanted),
       mortal: (wanted) => (plan.isDurable ? cast.victim(wanted) : cast.loser(wanted)),
@@ -369,7 +379,8 @@ class NodeRun {
     const lost: SimulatedNode[] = [];
     const wanted = this.#random.between(1, 2);
     for (const node of this.#shuffle(nodes)) {
-      if (lost.length < wanted && this.#cast.isMajorityWithout([...lost, node])) lost.push(node);
+      const gone = [...lost, node];
+      if (lost.length < wanted && this.#nats.canSpare(gone) && this.#cast.isMajorityWithout(gone)) lost.push(node);
     }
     trace.add("sim", `goes on without ${lost.map(({ name }) => name).join(", ")}`);
     const addresses = new Set(lost.map(({ address }) => address));

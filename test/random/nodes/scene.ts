@@ -3,6 +3,7 @@ import type { FaultKind } from "../../../src/sim/fault-counter.ts";
 import type { SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
 import type { Builds } from "./builds.ts";
 import type { GroupMembers } from "./cast.ts";
+import type { Nats } from "./nat.ts";
 import type { NodePlan } from "./plan.ts";
 import type { BootstrapPlan } from "./reach.ts";
 import type { PendingCalls } from "./waits.ts";
@@ -55,6 +56,7 @@ export interface GroupEpisodeContext extends EpisodeContext {
 export interface NodeEpisodeContext extends GroupEpisodeContext {
   readonly builds: Builds;
   readonly reach: BootstrapPlan;
+  readonly nats: Nats;
 }
 
 /** A fault that begins, lasts for a while, and ends. Its effects are counted where they happen. */
