@@ -5,9 +5,9 @@ import fc from "../../test/property.ts";
 import { SEEDS } from "../../test/seeds.ts";
 import type { ListChange } from "./list.ts";
 import { ListChanges } from "./list-changes.ts";
-import { KIND, type ListCollection, type Operation, type Splice } from "./state/index.ts";
+import { KIND, type ListCollection, type ListSplice, type Operation } from "./state/index.ts";
 
-const splice = (start: number, deleteCount: number, values: readonly number[]): Splice => ({
+const splice = (start: number, deleteCount: number, values: readonly number[]): ListSplice => ({
   code: 12,
   kind: KIND.list,
   collection: "list",

@@ -20,6 +20,7 @@ export function circuitConformance(name: string, makeBench: () => TransportBench
   const check = checkOn(makeBench);
   suite(`${name}: circuits`, () => {
     handshakeTests(check);
+    rejectionTests(check);
     tokenTests(check);
     endTests(check);
   });
@@ -121,7 +122,9 @@ function handshakeTests(check: Check): void {
       await (role === "a" ? second.there : second.here).over();
     });
   }
+}
 
+function rejectionTests(check: Check): void {
   check("a dial fails with wrong-peer if the relay splices a different peer", async (bench) => {
     const trio = await startTrio(bench);
     const impostor = await TransportNode.listening(bench);

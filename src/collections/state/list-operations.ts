@@ -24,7 +24,7 @@ export interface TakeItem extends Operation {
   readonly isFirst: boolean;
 }
 /** As `splice` of an array. The answer is the list of removed values. */
-export interface Splice extends Operation, Bounded {
+export interface ListSplice extends Operation, Bounded {
   readonly code: 12;
   /** Counts from the end if it is negative. */
   readonly start: number;
@@ -44,7 +44,7 @@ export function spliceItems(
   start: number,
   deleteCount: number,
   values: readonly string[],
-): Splice {
+): ListSplice {
   return { code: 12, kind: KIND.list, collection, lengthMax, start, deleteCount, values };
 }
 
@@ -85,7 +85,7 @@ const take = operationType<TakeItem>({
   },
 });
 
-const splice = operationType<Splice>({
+const splice = operationType<ListSplice>({
   code: 12,
   command: COMMAND,
   kinds: [KIND.list],

@@ -5,12 +5,12 @@ import fc from "../../../test/property.ts";
 import { SEEDS } from "../../../test/seeds.ts";
 import { KIND } from "./kind-codes.ts";
 import { KINDS } from "./kinds.ts";
-import type { Splice, TakeItem } from "./list-operations.ts";
+import type { ListSplice, TakeItem } from "./list-operations.ts";
 import { collectionBytes, itemBytes } from "./memory.ts";
 
 const COMMON = { kind: KIND.list, collection: "list" } as const;
 const take = (isFirst: boolean): TakeItem => ({ ...COMMON, code: 11, isFirst });
-const splice = (start: number, deleteCount: number, values: readonly unknown[], lengthMax = 0): Splice => ({
+const splice = (start: number, deleteCount: number, values: readonly unknown[], lengthMax = 0): ListSplice => ({
   ...COMMON,
   code: 12,
   lengthMax,

@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import type { ByteStreamHandlers } from "../../wire/index.ts";
 import type { CircuitRoute } from "../splices.ts";
 import type { Address, Connection, Protocol } from "../types.ts";
-import type { Pipe, PipeSignal, PipeSource, PipeTarget, Session } from "./pipe.ts";
+import type { MemorySession, Pipe, PipeSignal, PipeSource, PipeTarget } from "./pipe.ts";
 
 /** Lent bytes are overwritten with this value when their receiver has returned. */
 const TAKEN_BACK = 0xdb;
@@ -45,7 +45,7 @@ export class MemoryConnection implements Connection, PipeSource, PipeTarget {
   relay: PeerId | undefined;
   readonly areBytesLent: boolean;
   /** @internal Set when the hello is sent or received. */
-  session!: Session;
+  session!: MemorySession;
   readonly #onOver: () => void;
   #owner: MemoryEndOwner;
   /** The environment of the node that this end belongs to. Undefined while the end belongs to no node. */

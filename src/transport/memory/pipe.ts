@@ -13,14 +13,14 @@ const SEGMENT_BYTES = 64 * 1024;
 /** Signals that travel through the pipe together with bytes. */
 export type PipeSignal =
   | { readonly type: "token"; readonly token: Uint8Array }
-  | { readonly type: "hello"; readonly peerId: PeerId; readonly session: Session }
+  | { readonly type: "hello"; readonly peerId: PeerId; readonly session: MemorySession }
   | { readonly type: "verdict"; readonly verdict: HandshakeVerdict }
   | { readonly type: "open" }
   | { readonly type: "end" }
   | { readonly type: "reset" };
 
 /** What the dialer's hello establishes for both ends. */
-export interface Session {
+export interface MemorySession {
   readonly protocol: Protocol;
   readonly exporter: KeyExporter;
 }

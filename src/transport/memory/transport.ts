@@ -20,7 +20,7 @@ import {
 import type { MemoryConnection, MemoryEndOwner } from "./connection.ts";
 import { joinLegs, MemoryLeg } from "./leg.ts";
 import type { MemoryNetwork, MemoryTransportOptions } from "./network.ts";
-import type { HandshakeVerdict, PipeSignal, Session } from "./pipe.ts";
+import type { HandshakeVerdict, MemorySession, PipeSignal } from "./pipe.ts";
 
 /** Time after which a resolver without an answer asks again, as in glibc. */
 const RESOLVER_RETRY_MS = 5_000;
@@ -305,7 +305,7 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     return accepted;
   }
 
-  #onHello(end: MemoryConnection, peerId: PeerId, session: Session): void {
+  #onHello(end: MemoryConnection, peerId: PeerId, session: MemorySession): void {
     // Both ends of a circuit have dialed.
     if (this.#dialling.has(end) || end.isOver) return this.#onBroken(end);
     const accepted = this.#accepted.get(end) ?? this.#admit(end, peerId);
