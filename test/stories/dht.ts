@@ -50,10 +50,24 @@ story("a lone founder waits for a node that it sees in the DHT but cannot reach"
   const second = join(bob);
   await sim.sleep(45_000);
   if (second.state === "online") await second.execute({ add: 1 });
-  match(problemOf(bob), /no announced node lets it connect/);
+  match(problemOf(bob), /cannot connect to the announced nodes/);
   sim.heal();
   await sim.until(() => second.state === "online", { withinMs: 30_000 });
   equal((await second.query("value")).result, 1);
+});
+
+story("a lone founder waits for a node that has its own private address behind another NAT", async (sim) => {
+  const options = { bootstrap: sim.dht(1).bootstrap, secret };
+  const start = (name: string) =>
+    sim.simulation.addNode(name, options, { nat: name, privateAddress: "192.168.1.2:7000" });
+  await start("ada");
+  await sim.sleep(15_000);
+  const { network } = await start("bob");
+  const group = network.groups.join("room", { expect: 1 });
+  await sim.sleep(30_000);
+  equal(group.state, "joining");
+  const messages = network.status().problems.map(({ message }) => message);
+  match(messages.join(), /cannot connect to the announced nodes \(192\.168\.1\.2:7000\).*start a relay/);
 });
 
 story("nodes behind NAT that hold all slots of the DHT meet through a relay that starts later", async (sim) => {

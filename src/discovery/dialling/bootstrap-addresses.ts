@@ -1,7 +1,6 @@
 import {
   backoffMs,
   type Env,
-  isError,
   jitterMs,
   type Logger,
   type ProblemReporter,
@@ -9,12 +8,22 @@ import {
   type Timer,
 } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { type Address, DialError, LinkRefused, type PeerAddress } from "../../transport/index.ts";
+import { type Address, DialError, type PeerAddress } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import { type BootstrapOption, isRendezvous, type RendezvousItem } from "../options/index.ts";
+import {
+  type BootstrapItem,
+  type BootstrapSource,
+  isLoopback,
+  isOurselves,
+  keyOf,
+  newItem,
+  newSource,
+} from "./bootstrap-items.ts";
+import { describeFailure, problemText, unreachedText, withoutListenText } from "./bootstrap-texts.ts";
 import { type FoundAddress, findAddresses, type Resolve } from "./find-addresses.ts";
 import { isRefusedWith, UNDECIDED_RETRY_MS } from "./refusals.ts";
-import type { OpenRendezvous, Rendezvous } from "./rendezvous.ts";
+import type { OpenRendezvous } from "./rendezvous.ts";
 
 const RETRY_MS = { firstMs: 100, maxMs: 5_000 };
 /** While this node has neighbours, a source that does not answer can wait longer. */
@@ -42,46 +51,6 @@ const DIALS_AT_ONCE_MAX = 8;
 const LOOK_MS = { firstMs: 5_000, maxMs: 60_000, peers: 10, peersMax: 50 };
 /** The wait for a check is adjusted to the size of the network at this interval. */
 const LOOK_STEP_MS = 60_000;
-
-/** One address at which a peer may answer. */
-interface BootstrapSource extends FoundAddress {
-  /** The last dial led to this node itself. */
-  isSelf: boolean;
-  hasAnswered: boolean;
-  /** The peer that answered last. */
-  peer: PeerId | undefined;
-  /** Dials in a row that failed. */
-  failures: number;
-  /** Dials in a row that led to this node itself. */
-  selfDials: number;
-  /** Links in a row that broke within `STEADY_MS`. */
-  breaks: number;
-  /** The last dial failed because of our tickets or our secret. */
-  isRefused: boolean;
-  /** The last dial did not reach the peer, which therefore may not exist. */
-  isSilent: boolean;
-  isDialling: boolean;
-  timer: Timer | undefined;
-}
-
-/** One item of the option `bootstrap`, and all addresses that it stands for now. */
-interface BootstrapItem {
-  readonly item: BootstrapOption;
-  /** The item as problems and `inspect()` show it. */
-  readonly text: string;
-  /** By `keyOf`. */
-  sources: ReadonlyMap<string, BootstrapSource>;
-  /** The search of `mdns` or `dht`, once it has started. */
-  rendezvous: Rendezvous | undefined;
-  isLookingUp: boolean;
-  /** When the last lookup ended. `-Infinity` before the first one. */
-  lookedUpMs: number;
-  /** Lookups in a row that failed. */
-  failures: number;
-  timer: Timer | undefined;
-  /** Why the item leads to no peer, as the problem `no-bootstrap` reports. Undefined: it does, or still may. */
-  problem: string | undefined;
-}
 
 export interface BootstrapAddressesInit {
   readonly env: Env;
@@ -296,16 +265,11 @@ export class BootstrapAddresses {
   /** A record whose node is gone is no problem, unless it is all that keeps this node from forming groups. */
   #reportSearch(bootstrap: BootstrapItem): void {
     const { rendezvous, sources, text } = bootstrap;
-    const all = [...sources.values()];
-    const isStuck = all.length > 0 && all.every(({ failures }) => failures >= WARN_AFTER_FAILURES);
+    // Behind a different NAT, another node may have this node's private address.
+    const hasFailed = ({ failures, isSelf }: BootstrapSource): boolean => isSelf || failures >= WARN_AFTER_FAILURES;
+    const isStuck = sources.size > 0 && [...sources.values()].every(hasFailed) && !isOurselves(bootstrap);
     const problem =
-      rendezvous?.problem ??
-      (isStuck && !isOurselves(bootstrap) && !this.#init.hasNeighbours()
-        ? `no announced node lets it connect (${all
-            .slice(0, 3)
-            .map(({ address }) => address)
-            .join(", ")}): check their firewalls and \`advertise\`, or start a relay that all nodes can reach`
-        : undefined);
+      rendezvous?.problem ?? (isStuck && !this.#init.hasNeighbours() ? unreachedText(bootstrap) : undefined);
     if (problem === undefined) return this.#right(bootstrap);
     bootstrap.problem = problem;
     const diagnosis = { code: "no-node", summary: `no node was found with \`${text}\`` } as const;
@@ -410,7 +374,8 @@ export class BootstrapAddresses {
     if (cause instanceof DialError && cause.failure === "self") {
       source.isSelf = true;
       source.selfDials += 1;
-      if (isOurselves(bootstrap)) this.#right(bootstrap);
+      if (bootstrap.rendezvous !== undefined) this.#reportSearch(bootstrap);
+      else if (isOurselves(bootstrap)) this.#right(bootstrap);
       this.#wait(source, backoffMs(source.selfDials, SELF_RETRY_MS, this.#init.env.random));
       return;
     }
@@ -531,83 +496,4 @@ export class BootstrapAddresses {
     const chosen = candidates[candidates.length > 1 ? env.random.below(candidates.length) : 0];
     if (chosen !== undefined) this.#dial(...chosen, true);
   }
-}
-
-function problemText({ item, text }: BootstrapItem, cause: unknown): string {
-  if (isRefusedWith(cause, CLOSE.undecided))
-    return `this node and the one at bootstrap address ${text} cannot validate each other's tickets yet: check both nodes for a slow validator or a \`ticket\` problem; this node keeps trying`;
-  return typeof item === "function"
-    ? `the \`bootstrap\` function returned no reachable address (${describeFailure(cause)}): fix it, or start a node at an address that it returns; this node keeps trying`
-    : `bootstrap address ${text} cannot be reached (${describeFailure(cause)}): start a node there, or fix \`bootstrap\`; this node keeps trying`;
-}
-
-function withoutListenText({ item, text }: BootstrapItem, cause: unknown): string {
-  const what =
-    typeof item === "function"
-      ? "the `bootstrap` function returned no reachable address"
-      : `bootstrap address ${text} cannot be reached`;
-  const fix =
-    "if this node is one of those in `bootstrap`, set `listen` (MOSAIK_LISTEN with `Network.fromEnv`) to its address; otherwise start a node there, or fix `bootstrap`";
-  return `${what} (${describeFailure(cause)}), and this node listens on a random port: ${fix}; this node keeps trying`;
-}
-
-function newItem(item: BootstrapItem["item"], place: number): BootstrapItem {
-  return {
-    item,
-    text: typeof item === "function" ? `function ${place + 1}` : item.text,
-    sources: new Map(),
-    rendezvous: undefined,
-    isLookingUp: false,
-    lookedUpMs: Number.NEGATIVE_INFINITY,
-    failures: 0,
-    timer: undefined,
-    problem: undefined,
-  };
-}
-
-/** Private addresses repeat, so several peers may have the same one. */
-function keyOf({ id, address }: FoundAddress): string {
-  return `${id}@${address}`;
-}
-
-function newSource({ address, id }: FoundAddress): BootstrapSource {
-  return {
-    address,
-    id,
-    isSelf: false,
-    hasAnswered: false,
-    peer: undefined,
-    failures: 0,
-    selfDials: 0,
-    breaks: 0,
-    isRefused: false,
-    isSilent: false,
-    isDialling: false,
-    timer: undefined,
-  };
-}
-
-/** Whether an item leads only to this node. `localhost` has two addresses, and a node may listen at one of them only. */
-function isOurselves({ sources, rendezvous }: BootstrapItem): boolean {
-  const all = [...sources.values()];
-  if (rendezvous !== undefined) return rendezvous.isSettled && all.every(({ isSelf, isSilent }) => isSelf || isSilent);
-  const isLocal = all.some(({ isSelf, address }) => isSelf && isLoopback(address));
-  return all.length > 0 && all.every((source) => source.isSelf || (isLocal && isRefusedHere(source)));
-}
-
-/** Whether nothing answers at this loopback address. */
-function isRefusedHere({ address, failures, hasAnswered }: BootstrapSource): boolean {
-  return isLoopback(address) && failures > 0 && !hasAnswered;
-}
-
-/** Whether the address means the host that uses it. */
-function isLoopback(address: Address): boolean {
-  return address.startsWith("127.") || address.startsWith("[::1]");
-}
-
-/** Why a dial failed, for the log and for errors. */
-export function describeFailure(cause: unknown): string {
-  if (cause instanceof DialError) return `${cause.failure}: ${cause.message}`;
-  if (cause instanceof LinkRefused) return `refused with ${cause.close.code} ${cause.close.reason}`;
-  return isError(cause) ? cause.message : "unknown";
 }

@@ -3,7 +3,8 @@ import type { PeerId } from "../../identity/index.ts";
 import { LinkRefused, type PeerAddress } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import type { PeerEntry } from "../catalog/index.ts";
-import { describeFailure, STEADY_MS } from "./bootstrap-addresses.ts";
+import { STEADY_MS } from "./bootstrap-addresses.ts";
+import { describeFailure } from "./bootstrap-texts.ts";
 import { isRefusedWith, UNDECIDED_RETRY_MS } from "./refusals.ts";
 
 const RETRY_MS = { firstMs: 250, maxMs: 30_000 };

@@ -1,5 +1,6 @@
 /** Decides which peers this node dials, and when: bootstrap addresses, missing or lost neighbours, and peers that do not know it yet. */
-export { BootstrapAddresses, describeFailure } from "./bootstrap-addresses.ts";
+export { BootstrapAddresses } from "./bootstrap-addresses.ts";
+export { describeFailure } from "./bootstrap-texts.ts";
 export { type DialGate, dialGateOf } from "./dial-gate.ts";
 export { Dialer } from "./dialer.ts";
 export type { FoundAddress } from "./find-addresses.ts";

@@ -1,0 +1,100 @@
+import type { Timer } from "../../env/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Address } from "../../transport/index.ts";
+import type { BootstrapOption } from "../options/index.ts";
+import type { FoundAddress } from "./find-addresses.ts";
+import type { Rendezvous } from "./rendezvous.ts";
+
+/** One address at which a peer may answer. */
+export interface BootstrapSource extends FoundAddress {
+  /** The last dial led to this node itself. */
+  isSelf: boolean;
+  hasAnswered: boolean;
+  /** The peer that answered last. */
+  peer: PeerId | undefined;
+  /** Dials in a row that failed. */
+  failures: number;
+  /** Dials in a row that led to this node itself. */
+  selfDials: number;
+  /** Links in a row that broke within `STEADY_MS`. */
+  breaks: number;
+  /** The last dial failed because of our tickets or our secret. */
+  isRefused: boolean;
+  /** The last dial did not reach the peer, which therefore may not exist. */
+  isSilent: boolean;
+  isDialling: boolean;
+  timer: Timer | undefined;
+}
+
+/** One item of the option `bootstrap`, and all addresses that it stands for now. */
+export interface BootstrapItem {
+  readonly item: BootstrapOption;
+  /** The item as problems and `inspect()` show it. */
+  readonly text: string;
+  /** By `keyOf`. */
+  sources: ReadonlyMap<string, BootstrapSource>;
+  /** The search of `mdns` or `dht`, once it has started. */
+  rendezvous: Rendezvous | undefined;
+  isLookingUp: boolean;
+  /** When the last lookup ended. `-Infinity` before the first one. */
+  lookedUpMs: number;
+  /** Lookups in a row that failed. */
+  failures: number;
+  timer: Timer | undefined;
+  /** Why the item leads to no peer, as the problem `no-bootstrap` reports. Undefined: it does, or still may. */
+  problem: string | undefined;
+}
+
+export function newItem(item: BootstrapItem["item"], place: number): BootstrapItem {
+  return {
+    item,
+    text: typeof item === "function" ? `function ${place + 1}` : item.text,
+    sources: new Map(),
+    rendezvous: undefined,
+    isLookingUp: false,
+    lookedUpMs: Number.NEGATIVE_INFINITY,
+    failures: 0,
+    timer: undefined,
+    problem: undefined,
+  };
+}
+
+/** Private addresses repeat, so several peers may have the same one. */
+export function keyOf({ id, address }: FoundAddress): string {
+  return `${id}@${address}`;
+}
+
+export function newSource({ address, id }: FoundAddress): BootstrapSource {
+  return {
+    address,
+    id,
+    isSelf: false,
+    hasAnswered: false,
+    peer: undefined,
+    failures: 0,
+    selfDials: 0,
+    breaks: 0,
+    isRefused: false,
+    isSilent: false,
+    isDialling: false,
+    timer: undefined,
+  };
+}
+
+/** Whether an item leads only to this node. `localhost` has two addresses, and a node may listen at one of them only. */
+export function isOurselves({ sources, rendezvous }: BootstrapItem): boolean {
+  const all = [...sources.values()];
+  if (rendezvous !== undefined) return rendezvous.isSettled && all.every(({ isSelf, isSilent }) => isSelf || isSilent);
+  const isLocal = all.some(({ isSelf, address }) => isSelf && isLoopback(address));
+  return all.length > 0 && all.every((source) => source.isSelf || (isLocal && isRefusedHere(source)));
+}
+
+/** Whether nothing answers at this loopback address. */
+function isRefusedHere({ address, failures, hasAnswered }: BootstrapSource): boolean {
+  return isLoopback(address) && failures > 0 && !hasAnswered;
+}
+
+/** Whether the address means the host that uses it. */
+export function isLoopback(address: Address): boolean {
+  return address.startsWith("127.") || address.startsWith("[::1]");
+}
