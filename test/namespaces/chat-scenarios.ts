@@ -1,8 +1,12 @@
 // examples/chat while people come and go in every way.
 import { deepEqual, doesNotMatch, ok } from "node:assert/strict";
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
+import { linesOf } from "../children.ts";
+import { findLibtorrent } from "../tools/programs.ts";
 import { ChatWindow } from "./chat-window.ts";
 import { eventually } from "./eventually.ts";
+import { twoHomes } from "./member.ts";
 import type { Namespaces } from "./namespaces.ts";
 
 /** One participant speaks, and all of them see it. */
@@ -77,4 +81,25 @@ export async function chatMergesAfterPartition(world: Namespaces, log: (step: st
   for (const window of [ada, bob, cyd])
     await eventually(() => deepEqual([...window.messages].sort(), history), 120_000);
   await talk("together again", bob, ada, cyd);
+}
+
+export async function chatMeetsThroughDht(world: Namespaces, log: (step: string) => void): Promise<void> {
+  const { internet, server, left, right } = await twoHomes(world);
+  const router = await world.host(internet);
+  const args = ["test/namespaces/libtorrent-dht.py", router.address, "3"];
+  await once(linesOf(router.spawn(findLibtorrent().path, args, { stdio: ["pipe", "pipe", "inherit"] })), "line");
+  const via = `dht:${router.address}:6881`;
+  const ada = await ChatWindow.open(left.host, "ada", "--via", via);
+  const secret = await ada.secret();
+  await talk("anyone", ada);
+
+  log("a participant behind a different NAT cannot connect, and is shown why");
+  const bob = await ChatWindow.open(right.host, "bob", secret, "--via", via);
+  await bob.shows(/start a relay/);
+  bob.say("me");
+
+  log("a beacon announces itself in the DHT");
+  server.spawnProgram("src/cli/index.ts", ["beacon", "--network", "chat", "--at", via], { MOSAIK_SECRET: secret });
+  const history = ["<ada> anyone", "<bob> me"];
+  for (const window of [ada, bob]) await eventually(() => deepEqual([...window.messages].sort(), history), 120_000);
 }

@@ -8,13 +8,14 @@
 import { MissingPeer } from "../../bench/harness.ts";
 import { MissingRelease } from "../released/releases.ts";
 import { findNamespaces } from "../tools/programs.ts";
-import { chatMergesAfterPartition, chatSurvivesDepartures } from "./chat-scenarios.ts";
+import { chatMeetsThroughDht, chatMergesAfterPartition, chatSurvivesDepartures } from "./chat-scenarios.ts";
 import { Namespaces } from "./namespaces.ts";
 import { groupSurvivesBeaconRestart, groupTakesDirectPath, releasedMembersWork } from "./relay-scenarios.ts";
 
 const SCENARIOS = Object.entries({
   "chat-departures": chatSurvivesDepartures,
   "chat-partition": chatMergesAfterPartition,
+  "chat-dht": chatMeetsThroughDht,
   "relay-restart": groupSurvivesBeaconRestart,
   "relay-direct": groupTakesDirectPath,
   released: releasedMembersWork,

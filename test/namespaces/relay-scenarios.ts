@@ -25,12 +25,14 @@ export async function groupSurvivesBeaconRestart(world: Namespaces, log: (step: 
   const bob = new Member(right.host, { name: "bob", bootstrap: beacon.address, expect: 2 });
   await shareEverything(ada, bob);
 
-  for (const downMs of [0, 45_000]) {
-    log(`the beacon is killed, and returns after ${downMs / 1_000} s`);
+  for (const isHostDown of [false, true]) {
+    log(isHostDown ? "the beacon's host is down for 45 s, and closes no connection" : "the beacon restarts");
     const count = await ada.ask("increment");
     const { peerId, child } = beacon;
+    if (isHostDown) server.ip("link set eth0 down");
     await kill(child);
-    await sleep(downMs);
+    if (isHostDown) await sleep(45_000);
+    server.ip("link set eth0 up");
     beacon = await startBeacon(server);
     notEqual(beacon.peerId, peerId);
     // The write has a timeout of 30 s.
