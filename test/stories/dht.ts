@@ -34,6 +34,8 @@ story("a lone founder reports a silent DHT, and forms its group only once the DH
   await sim.sleep(60_000);
   equal(group.state, "joining");
   match(problemOf(ada), /^this node cannot find others with `dht:.+`: no DHT router answers \(tried 1\)/);
+  const waiting = ada.network.status().problems.find(({ code }) => code === "waiting");
+  match(waiting?.message ?? "", /may already exist on another node, so this node waits for an answer from `bootstrap`/);
   dht.setAll("honest");
   await sim.until(() => group.state === "online", { withinMs: 80_000 });
   equal(problemOf(ada), "");

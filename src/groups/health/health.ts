@@ -101,7 +101,8 @@ export class Health {
     const known = directory.inGroup(groupId).length - (eligible.length - members);
     const isCounted = this.#o.member.raftNode !== undefined && !isObserver;
     const voters = isCounted ? { count: this.voterCount, missing: this.#missing } : undefined;
-    return whyOffline({ group, expect, voters, members, known, isUnfit: this.#o.member.status().isUnfit });
+    const { isUnfit } = this.#o.member.status();
+    return whyOffline({ group, expect, voters, members, known, isUnfit, isSearching: !directory.isBootstrapped });
   }
 
   /** The reason why an online member is not ready. */

@@ -20,6 +20,8 @@ export interface OfflineView {
   readonly isUnfit?: boolean;
   /** The number of other members that can vote, as discovery knows them. */
   readonly known: number;
+  /** `bootstrap` has not led to any node yet, and may still do so. Default: false. */
+  readonly isSearching?: boolean;
 }
 
 export interface OfflineReason {
@@ -29,7 +31,8 @@ export interface OfflineReason {
 }
 
 /** Explains why the group has no leader, as far as this member knows. */
-export function whyOffline({ group, expect, voters, members, known, isUnfit }: OfflineView): OfflineReason {
+export function whyOffline(view: OfflineView): OfflineReason {
+  const { group, expect, voters, members, known, isUnfit, isSearching } = view;
   const name = `\`${group}\``;
   const refused =
     known > members ? `; ${known - members} more discovered but not connected: see the log for the reason` : "";
@@ -49,6 +52,11 @@ export function whyOffline({ group, expect, voters, members, known, isUnfit }: O
   }
   if (expect === undefined) return { code: "waiting", text: `no voter of group ${name} is connected${refused}` };
   const founders = members + (isUnfit === true ? 0 : 1);
+  if (expect === 1 && founders === 1 && isSearching === true)
+    return {
+      code: "waiting",
+      text: `group ${name} may already exist on another node, so this node waits for an answer from \`bootstrap\``,
+    };
   if (founders >= expect) return { code: "waiting", text: `group ${name} has enough members and is forming` };
   const waits = `group ${name} is waiting for its initial members: ${founders} of ${expect} connected (\`expect\`)${refused}`;
   if (isUnfit === true)
