@@ -55,7 +55,7 @@ export {
 export { bindMethods, requireCalls, showAs } from "./public-objects.ts";
 export type { Conditions, Handle, OneOrMore, Options, Wait } from "./public-types.ts";
 export { onOtherHost } from "./real/other-host.ts";
-export { hashSeed, hostName, memoryBytes, realEnv, utcText } from "./real/real-env.ts";
+export { hashSeed, hostName, isNodeRuntime, memoryBytes, realEnv, utcText } from "./real/real-env.ts";
 export { type RunningEnv, runningEnv } from "./real/running-env.ts";
 export { VERSION } from "./version.ts";
 export { EventQueue, type TimedEvent } from "./virtual/event-queue.ts";

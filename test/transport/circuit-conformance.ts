@@ -104,6 +104,7 @@ function handshakeTests(check: Check): void {
     const [ours, theirs] = ends.map((end) => end.exportKey("label", Uint8Array.of(1), 32));
     assert.deepEqual(ours, theirs);
     assert.equal(trio.relay.incomingCount, 0);
+    assert(here.connection.areBytesLent, "the dialer reads without allocating, as on a direct connection");
   });
 
   for (const role of ["a", "b"] as const) {

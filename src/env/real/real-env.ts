@@ -1,7 +1,7 @@
 import { randomBytes, randomInt } from "node:crypto";
 import { hostname } from "node:os";
 import { performance } from "node:perf_hooks";
-import { memoryUsage } from "node:process";
+import { memoryUsage, versions } from "node:process";
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { Env } from "../env.ts";
 import { SystemTimer, type TimerFunctions } from "./system-timer.ts";
@@ -57,4 +57,9 @@ export function realEnv(): Env {
     after: (delayMs, callback) => new SystemTimer(system, delayMs, callback),
     compute: (job) => job(),
   };
+}
+
+/** False in Bun and Deno, which imitate Node. */
+export function isNodeRuntime(): boolean {
+  return !("bun" in versions || "deno" in versions);
 }

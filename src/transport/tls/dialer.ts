@@ -1,4 +1,4 @@
-import { connect as connectTcp, isIP, type OnReadOpts, type Socket } from "node:net";
+import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls, type SecureContext, type TLSSocket } from "node:tls";
 import { type Env, LIMITS } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
@@ -10,7 +10,7 @@ import { TlsConnection } from "./connection.ts";
 import { systemResolver } from "./host-resolver.ts";
 import type { OpenSockets } from "./open-sockets.ts";
 import { checkPeer } from "./peer-check.ts";
-import { EventReader, SharedBufferReader, type SocketReader } from "./socket-reader.ts";
+import { SharedBufferReader, type SocketReader } from "./socket-reader.ts";
 
 export interface DialerOptions {
   readonly env: Env;
@@ -104,11 +104,9 @@ export async function resolveHost(
 }
 
 async function dialHost(options: DialerOptions, target: DialTarget, to: HostAndPort): Promise<TlsConnection> {
-  const reads = new SharedBufferReader();
-  const tcp = { ...to, ...bindTo(options.bindHost, to.host), onread: reads.onread };
+  const tcp = { ...to, ...bindTo(options.bindHost, to.host) };
   const remoteAddress = formatAddress(to.host, to.port);
-  const socket = await openTls(options, target, tcp, remoteAddress);
-  reads.attach(socket);
+  const [socket, reads] = await openTls(options, target, tcp, remoteAddress);
   return checked(options, target, socket, reads, { remoteAddress, relay: undefined });
 }
 
@@ -121,8 +119,8 @@ export async function dialThrough(
 ): Promise<TlsConnection> {
   try {
     if (tcp.destroyed) throw new DialError("unreachable", `${target.address}: circuit closed`);
-    const socket = await openTls(options, target, { socket: tcp }, route.remoteAddress);
-    return checked(options, target, socket, new EventReader(socket), route);
+    const [socket, reads] = await openTls(options, target, { socket: tcp }, route.remoteAddress);
+    return checked(options, target, socket, reads, route);
   } catch (cause) {
     options.sockets.destroy(tcp);
     throw cause;
@@ -175,9 +173,10 @@ function checked(
 }
 
 /** Options of `tls.connect`: those for a new TCP socket, or one that is already connected. */
-type Tcp = (HostAndPort & { readonly onread: OnReadOpts }) | { readonly socket: Socket };
+type Tcp = HostAndPort | { readonly socket: Socket };
+type Opened = readonly [TLSSocket, SocketReader];
 
-function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp, remoteAddress: Address): Promise<TLSSocket> {
+function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp, remoteAddress: Address): Promise<Opened> {
   const { env, timeoutMs, context, sockets } = options;
   const failed = (problem: string, cause?: unknown): DialError =>
     isConnected
@@ -189,10 +188,12 @@ function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp, remoteAdd
     isConnected = true;
     target.onAnswer?.();
   };
-  return withDeadline<TLSSocket>({ env, signal: target.signal, timeoutMs, onTimeout }, (resolve, reject) => {
+  return withDeadline<Opened>({ env, signal: target.signal, timeoutMs, onTimeout }, (resolve, reject) => {
+    const shared = new SharedBufferReader();
     // A separate object, because Node's types lack `onread` and `allowHalfOpen` for a literal in the call.
     const connecting = {
       ...tcp,
+      ...("socket" in tcp ? {} : { onread: shared.onread }),
       allowHalfOpen: true,
       secureContext: context,
       ALPNProtocols: [target.protocol],
@@ -201,10 +202,12 @@ function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp, remoteAdd
     };
     const socket = connectTls(connecting);
     socket.setNoDelay(true);
+    const reads = "socket" in tcp ? SharedBufferReader.orEvents(socket) : shared;
     if ("socket" in tcp) {
       sockets.wrap(tcp.socket, socket);
       onConnected();
     } else {
+      shared.attach(socket);
       sockets.add(socket);
       socket.once("connect", onConnected);
     }
@@ -220,7 +223,7 @@ function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp, remoteAdd
     socket.once("close", onEarlyClose);
     socket.once("secureConnect", () => {
       socket.off("close", onEarlyClose);
-      resolve(socket);
+      resolve([socket, reads]);
     });
     return () => socket.destroy();
   });

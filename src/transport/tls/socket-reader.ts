@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import type { OnReadOpts } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { queueMicrotask } from "../../env/index.ts";
+import { isNodeRuntime, queueMicrotask } from "../../env/index.ts";
 
 /** Reads from a TLS socket and passes the bytes to a listener. */
 export interface SocketReader {
@@ -57,6 +57,24 @@ export class SharedBufferReader implements SocketReader {
   #listener: (bytes: Uint8Array) => void = () => {};
   #isHeld = true;
   #kept: Uint8Array[] = [];
+
+  /**
+   * Returns a reader for a new TLS socket that wraps a connected one, as in a circuit. `tls.connect` ignores `onread`
+   * for these, which costs a relayed stream a third more CPU time. So this sets the two private fields that `onread`
+   * would set, and falls back to events if the runtime lacks them.
+   */
+  static orEvents(socket: TLSSocket): SocketReader {
+    const symbols = Object.getOwnPropertySymbols(socket);
+    const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) => symbols.find((s) => s.description === name));
+    const handle: { useUserBuffer?(buffer: Uint8Array): void } | null = Reflect.get(socket, "_handle");
+    // Bun and Deno imitate Node's fields, but not necessarily their effect.
+    if (!isNodeRuntime() || !buffer || !callback || handle?.useUserBuffer === undefined) return new EventReader(socket);
+    const reader = new SharedBufferReader();
+    reader.attach(socket);
+    Object.assign(socket, { [buffer]: RECORD, [callback]: reader.onread.callback });
+    handle.useUserBuffer(RECORD);
+    return reader;
+  }
 
   /** Sets the socket that `tls.connect` returned. */
   attach(socket: TLSSocket): void {
