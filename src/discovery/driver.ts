@@ -515,6 +515,7 @@ export class DiscoveryDriver implements LinkTableOwner {
       problems: this.#init.problems,
       peerCount: () => this.catalog.size,
       isRelayed: () => this.#init.local.entry.relays !== undefined && this.#init.local.entry.isRelay !== true,
+      isRelay: this.#init.local.entry.isRelay,
       onReached: () => this.checkOwnAddresses(),
     });
   }
@@ -553,6 +554,7 @@ export class DiscoveryDriver implements LinkTableOwner {
         return { payload: encodeDiscoveryHello(this.#now().wallMs, this.admission.isRequired) };
       },
       onLink: (link) => this.#onAccepted(link),
+      isEssential: true,
       onDirect: (id) => this.#moveToDirect(id),
     });
   }

@@ -95,6 +95,8 @@ export const LIMITS = {
   circuitsMax: 2_048,
   /** Connections that one relay carries from and to one peer. */
   circuitsPerPeerMax: 256,
+  /** The share of both limits that streams and services may use. The rest is reserved for groups and discovery. */
+  circuitsOrdinaryPercent: 75,
 
   // ── Discovery ──
   /** One signed catalog entry. */

@@ -10,9 +10,10 @@ const REASON_BYTES_MAX = 256;
 
 export type RelayMessage =
   /** To the relay: asks for a circuit to `target`. The answer repeats `number`. */
-  | { readonly type: "request"; readonly number: number; readonly target: PeerId }
+  | { readonly type: "request"; readonly number: number; readonly target: PeerId; readonly isEssential: boolean }
   | { readonly type: "grant"; readonly number: number; readonly token: Uint8Array }
-  | { readonly type: "deny"; readonly number: number; readonly reason: string }
+  /** `isFull`: the target is connected to the relay, but a limit is reached. */
+  | { readonly type: "deny"; readonly number: number; readonly reason: string; readonly isFull: boolean }
   /** To the target of a circuit. */
   | { readonly type: "incoming"; readonly from: PeerId; readonly token: Uint8Array }
   /** To the relay: close this link, unless a circuit depends on it. */
@@ -24,9 +25,9 @@ export function send(link: Link, message: RelayMessage): void {
 
 export function encodeMessage(message: RelayMessage): readonly [kind: number, payload: Uint8Array] {
   const writer = new ByteWriter(80);
-  if (message.type === "request") writer.varint(message.number).id(message.target);
+  if (message.type === "request") writer.varint(message.number).id(message.target).bool(message.isEssential);
   else if (message.type === "grant") writer.varint(message.number).bytes(message.token);
-  else if (message.type === "deny") writer.varint(message.number).text(message.reason);
+  else if (message.type === "deny") writer.varint(message.number).text(message.reason).bool(message.isFull);
   else if (message.type === "incoming") writer.id(message.from).bytes(message.token);
   return [KIND[message.type], writer.finish()];
 }
@@ -36,12 +37,17 @@ export function decodeMessage(kind: number, payload: Uint8Array): RelayMessage |
   const reader = new ByteReader(payload);
   switch (kind) {
     case KIND.request:
-      return { type: "request", number: reader.varint(), target: reader.id() as PeerId };
+      return { type: "request", number: reader.varint(), target: reader.id() as PeerId, isEssential: reader.bool() };
     case KIND.grant:
       return { type: "grant", number: reader.varint(), token: reader.bytesCopy(TOKEN_BYTES_MAX) };
     case KIND.deny:
       // The reason reaches our log, so it is reduced to one line.
-      return { type: "deny", number: reader.varint(), reason: reader.text(REASON_BYTES_MAX).replace(/\p{Cc}/gu, " ") };
+      return {
+        type: "deny",
+        number: reader.varint(),
+        reason: reader.text(REASON_BYTES_MAX).replace(/\p{Cc}/gu, " "),
+        isFull: reader.bool(),
+      };
     case KIND.incoming:
       return { type: "incoming", from: reader.id() as PeerId, token: reader.bytesCopy(TOKEN_BYTES_MAX) };
     case KIND.release:

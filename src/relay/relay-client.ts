@@ -1,8 +1,8 @@
 import { type DirectoryChange, describePeer, type PeerDirectory } from "../discovery/index.ts";
 import { backoffMs, type Env, type Logger, MosaikError, orAborted, type Scope, type Timer } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
-import { type Circuit, DialError, type Endpoint, LinkRefused, type Transport } from "../transport/index.ts";
-import { CLOSE } from "../wire/index.ts";
+import { type Circuit, DialError, type Endpoint, LinkRefused, RelayFull, type Transport } from "../transport/index.ts";
+import { CLOSE, type LinkClose } from "../wire/index.ts";
 import { RELAY_PROTOCOL } from "./messages.ts";
 import { RelayLink } from "./relay-link.ts";
 
@@ -43,6 +43,8 @@ interface Candidate {
   failures: number;
   /** Set during the back-off. */
   pause: Timer | undefined;
+  /** Set if the relay rejected the last link because it has too many. */
+  full?: RelayFull | undefined;
 }
 
 /** Keeps links to two relays and names them in this node's entry. Links to any other relay when a dial needs it. */
@@ -63,12 +65,12 @@ export class RelayClient {
   }
 
   /** @param signal - must have a deadline @throws DialError; the reason of `signal` */
-  async request(relay: PeerId, target: PeerId, signal: AbortSignal): Promise<Circuit> {
+  async request(relay: PeerId, target: PeerId, signal: AbortSignal, isEssential: boolean): Promise<Circuit> {
     const candidate = this.#find(relay);
     if (candidate === undefined) throw new DialError("unreachable", "the relay is not in the network");
     const link = candidate.link ?? (await orAborted(this.#connect(candidate), signal));
     if (link instanceof DialError) throw link;
-    return link.request(target, signal);
+    return link.request(target, signal, isEssential);
   }
 
   #find(relay: PeerId): Candidate | undefined {
@@ -117,7 +119,7 @@ export class RelayClient {
   #connect(candidate: Candidate): Promise<RelayLink | DialError> {
     const { scope } = this.#o;
     if (candidate.pause !== undefined || scope.isClosed)
-      return Promise.resolve(new DialError("unreachable", "the relay is not reachable"));
+      return Promise.resolve(candidate.full ?? new DialError("unreachable", "the relay is not reachable"));
     candidate.dialing ??= new Promise((resolve) => scope.spawn(() => this.#dial(candidate).then(resolve)));
     return candidate.dialing;
   }
@@ -139,8 +141,8 @@ export class RelayClient {
       // The relay may lack this node's entry, which its `require` needs.
       if (cause instanceof LinkRefused && cause.close.code === CLOSE.unknownPeer) directory.introduce(id);
       candidate.dialing = undefined;
-      this.#onFailed(candidate, cause.message);
-      return new DialError("unreachable", `the relay is not reachable (${cause.message})`);
+      this.#onFailed(candidate, cause.message, cause instanceof LinkRefused ? cause.close : undefined);
+      return candidate.full ?? new DialError("unreachable", `the relay is not reachable (${cause.message})`);
     } finally {
       slow.cancel();
       candidate.isSlow = false;
@@ -155,26 +157,28 @@ export class RelayClient {
     // The relay has left the catalog during the dial.
     if (!this.#candidates.includes(candidate)) relayLink.link.destroy();
     this.#announceSoon();
-    void relayLink.link.closed.then(({ code, reason }) => {
+    void relayLink.link.closed.then((close) => {
       candidate.link = undefined;
       this.#announceSoon();
       if (this.#o.directory.get(candidate.id)?.isRelay !== true) this.#forget(candidate);
       const isSteady = clock.monotonicUs() - upUs >= STEADY_US;
       if (isSteady) candidate.failures = 0;
-      if (isSteady && code === CLOSE.success) this.#choose();
-      else this.#onFailed(candidate, reason);
+      if (isSteady && close.code === CLOSE.success) this.#choose();
+      else this.#onFailed(candidate, close.reason, close);
     });
     return relayLink;
   }
 
-  #onFailed(candidate: Candidate, problem: string): void {
+  #onFailed(candidate: Candidate, problem: string, close: LinkClose | undefined): void {
     const { env, scope, logger, directory } = this.#o;
+    candidate.full = close?.by === "peer" && close.code === CLOSE.overloaded ? new RelayFull(close.reason) : undefined;
     if (++candidate.failures === FAILURES_LOGGED) {
       const relay = describePeer(candidate.id, directory.get(candidate.id));
-      logger.info(
-        { problem },
-        `cannot connect to the relay ${relay}; a relay needs an address that all nodes can reach`,
-      );
+      const fix =
+        candidate.full === undefined
+          ? "a relay needs an address that all nodes can reach"
+          : "it is full, so add another";
+      logger.info({ problem }, `cannot connect to the relay ${relay}; ${fix}`);
     }
     const bounds = this.#linked().length === 0 ? URGENT_RETRY_MS : RETRY_MS;
     candidate.pause = scope.after(backoffMs(candidate.failures, bounds, env.random), () => {

@@ -1,6 +1,6 @@
 import { orAborted } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
-import { type Circuit, DialError, type Transport } from "../transport/index.ts";
+import { type Circuit, DialError, RelayFull, type Transport } from "../transport/index.ts";
 import type { Link } from "../wire/index.ts";
 import { decodeMessage, type RelayMessage, send } from "./messages.ts";
 
@@ -21,19 +21,20 @@ export class RelayLink {
       onFrame: (kind, payload) => this.#onMessage(decodeMessage(kind, payload)),
       onClose: () => {
         for (const [number, settle] of this.#requests)
-          settle({ type: "deny", number, reason: "the relay link closed" });
+          settle({ type: "deny", number, reason: "the relay link closed", isFull: false });
       },
     });
   }
 
   /** @param signal - must have a deadline @throws DialError; the reason of `signal` */
-  async request(target: PeerId, signal: AbortSignal): Promise<Circuit> {
+  async request(target: PeerId, signal: AbortSignal, isEssential: boolean): Promise<Circuit> {
     if (!this.link.isOpen) throw new DialError("unreachable", "the relay link closed");
     const number = this.#nextNumber++;
     const answered = new Promise<Answer>((resolve) => this.#requests.set(number, resolve));
-    send(this.link, { type: "request", number, target });
+    send(this.link, { type: "request", number, target, isEssential });
     const answer = await orAborted(answered, signal).finally(() => this.#requests.delete(number));
-    if (answer.type === "deny") throw new DialError("unreachable", answer.reason);
+    if (answer.type === "deny")
+      throw answer.isFull ? new RelayFull(answer.reason) : new DialError("unreachable", answer.reason);
     return this.#circuit(answer.token);
   }
 

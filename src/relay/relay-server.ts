@@ -1,13 +1,16 @@
 import { LIMITS } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
-import { DialError, type Splice, type Transport } from "../transport/index.ts";
+import { DialError, RelayFull, type Splice, type Transport } from "../transport/index.ts";
 import { CLOSE, type Link } from "../wire/index.ts";
 import { decodeMessage, send } from "./messages.ts";
+
+export const TOO_MANY_LINKS: string = `the relay has reached its limit of ${LIMITS.relayLinksMax} nodes`;
 
 interface OpenCircuit {
   readonly splice: Splice;
   /** The links of both sides, or only the target's if this node is the dialer. */
   readonly links: readonly Link[];
+  readonly isEssential: boolean;
 }
 
 /**
@@ -58,7 +61,7 @@ export class RelayServer {
       },
     });
     // Several links may have been accepted while there was room for one.
-    if (!this.hasRoomFor(remoteId)) return void link.close(CLOSE.overloaded, "too many relay links");
+    if (!this.hasRoomFor(remoteId)) return void link.close(CLOSE.overloaded, TOO_MANY_LINKS);
     // A peer dials again only after it has lost its link.
     this.#links.get(remoteId)?.destroy();
     this.#links.set(remoteId, link);
@@ -68,28 +71,33 @@ export class RelayServer {
    * Opens a circuit, and returns the dialer's token.
    *
    * @param from - the dialer's link, of any protocol, whose peer must be admitted. The circuit ends with it. Undefined if this node is the dialer
-   * @throws DialError if the target has no link to this relay, or a limit is reached
+   * @param isEssential - whether the circuit may use the reserved places
+   * @throws DialError if the target has no link to this relay; RelayFull if a limit is reached
    */
-  openCircuit(from: Link | undefined, to: PeerId): Uint8Array {
+  openCircuit(from: Link | undefined, to: PeerId, isEssential = true): Uint8Array {
     const target = this.#links.get(to);
     if (target?.isOpen !== true || from?.isOpen === false || from?.remoteId === to)
       throw new DialError("unreachable", "the peer is not connected to the relay");
     const links = from === undefined ? [target] : [from, target];
-    this.#requireRoom(links);
-    const circuit = { splice: this.#transport.splice(), links };
+    this.#requireRoom(links, isEssential);
+    const circuit = { splice: this.#transport.splice(), links, isEssential };
     this.#add(circuit);
     const [dialerToken, token] = circuit.splice.tokens;
     send(target, { type: "incoming", from: from?.remoteId ?? this.#selfId, token });
     return dialerToken;
   }
 
-  #requireRoom(links: readonly Link[]): void {
-    const { circuitsMax, circuitsPerPeerMax } = LIMITS;
-    const isFull = this.#circuits.size >= circuitsMax;
-    if (!isFull && links.every(({ remoteId }) => this.#circuitsOf(remoteId).size < circuitsPerPeerMax)) return;
-    this.counters.overLimit++;
-    const limit = isFull ? `${circuitsMax} circuits` : `${circuitsPerPeerMax} circuits for one peer`;
-    throw new DialError("unreachable", `the relay has reached its limit of ${limit}`);
+  #requireRoom(links: readonly Link[], isEssential: boolean): void {
+    const check = (circuits: ReadonlySet<OpenCircuit>, max: number, scope: string): void => {
+      const ordinaryMax = (max * LIMITS.circuitsOrdinaryPercent) / 100;
+      const isFull = circuits.size >= max;
+      if (!isFull && (isEssential || circuits.size < ordinaryMax || countOrdinary(circuits) < ordinaryMax)) return;
+      this.counters.overLimit++;
+      const limit = isFull ? `${max} circuits` : `${ordinaryMax} stream and service circuits`;
+      throw new RelayFull(`the relay has reached its limit of ${limit}${scope}`);
+    };
+    for (const { remoteId } of links) check(this.#circuitsOf(remoteId), LIMITS.circuitsPerPeerMax, " for one peer");
+    check(this.#circuits, LIMITS.circuitsMax, "");
   }
 
   #add(circuit: OpenCircuit): void {
@@ -125,12 +133,18 @@ export class RelayServer {
     const message = decodeMessage(kind, payload);
     if (message?.type === "release" && !this.carries(link)) void link.close(CLOSE.success, "no longer needed");
     if (message?.type !== "request") return;
-    const { number, target } = message;
+    const { number, target, isEssential } = message;
     try {
-      send(link, { type: "grant", number, token: this.openCircuit(link, target) });
+      send(link, { type: "grant", number, token: this.openCircuit(link, target, isEssential) });
     } catch (cause) {
       if (!(cause instanceof DialError)) throw cause;
-      send(link, { type: "deny", number, reason: cause.message });
+      send(link, { type: "deny", number, reason: cause.message, isFull: cause instanceof RelayFull });
     }
   }
+}
+
+function countOrdinary(circuits: ReadonlySet<OpenCircuit>): number {
+  let count = 0;
+  for (const { isEssential } of circuits) if (!isEssential) count++;
+  return count;
 }

@@ -4,13 +4,14 @@ import { never, newIdentity } from "../../test/transport/conformance-kit.ts";
 import type { DirectoryChange, PeerDirectory, PeerEntry } from "../discovery/index.ts";
 import { type Env, LIMITS, silentLogger, VirtualWorld } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
-import { type CountingEndpoint, createEndpoint, isProofOfEnd, MemoryNetwork } from "../transport/index.ts";
+import { type CountingEndpoint, createEndpoint, isProofOfEnd, MemoryNetwork, RelayFull } from "../transport/index.ts";
 import { CLOSE, type Link } from "../wire/index.ts";
 import { decodeMessage, encodeMessage, RELAY_PROTOCOL, type RelayMessage } from "./messages.ts";
 import { RelayServer } from "./relay-server.ts";
 import { Relays } from "./relays.ts";
 
 const CHAT = "mosaik/chat/1";
+const VOTE = "mosaik/vote/1";
 const IGNORE = { onFrame: () => {}, onClose: () => {} };
 
 interface TestNode {
@@ -63,14 +64,16 @@ class Bench {
     } as unknown as PeerDirectory;
     const relays = new Relays({ env, logger, endpoint, transport, directory, onBug });
     const hellos: PeerId[] = [];
-    endpoint.handle(CHAT, {
-      ...{ frameBytesMax: 64, versionMin: 1, versionMax: 1, features: 0 },
-      accept: (_, { remoteId }) => {
-        hellos.push(remoteId);
-        return { payload: new Uint8Array(0) };
-      },
-      onLink: (link) => link.start(IGNORE),
-    });
+    for (const protocol of [CHAT, VOTE])
+      endpoint.handle(protocol, {
+        isEssential: protocol === VOTE,
+        ...{ frameBytesMax: 64, versionMin: 1, versionMax: 1, features: 0 },
+        accept: (_, { remoteId }) => {
+          hellos.push(remoteId);
+          return { payload: new Uint8Array(0) };
+        },
+        onLink: (link) => link.start(IGNORE),
+      });
     await endpoint.listen();
     for (const entry of entries.values()) if (entry.id !== id) tell({ type: "joined", entry });
     await this.sleep(1_500);
@@ -80,9 +83,14 @@ class Bench {
   }
 
   /** Returns a link and how long its dial took. */
-  async dial(from: TestNode, to: TestNode, address = to.address): Promise<{ link: Link; tookMs: number }> {
+  async dial(
+    from: TestNode,
+    to: TestNode,
+    address = to.address,
+    protocol = CHAT,
+  ): Promise<{ link: Link; tookMs: number }> {
     const startUs = this.#env.clock.monotonicUs();
-    const link = await from.endpoint.dial({ id: to.id, addresses: [address] }, CHAT, { signal: never() });
+    const link = await from.endpoint.dial({ id: to.id, addresses: [address] }, protocol, { signal: never() });
     link.start(IGNORE);
     return { link, tookMs: (this.#env.clock.monotonicUs() - startUs) / 1_000 };
   }
@@ -147,19 +155,39 @@ check("a relay that splices the wrong peer fails the dial before any hello", asy
   deepEqual([eve.hellos, bob.hellos], [[], []]);
 });
 
-check("all places of a relay are free again after 1,000 circuits", async (bench, relay) => {
-  const [ada, bob] = [await bench.start("hidden"), await bench.start("hidden")];
-  for (let round = 0; round < 4; round++) {
-    const dials = await Promise.all(Array.from({ length: LIMITS.circuitsPerPeerMax }, () => bench.dial(ada, bob)));
-    await rejects(bench.dial(bob, ada), /its limit of 256 circuits for one peer/);
-    for (const { link } of dials) {
-      if (round % 2 === 0) link.destroy();
-      else void link.close(CLOSE.success, "done");
+check(
+  "a relay reserves places for essential links, and all are free again after 1,000 circuits",
+  async (bench, relay) => {
+    const [ada, bob] = [await bench.start("hidden"), await bench.start("hidden")];
+    for (let round = 0; round < 4; round++) {
+      const fill = (length: number, protocol: string) =>
+        Promise.all(Array.from({ length }, () => bench.dial(ada, bob, bob.address, protocol)));
+      const dials = await fill(192, CHAT);
+      await rejects(bench.dial(bob, ada), /its limit of 192 stream and service circuits for one peer/);
+      dials.push(...(await fill(64, VOTE)));
+      await rejects(
+        bench.dial(bob, ada, ada.address, VOTE),
+        (error) => error instanceof RelayFull && /its limit of 256 circuits for one peer/.test(error.message),
+      );
+      for (const { link } of dials) {
+        if (round % 2 === 0) link.destroy();
+        else void link.close(CLOSE.success, "done");
+      }
+      await bench.sleep(100);
+      equal(relay.relays.server?.circuitCount, 0);
     }
-    await bench.sleep(100);
-    equal(relay.relays.server?.circuitCount, 0);
-  }
-  deepEqual(relay.relays.server?.counters, { opened: 1_024, overLimit: 4 });
+    deepEqual(relay.relays.server?.counters, { opened: 1_024, overLimit: 8 });
+  },
+);
+
+check("a dial names the limit of a relay that accepts no more nodes", async (bench, relay) => {
+  const bob = await bench.start("hidden");
+  (relay.relays.server as RelayServer).hasRoomFor = () => false;
+  const ada = await bench.start("hidden");
+  await rejects(
+    bench.dial(ada, bob),
+    (error) => error instanceof RelayFull && /limit of 4096 nodes/.test(error.message),
+  );
 });
 
 check("a node that is not a relay rejects relay links", async (bench) => {
@@ -196,9 +224,9 @@ test("a relay limits its links and circuits", () => {
 test("the frames of 0.3.0 keep their bytes, and unknown kinds and further fields are skipped", () => {
   const [peer, token] = ["ab".repeat(32) as PeerId, Uint8Array.of(1, 2)];
   const frames: readonly (readonly [RelayMessage, number, string])[] = [
-    [{ type: "request", number: 5, target: peer }, 16, `05${peer}`],
+    [{ type: "request", number: 5, target: peer, isEssential: true }, 16, `05${peer}01`],
     [{ type: "grant", number: 5, token }, 17, "05020102"],
-    [{ type: "deny", number: 5, reason: "no" }, 18, "05026e6f"],
+    [{ type: "deny", number: 5, reason: "no", isFull: true }, 18, "05026e6f01"],
     [{ type: "incoming", from: peer, token }, 19, `${peer}020102`],
     [{ type: "release" }, 20, ""],
   ];

@@ -4,7 +4,7 @@ import type { Address, Circuit, CircuitSource } from "../transport/index.ts";
 import { CLOSE } from "../wire/index.ts";
 import { FRAME_BYTES_MAX, RELAY_PROTOCOL } from "./messages.ts";
 import { RelayClient, type RelayClientOptions } from "./relay-client.ts";
-import { RelayServer } from "./relay-server.ts";
+import { RelayServer, TOO_MANY_LINKS } from "./relay-server.ts";
 
 export interface RelaysOptions extends Omit<RelayClientOptions, "scope"> {
   /** Called with an error that indicates a bug in mosaik. */
@@ -35,7 +35,7 @@ export class Relays implements CircuitSource {
       features: 0,
       accept: (_, { remoteId }) => {
         if (server === undefined) return { refuse: CLOSE.invalidAlpn, reason: "this node is not a relay" };
-        if (!server.hasRoomFor(remoteId)) return { refuse: CLOSE.overloaded, reason: "too many relay links" };
+        if (!server.hasRoomFor(remoteId)) return { refuse: CLOSE.overloaded, reason: TOO_MANY_LINKS };
         return { payload: new Uint8Array(0) };
       },
       onLink: (link) => server?.onLink(link),
@@ -65,9 +65,10 @@ export class Relays implements CircuitSource {
     ];
   }
 
-  async request(relay: PeerId, peer: PeerId, signal: AbortSignal): Promise<Circuit> {
-    if (relay !== this.#directory.selfId || this.server === undefined) return this.#client.request(relay, peer, signal);
-    return { relay, address: undefined, token: this.server.openCircuit(undefined, peer) };
+  async request(relay: PeerId, peer: PeerId, signal: AbortSignal, isEssential: boolean): Promise<Circuit> {
+    if (relay !== this.#directory.selfId || this.server === undefined)
+      return this.#client.request(relay, peer, signal, isEssential);
+    return { relay, address: undefined, token: this.server.openCircuit(undefined, peer, isEssential) };
   }
 
   /** Stops dialing relays. The endpoint closes the links. */

@@ -14,6 +14,8 @@ interface DialBackTarget {
   readonly protocol: Protocol;
   readonly signal: AbortSignal;
   readonly onAnswer: () => void;
+  /** Receives the numeric address at which the peer proved its id. */
+  readonly onProved?: (address: Address) => void;
 }
 
 /**
@@ -25,7 +27,7 @@ interface DialBackTarget {
  */
 export async function provesIdAt(
   { env, transport }: { readonly env: Env; readonly transport: Transport },
-  { id, address, protocol, signal, onAnswer }: DialBackTarget,
+  { id, address, protocol, signal, onAnswer, onProved }: DialBackTarget,
 ): Promise<boolean | undefined> {
   let isTaken = false;
   const onTaken = (): void => {
@@ -50,6 +52,7 @@ export async function provesIdAt(
         return () => controller.abort(onTimeout());
       },
     );
+    onProved?.(connection.remoteAddress);
     connection.destroy();
     return true;
   } catch (cause) {

@@ -17,6 +17,10 @@ export interface ProtocolHandler {
   readonly carriedFeature?: number;
   /** True if the protocol accepts links from peers that the `Gate` does not admit, and validates them before sending anything. */
   readonly judgesItself?: boolean;
+  /** The links may use the places that relays reserve. */
+  readonly isEssential?: boolean;
+  /** The protocol relies on `isProofOfEnd`. In a network with relays, the endpoint then checks where the peers that dialed it can be reached. */
+  readonly watchesExits?: boolean;
   /**
    * Accepts or rejects an incoming link, after network and secret were checked. Returns the payload and sections of our
    * own hello, or a refusal. May throw `DecodeError` for a payload that cannot be decoded (`protocolViolation`).
@@ -37,8 +41,8 @@ export interface CircuitSource {
   readonly hasRelays: boolean;
   /** The relays that may reach the peer, in the order in which to ask them. */
   relaysOf(peer: PeerId): readonly PeerId[];
-  /** Asks a relay for one circuit. @throws DialError; the reason of `signal`, which has a deadline */
-  request(relay: PeerId, peer: PeerId, signal: AbortSignal): Promise<Circuit>;
+  /** Asks a relay for one circuit. @param isEssential - see `ProtocolHandler` @throws DialError; the reason of `signal`, which has a deadline */
+  request(relay: PeerId, peer: PeerId, signal: AbortSignal, isEssential: boolean): Promise<Circuit>;
   /** Where to try a relayed peer directly. */
   addressesOf(peer: PeerId): readonly Address[];
 }
@@ -85,6 +89,8 @@ export interface Endpoint {
   guard(gate: Gate): void;
   /** Lets each dial with an id fall back on relays. Default: dials are only direct. */
   useCircuits(source: CircuitSource): void;
+  /** Whether the peer has proved its id at an address that this node dialed, and has not needed a relay since. */
+  hasReachedDirectly(peer: PeerId): boolean;
   /** Closes all links with a peer. No frame of them is delivered after this call. @param closeOf - the code and reason for each link */
   cut(peer: Link["remoteId"], closeOf: (link: Link) => Pick<LinkClose, "code" | "reason">): void;
   /** Whether there is a link of any protocol with this peer. */

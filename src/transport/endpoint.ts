@@ -159,6 +159,7 @@ class LinkEndpoint implements CountingEndpoint {
     this.#routes = new Routes({
       env: options.env,
       movableLinks: () => [...this.#links].filter(isMovable),
+      watchedLinks: () => [...this.#links].filter(({ protocol }) => this.#handlers.get(protocol)?.watchesExits),
       answersDirectly: (...target) => this.#answersDirectly(...target),
       onDirect: (peer) => {
         this.#carriers.retireRelayed(peer);
@@ -208,6 +209,10 @@ class LinkEndpoint implements CountingEndpoint {
     this.#routes.source = source;
   }
 
+  hasReachedDirectly(peer: PeerId): boolean {
+    return this.#routes.hasReached(peer);
+  }
+
   isLinked(peer: PeerId): boolean {
     return this.#linksByPeer.has(peer);
   }
@@ -233,6 +238,7 @@ class LinkEndpoint implements CountingEndpoint {
       versionMin: 1,
       versionMax: 1,
       features: 0,
+      isEssential: true,
       accept: (_, { remoteId }) =>
         this.#carriers.isCrowded(remoteId)
           ? { refuse: CLOSE.overloaded, reason: "too many multiplexed connections" }
@@ -289,9 +295,10 @@ class LinkEndpoint implements CountingEndpoint {
       const isDialled = link.remoteId === id && link.isInitiator && link.relay === undefined;
       if (isDialled && link.remoteAddress === address) return Promise.resolve(true);
     }
+    const onProved = (found: Address): void => this.#routes.onReached(id, found);
     return this.#handshakes.run(options.signal, (signal) =>
       this.#limiter.run({ peer: id, protocol, isSecond: true, signal }, (onAnswer) =>
-        provesIdAt(this.#options, { id, address, protocol, signal, onAnswer }),
+        provesIdAt(this.#options, { id, address, protocol, signal, onAnswer, onProved }),
       ),
     );
   }
@@ -408,7 +415,8 @@ class LinkEndpoint implements CountingEndpoint {
           this.#options.transport.dialCircuit(id, await circuit(), protocol, either),
         );
       });
-    return this.#routes.dial(id, options.signal, { direct, relayed });
+    const isEssential = this.#handlers.get(protocol)?.isEssential === true;
+    return this.#routes.dial(id, options.signal, { direct, relayed, isEssential });
   }
 
   #race<T extends Link | Connection>(
@@ -436,7 +444,7 @@ class LinkEndpoint implements CountingEndpoint {
       this.#race({ id, addresses }, signal, async (address, either) => {
         this.#requireForeign(address);
         const connection = await this.#connect(id, address, protocol, { signal: either, onAnswer });
-        setNewest(this.#reached, id, address);
+        this.#onReached(id, address);
         return connection;
       });
     try {
@@ -462,8 +470,13 @@ class LinkEndpoint implements CountingEndpoint {
     const link = await this.#dialInEachForm(protocol, options, (either) =>
       this.#connect(id, address, protocol, either),
     );
-    setNewest(this.#reached, link.remoteId, address);
+    this.#onReached(link.remoteId, address);
     return link;
+  }
+
+  #onReached(id: PeerId, address: Address): void {
+    setNewest(this.#reached, id, address);
+    this.#routes.onReached(id, address);
   }
 
   #requireForeign(address: Address): void {

@@ -31,6 +31,7 @@ export {
   type DialFailure,
   type PeerAddress,
   type Protocol,
+  RelayFull,
   type Splice,
   type Transport,
 } from "./types.ts";

@@ -4,15 +4,19 @@ import type { Link } from "../wire/index.ts";
 import { parseAddress } from "./address.ts";
 import type { CircuitSource } from "./endpoint-types.ts";
 import { type DialRoute, type OnProgress, ROUTE_HEAD_START_MS, raceRoutes } from "./route-race.ts";
-import { type Address, type Circuit, DialError } from "./types.ts";
+import { type Address, type Circuit, DialError, RelayFull } from "./types.ts";
 
 /** How often relayed peers are tried directly. After a failure, dials use a relay without a head start for this long. */
 const RETRY_DIRECT_MS = 60_000;
+/** The wait before a peer that dialed this node is tried at its addresses. Its entry may arrive after its link. */
+const LOCATE_AFTER_MS = 500;
 
 export interface RoutesOptions {
   readonly env: Env;
   /** The relayed links that their protocols would replace with direct ones. */
   readonly movableLinks: () => readonly Link[];
+  /** The links whose protocols need to know when the peer has exited. */
+  readonly watchedLinks: () => readonly Link[];
   /** Resolves with true if the peer proves its id at one of the addresses. Never rejects. */
   readonly answersDirectly: (peer: PeerId, addresses: readonly Address[], protocol: string) => Promise<boolean>;
   readonly onDirect: (peer: PeerId) => void;
@@ -24,6 +28,7 @@ export interface Ways {
   readonly direct: (signal: AbortSignal, onProgress: OnProgress, onTry: (address: Address) => void) => Promise<Link>;
   /** @param circuit - returns a new circuit for each connection */
   readonly relayed: (signal: AbortSignal, onProgress: OnProgress, circuit: () => Promise<Circuit>) => Promise<Link>;
+  readonly isEssential: boolean;
 }
 
 /** Decides when a dial uses a relay, and notices when a relayed peer becomes directly reachable. */
@@ -33,7 +38,12 @@ export class Routes {
   /** When a direct dial last failed, for peers that a relay reached. */
   readonly #failedUs = new Map<PeerId, number>();
   /** The host at the other end of the last direct connection with each peer. */
-  readonly #hosts = new Map<PeerId, string>();
+  readonly #lastHosts = new Map<PeerId, string>();
+  /** The hosts at which each peer proved its id to a dial of this node. A peer with a forwarded port connects from a different host. */
+  readonly #reachedHosts = new Map<PeerId, readonly string[]>();
+  /** The addresses at which `#locate` last tried each peer. */
+  readonly #located = new Map<PeerId, string>();
+  #locating: Timer | undefined;
   readonly #probing = new Set<PeerId>();
   #timer: Timer | undefined;
   #isClosed = false;
@@ -53,12 +63,25 @@ export class Routes {
   onLink({ remoteId, remoteAddress, relay }: Link): void {
     const host = parseAddress(remoteAddress)?.host;
     if (relay !== undefined) this.#probeLater();
-    else if (host !== undefined) setNewest(this.#hosts, remoteId, host);
+    else if (host !== undefined) setNewest(this.#lastHosts, remoteId, host);
+    this.#locateSoon();
+  }
+
+  /** Called when a peer has proved its id at a numeric address that this node dialed. */
+  onReached(peer: PeerId, address: Address): void {
+    const host = hostOf(address);
+    const others = (this.#reachedHosts.get(peer) ?? []).filter((other) => other !== host);
+    setNewest(this.#reachedHosts, peer, [host, ...others].slice(0, LIMITS.addressesMax));
+  }
+
+  hasReached(peer: PeerId): boolean {
+    return this.#reachedHosts.has(peer);
   }
 
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
+    this.#locating?.cancel();
   }
 
   async #race(source: CircuitSource, peer: PeerId, signal: AbortSignal, ways: Ways): Promise<Link> {
@@ -67,13 +90,12 @@ export class Routes {
     const hosts = new Set<string>();
     const asked = new Set<PeerId>();
     const failures: string[] = [];
+    let isRelayFull = false;
     let directFailure: unknown;
     let directLink: Link | undefined;
     const direct: DialRoute<Link> = async (either, onProgress) => {
       try {
-        directLink = await ways.direct(either, onProgress, (address) =>
-          hosts.add(parseAddress(address)?.host ?? address),
-        );
+        directLink = await ways.direct(either, onProgress, (address) => hosts.add(hostOf(address)));
         return directLink;
       } catch (cause) {
         directFailure = cause;
@@ -86,9 +108,12 @@ export class Routes {
       asked.add(relay);
       return (either, onProgress) =>
         ways
-          .relayed(either, onProgress, () => this.#request(source, relay, peer, either))
+          .relayed(either, onProgress, () =>
+            this.#request((limited) => source.request(relay, peer, limited, ways.isEssential), either),
+          )
           .catch((cause: unknown) => {
             if (cause instanceof DialError) failures.push(`relay ${UniqueId.short(relay)}: ${cause.message}`);
+            isRelayFull ||= cause instanceof RelayFull;
             throw cause;
           });
     };
@@ -101,23 +126,52 @@ export class Routes {
       });
       if (link === directLink) this.#failedUs.delete(peer);
       else if (!isKnownToFail) setNewest(this.#failedUs, peer, this.#nowUs());
-      if (link !== directLink && link.relay !== undefined) this.#hosts.delete(peer);
+      if (link !== directLink && link.relay !== undefined) this.#forgetHosts(peer);
       return link;
     } catch (cause) {
       if (signal.aborted || !(cause instanceof DialError) || !(directFailure instanceof DialError)) throw cause;
+      const message = [directFailure.message, ...failures].join("; ");
+      if (isRelayFull) throw new RelayFull(message);
       // Callers take a refused connection or a different peer as proof that the process has exited. Private addresses repeat behind each NAT, so
       // that holds only at a host where the peer is known to have been.
-      if (hosts.has(this.#hosts.get(peer) ?? "")) throw directFailure;
+      if (this.#hasBeenAt(peer, hosts)) throw directFailure;
       const isElsewhere = directFailure.failure === "self" || directFailure.failure === "wrong-peer";
-      const message = [directFailure.message, ...failures].join("; ");
       throw new DialError(isElsewhere ? "unreachable" : directFailure.failure, message);
     }
   }
 
-  #request(source: CircuitSource, relay: PeerId, peer: PeerId, signal: AbortSignal): Promise<Circuit> {
+  #hasBeenAt(peer: PeerId, hosts: ReadonlySet<string>): boolean {
+    return [this.#lastHosts.get(peer) ?? "", ...(this.#reachedHosts.get(peer) ?? [])].some((host) => hosts.has(host));
+  }
+
+  /** A relay was faster, so the peer may have moved. If it has not, `#locate` finds it again. */
+  #forgetHosts(peer: PeerId): void {
+    const wasKnown = [this.#lastHosts.delete(peer), this.#reachedHosts.delete(peer)].includes(true);
+    if (!wasKnown) return;
+    this.#located.delete(peer);
+    this.#locateSoon();
+  }
+
+  #locateSoon(): void {
+    if (this.#isClosed || this.source?.hasRelays !== true) return;
+    this.#locating ??= this.#o.env.after(LOCATE_AFTER_MS, () => {
+      this.#locating = undefined;
+      for (const link of this.#o.watchedLinks()) this.#locate(link);
+    });
+  }
+
+  /** Tries a peer once at its addresses, unless it is known to have been at one. Otherwise no failed dial could ever prove its exit. */
+  #locate({ remoteId: peer, protocol }: Link): void {
+    const addresses = this.source?.addressesOf(peer) ?? [];
+    if (addresses.length === 0 || this.#located.get(peer) === addresses.join()) return;
+    setNewest(this.#located, peer, addresses.join());
+    if (!this.#hasBeenAt(peer, new Set(addresses.map(hostOf)))) void this.#o.answersDirectly(peer, addresses, protocol);
+  }
+
+  #request(ask: (signal: AbortSignal) => Promise<Circuit>, signal: AbortSignal): Promise<Circuit> {
     const reason = (): DialError => new DialError("unreachable", "the relay did not answer");
     const limit = { timeoutMs: LIMITS.handshakeTimeoutMs, signal, reason };
-    return withTimeout(this.#o.env, limit, (either) => source.request(relay, peer, either));
+    return withTimeout(this.#o.env, limit, ask);
   }
 
   #probeLater(): void {
@@ -146,6 +200,7 @@ export class Routes {
 }
 
 const noop = (): void => {};
+const hostOf = (address: Address): string => parseAddress(address)?.host ?? address;
 
 /** Sets a value in a bounded map, which drops the peer that was set longest ago. */
 export function setNewest<T>(map: Map<PeerId, T>, peer: PeerId, value: T): void {

@@ -141,3 +141,10 @@ export class DialError extends Error {
     this.failure = failure;
   }
 }
+
+/** A dial that failed because a relay has reached a limit. The peer may well be running. */
+export class RelayFull extends DialError {
+  constructor(message: string) {
+    super("unreachable", message);
+  }
+}

@@ -10,9 +10,9 @@ export const relayTargets: readonly FuzzTarget[] = [
       const [number, peer, token] = [chance.uint32(), id(chance) as PeerId, chance.bytes(chance.size(64))];
       const [kind, payload] = encodeMessage(
         chance.pick<RelayMessage>([
-          { type: "request", number, target: peer },
+          { type: "request", number, target: peer, isEssential: number % 2 === 0 },
           { type: "grant", number, token },
-          { type: "deny", number, reason: text(chance, 60) },
+          { type: "deny", number, reason: text(chance, 60), isFull: number % 2 === 0 },
           { type: "incoming", from: peer, token },
           { type: "release" },
         ]),

@@ -116,6 +116,36 @@ story("a lone founder waits for a member that has not reached its relay yet", as
   equal((await written).result, 2);
 });
 
+story("a lone founder waits for a member whose NAT has dropped its connections", async (sim) => {
+  const relay = await startRelay(sim);
+  const bob = await startAtHome(sim, "bob");
+  await joinCounter(bob, 1).execute({ add: 1 });
+  await sim.sleep(12_000 + sim.random() * 2_000);
+  sim.halfOpen(bob, relay);
+  await sim.sleep(4_000);
+  equal((await joinCounter(await startAtHome(sim, "ada"), 1).execute({ add: 1 }, { timeoutMs: 60_000 })).result, 2);
+});
+
+story("in-memory voters with forwarded ports restart although their beacon relays", async (sim) => {
+  await startRelay(sim);
+  const tuning = { removeDeadAfterMs: 10_000 };
+  const nodes: SimulatedNode[] = [];
+  for (const host of [2, 3, 4, 5]) {
+    const advertise = `10.1.0.${host}:7000`;
+    sim.dns.balance(advertise, () => `10.0.0.${host}:7000`);
+    const node = await sim.simulation.addNode(`n${host}`, { bootstrap: FIRST, advertise }, { isDurable: false });
+    node.join("counter", { machine: Counter, storage: "memory", expect: 3, maxVoters: 3, tuning });
+    if (nodes.push(node) >= 3) await node.group("counter").execute({ add: 1 });
+  }
+  await sim.sleep(2_000);
+  sim.allowNewBeginning();
+  const voters = nodes.slice(0, 3);
+  for (const voter of voters) voter.crash();
+  await sim.sleep(3_000);
+  for (const voter of voters) await voter.restart({ keepDisk: false });
+  await voters[0]?.group("counter").execute({ add: 1 }, { timeoutMs: 60_000 });
+});
+
 story("a lone founder stops waiting for a relay and a member that it cannot reach", async (sim) => {
   await sim.simulation.addNode("hub");
   await startAtHome(sim, "relay", { relay: true, advertise: "192.168.7.7:7000" });

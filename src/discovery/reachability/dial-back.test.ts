@@ -210,6 +210,7 @@ inWorld(
     const links = { all: () => [...neighbours] } as unknown as LinkTable;
     const reachability = new Reachability({
       isRelayed: () => false,
+      isRelay: true,
       env,
       scope,
       links,
@@ -219,6 +220,7 @@ inWorld(
     });
     reachability.order([outer, dead]);
     await scope.sleep(900_000);
+    equal(problems.all[0]?.message.split("; ").at(-1), "a relay must be reachable by all other nodes");
     for (let minutes = 0; minutes < 120; minutes++) {
       equal(problems.all.length, 1, `after ${minutes} minutes more`);
       deepEqual(reachability.order([outer, dead]), [outer, dead]);

@@ -39,6 +39,7 @@ export interface ReachabilityInit {
   readonly peerCount: () => number;
   /** Whether others reach this node through a relay. False for a relay, which needs a reachable address. */
   readonly isRelayed: () => boolean;
+  readonly isRelay?: boolean | undefined;
   /** Called when the set of reachable addresses changes, because `order` may now return a different order. */
   readonly onReached: () => void;
 }
@@ -196,9 +197,11 @@ export class Reachability {
     }
     const named = all.slice(0, NAMED_MAX).map(([address]) => address);
     const more = all.length > NAMED_MAX ? `, or at ${all.length - NAMED_MAX} more` : "";
-    const fix =
-      "set `advertise` on this node to an address that its peers can reach, or open the port; " +
-      "behind NAT, set `relay: true` on a node that all others can reach";
+    const behindNat =
+      this.#init.isRelay === true
+        ? "a relay must be reachable by all other nodes"
+        : "behind NAT, set `relay: true` on a node that all others can reach";
+    const fix = `set \`advertise\` on this node to an address that its peers can reach, or open the port; ${behindNat}`;
     const who = answers.flat().some((failures) => failures <= 0) ? "almost no neighbour" : "no neighbour";
     const text = `${who} can reach this node at ${named.sort().join(" or ")}${more}; ${fix}`;
     problems.begin("unreachable", "", text, { lastsMs: LASTS_MS });

@@ -329,6 +329,8 @@ export class GroupRegistry implements Groups {
         link.start({ onFrame: () => {}, onClose: () => {} });
         void link.close(CLOSE.groupNotFound, "not in this group");
       },
+      isEssential: true,
+      watchesExits: true,
       onDirect: (peer) => {
         for (const { member } of this.#joined.values()) member.bonds.moveToDirect(peer);
       },

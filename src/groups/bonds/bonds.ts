@@ -1,7 +1,7 @@
 import { type PeerDirectory, RELAY_WAIT_MS } from "../../discovery/index.ts";
 import { backoffMs, type Env, LIMITS, type Timer, withAnySignal } from "../../env/index.ts";
 import type { PeerId, UniqueId } from "../../identity/index.ts";
-import { DialError, type Endpoint, isProofOfEnd, LinkRefused } from "../../transport/index.ts";
+import { DialError, type Endpoint, isProofOfEnd, LinkRefused, RelayFull } from "../../transport/index.ts";
 import { CLOSE, DecodeError, type Hello, type HelloSections, type Link, type LinkClose } from "../../wire/index.ts";
 import { RELEASED_FORMAT } from "../entries/index.ts";
 import { Bond, type BondHandlers } from "./bond.ts";
@@ -30,6 +30,8 @@ const RETRIES_OPENING_MAX = 20;
 const RETRIES_JUDGING_MAX = 5;
 /** A member that may still be connecting to its relays is dialed more often, because group formation waits for it. */
 const RETRY_RELAYED_MS = { firstMs: 100, maxMs: 1_000 };
+/** A member whose NAT has silently dropped its connections needs this long to notice, and to return to its relay. */
+const RELAY_RETURN_MS = LIMITS.keepAliveTimeoutMs + RELAY_WAIT_MS;
 /** A member without an incarnation asks this many observers whether the group exists already. */
 const WITNESSES = 2;
 
@@ -50,6 +52,8 @@ interface DialState {
   wasTried: boolean;
   /** When the first dial started, once this node knew of relays. */
   firstUs?: number;
+  /** The peer has named a relay, and this node has not reached it directly. It stays set, because the peer names none while it reconnects. */
+  mayNeedRelay?: boolean;
   /** The last dial did not reach the peer, but a relay may do so soon. It matters only in a network with relays. */
   mayBeRelayed?: boolean;
   /** The dial replaces a relayed connection with a direct one. */
@@ -404,7 +408,6 @@ export class Bonds {
     const startUs = this.#o.env.clock.monotonicUs();
     const knewOfRelays = this.#o.directory.hasRelays;
     if (knewOfRelays) attempt.firstUs ??= startUs;
-    const isEarly = startUs - (attempt.firstUs ?? startUs) < RELAY_WAIT_MS * 1_000;
     let dialled: ProvenLink | undefined;
     try {
       const link = await withAnySignal([controller.signal, this.#o.scope.signal], (signal) =>
@@ -427,7 +430,8 @@ export class Bonds {
       if (!(error instanceof DialError || error instanceof LinkRefused || error instanceof DecodeError)) throw error;
       const canRetryProof =
         error instanceof LinkRefused && dialled && this.#handshake.canRetryProof(dialled, error.close);
-      attempt.mayBeRelayed = error instanceof DialError && (!knewOfRelays || (isEarly && !isProofOfEnd(error)));
+      attempt.mayBeRelayed =
+        error instanceof DialError && (!knewOfRelays || this.#mayReachSoon(peer, attempt, startUs, error));
       if (canRetryProof === true) this.#arm(peer, attempt, 0);
       else if (attempt.isMove === true && this.#bonds.has(peer)) this.#attempts.delete(peer);
       else this.#onDialFailed(peer, attempt, error);
@@ -463,6 +467,15 @@ export class Bonds {
     if (this.#observerPeers !== undefined) this.#giveUp(peer, error, this.#observerPeers);
     else this.#backOff(peer, attempt, attempt.failures, this.#awaitsRelay(attempt) ? RETRY_RELAYED_MS : RETRY_MS);
     this.#o.handlers.onAttempted(peer, error);
+  }
+
+  /** Whether a relay may still reach a peer whose dial has failed. @param startUs - when that dial started */
+  #mayReachSoon(peer: PeerId, attempt: DialState, startUs: number, error: DialError): boolean {
+    if (error instanceof RelayFull) return true;
+    const { directory, endpoint } = this.#o;
+    attempt.mayNeedRelay ||= directory.get(peer)?.relays !== undefined && !endpoint.hasReachedDirectly(peer);
+    const waitMs = attempt.mayNeedRelay ? RELAY_RETURN_MS : RELAY_WAIT_MS;
+    return startUs - (attempt.firstUs ?? startUs) < waitMs * 1_000 && !isProofOfEnd(error);
   }
 
   #awaitsRelay({ mayBeRelayed }: DialState): boolean {
