@@ -40,6 +40,19 @@ test("a router needs an IPv4 host and a port, and the words count toward the lim
   throws(() => checkBootstrap([...addresses, "mdns"]), badOption(/more than 64/));
 });
 
+test("a misspelled search is answered with the correct spelling", () => {
+  const rows = [
+    ["dht://router:6881", /write `dht:router:6881`/],
+    ["dht://", /write `dht` for the public routers/],
+    ["dht:", /write `dht` for the public routers/],
+    ["dht:router", /as in `dht:router:6881`/],
+    ["dht:router:0", /port from 1 to 65535/],
+    ["MDNS://", /write only `mdns`/],
+    ["mdns://shop.local", /write only `mdns`/],
+  ] as const;
+  for (const [word, advice] of rows) throws(() => checkBootstrap(word), badOption(advice));
+});
+
 test("`dht` needs a secret, and `mdns` must listen beyond loopback", () => {
   throws(() => check({ bootstrap: "dht:10.0.0.1:6881" }), badOption(/needs a `secret`/));
   throws(() => check({ bootstrap: "mdns" }), badOption(/only on loopback .*set a `secret`/));

@@ -33,6 +33,12 @@ scenario(
       "no-bootstrap",
       /^bootstrap address 10\.0\.0\.3:7000 cannot be reached .*: start a node there, or fix/,
     );
+    await told(
+      nodes,
+      "eve",
+      "no-bootstrap",
+      /^the node at bootstrap address \S+ has a different `secret`: use the same/,
+    );
     await eve.close();
     await nodes.start("eve", { secret, identitySeed });
     await over(nodes, "ada", "refused");

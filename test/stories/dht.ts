@@ -52,7 +52,7 @@ story("a lone founder waits for a node that it sees in the DHT but cannot reach"
   const second = join(bob);
   await sim.sleep(45_000);
   if (second.state === "online") await second.execute({ add: 1 });
-  match(problemOf(bob), /cannot connect to the announced nodes/);
+  match(problemOf(bob), /cannot connect to the announced nodes.*crashed.*10 minutes.*`dataDir`/);
   sim.heal();
   await sim.until(() => second.state === "online", { withinMs: 30_000 });
   equal((await second.query("value")).result, 1);

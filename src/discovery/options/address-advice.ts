@@ -23,6 +23,17 @@ export function adviceOnAddress(text: string): string {
   return adviceOnHost(text);
 }
 
+/** Explains how to write what follows `dht:`. The result continues the sentence "needs `host:port` after `dht:`". */
+export function adviceOnRouter(text: string): string {
+  const router = text.replace(/^\/+|\/+$/g, "");
+  if (router === "") return ": write `dht` for the public routers";
+  if (router.length > LIMITS.addressBytesMax) return adviceOnAddress(router);
+  if (/^[\w.-]+$/.test(router)) return `: add the router's port, as in \`dht:${router}:6881\``;
+  if (/^[\w.-]+:0+$/.test(router)) return ": use a port from 1 to 65535";
+  if (router !== text && /^[\w.-]+:\d+$/.test(router)) return `: write \`dht:${router}\`, without slashes`;
+  return adviceOnAddress(router);
+}
+
 function adviceOnHost(text: string): string {
   const colon = text.lastIndexOf(":");
   const [host, port] = [text.slice(0, colon), text.slice(colon + 1)];

@@ -9,7 +9,7 @@ import {
 } from "../../env/index.ts";
 import { type Address, type PeerAddress, parseAddress, parsePeerAddress } from "../../transport/index.ts";
 import { attributesBytes, isTagText, isWellFormed } from "../catalog/index.ts";
-import { adviceOnAddress } from "./address-advice.ts";
+import { adviceOnAddress, adviceOnRouter } from "./address-advice.ts";
 
 export function asList<T>(value: OneOrMore<T> | undefined): readonly T[] {
   if (value === undefined) return [];
@@ -117,6 +117,8 @@ export function checkBootstrap(value: unknown): readonly BootstrapOption[] {
   const functions = items.filter((item): item is BootstrapFunction => typeof item === "function");
   const texts = functions.length === 0 ? value : items.filter((item) => typeof item !== "function");
   const words = splitAddresses(texts, "bootstrap");
+  if (words.some((word) => /^mdns:(?!\d+$)/i.test(word)))
+    throw badOption("bootstrap", "takes nothing after `mdns`: write only `mdns`");
   const addresses = parseAddresses(
     words.filter((word) => !RENDEZVOUS.test(word)),
     "bootstrap",
@@ -136,8 +138,8 @@ function rendezvousItems(words: readonly string[]): readonly RendezvousItem[] {
   const dht = words.filter((word) => word !== "mdns");
   const routers = dht.filter((word) => word !== "dht").map((word) => word.slice("dht:".length));
   for (const router of routers) {
-    if (parseAddress(router) === undefined)
-      throw badOption("bootstrap", `needs \`host:port\` after \`dht:\`${adviceOnAddress(router)}`);
+    if (parseAddress(router) === undefined || /:0+$/.test(router))
+      throw badOption("bootstrap", `needs \`host:port\` after \`dht:\`${adviceOnRouter(router)}`);
     if (router.startsWith("[")) throw badOption("bootstrap", `needs an IPv4 router after \`dht:\`, got \`${router}\``);
   }
   if (dht.length > 0) items.push({ kind: "dht", text: dht.join(" "), routers, hasPublicRouters: dht.includes("dht") });
