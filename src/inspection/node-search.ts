@@ -12,6 +12,11 @@ const NOTHING_FOUND = {
   dht: "has no record of this network: check the network's name and secret, and that its nodes have `dht` in `bootstrap`",
 } as const;
 
+const NOTHING_REACHED = {
+  mdns: "found only nodes that this host cannot reach: check their firewalls",
+  dht: "lists only nodes that this host cannot reach: check their firewalls and `advertise`, or start a relay that all can reach. The record of a crashed node lasts up to 10 minutes",
+} as const;
+
 /** A node that has announced itself. Anyone can replay a record from another address, so it must be dialed by its id. */
 export interface AnnouncedNode {
   readonly id: PeerId;
@@ -84,6 +89,13 @@ export class NodeSearch {
         if (isSettled || kind === "mdns") return { source, message: NOTHING_FOUND[kind] };
         return { source, message: "did not answer in time: check that UDP is allowed, or raise `--timeout`" };
       });
+  }
+
+  /** The advice for each search that has found nodes, in case none of them answers. */
+  get unreached(): readonly EmptySearch[] {
+    return this.#searches
+      .filter(({ search }) => search.found.length > 0)
+      .map(({ kind, text: source }) => ({ source, message: NOTHING_REACHED[kind] }));
   }
 
   /** Searches again, unless the last search was recent. */

@@ -51,7 +51,7 @@ export function openSurvey(target: SurveyTarget): OpenSurvey {
     secrets: secretsOf(secret),
     logger,
   });
-  const hosts = checkBootstrap(addresses).flatMap((one) => ("address" in one ? one.address.addresses : []));
+  const hosts = checkBootstrap(addresses).flatMap((one) => ("address" in one ? [one.text] : []));
   const surveyor = new Surveyor({ env, visitor, addresses: hosts, search, patienceMs, timeoutMs });
   return {
     surveyor,

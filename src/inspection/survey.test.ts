@@ -28,6 +28,13 @@ function reportOf(name: string): object {
   };
 }
 
+interface Setup {
+  readonly delaysMs?: readonly number[];
+  readonly isSilent?: boolean;
+  readonly fake?: FakeSearch;
+  readonly at?: readonly string[];
+}
+
 /**
  * Surveys three nodes whose announced addresses cannot be reached.
  *
@@ -35,7 +42,7 @@ function reportOf(name: string): object {
  * @param isSilent - packets to the announced addresses are dropped; otherwise the connection is refused
  */
 async function survey(
-  { delaysMs = [], isSilent = true, fake }: { delaysMs?: readonly number[]; isSilent?: boolean; fake?: FakeSearch },
+  { delaysMs = [], isSilent = true, fake, at }: Setup,
   story: (look: () => Promise<Survey>, env: Env, hellos: readonly string[]) => Promise<void>,
 ): Promise<void> {
   const world = new VirtualWorld({ seed: 1 });
@@ -74,7 +81,7 @@ async function survey(
     const identity = identityOf("visitor");
     const transport = wire.transport({ env, identity, address: "10.9.9.9:1" });
     const visitor = new Visitor({ env, identity, transport, network, secrets });
-    const addresses = fake === undefined ? NAMES.map(publishedAt) : [];
+    const addresses = at ?? (fake === undefined ? NAMES.map(publishedAt) : []);
     const search = fake && new NodeSearch({ env, bootstrap: "dht", open: fake.open, timeoutMs: 30_000 });
     const surveyor = new Surveyor({ env, visitor, addresses, search, patienceMs: PATIENCE_MS, timeoutMs: 5_000 });
     await story(() => surveyor.look(), env, hellos);
@@ -151,4 +158,31 @@ test("a survey says why a search found nothing, as soon as it is over", async ()
       match(unasked[0]?.message ?? "", message);
     });
   }
+});
+
+test("a survey that reaches no announced node gives advice, and omits their loopback addresses", async () => {
+  const fake = new FakeSearch();
+  await survey({ fake }, async (look) => {
+    fake.change({ found: [recordOf("ada", "127.0.0.1:7000"), recordOf("ada", announcedBy("ada"))], isSettled: true });
+    const { unasked } = await look();
+    deepEqual(
+      unasked.map(({ address }) => address),
+      [announcedBy("ada"), "dht"],
+    );
+    match(unasked[1]?.message ?? "", /`advertise`.*relay/);
+  });
+});
+
+test("at `ID@host:port`, a survey accepts only the node with that id", async () => {
+  const pinned = (name: string, host = name): string => `${identityOf(name).peerId}@${publishedAt(host)}`;
+  await survey({ at: [pinned("ada", "bob")] }, async (look, _env, hellos) => {
+    const { reports, unasked } = await look();
+    deepEqual([reports, unasked.map(({ failure }) => failure), hellos], [[], ["replaced"], []]);
+  });
+  await survey({ at: [...NAMES.map((name) => pinned(name)), publishedAt("ada")] }, async (look) => {
+    for (const _ of [1, 2]) {
+      const seen = await look();
+      deepEqual([answeredIn(seen), seen.unasked], [NAMES, []]);
+    }
+  });
 });

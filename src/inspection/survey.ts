@@ -1,5 +1,6 @@
 import { type Env, LIMITS, type Timer, whenAborted } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
+import { parsePeerAddress } from "../transport/index.ts";
 import { TOPIC } from "./frames.ts";
 import { type NodeReport, readReport } from "./node-report.ts";
 import type { AnnouncedNode, NodeSearch } from "./node-search.ts";
@@ -11,6 +12,7 @@ import { NOT_RELAYED, type Visit, VisitError, type VisitFailure, type Visitor } 
 const DIRECT_HEAD_START_MS = 500;
 /** The least time for a relayed query, which takes about twice as many round trips over two hops. */
 const RELAYED_PATIENCE_MS = 2_000;
+const LOOPBACK = /^(127\.|\[::1\])/;
 
 /** The reports of all nodes of a network, and the reason for each missing report. */
 export interface Survey {
@@ -58,6 +60,8 @@ interface Target {
   readonly addresses: readonly string[];
   /** The id in the record that a search has found at this address. No node has confirmed it, so `id` is undefined. */
   readonly announced?: PeerId;
+  /** The id in a configured `<peer-id>@host:port`. No node has confirmed it either. */
+  readonly pinned?: PeerId | undefined;
   /** Dial the node through its relays instead of at its addresses. */
   readonly isRelayed?: boolean;
 }
@@ -65,7 +69,7 @@ interface Target {
 export interface SurveyorOptions {
   readonly env: Env;
   readonly visitor: Visitor;
-  /** `host:port` of some nodes. One that answers is enough to find the others. */
+  /** `host:port` or `<peer-id>@host:port` of some nodes. One that answers is enough to find the others. */
   readonly addresses: readonly string[];
   /** Finds further addresses. */
   readonly search?: NodeSearch | undefined;
@@ -155,8 +159,9 @@ class Round {
   async run(): Promise<void> {
     for (const { id, address } of this.#visits.values()) this.#add({ id, name: "", addresses: [address] });
     for (const address of this.#o.addresses) {
-      if (this.#visits.has(this.#found.get(address) ?? "")) continue;
-      this.#waiting.push({ id: undefined, name: "", addresses: [address] });
+      const { id: pinned, addresses = [address] } = parsePeerAddress(address) ?? {};
+      if (this.#visits.has(pinned ?? this.#found.get(address) ?? "")) continue;
+      this.#waiting.push({ id: undefined, name: "", addresses, pinned });
     }
     const endSearch = this.#o.search && this.#search(this.#o.search);
     await new Promise<void>((resolve) => {
@@ -164,9 +169,15 @@ class Round {
       this.#next();
     });
     endSearch?.();
-    if (this.reports.size > 0) return;
-    for (const one of this.#stale) this.unasked.set(one.address, one);
-    for (const { source: address, message } of this.#o.search?.empty ?? [])
+    if (this.reports.size === 0 && this.#o.search !== undefined) this.#explain(this.#o.search);
+  }
+
+  /** Says why a search led to no report. Records also have loopback addresses, which are silent on every other host. */
+  #explain({ empty, unreached }: NodeSearch): void {
+    const telling = this.#stale.filter(({ address, failure }) => failure !== "silent" || !LOOPBACK.test(address));
+    for (const one of telling.length > 0 ? telling : this.#stale) this.unasked.set(one.address, one);
+    const isUnreached = [...this.unasked.values()].every(({ failure }) => failure === "silent");
+    for (const { source: address, message } of [...empty, ...(isUnreached ? unreached : [])])
       this.unasked.set(address, { id: undefined, name: "", address, failure: "silent", message });
   }
 
@@ -236,7 +247,7 @@ class Round {
       this.#noteNotDirect(target);
       this.#next();
     });
-    const expected = target.id ?? announced;
+    const expected = target.id ?? announced ?? target.pinned;
     if (expected !== undefined) this.#attempts.set(controller, expected);
     let visit: Visit | undefined;
     try {
@@ -244,7 +255,7 @@ class Round {
       if (visit !== undefined) await this.#takeReport(visit, controller.signal);
     } catch (cause) {
       const id = visit?.id ?? target.id;
-      if (visit === undefined && id !== undefined && this.#linked.has(id)) return;
+      if (visit === undefined && expected !== undefined && this.#linked.has(expected)) return;
       this.#noteNotDirect(target);
       // A private address may belong to a different host here, so the result of the relayed attempt counts.
       if (visit === undefined && !isRelayed && this.#relayed.has(id ?? "")) return;
@@ -296,7 +307,7 @@ class Round {
    */
   async #visit(target: Target, attempt: AbortController): Promise<Visit | undefined> {
     const { addresses } = target;
-    const id = target.id ?? target.announced;
+    const id = target.id ?? target.announced ?? target.pinned;
     if (id !== undefined && this.#linked.has(id)) return undefined;
     const known = id === undefined ? undefined : this.#visits.get(id);
     const visit = known?.isOpen === true ? known : await this.#dial(target, id, attempt.signal);
