@@ -8,6 +8,7 @@ import { Room } from "./room.ts";
 import { Terminal } from "./terminal.ts";
 
 const COMMAND = "node --import tsx examples/chat/main.ts";
+const HELP = "* /who lists the participants, and /quit or Ctrl-C leaves.";
 const TEXT_MAX = 2_000;
 
 const { name, via, secret, network } = await start().catch((error: Error) => {
@@ -31,7 +32,7 @@ for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"]) process.on(signal, quit);
 
 terminal.print("* Anyone who runs this command joins the room and can read its history:");
 terminal.print(`    ${COMMAND} ${secret}${via === "mdns" ? "" : ` --via ${via}`}`);
-terminal.print("* /who lists the participants, and /quit or Ctrl-C leaves.");
+terminal.print(HELP);
 await room.run();
 await network.close(); // passes the room on to the others
 process.exit();
@@ -54,6 +55,8 @@ function onLine(line: string): void {
   if (text === "") return;
   if (text === "/quit") void quit();
   else if (text === "/who") terminal.print(`* here: ${room.names.join(", ") || "nobody yet"}`);
+  else if (text === "/help") terminal.print(HELP);
+  else if (/^\/\w*(\s|$)/.test(text)) terminal.print("* not sent: unknown command, see /help");
   else if (text.length > TEXT_MAX) terminal.print(`* not sent: ${text.length} characters, the limit is ${TEXT_MAX}`);
   else {
     if (!room.isOnline) terminal.print(`* queued until the room is connected: ${text}`);

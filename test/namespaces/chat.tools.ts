@@ -33,12 +33,16 @@ test("the chat shows history and presence, keeps the typed line intact, and prin
   const fullRows = "漢".repeat(COLUMNS - 1);
   ada.say(fullRows);
   await ada.shows(/<ada> 漢+\n>$/);
+  ada.say("/help");
+  ada.say("/woh");
   ada.say("/who");
   await ada.shows(/\* here: /);
   deepEqual(ada.screen.split("* bob is here\n")[1]?.split("\n"), [
     "<bob> \uFFFD[2J\uFFFD1A\uFFFDhello",
     `<ada> ${draft}?!`,
     `<ada> ${fullRows}`,
+    "* /who lists the participants, and /quit or Ctrl-C leaves.",
+    "* not sent: unknown command, see /help",
     "* here: ada, bob",
     ">",
   ]);
