@@ -41,6 +41,8 @@ export async function asPeer<R>(
   const access = await accessOf(settings, { isBeacon });
   const { addresses } = await sourcesOf(settings);
   const search = needsPeers ? await searchNodes({ settings, output }) : undefined;
+  // MOSAIK_ADVERTISE may name a service on this host, so short-lived commands ignore it, like MOSAIK_LISTEN.
+  const advertise = needsPeers ? undefined : settings.advertise;
   // Such a command runs until it is stopped, so its warnings cannot wait for a failure.
   if (!needsPeers) printWarnings(settings, output);
   const { Network } = await import("../index.ts");
@@ -51,6 +53,7 @@ export async function asPeer<R>(
   const network = await Network.create(settings.network, {
     ...access,
     listen: listen ?? (isLocal(bootstrap) ? "127.0.0.1:0" : undefined),
+    advertise,
     bootstrap: search === undefined ? bootstrap : addresses,
     dataDir,
     relay,
@@ -174,7 +177,7 @@ export async function findPeer(
 function nothingFoundText({ addresses, search }: Sources & { readonly search: NodeSearch }): string {
   const silent = [...new Set([...addresses, ...search.found.map(({ address }) => address)])];
   const more = silent.length > NAMED_MAX ? ` and ${silent.length - NAMED_MAX} more` : "";
-  const advice = "check that a node runs there and that this host can reach it, or start a relay that all can reach";
+  const advice = "check that a node runs there, its firewall and its `advertise`, or start a relay that all can reach";
   const unanswered = `no node answered at ${silent.slice(0, NAMED_MAX).join(", ")}${more}: ${advice}`;
   const empty = search.empty.map(({ source, message }) => `${source} ${message}`);
   return [...empty, ...(silent.length === 0 ? [] : [unanswered])].join("; ");

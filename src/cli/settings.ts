@@ -10,6 +10,12 @@ export const NETWORK_OPTIONS = {
   timeout: { type: "string", value: "5s", help: "how long to wait for a response" },
 } as const satisfies CliOptions;
 
+/** The options of every command that runs as a node. */
+export const LISTEN_OPTIONS = {
+  listen: { type: "string", value: "HOST:PORT", help: "default: MOSAIK_LISTEN, or a free port" },
+  advertise: { type: "string", value: "HOST:PORT", help: "public address (default: MOSAIK_ADVERTISE)" },
+} as const satisfies CliOptions;
+
 /** The option of every command that operates a node on this host. */
 export const DATA_DIR_OPTION = {
   "data-dir": { type: "string", value: "DIR", help: "the node's `dataDir` (default: MOSAIK_DATA_DIR)" },

@@ -125,3 +125,9 @@ test("MOSAIK_RELAY is a switch, and an override wins", async () => {
   );
   await rejects(relayOf("yes"), { code: "bad-option", message: /MOSAIK_RELAY must be 1 or 0/ });
 });
+
+test("MOSAIK_ADVERTISE sets `advertise`, and an override wins", async () => {
+  const variables = { MOSAIK_ADVERTISE: "a.example:7000" };
+  equal((await optionsFromEnv({}, variables)).options.advertise, "a.example:7000");
+  deepEqual((await optionsFromEnv({ advertise: [] }, variables)).options.advertise, []);
+});

@@ -49,6 +49,17 @@ export class NodeSettings {
     return this.given("MOSAIK_LISTEN", "listen")?.text;
   }
 
+  /** MOSAIK_ADVERTISE belongs to MOSAIK_LISTEN, so a command that listens elsewhere must not claim that address. */
+  get advertise(): string | undefined {
+    const given = this.given("MOSAIK_ADVERTISE", "advertise");
+    const listen = this.given("MOSAIK_LISTEN")?.text ?? this.listen;
+    if (given?.name !== "MOSAIK_ADVERTISE" || listen === this.listen) return given?.text;
+    this.warnings.add(
+      "MOSAIK_ADVERTISE is ignored, because `--listen` differs from MOSAIK_LISTEN; pass `--advertise` if you need one",
+    );
+    return undefined;
+  }
+
   /** Undefined if the variable is missing, because a beacon and other nodes have different defaults. */
   get relay(): boolean | undefined {
     const given = this.given("MOSAIK_RELAY");

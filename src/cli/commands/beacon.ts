@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { defineCommand, EXIT } from "../cli-command.ts";
 import { wrongUsage } from "../failure.ts";
 import { asPeer } from "../join-network.ts";
+import { LISTEN_OPTIONS } from "../settings.ts";
 
 export const beacon = defineCommand({
   name: "beacon",
@@ -12,7 +13,8 @@ export const beacon = defineCommand({
   details: `
 It joins no group. It helps nodes discover each other, and relays connections
 between those behind NAT. Set MOSAIK_BOOTSTRAP to its address on all other
-nodes, or let it announce itself with --at mdns or --at dht.
+nodes, or let it announce itself with --at mdns or --at dht. If its host has only
+a private address, as in most clouds, pass the public one as --advertise.
 
 With --data-dir, it keeps its peer id across restarts, and prints its addresses
 as ID@HOST:PORT. Nodes that use this form accept no other peer at that address.
@@ -20,7 +22,7 @@ It ignores MOSAIK_DATA_DIR, which may belong to a service on the same host.`,
   example: "mosaik beacon --listen 127.0.0.1:7000",
   usesNetwork: true,
   options: {
-    listen: { type: "string", value: "HOST:PORT", help: "default: MOSAIK_LISTEN, or a free port" },
+    ...LISTEN_OPTIONS,
     "data-dir": { type: "string", value: "DIR", help: "where to keep its key (default: a new id on every start)" },
     "no-relay": { type: "boolean", help: "do not relay (also: MOSAIK_RELAY=0)" },
   },

@@ -4,7 +4,7 @@ import { wrongUsage } from "../failure.ts";
 import type { ProgramEnd } from "../guard.ts";
 import { exitCodeOf, runGuarded } from "../guarded-program.ts";
 import { asPeer } from "../join-network.ts";
-import { countOf, durationMs } from "../settings.ts";
+import { countOf, durationMs, LISTEN_OPTIONS } from "../settings.ts";
 
 const EXPECT_MAX = 5;
 const GRACE_MS = 300;
@@ -29,7 +29,7 @@ MOSAIK_TERM increases with each leader: use it as a fencing token.`,
   options: {
     expect: { type: "string", value: "3", help: "number of nodes needed to form the group" },
     grace: { type: "string", value: "300ms", help: "time allowed to exit; same on all nodes" },
-    listen: { type: "string", value: "HOST:PORT", help: "default: MOSAIK_LISTEN, or a free port" },
+    ...LISTEN_OPTIONS,
   },
   async run(call) {
     const { expect, grace } = call.values;

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { refuseWholeIssuer, ticketValidators } from "../../settings/index.ts";
 import { defineCommand, EXIT } from "../cli-command.ts";
 import { asPeer } from "../join-network.ts";
-import { countOf } from "../settings.ts";
+import { countOf, LISTEN_OPTIONS } from "../settings.ts";
 
 /** The smallest `maxBytes` among the voters applies, so a voter that does not know the application's value must not set one that matters. */
 export const VOTER_OPTIONS = { leadership: "never", expect: 3, maxBytes: Number.MAX_SAFE_INTEGER } as const;
@@ -19,7 +19,7 @@ service has one. It runs until you stop it.`,
   example: "mosaik vote shop --listen 127.0.0.1:7000",
   usesNetwork: true,
   options: {
-    listen: { type: "string", value: "HOST:PORT", help: "default: MOSAIK_LISTEN, or a free port" },
+    ...LISTEN_OPTIONS,
     "data-dir": { type: "string", value: "DIR", help: "default: MOSAIK_DATA_DIR, or in memory" },
     expect: { type: "string", value: "3", help: "members needed to form a new group" },
   },
