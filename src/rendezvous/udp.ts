@@ -6,6 +6,11 @@ import type { DatagramOptions, DatagramSocket, Datagrams, HostAndPort, HostInter
 const SENDS_MAX = 256;
 /** Multicast DNS sends with the highest hop limit (RFC 6762, section 11). Routers do not forward its group in any case. */
 const MULTICAST_HOPS = 255;
+/** IP tunnels have no hardware address. */
+const NO_MAC = "00:00:00:00:00:00";
+/** The usual names of container bridges and VPN adapters. `br0` and `bridge0` are often the LAN itself. */
+const VIRTUAL_NAME =
+  /^(docker|podman|br-[\da-f]{12}|bridge1\d\d|virbr|lx[cd]br|cni|flannel|cali|cilium|kube-|veth|vmnet|vbox|u?tun|tap|wg|zt|tailscale)|vpn|vmware|virtualbox/i;
 
 /** The host's UDP sockets. */
 export function udpDatagrams(): Datagrams {
@@ -14,10 +19,15 @@ export function udpDatagrams(): Datagrams {
     open,
     interfaces() {
       try {
-        known = Object.values(networkInterfaces())
-          .flatMap((each) => each ?? [])
-          .filter(({ family }) => family === "IPv4")
-          .map(({ address, cidr }) => ({ address, prefixBits: Number(cidr?.split("/")[1] ?? 32) }));
+        known = Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
+          addresses
+            .filter(({ family }) => family === "IPv4")
+            .map(({ address, cidr, mac }) => ({
+              address,
+              prefixBits: Number(cidr?.split("/")[1] ?? 32),
+              isVirtual: mac === NO_MAC || VIRTUAL_NAME.test(name),
+            })),
+        );
       } catch {
         // The process has no free file descriptor, so the last answer stands.
       }
@@ -61,11 +71,12 @@ class UdpSocket implements DatagramSocket {
     });
   }
 
-  send(bytes: Uint8Array, { host, port }: HostAndPort): void {
+  send(bytes: Uint8Array, { host, port }: HostAndPort, onError?: (cause: Error) => void): void {
     // Node throws for port 0, which a sender may claim.
     if (this.#closing !== undefined || this.#sending >= SENDS_MAX || port === 0) return;
     this.#sending++;
-    this.#socket.send(bytes, port, host, () => {
+    this.#socket.send(bytes, port, host, (cause) => {
+      if (cause) onError?.(cause);
       if (--this.#sending === 0) this.#onSent?.();
     });
   }

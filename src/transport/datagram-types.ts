@@ -5,6 +5,8 @@ export interface HostInterface {
   readonly address: string;
   /** The length of its network's prefix, in bits. */
   readonly prefixBits: number;
+  /** It looks like a tunnel, or like a bridge for containers or virtual machines. */
+  readonly isVirtual?: boolean;
 }
 
 export interface DatagramOptions {
@@ -18,8 +20,13 @@ export interface DatagramOptions {
 }
 
 export interface DatagramSocket {
-  /** Never fails: a packet that cannot be sent is lost. @param to - must have a numeric host */
-  send(bytes: Uint8Array, to: HostAndPort): void;
+  /**
+   * Never throws: a packet that cannot be sent is lost.
+   *
+   * @param to - must have a numeric host
+   * @param onError - called if the system refuses the packet
+   */
+  send(bytes: Uint8Array, to: HostAndPort, onError?: (cause: Error) => void): void;
   /** Waits until earlier packets have left. `onPacket` is not called after this call. Idempotent. */
   close(): Promise<void>;
 }

@@ -34,7 +34,7 @@ async function eavesdrop(sim: StorySim) {
     for (const bytes of some()) socket.send(bytes, GROUP);
     env.after(500, () => repeat(some));
   };
-  return { packets, repeat };
+  return { packets, repeat, socket };
 }
 
 /** Lists the addresses that nodes dial from now on. */
@@ -76,7 +76,7 @@ for (const lossMs of [0, 1_500]) {
   });
 }
 
-story("mdns: replayed records and goodbyes of a dead node do not block a founder", async (sim) => {
+story("mdns: a replay of a dead node's records and goodbyes does not block a founder", async (sim) => {
   const outsider = await eavesdrop(sim);
   const dead = await sim.node("ada", MDNS);
   await sim.sleep(500);
@@ -84,12 +84,28 @@ story("mdns: replayed records and goodbyes of a dead node do not block a founder
   await sim.sleep(500);
   sim.silence("10.0.0.1:7000");
   const recorded = [...outsider.packets];
-  outsider.repeat(() => recorded);
   const dialed = watchDials(sim);
   const group = joinAlone(await sim.node("bob", MDNS));
+  await sim.sleep(500);
+  for (const bytes of recorded) outsider.socket.send(bytes, GROUP);
   await sim.until(() => group.state === "online", { withinMs: 15_000 });
   await sim.sleep(20_000);
   ok(dialed.length > 0 && dialed.length < 10, `${dialed.length} dials`);
+});
+
+story("mdns: founders that hear each other but cannot connect wait, until one of them crashes", async (sim) => {
+  const { wire } = sim.simulation;
+  const connect = wire.connect.bind(wire);
+  wire.connect = (from, _address, ...rest) => connect(from, `${OUTSIDER}:7000`, ...rest);
+  const [ada, bob] = [await sim.node("ada", MDNS), await sim.node("bob", MDNS)];
+  const [group, other] = [joinAlone(ada), joinAlone(bob)];
+  await sim.sleep(30_000);
+  if (group.state === "online" && other.state === "online")
+    throw new RunViolation("one-history", "two nodes that hear each other each formed the group");
+  ok([ada, bob].every((node) => problems(node).includes("no-bootstrap")));
+  bob.crash();
+  await sim.until(() => group.state === "online", { withinMs: 12_000 });
+  ok(!problems(ada).includes("no-bootstrap"));
 });
 
 story("mdns: a host that replays and damages packets is never dialed, and the nodes meet", async (sim) => {

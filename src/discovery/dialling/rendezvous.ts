@@ -5,7 +5,7 @@ import type { FoundAddress } from "./find-addresses.ts";
 export interface Rendezvous {
   /** The other nodes that are announced now. Each has an id, so that only this node can answer there. The list is bounded. */
   readonly found: readonly FoundAddress[];
-  /** The search has lasted long enough for this node to form a group by itself, unless one of `found` answers. */
+  /** The search works and shows no sign of a live node. So this node may form a group by itself, unless one of `found` answers. */
   readonly isSettled: boolean;
   /** Why the search cannot work, and what to do about it. It completes "this node cannot find others: ". */
   readonly problem: string | undefined;

@@ -2,10 +2,10 @@ import { isError, Scope } from "../../env/index.ts";
 import { type DatagramSocket, type HostAndPort, type HostInterface, isInSubnet } from "../../transport/index.ts";
 import type { SearchOptions } from "../types.ts";
 import { decodePacket, encodeQuery, isSameName } from "./packets.ts";
-import type { Instance, ServiceRecords } from "./records.ts";
+import { type Instance, type ServiceRecords, TTL_SECONDS } from "./records.ts";
 import { GROUP, nowMs, Responder, spreadMs } from "./responder.ts";
 
-/** A new socket announces and asks several times, because multicast loses packets. It is settled after the last round. */
+/** Multicast loses packets, so a new socket announces this often, and a search is settled after this many unanswered queries in a row. */
 const START = { rounds: 3, gapMs: 1_000 };
 /** With this many known nodes, one lost packet no longer matters, and each query causes many responses. */
 export const MANY_NODES = 8;
@@ -18,7 +18,17 @@ interface InterfaceSearchInit extends Pick<SearchOptions, "env" | "logger" | "da
   /** Undefined if the search only reads. */
   readonly own: Instance | undefined;
   foundCount(): number;
+  /** Whether the address is in the subnet of any interface of this host. */
+  isInAnySubnet(host: string): boolean;
   onInstance(instance: Instance): void;
+}
+
+/** One query, and the wait for responses. */
+interface Round {
+  /** The system has looped the query back, so the socket sends and receives. */
+  hasReturned: boolean;
+  isAnswered: boolean;
+  error: string | undefined;
 }
 
 /** The socket of one interface. A single socket would use only the interface of the default route, if the host has one. */
@@ -27,11 +37,19 @@ export class InterfaceSearch {
   readonly #scope: Scope;
   readonly #responder: Responder | undefined;
   #socket: DatagramSocket | undefined;
-  #isOpening = false;
   /** When this or another node last asked for all nodes. Responses are multicast, so one query serves all. */
   #askedMs = Number.NEGATIVE_INFINITY;
-  isSettled = false;
-  /** Why the socket could not be opened. */
+  /** When another node was last heard. */
+  #heardMs = Number.NEGATIVE_INFINITY;
+  #round: Round | undefined;
+  /** Rounds are running or planned. */
+  #isAsking = false;
+  #announcementsLeft = 0;
+  /** Rounds in a row in which the socket worked and no other node was heard. */
+  #quietRounds = 0;
+  /** Rounds in a row whose query did not return. */
+  #lostRounds = 0;
+  /** Why the socket does not work, and what to do about it. It stays until a query returns. */
   failure: string | undefined;
 
   constructor(init: InterfaceSearchInit) {
@@ -42,10 +60,23 @@ export class InterfaceSearch {
     this.#responder = own && new Responder({ env, scope: this.#scope, records: service.recordsOf(own), send });
   }
 
-  /** Opens the socket, unless it is open already. */
+  get isSettled(): boolean {
+    return this.#quietRounds >= START.rounds;
+  }
+
+  /** Many tunnels and bridges cannot multicast. That is no problem, unless a node has been heard there. A reader uses whatever works. */
+  get isIgnored(): boolean {
+    const { env, via, own } = this.#init;
+    if (this.failure === undefined) return false;
+    if (own === undefined) return true;
+    const isLan = via.isVirtual !== true && !isLoopback(via);
+    return !isLan && nowMs(env) - this.#heardMs >= TTL_SECONDS * 1_000;
+  }
+
+  /** Opens the socket, or replaces one that does not work. A socket stays bound to an interface that was removed and created again. */
   open(): void {
-    if (this.#socket !== undefined || this.#isOpening) return;
-    const { env, datagrams, via, logger, onBug, onChange } = this.#init;
+    if (this.#isAsking || (this.#socket !== undefined && this.failure === undefined)) return;
+    const { env, datagrams, via, onBug } = this.#init;
     const onPacket = (bytes: Uint8Array, from: HostAndPort): void => {
       try {
         if (!this.#scope.isClosed) this.#onPacket(bytes, from);
@@ -53,28 +84,29 @@ export class InterfaceSearch {
         onBug(cause);
       }
     };
-    this.#isOpening = true;
+    this.#isAsking = true;
     this.#scope.spawn(async () => {
-      const before = this.failure;
+      const broken = this.#socket;
+      this.#socket = undefined;
+      if (broken !== undefined) await broken.close();
       try {
         this.#socket = await datagrams.open({ multicast: { group: GROUP, via: via.address }, onPacket });
-        this.failure = undefined;
-        this.#scope.after(spreadMs(env), () => this.#startRound(0));
+        this.#announcementsLeft = START.rounds;
+        this.#lostRounds = 0;
+        this.#askAfter(spreadMs(env));
       } catch (cause) {
-        this.failure = isError(cause) ? cause.message : "unknown error";
+        const reason = isError(cause) ? cause.message : "unknown error";
+        this.#fail(`no multicast socket can be opened on UDP port 5353 (${reason}): let this process share that port`);
       }
-      this.#isOpening = false;
-      if (this.failure === before || this.#scope.isClosed) return;
-      if (this.failure !== undefined)
-        logger.debug({ address: via.address, problem: this.failure }, "mdns cannot use an interface");
-      onChange();
     });
   }
 
   look(): void {
     const { env, foundCount } = this.#init;
+    if (this.#isAsking || this.failure !== undefined) return;
     const gapMs = Math.min(QUERY_GAP_MS.max, (1 + foundCount()) * QUERY_GAP_MS.perNode);
-    if (this.isSettled && nowMs(env) - this.#askedMs >= gapMs) this.#ask();
+    // Somebody else's query replaces ours only while nodes respond, because only our own rounds can settle the search.
+    if (nowMs(env) - Math.min(this.#askedMs, this.#heardMs) >= gapMs) this.#ask();
   }
 
   async close(): Promise<void> {
@@ -83,40 +115,105 @@ export class InterfaceSearch {
     await this.#socket?.close();
   }
 
-  /** Each round starts the timer of the next, so a process that was blocked for seconds still gives others time to respond. */
-  #startRound(round: number): void {
-    const { foundCount, onChange } = this.#init;
-    if (round === START.rounds) {
-      this.isSettled = true;
-      return onChange();
-    }
-    this.#responder?.announce(0);
-    if (round === 0 || foundCount() < MANY_NODES) this.#ask();
-    this.#scope.after(START.gapMs, () => this.#startRound(round + 1));
+  #askAfter(delayMs: number): void {
+    this.#isAsking = true;
+    this.#scope.after(delayMs, () => this.#ask());
   }
 
+  /** Each round starts the timer of the next, so a process that was blocked for seconds still gives others time to respond. */
   #ask(): void {
+    const round: Round = { hasReturned: false, isAnswered: false, error: undefined };
+    this.#round = round;
+    this.#isAsking = true;
     this.#askedMs = nowMs(this.#init.env);
-    this.#socket?.send(encodeQuery(this.#init.service.question), GROUP);
+    if (this.#announcementsLeft > 0) {
+      this.#announcementsLeft -= 1;
+      this.#responder?.announce(0);
+    }
+    this.#socket?.send(encodeQuery(this.#init.service.question), GROUP, ({ message }) => {
+      round.error = message;
+    });
+    this.#scope.after(START.gapMs, () => this.#endRound(round));
+  }
+
+  /** Asks until the search is settled. While nodes respond, the next `look` is soon enough. */
+  #endRound({ hasReturned, isAnswered, error }: Round): void {
+    const { foundCount, onChange } = this.#init;
+    this.#isAsking = false;
+    if (!hasReturned || error !== undefined) return this.#onLost(error);
+    const [wasSettled, hadFailed] = [this.isSettled, this.failure !== undefined];
+    this.failure = undefined;
+    this.#lostRounds = 0;
+    if (!isAnswered) this.#quietRounds += 1;
+    const isStarting = this.#announcementsLeft > 0 && foundCount() < MANY_NODES;
+    if (!this.isSettled && (!isAnswered || isStarting)) this.#ask();
+    if (hadFailed || this.isSettled !== wasSettled) onChange();
+  }
+
+  #onLost(error: string | undefined): void {
+    // A process that was blocked runs its timers before it reads packets, so one missing query proves nothing.
+    if (error === undefined && ++this.#lostRounds < 2) return this.#ask();
+    const hasWorked = this.failure === undefined;
+    const reason = error ?? "its own packets do not come back";
+    this.#fail(
+      `multicast does not work on ${this.#init.via.address} (${reason}): allow UDP port 5353 in the firewall, and local network access on macOS`,
+    );
+    // Further attempts wait for `refresh`.
+    if (hasWorked) this.open();
+  }
+
+  #fail(failure: string): void {
+    const { via, logger, onChange } = this.#init;
+    this.#isAsking = false;
+    this.#quietRounds = 0;
+    if (failure === this.failure || this.#scope.isClosed) return;
+    this.failure = failure;
+    logger.debug({ address: via.address, problem: failure }, "mdns cannot use an interface");
+    onChange();
   }
 
   #onPacket(bytes: Uint8Array, from: HostAndPort): void {
-    const { env, via, service, onInstance } = this.#init;
-    // Drops packets from beyond the link (RFC 6762, section 11), and those of other interfaces, which Linux passes to every socket.
-    const packet = isInSubnet(from.host, via) ? decodePacket(bytes) : undefined;
+    const { env, via, service, own, isInAnySubnet } = this.#init;
+    const isNear = isInSubnet(from.host, via);
+    // Linux passes the packets of other interfaces to every socket. A sender in none of our subnets may be on a point-to-point link.
+    // It gets no unicast response, because it may also be beyond the link (RFC 6762, section 11).
+    if (!isNear && (from.port !== GROUP.port || isLoopback(via) || isInAnySubnet(from.host))) return;
+    const packet = decodePacket(bytes);
     if (packet === undefined) return;
     if (!packet.isResponse) this.#responder?.onQuery(packet, from);
     if (from.port !== GROUP.port) return;
     if (packet.isResponse) {
       this.#responder?.onResponse(packet);
-      for (const instance of service.instancesIn(packet.records))
-        if (isInSubnet(instance.host, via)) onInstance(instance);
-    } else if (packet.records.length === 0) {
+      for (const instance of service.instancesIn(packet.records)) {
+        const isPlausible = isNear ? isInSubnet(instance.host, via) : instance.host === from.host;
+        if (isPlausible && instance.id !== own?.id) this.#onHeard(instance);
+      }
+    } else if (isNear && packet.records.length === 0) {
       // A query with known answers does not replace ours, because those nodes do not respond to it.
       const isOurs = packet.questions.some(
         ({ type, name }) => type === "PTR" && isSameName(name, service.question.name),
       );
       if (isOurs) this.#askedMs = nowMs(env);
+      if (isOurs && from.host === via.address && this.#round !== undefined) this.#round.hasReturned = true;
     }
   }
+
+  /** A node that is heard is alive, even if it cannot be dialed. */
+  #onHeard(instance: Instance): void {
+    const { env, onInstance, onChange } = this.#init;
+    const wasSettled = this.isSettled || this.isIgnored;
+    this.#heardMs = nowMs(env);
+    // A reader forms no group, so its search ends after the first rounds.
+    if (this.#init.own === undefined) return onInstance(instance);
+    this.#quietRounds = 0;
+    if (this.#round !== undefined) this.#round.isAnswered = true;
+    onInstance(instance);
+    if (!wasSettled) return;
+    if (!this.#isAsking && this.failure === undefined) this.#askAfter(START.gapMs);
+    onChange();
+  }
+}
+
+function isLoopback({ address }: HostInterface): boolean {
+  return address.startsWith("127.");
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import dnsPacket, { type Answer, type DecodedPacket } from "dns-packet";
 import { LIMITS, silentLogger, VirtualWorld } from "../../env/index.ts";
 import { hash, hashBytes, type PeerId } from "../../identity/index.ts";
-import { type HostInterface, MemoryDatagrams } from "../../transport/index.ts";
+import { type Datagrams, type HostInterface, MemoryDatagrams } from "../../transport/index.ts";
 import type { SearchOptions } from "../types.ts";
 import { startSearch } from "./index.ts";
 import { encodeQuery, encodeResponse } from "./packets.ts";
@@ -43,6 +43,28 @@ class Lan {
       onBug: (cause) => this.world.fail(cause),
       ...more,
     });
+  }
+
+  /** UDP whose sockets on the last interface lose or fail their sends while `faultOf` says so. It gets the socket's number. */
+  faulty(interfaces: readonly HostInterface[], faultOf: (socket: number) => Error | "lost" | undefined): Datagrams {
+    const working = this.wire.of({ env: this.world.env("faulty"), interfaces: () => interfaces });
+    let count = 0;
+    return {
+      ...working,
+      open: async (options) => {
+        const socket = await working.open(options);
+        if (options.multicast?.via !== interfaces.at(-1)?.address) return socket;
+        const number = count++;
+        return {
+          ...socket,
+          send: (bytes, to, onError) => {
+            const fault = faultOf(number);
+            if (fault === undefined) socket.send(bytes, to);
+            else if (fault !== "lost") onError?.(fault);
+          },
+        };
+      },
+    };
   }
 
   /** A socket of another program, which records what other hosts send. */
@@ -103,11 +125,13 @@ lanTest("a node is announced only on the interfaces on which it listens, and a r
   const { heard } = await lan.socket("10.0.2.99");
   await lan.sleep(300);
   deepEqual(addressesOf(reader), ["10.0.0.1:7000", "10.0.0.3:7002", "10.0.1.1:7000", "10.0.1.2:7001"]);
+  await lan.sleep(3_000);
+  equal(reader.isSettled, true);
   await reader.close();
   await lan.sleep(10);
   deepEqual(
     heard.map(({ type }) => type),
-    ["query"],
+    ["query", "query", "query"],
   );
 });
 
@@ -235,4 +259,63 @@ lanTest("many nodes that all search every 5 s send about one packet per second t
   }
   ok(heard.length > 20 && heard.length <= 65, `${heard.length} packets in a minute`);
   ok(all.every(({ found }) => found.length === 19));
+});
+
+lanTest("a socket that has stopped working is replaced", async (lan) => {
+  let isReplugged = false;
+  const datagrams = lan.faulty(on("10.0.0.1"), (socket) => (isReplugged && socket === 0 ? "lost" : undefined));
+  const ada = lan.start("ada", on("10.0.0.1"), { datagrams });
+  await lan.sleep(5_000);
+  isReplugged = true;
+  const bob = lan.start("bob", on("10.0.0.2"));
+  ada.look();
+  await lan.sleep(4_000);
+  deepEqual([addressesOf(bob), ada.problem], [["10.0.0.1:7000"], undefined]);
+});
+
+lanTest("a LAN interface that cannot send keeps the search unsettled, and a VPN does not", async (lan) => {
+  let fault: Error | undefined = new Error("send EPERM");
+  const [ada, bob] = [
+    on("127.0.0.1", "10.0.0.1"),
+    [...on("127.0.1.1"), { address: "10.8.0.2", prefixBits: 24, isVirtual: true }],
+  ].map((interfaces, place) =>
+    lan.start(`node ${place}`, interfaces, { datagrams: lan.faulty(interfaces, () => fault) }),
+  );
+  for (let count = 0; count < 3; count++) {
+    await lan.sleep(5_000);
+    match(ada?.problem ?? "", /^multicast does not work on 10\.0\.0\.1 \(send EPERM\)/);
+    deepEqual([ada?.isSettled, bob?.isSettled, bob?.problem], [false, true, undefined]);
+    for (const search of [ada, bob]) search?.refresh();
+  }
+  fault = undefined;
+  await lan.sleep(3_200);
+  deepEqual([ada?.isSettled, ada?.problem], [true, undefined]);
+});
+
+lanTest("bridges are left out first if there are too many interfaces, with one warning", async (lan) => {
+  const many = Array.from({ length: LIMITS.mdnsInterfacesMax }, (_, place) => place);
+  const bridges = many.flatMap((place) => [
+    ...on(`172.20.${place}.1`),
+    { address: `192.168.${place}.1`, prefixBits: 24, isVirtual: true },
+  ]);
+  let warnings = 0;
+  const logger = { ...silentLogger, warn: () => void warnings++ };
+  const ada = lan.start("ada", [...bridges, ...on("10.0.0.1")], { logger });
+  lan.start("bob", on("10.0.0.2"));
+  await lan.sleep(500);
+  ada.refresh();
+  deepEqual([addressesOf(ada), warnings], [["10.0.0.2:7000"], 1]);
+});
+
+lanTest("a node outside all subnets is listed if it announces its own address, and gets responses", async (lan) => {
+  const ada = lan.start("ada", on("10.0.0.1"));
+  await lan.sleep(5_000);
+  const [near, far] = [await lan.socket("10.0.0.99"), await lan.socket("10.9.0.2")];
+  for (const bytes of [encodeResponse({ answers: recordsOf("far", "10.9.0.2") }), encodeQuery(service.question)])
+    far.send(bytes, { host: "10.0.0.1", port: GROUP.port });
+  await lan.sleep(200);
+  deepEqual([addressesOf(ada), ada.isSettled], [["10.9.0.2:7000"], false]);
+  ok(near.heard.some(({ type }) => type === "response"));
+  await lan.sleep(4_000);
+  equal(ada.isSettled, true);
 });

@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import type { FoundAddress, Rendezvous } from "../../discovery/index.ts";
 import { LIMITS, orAborted, Scope, type Timer, tryWithin } from "../../env/index.ts";
-import { type Address, formatAddress, type HostInterface, parseAddress } from "../../transport/index.ts";
+import { type Address, formatAddress, type HostInterface, isInSubnet, parseAddress } from "../../transport/index.ts";
 import type { SearchOptions } from "../types.ts";
 import { InterfaceSearch, MANY_NODES } from "./interface-search.ts";
 import { type Instance, ServiceRecords, TTL_SECONDS } from "./records.ts";
@@ -14,6 +14,12 @@ const CLOSE_WAIT_MS = 500;
 
 interface Heard extends Instance {
   heardMs: number;
+}
+
+/** Likely LANs come first. Docker takes the addresses of its bridges from 172.17 to 172.31, whatever their names are. */
+function rankOf({ address, isVirtual }: HostInterface): number {
+  if (address === "127.0.0.1") return 0;
+  return isVirtual === true ? 2 : Number(isInSubnet(address, { address: "172.16.0.0", prefixBits: 12 }));
 }
 
 /** The search under one key, on all interfaces. */
@@ -30,6 +36,7 @@ export class MdnsSearch implements Rendezvous {
   /** The addresses of the host name in `listen`, if it has one. */
   #resolved: readonly Address[] = [];
   #isResolving = false;
+  #hasWarned = false;
   #reporting: Timer | undefined;
   found: readonly FoundAddress[] = [];
   isSettled = false;
@@ -53,7 +60,8 @@ export class MdnsSearch implements Rendezvous {
     for (const [key, { heardMs }] of this.#heard) if (heardMs <= expiredMs) this.#heard.delete(key);
     const hasChanged = this.#followInterfaces();
     if (this.#searches.size === 0) this.#resolveListen();
-    if (hasChanged || this.#heard.size < count || this.#searches.size === 0) this.#scope.after(0, () => this.#report());
+    const isStuck = this.#searches.size === 0 || this.problem !== undefined;
+    if (hasChanged || this.#heard.size < count || isStuck) this.#scope.after(0, () => this.#report());
   }
 
   async close(): Promise<void> {
@@ -69,10 +77,14 @@ export class MdnsSearch implements Rendezvous {
     const before = [...this.#searches.keys()];
     const wanted = new Set<string>();
     this.#interfaces = this.#options.datagrams.interfaces();
-    for (const via of this.#interfaces) {
+    for (const via of [...this.#interfaces].sort((a, b) => rankOf(a) - rankOf(b))) {
       const address = listening.find((one) => one?.host === via.address);
       const own = announcement && address && { id: announcement.id, ...address };
-      if ((announcement !== undefined && own === undefined) || wanted.size >= LIMITS.mdnsInterfacesMax) continue;
+      if (announcement !== undefined && own === undefined) continue;
+      if (wanted.size >= LIMITS.mdnsInterfacesMax) {
+        this.#warnOfLimit(via);
+        break;
+      }
       const key = `${via.address}/${via.prefixBits}:${own?.port}`;
       wanted.add(key);
       const search = this.#searches.get(key) ?? this.#newSearch(via, own);
@@ -83,6 +95,15 @@ export class MdnsSearch implements Rendezvous {
     return before.length !== wanted.size || before.some((key) => !wanted.has(key));
   }
 
+  #warnOfLimit({ address }: HostInterface): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    this.#options.logger.warn(
+      { firstUnused: address, limit: LIMITS.mdnsInterfacesMax },
+      "this host has more addresses than mdns can use: if nodes do not find each other, set `listen` to the LAN address",
+    );
+  }
+
   #newSearch(via: HostInterface, own: Instance | undefined): InterfaceSearch {
     return new InterfaceSearch({
       ...this.#options,
@@ -90,9 +111,8 @@ export class MdnsSearch implements Rendezvous {
       own,
       service: this.#service,
       foundCount: () => this.#heard.size,
-      onInstance: (instance) => {
-        if (instance.id !== own?.id) this.#onInstance(instance);
-      },
+      isInAnySubnet: (host) => this.#interfaces.some((one) => isInSubnet(host, one)),
+      onInstance: (instance) => this.#onInstance(instance),
       onChange: () => this.#report(),
     });
   }
@@ -142,18 +162,17 @@ export class MdnsSearch implements Rendezvous {
   #report(): void {
     this.#reporting?.cancel();
     this.#reporting = undefined;
-    const usable = [...this.#searches.values()].filter(({ failure }) => failure === undefined);
+    const all = [...this.#searches.values()];
+    const needed = all.every(({ isIgnored }) => isIgnored) ? all : all.filter(({ isIgnored }) => !isIgnored);
+    const failure = needed.find((search) => search.failure !== undefined)?.failure;
     this.found = [...this.#heard.values()].map(({ id, host, port }) => ({ id, address: formatAddress(host, port) }));
-    this.isSettled = usable.length > 0 && usable.every(({ isSettled }) => isSettled);
-    this.problem =
-      usable.length > 0 || (this.#isResolving && this.problem === undefined) ? undefined : this.#whyUnusable();
+    this.isSettled = needed.length > 0 && needed.every(({ isSettled }) => isSettled);
+    if (all.length > 0) this.problem = failure && `${failure}, or put addresses in \`bootstrap\``;
+    else if (!this.#isResolving || this.problem !== undefined) this.problem = this.#whyNoInterface();
     this.#options.onChange();
   }
 
-  #whyUnusable(): string {
-    const [first] = this.#searches.values();
-    if (first !== undefined)
-      return `no multicast socket can be opened on UDP port 5353 (${first.failure}): let this process share that port, or put addresses in \`bootstrap\``;
+  #whyNoInterface(): string {
     const listening = this.#options.announcement()?.localAddresses ?? [];
     return listening.length === 0
       ? "this host has no IPv4 interface: connect it to a network, or put addresses in `bootstrap`"

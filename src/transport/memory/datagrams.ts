@@ -50,7 +50,9 @@ export class MemoryDatagrams {
     if (via === undefined || !this.#sockets.has(sender)) return;
     for (const socket of this.#sockets) {
       const address = socket.port === to.port ? arrivalAddress(socket, via, to.host) : undefined;
-      const delayUs = address === undefined ? undefined : this.#delayUs(via.address, address);
+      if (address === undefined) continue;
+      // A socket's own packets do not cross the network.
+      const delayUs = socket === sender ? 0 : this.#delayUs(via.address, address);
       if (delayUs === undefined) continue;
       const copy = Uint8Array.from(bytes);
       socket.host.env.after(delayUs / 1_000, () => {
