@@ -10,12 +10,18 @@ import { SEEDS } from "../seeds.ts";
 import { type Behavior, SimulatedDht } from "../stories/simulated-dht.ts";
 
 const MINUTE = 60_000;
+/** In a small DHT, the second read waits for the rate limit of each DHT node. */
+const SETTLE_MS = 12_000;
 const idOf = (name: string): PeerId => hash(name) as PeerId;
 
 interface Started extends Partial<SearchOptions> {
   readonly bootstrap?: string;
   readonly isRelay?: boolean;
   readonly addresses?: string[];
+  /** Its first write goes to slot 0. */
+  readonly takesFirstSlot?: boolean;
+  /** How long each of its packets is held up on the way. */
+  readonly delayMs?: (packet: string) => number;
 }
 
 /** Searches without nodes around them, and a DHT. */
@@ -38,7 +44,12 @@ class Searches {
   start(name: string, { bootstrap = this.dht.bootstrap, isRelay = false, ...given }: Started = {}): DhtSearch {
     const host = `10.0.0.${++this.#hosts}`;
     const { addresses = [`${host}:7000`] } = given;
-    const env = this.world.env(name);
+    const own = this.world.env(name);
+    let draws = 0;
+    const below = (bound: number): number => (draws++ === 0 ? 0 : own.random.below(bound));
+    const random = { uint32: () => 0, below, bytes: (length: number) => own.random.bytes(length) };
+    const after: typeof own.after = (ms, callback) => own.after(ms, callback);
+    const env = given.takesFirstSlot ? { ...own, clock: own.clock, random, after } : own;
     const [item] = checkBootstrap(bootstrap).filter(isRendezvous);
     ok(item !== undefined);
     const datagrams = this.wire.of({ env, interfaces: () => [{ address: host, prefixBits: 24 }] });
@@ -46,7 +57,9 @@ class Searches {
       const socket = await datagrams.open(options);
       const send: typeof socket.send = (bytes, to) => {
         this.sent.push(`${to.host}:${to.port}`);
-        socket.send(bytes, to);
+        const delayMs = given.delayMs?.(Buffer.from(bytes).toString("latin1")) ?? 0;
+        if (delayMs > 0) env.after(delayMs, () => socket.send(bytes, to));
+        else socket.send(bytes, to);
       };
       return { ...socket, send };
     };
@@ -104,11 +117,11 @@ function scenario(
   }
 }
 
-scenario("a lone node settles 5 s after its write, and a later one finds it and does not settle", 40, async (all) => {
+scenario("a lone node settles after its second read, and a later one finds it and does not settle", 40, async (all) => {
   const ada = all.start("ada");
   await all.sleep(5_000);
   equal(ada.isSettled, false);
-  await all.sleep(3_000);
+  await all.sleep(SETTLE_MS - 5_000);
   equal(ada.isSettled, true);
   const bob = all.start("bob");
   await all.look(10_000, ada, bob);
@@ -121,12 +134,8 @@ scenario("two nodes that take the same slot do not both settle, and end in diffe
   all.dht.setAll("careless");
   const settled = new Set<string>();
   const start = (name: string): DhtSearch => {
-    const env = all.world.env(name);
-    let draws = 0;
-    const below = (bound: number): number => (draws++ === 0 ? 0 : env.random.below(bound));
-    const random = { uint32: () => 0, below, bytes: (length: number) => env.random.bytes(length) };
     const search = all.start(name, {
-      env: { ...env, clock: env.clock, random, after: (ms, callback) => env.after(ms, callback) },
+      takesFirstSlot: true,
       onChange: () => search.isSettled && settled.add(name),
     });
     return search;
@@ -138,6 +147,80 @@ scenario("two nodes that take the same slot do not both settle, and end in diffe
   deepEqual([addressesOf(ada), addressesOf(bob)], [["10.0.0.2:7000"], ["10.0.0.1:7000"]]);
   ok(settled.size < 2);
   ok(ada.records[0]?.slot !== bob.records[0]?.slot);
+});
+
+scenario("a node whose write arrives late and erases a settled node's record does not settle", 1, async (all) => {
+  all.dht.setAll("careless");
+  let puts = 0;
+  const delayMs = (packet: string): number => (packet.includes("3:put") && ++puts <= 2 ? 14_000 : 0);
+  const bob = all.start("bob", { takesFirstSlot: true, delayMs, onChange: () => equal(bob.isSettled, false) });
+  await all.sleep(1_000);
+  // Bob's reads fail until his write has arrived, so he never sees Ada's record.
+  all.isLost = (_, to) => to === "10.0.0.1";
+  const ada = all.start("ada", { takesFirstSlot: true });
+  await all.sleep(SETTLE_MS);
+  ok(ada.isSettled);
+  await all.sleep(3_000);
+  all.isLost = () => false;
+  deepEqual(await all.read(), ["10.0.0.1:7000"]);
+  await all.sleep(3 * MINUTE);
+  await all.look(15_000, bob);
+  deepEqual(addressesOf(bob), ["10.0.0.2:7000"]);
+});
+
+scenario("a node whose read was slow does not overwrite a record that was written meanwhile", 1, async (all) => {
+  all.dht.setAll("careless");
+  let gets = 0;
+  const delayMs = (packet: string): number => (packet.includes("3:get") && ++gets === 8 ? 900 : 0);
+  all.start("bob", { takesFirstSlot: true, delayMs });
+  await all.sleep(200);
+  all.start("ada", { takesFirstSlot: true });
+  await all.sleep(2_000);
+  deepEqual(await all.read(), ["10.0.0.2:7000"]);
+});
+
+scenario("a node that loses a collision and closes leaves the winner's record", 3, async (all) => {
+  const delayMs = (packet: string): number => (packet.includes("3:put") ? 400 : 0);
+  const bob = all.start("bob", { takesFirstSlot: true, delayMs: (packet) => (isOpen ? 2 * delayMs(packet) : 0) });
+  let isOpen = true;
+  all.start("ada", { takesFirstSlot: true, delayMs });
+  await all.sleep(2_000);
+  isOpen = false;
+  await bob.close();
+  deepEqual(await all.read(), ["10.0.0.2:7000"]);
+});
+
+for (const behavior of ["routing", "rejecting"] as const) {
+  scenario(`${behavior} nodes without BEP 44 count as alive, and lead to the one that stores`, 4, async (all) => {
+    const { nodes } = all.dht;
+    for (const [index, node] of nodes.slice(0, -1).entries())
+      Object.assign(node, { behavior, known: nodes.slice(index + 1, index + 2) });
+    const ada = all.start("ada");
+    await all.sleep(20_000);
+    deepEqual([ada.isSettled, ada.problem, nodes.at(-1)?.items.size], [true, undefined, 1]);
+  });
+}
+
+scenario("four nodes together send no DHT node 50 packets in 10 s", 2, async (all) => {
+  const looking = all.look(30_000, ...["ada", "bob", "cyd", "dan"].map((name) => all.start(name)));
+  const counts = [0];
+  for (let second = 1; second <= 30; second++) {
+    await all.sleep(1_000);
+    counts.push(all.sent.filter((address) => address === "198.51.100.1:6881").length);
+    const count = (counts[second] ?? 0) - (counts[second - 10] ?? 0);
+    ok(count < 50, `${count} packets in the 10 s before second ${second}`);
+  }
+  await looking;
+});
+
+scenario("dead public routers cause no delay once one has answered", 12, async (all) => {
+  const resolve = async (address: string): Promise<readonly string[]> => {
+    if (address.startsWith("dht.lib")) await all.sleep(5_000);
+    return [address.startsWith("router.") ? "203.0.113.1:6881" : "198.51.100.1:6881"];
+  };
+  all.start("ada", { bootstrap: "dht", resolve });
+  await all.sleep(1_500);
+  equal(all.dht.targetCount, 1);
 });
 
 scenario("a search without an announcement writes nothing, and one with another key finds nothing", 2, async (all) => {
@@ -191,7 +274,7 @@ scenario("a node that restarts with its id and an earlier clock replaces its rec
   all.world.node("ada").crash();
   all.world.node("ada").jumpWallClock(-2 * MINUTE);
   const again = all.start("ada");
-  await all.sleep(8_000);
+  await all.sleep(SETTLE_MS);
   equal(again.isSettled, true);
   deepEqual(await all.read(), ["10.0.0.2:7000"]);
   equal(all.dht.targetCount, 1);
@@ -225,10 +308,11 @@ scenario("a node whose clock is an hour behind is still dialed", 1, async (all) 
 
 scenario("a node that was suspended until its record expired is not settled", 1, async (all) => {
   const ada = all.start("ada");
-  await all.sleep(8_000);
+  await all.sleep(SETTLE_MS);
+  ok(ada.isSettled);
   all.world.node("ada").jumpWallClock(60 * MINUTE);
   equal(ada.isSettled, false);
-  await all.look(15_000, ada);
+  await all.look(2 * SETTLE_MS, ada);
   equal(ada.isSettled, true);
 });
 
@@ -281,7 +365,7 @@ scenario("one node that invents contacts does not make a small DHT look silent",
 scenario("a DHT that acknowledges writes and drops them is a problem", 2, async (all) => {
   all.dht.setAll("forgetful");
   const ada = all.start("ada", { onChange: () => equal(ada.isSettled, false) });
-  await all.look(20_000, ada);
+  await all.look(3 * SETTLE_MS, ada);
   match(ada.problem ?? "", /does not store this node's record/);
 });
 
@@ -296,7 +380,7 @@ scenario("a socket that cannot be opened is a problem, and is tried again", 1, a
   await all.sleep(500);
   match(ada.problem ?? "", /cannot open a UDP socket \(Error: EMFILE\)/);
   datagrams.open = working.open;
-  await all.sleep(10_000);
+  await all.sleep(2_000 + SETTLE_MS);
   deepEqual([ada.isSettled, ada.problem], [true, undefined]);
 });
 
@@ -321,7 +405,7 @@ scenario("only a plain `dht` uses the public routers, and only at public address
   await ada.close();
   deepEqual(names.splice(0), ["own.example:6881"]);
   const bob = all.start("bob", { bootstrap: "dht", resolve });
-  await all.sleep(8_000);
+  await all.sleep(SETTLE_MS);
   equal(names.length, 4);
   ok(bob.isSettled);
   ok(all.sent.every((address) => address.startsWith("198.51.100.")));

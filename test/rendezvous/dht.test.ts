@@ -151,7 +151,9 @@ test("queries leave at 100 per second after a burst", () =>
   withQueries(
     () => ({ id: ID }),
     async ({ queries, sent }) => {
-      await Promise.all(Array.from({ length: 264 }, () => queries.ask(ROUTER, { method: "get", target: ID })));
+      await Promise.all(
+        Array.from({ length: 264 }, (_, port) => queries.ask({ ...ROUTER, port }, { method: "get", target: ID })),
+      );
       deepEqual([sent[63]?.atMs, sent[163]?.atMs, sent[263]?.atMs], [0, 1_000, 2_000]);
     },
   ));

@@ -14,12 +14,23 @@ import type { HostAndPort, MemoryDatagrams } from "../../src/transport/index.ts"
 
 /**
  * - `forgetful` acknowledges writes, and drops them.
- * - `careless` ignores compare-and-swap.
+ * - `careless` lets a write replace one with the same sequence number.
+ * - `routing` answers only `find_node`, as Transmission does.
+ * - `rejecting` answers everything else with an error.
  * - `replaying` returns the first value that it ever got.
  * - `forging` returns invented values with high sequence numbers, and invented contacts next to the target.
  * - `garbling` sends random bytes.
  */
-export type Behavior = "honest" | "silent" | "forgetful" | "careless" | "replaying" | "forging" | "garbling";
+export type Behavior =
+  | "honest"
+  | "silent"
+  | "forgetful"
+  | "careless"
+  | "replaying"
+  | "forging"
+  | "garbling"
+  | "routing"
+  | "rejecting";
 
 export interface DhtNode extends HostAndPort {
   readonly id: Uint8Array;
@@ -98,6 +109,8 @@ export class SimulatedDht {
     if (node.behavior === "silent") return undefined;
     if (node.behavior === "garbling") return this.#env.random.bytes(this.#env.random.below(100));
     const t = message.get("t") as Uint8Array;
+    if (method !== "find_node" && node.behavior === "routing") return undefined;
+    if (method !== "find_node" && node.behavior === "rejecting") return bencode({ t, y: "e" });
     const fields = message.get("a") as Fields;
     const token = Buffer.from(`${node.host} ${from}`);
     const reply = method === "put" ? this.#put(node, fields, token) : this.#get(node, fields);
@@ -136,12 +149,12 @@ export class SimulatedDht {
       bencode(item.value).length <= 1_000 &&
       isSigned(publicKey, item, fields.get("sig") as Uint8Array);
     if (!isValid) throw new Error("a put is invalid");
+    if (fields.has("cas")) throw new Error("a put has `cas`, which freezes the item on some nodes");
     const target = hex(targetOf(publicKey));
     const stored = node.items.get(target)?.sequence;
     if (stored !== undefined) {
-      const isSwapped = node.behavior !== "careless" && (fields.get("cas") ?? stored) !== stored;
-      if (isSwapped || item.sequence < stored) return undefined;
-      if (item.sequence === stored || node.behavior === "replaying") return {};
+      if (item.sequence < stored) return undefined;
+      if ((item.sequence === stored && node.behavior !== "careless") || node.behavior === "replaying") return {};
     }
     if (node.behavior !== "forgetful") node.items.set(target, item);
     return {};

@@ -5,10 +5,12 @@ import type { Item } from "./messages.ts";
 import { Queries } from "./queries.ts";
 import { type DhtRecord, SlotKeys } from "./records.ts";
 import { type DhtEntrance, enter } from "./routers.ts";
-import type { SlotEntry, SlotTable } from "./slots.ts";
+import { isSameItem, type SlotEntry, type SlotTable } from "./slots.ts";
 
 /** `Rendezvous.close` must resolve within 700 ms. */
 const WITHDRAW_MS = 500;
+/** The time from a write to the read that checks it. A write that takes less time cannot replace a record that has passed this check. */
+export const READ_BACK_MS = 5_000;
 /** Of the closest nodes of all slots together, this share must answer. Even a healthy public DHT has many dead contacts. */
 const ANSWERING_SHARE_MIN = { private: 0.5, public: 0.4 };
 
@@ -24,6 +26,14 @@ export interface Read {
   readonly problem: string | undefined;
 }
 
+type PutOutcome = "skipped" | "timely" | "late";
+
+export interface SlotWrite {
+  readonly entry: SlotEntry;
+  /** Resolves when the holders have answered or timed out. `mayBeLate`: it may have replaced a record that another node had already read back. */
+  readonly sent: Promise<{ readonly mayBeLate: boolean }>;
+}
+
 /** Reads and writes the slots of one network, and keeps `SlotTable` up to date. */
 export class DhtClient {
   readonly #options: SearchOptions;
@@ -32,6 +42,8 @@ export class DhtClient {
   readonly #places: readonly { readonly keys: SlotKeys; readonly neighborhood: Neighborhood }[];
   /** Undefined at first and after an incomplete read. Only then are the routers asked. */
   #entrance: DhtEntrance | undefined;
+  /** A read was incomplete, so the fastest router may not be enough. */
+  #hasFailed = false;
   /** The holders of all slots in the last read. A lookup that ran out of live contacts continues with them the next time. */
   #responsive: readonly Holder[] = [];
 
@@ -54,7 +66,7 @@ export class DhtClient {
       return { slots: [], problem: `it cannot open a UDP socket (${String(cause)})` };
     }
     signal.throwIfAborted();
-    const entrance = this.#entrance ?? (await enter(this.#options, queries, signal));
+    const entrance = this.#entrance ?? (await enter(this.#options, queries, signal, this.#hasFailed));
     signal.throwIfAborted();
     const contacts = [...entrance.contacts, ...this.#responsive];
     const context = { queries, entrance: { ...entrance, contacts }, signal, clock: this.#options.env.clock };
@@ -76,6 +88,7 @@ export class DhtClient {
     const problem = problemOf(entrance, slots);
     this.#responsive = slots.flatMap(({ holders }) => holders);
     this.#entrance = problem === undefined ? entrance : undefined;
+    this.#hasFailed = problem !== undefined;
     // One failed lookup is no reason to repeat the work of the others.
     const failed = slots.filter(({ isComplete }) => !isComplete);
     for (const { slot } of problem !== undefined && failed.length === 0 ? slots : failed)
@@ -84,18 +97,20 @@ export class DhtClient {
   }
 
   /** Sends a record to the holders of a slot. Only a later read shows whether they stored it, because nodes also acknowledge writes that they ignore. */
-  write(
-    { slot, holders }: SlotRead,
-    record: DhtRecord,
-  ): { readonly entry: SlotEntry; readonly sent: Promise<unknown> } {
-    return this.#put(slot, this.#slots.nextSequence(slot), record, holders, ({ item }) => item?.sequence);
+  write({ slot, holders, quorum }: SlotRead, record: DhtRecord): SlotWrite {
+    const sequence = this.#slots.nextSequence(slot);
+    const { entry, outcomes } = this.#put(slot, sequence, record, holders, sequence);
+    const sent = outcomes.then((all) => ({
+      mayBeLate: all.includes("late") && all.filter((outcome) => outcome === "timely").length < quorum,
+    }));
+    return { entry, sent };
   }
 
-  /** Ends all lookups, and replaces this node's entry with `record` on the holders that still have it. */
+  /** Ends all lookups, and replaces this node's entry with `record`, except on holders where another node has taken the slot. */
   async withdraw(own: SlotEntry, holders: readonly Holder[], record: DhtRecord): Promise<void> {
     this.#queries.cancel();
     const timer = this.#options.env.after(WITHDRAW_MS, () => this.#queries.cancel());
-    await this.#put(own.slot, own.sequence + 1, record, holders, () => own.sequence).sent;
+    await this.#put(own.slot, own.sequence + 1, record, holders, own.sequence).outcomes;
     timer.cancel();
   }
 
@@ -103,20 +118,41 @@ export class DhtClient {
     return this.#queries.close();
   }
 
+  /**
+   * Takes the place of compare-and-swap: it reads each holder again, and writes to it unless another node has written there.
+   *
+   * @param takenFrom - another node's item with this or a higher sequence number stays, even if the last lookup has seen it
+   */
   #put(
     slot: number,
     sequence: number,
     record: DhtRecord,
     holders: readonly Holder[],
-    expectedAt: (holder: Holder) => number | undefined,
-  ): { readonly entry: SlotEntry; readonly sent: Promise<unknown> } {
+    takenFrom: number,
+  ): { readonly entry: SlotEntry; readonly outcomes: Promise<readonly PutOutcome[]> } {
     const keys = this.#places[slot]?.keys;
     assert(keys !== undefined, "the slot exists");
-    const item = keys.seal(record, sequence, this.#options.env.random);
-    const puts = holders.map((to) =>
-      this.#queries.ask(to, { method: "put", item, token: to.token, expected: expectedAt(to) }),
-    );
-    return { entry: this.#slots.add(slot, item, record), sent: Promise.all(puts) };
+    const { clock, random } = this.#options.env;
+    const item = keys.seal(record, sequence, random);
+    const isTaken = (holder: Holder, stored: Item): boolean => {
+      const other = keys.open(stored);
+      if (other === undefined || other.peer === record.peer) return false;
+      if (stored.sequence < takenFrom && isSameItem(stored, holder.item)) return false;
+      if (this.#slots.find(slot, stored) === undefined) this.#slots.add(slot, stored, other);
+      return true;
+    };
+    const [startUs, startWallMs] = [clock.monotonicUs(), clock.wallMs()];
+    // The monotonic clock may stand still while the host is suspended.
+    const elapsedMs = (): number => Math.max((clock.monotonicUs() - startUs) / 1_000, clock.wallMs() - startWallMs);
+    const puts = holders.map(async (holder): Promise<PutOutcome> => {
+      const reply = await this.#queries.ask(holder, { method: "get", target: keys.target }, { isUrgent: true });
+      if (typeof reply === "string" || (reply.item !== undefined && isTaken(holder, reply.item))) return "skipped";
+      if (elapsedMs() > READ_BACK_MS / 2) return "skipped";
+      const token = reply.token ?? holder.token;
+      const outcome = await this.#queries.ask(holder, { method: "put", item, token }, { isUrgent: true });
+      return outcome !== "timeout" && elapsedMs() < READ_BACK_MS ? "timely" : "late";
+    });
+    return { entry: this.#slots.add(slot, item, record), outcomes: Promise.all(puts) };
   }
 }
 
@@ -129,7 +165,9 @@ export function problemOf(
   const asked = slots.reduce((sum, { missing }) => sum + missing, answered);
   const share = ANSWERING_SHARE_MIN[isPublic ? "public" : "private"];
   if (slots.every(({ isComplete }) => isComplete) && answered >= share * asked) return undefined;
-  const fix = "check that this host can send and receive UDP, or add the address of a node to `bootstrap`";
+  const fix =
+    "check that this host can send and receive UDP, or add the address of a node to `bootstrap`. " +
+    "DHT nodes also block an IP address for some minutes if many nodes or commands query them from it";
   if (answerCount + answered > 0) return `too few DHT nodes answer: ${fix}`;
   if (routerCount === 0) return "no DHT router resolves to a usable IPv4 address: check DNS and the routers' names";
   return `no DHT router answers (tried ${routerCount}): ${fix}`;

@@ -10,7 +10,7 @@ const QUERIES_MAX = 128;
 const DURATION_MAX_MS = 30_000;
 /** Dead contacts are common in the public DHT, so a lookup fails only if two thirds of the closest nodes are unresponsive. */
 const UNRESPONSIVE_MAX = 2 * CLOSEST;
-/** Nodes that timed out are skipped for this long. */
+/** Nodes that timed out or store no items are skipped for this long. */
 const SKIP_MS = 5 * 60_000;
 
 /** A node that has answered, and that stores items. */
@@ -48,13 +48,17 @@ interface Candidate {
   named: readonly Candidate[];
 }
 
+type Failure = "timeout" | "useless";
+/** By address. */
+type Skipped = ReadonlyMap<string, { readonly state: Failure; readonly untilMs: number }>;
+
 /** The nodes around one target. Each lookup starts at the closest nodes of the previous one, so it usually takes 8 queries. */
 export class Neighborhood {
   readonly #target: Uint8Array;
   #closest: readonly Contact[] = [];
   #hasFailed = false;
-  /** Until when each address is skipped. Holds only candidates of the last lookup. */
-  #skipped: ReadonlyMap<string, number> = new Map();
+  /** Holds only candidates of the last lookup. */
+  #skipped: Skipped = new Map();
 
   constructor(target: Uint8Array) {
     this.#target = target;
@@ -68,16 +72,18 @@ export class Neighborhood {
 
   async lookUp(context: LookupContext): Promise<LookupResult> {
     const nowMs = context.clock.monotonicUs() / 1_000;
-    const skipped = new Map([...this.#skipped].filter(([, untilMs]) => untilMs > nowMs));
-    const lookup = new Lookup(this.#target, context, skipped);
+    const skipped = new Map([...this.#skipped].filter(([, { untilMs }]) => untilMs > nowMs));
+    // A node that answered the previous lookup may just have lost packets.
+    const recent = new Set(this.#closest.map(addressOf));
+    const lookup = new Lookup(this.#target, context, skipped, recent);
     const isWarm = !this.#hasFailed && this.#closest.length === CLOSEST;
     const result = await lookup.run([...this.#closest, ...(isWarm ? [] : context.entrance.contacts)]);
-    // A node that answered the previous lookup may just have lost a packet.
-    const recent = this.#closest.map(addressOf);
-    const timedOut = lookup.timedOut().filter((address) => !recent.includes(address));
+    const failures = lookup.failures().filter(([address]) => !recent.has(address));
     if (result.holders.length > 0) this.#closest = result.holders;
     this.#hasFailed = false;
-    this.#skipped = new Map(timedOut.map((address) => [address, skipped.get(address) ?? nowMs + SKIP_MS]));
+    this.#skipped = new Map(
+      failures.map(([address, state]) => [address, skipped.get(address) ?? { state, untilMs: nowMs + SKIP_MS }]),
+    );
     return result;
   }
 }
@@ -86,14 +92,17 @@ export class Neighborhood {
 class Lookup {
   readonly #target: Uint8Array;
   readonly #context: LookupContext;
-  readonly #skipped: ReadonlyMap<string, unknown>;
+  readonly #skipped: Skipped;
+  /** The addresses of the previous holders. */
+  readonly #recent: ReadonlySet<string>;
   /** By address. Bounded by the limits on queries and on contacts per reply. */
   readonly #candidates = new Map<string, Candidate>();
 
-  constructor(target: Uint8Array, context: LookupContext, skipped: ReadonlyMap<string, unknown>) {
+  constructor(target: Uint8Array, context: LookupContext, skipped: Skipped, recent: ReadonlySet<string>) {
     this.#target = target;
     this.#context = context;
     this.#skipped = skipped;
+    this.#recent = recent;
   }
 
   async run(start: readonly Contact[]): Promise<LookupResult> {
@@ -120,20 +129,30 @@ class Lookup {
     }
   }
 
-  timedOut(): readonly string[] {
-    return [...this.#candidates].filter(([, { state }]) => state === "timeout").map(([address]) => address);
+  failures(): readonly (readonly [string, Failure])[] {
+    return [...this.#candidates].flatMap(([address, { state }]) =>
+      state === "timeout" || state === "useless" ? [[address, state] as const] : [],
+    );
   }
 
+  /** Nodes without BEP 44 ignore or reject `get`. They are alive, and `find_node` gets their contacts. */
   async #ask(candidate: Candidate): Promise<readonly [Candidate, QueryOutcome]> {
+    const { queries, signal } = this.#context;
+    const { contact } = candidate;
     candidate.state = "asked";
-    return [candidate, await this.#context.queries.ask(candidate.contact, { method: "get", target: this.#target })];
+    const fallback = { method: "find_node", target: this.#target } as const;
+    const options = this.#recent.has(addressOf(contact)) ? {} : { fallback };
+    const outcome = await queries.ask(contact, { method: "get", target: this.#target }, options);
+    if (outcome !== "error" || signal.aborted) return [candidate, outcome];
+    const reply = await queries.ask(contact, fallback, { isUrgent: true });
+    return [candidate, typeof reply === "string" ? outcome : { ...reply, token: undefined }];
   }
 
   /** The closest claimed id counts until the node answers, so a false id cannot hide a node. */
   #add(contact: Contact): Candidate {
     const address = addressOf(contact);
     const distance = distanceOf(contact.id, this.#target);
-    const state = this.#skipped.has(address) ? "timeout" : "new";
+    const state = this.#skipped.get(address)?.state ?? "new";
     const candidate = this.#candidates.get(address) ?? { contact, distance, state, named: [] };
     if (candidate.state === "new" && distance < candidate.distance) Object.assign(candidate, { contact, distance });
     this.#candidates.set(address, candidate);

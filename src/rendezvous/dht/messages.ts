@@ -25,13 +25,7 @@ export interface SignedItem extends Item {
 
 export type DhtQuery =
   | { readonly method: "find_node" | "get"; readonly target: Uint8Array }
-  | {
-      readonly method: "put";
-      readonly item: SignedItem;
-      readonly token: Uint8Array;
-      /** Compare-and-swap: the sequence number that the node must hold. Undefined if it returned no item. */
-      readonly expected: number | undefined;
-    };
+  | { readonly method: "put"; readonly item: SignedItem; readonly token: Uint8Array };
 
 export interface Reply {
   readonly id: Uint8Array;
@@ -57,13 +51,13 @@ export function signedBytesOf({ sequence, value }: Item): Uint8Array {
   return bencode({ seq: sequence, v: value }).subarray(1, -1);
 }
 
-/** `ro` marks the sender as read-only (BEP 43), so that other nodes do not query it. */
+/** `ro` marks the sender as read-only (BEP 43), so that other nodes do not query it. A `put` has no `cas`, which freezes the item on some nodes. */
 export function encodeQuery(query: DhtQuery, id: Uint8Array, transaction: Uint8Array): Uint8Array {
   const envelope = { q: query.method, ro: 1, t: transaction, y: "q" };
   if (query.method !== "put") return bencode({ ...envelope, a: { id, target: query.target } });
-  const { item, token, expected } = query;
+  const { item, token } = query;
   const fields = { k: item.publicKey, seq: item.sequence, sig: item.signature, v: item.value };
-  return bencode({ ...envelope, a: { ...fields, id, token, cas: expected } });
+  return bencode({ ...envelope, a: { ...fields, id, token } });
 }
 
 /** Decodes a reply or an error (BEP 5). Unusable optional fields count as missing. @throws DecodeError for any other packet */

@@ -1,6 +1,6 @@
 import { type Address, type HostAndPort, parseAddress } from "../../transport/index.ts";
 import type { SearchOptions } from "../types.ts";
-import { type AddressRange, type Contact, isClientId, rangeOf } from "./contacts.ts";
+import { type AddressRange, addressOf, type Contact, isClientId, rangeOf } from "./contacts.ts";
 import type { Reply } from "./messages.ts";
 import type { Queries } from "./queries.ts";
 
@@ -27,11 +27,16 @@ export interface DhtEntrance {
   readonly answerCount: number;
 }
 
-/** Resolves the routers, and asks each for nodes. It uses `find_node`, because some routers do not know `get`. */
+/**
+ * Resolves the routers, and asks each for nodes. It uses `find_node`, because some routers do not know `get`.
+ *
+ * @param isPatient - wait for all public routers, even after a router has returned nodes
+ */
 export async function enter(
   { item, resolve }: Pick<SearchOptions, "item" | "resolve">,
   queries: Queries,
   signal: AbortSignal,
+  isPatient = false,
 ): Promise<DhtEntrance> {
   const resolveAll = async (names: readonly Address[]): Promise<readonly HostAndPort[]> => {
     const lists = names.map((name) => resolve(name, { signal, timeoutMs: RESOLVE_TIMEOUT_MS }).catch(() => []));
@@ -41,23 +46,39 @@ export async function enter(
       .flatMap((list) => usable(list).slice(0, ADDRESSES_PER_NAME_MAX))
       .slice(0, ROUTERS_MAX);
   };
-  const [configured, defaults] = await Promise.all([
-    resolveAll(item.routers),
-    resolveAll(item.hasPublicRouters ? PUBLIC_ROUTERS : []),
-  ]);
+  const configured = await resolveAll(item.routers);
   signal.throwIfAborted();
   const ranges = new Set<AddressRange>(["public", ...configured.map(rangeOf)]);
   if (ranges.has("loopback")) ranges.add("private");
-  // A DNS filter may resolve a public router to a local address.
-  const routers = [...configured, ...defaults.filter((router) => rangeOf(router) === "public")];
-  const outcomes = await Promise.all(routers.map((to) => queries.ask(to, { method: "find_node", target: queries.id })));
-  const replies = outcomes.map((outcome) => (typeof outcome === "string" ? undefined : outcome));
-  const contacts = [
-    ...configured.map((router, index) => ({ ...router, id: replies[index]?.id })),
-    ...replies.flatMap((reply) => (reply === undefined ? [] : usableContacts(reply, ranges))),
-  ];
-  const answerCount = replies.filter(Boolean).length;
-  return { contacts, ranges, isPublic: item.hasPublicRouters, routerCount: routers.length, answerCount };
+  const named: Contact[] = [];
+  const asked = new Set<string>();
+  let answerCount = 0;
+  let onNamed = (): void => {};
+  const hasNamed = new Promise<void>((resolve) => {
+    onNamed = resolve;
+  });
+  const ask = async (router: HostAndPort): Promise<Contact> => {
+    asked.add(addressOf(router));
+    const outcome = await queries.ask(router, { method: "find_node", target: queries.id });
+    if (typeof outcome === "string") return { ...router, id: undefined };
+    answerCount++;
+    named.push(...usableContacts(outcome, ranges));
+    if (named.length > 0 && !isPatient) onNamed();
+    return { ...router, id: outcome.id };
+  };
+  const defaults = (item.hasPublicRouters ? PUBLIC_ROUTERS : []).map(async (name) => {
+    // A DNS filter may resolve a public router to a local address.
+    const routers = (await resolveAll([name])).filter((router) => rangeOf(router) === "public");
+    if (!signal.aborted) await Promise.all(routers.filter((router) => !asked.has(addressOf(router))).map(ask));
+  });
+  const [own] = await Promise.all([Promise.all(configured.map(ask)), Promise.race([hasNamed, Promise.all(defaults)])]);
+  return {
+    contacts: [...own, ...named],
+    ranges,
+    isPublic: item.hasPublicRouters,
+    routerCount: asked.size,
+    answerCount,
+  };
 }
 
 /** The contacts of a reply that may be queried. Only one port per public host counts, so a reply cannot aim many packets at one victim. */

@@ -1,14 +1,14 @@
 import type { FoundAddress, Rendezvous } from "../../discovery/index.ts";
 import { backoffMs, Scope, type Timer } from "../../env/index.ts";
 import type { Announcement, SearchOptions } from "../types.ts";
-import { DhtClient, type Read, type SlotRead } from "./client.ts";
+import { DhtClient, READ_BACK_MS, type Read, type SlotRead, type SlotWrite } from "./client.ts";
 import type { Holder } from "./lookup.ts";
 import { type DhtRecord, fittingAddresses } from "./records.ts";
 import { isSameItem, type SlotEntry, SlotTable } from "./slots.ts";
 
-/** The time from a write to the read that checks it. A concurrent write of another node has arrived by then. */
-const READ_BACK_MS = 5_000;
 const RENEW_MS = 3 * 60_000;
+/** By then a node whose record was overwritten has noticed it, and has written a new one. */
+const REPAIR_MS = RENEW_MS + 60_000;
 /**
  * The least time between two reads: a twelfth of the time since the records last changed, within these bounds. Reading less often delays no node
  * that can dial this one, and no other node forms a group meanwhile, because it sees this node's record.
@@ -37,7 +37,7 @@ export interface ListedRecord extends Pick<DhtRecord, "peer" | "addresses"> {
  * Runs rounds, one at a time: read all slots, then write this node's record if that is due.
  *
  * A node settles only if a complete read that started after its write shows its own record and no other. Of two nodes, the one that wrote later
- * therefore sees the other.
+ * therefore sees the other, unless it has overwritten the other's record. Only a late write can do that unnoticed, so its writer waits.
  */
 export class DhtSearch implements Rendezvous {
   found: readonly FoundAddress[] = [];
@@ -49,6 +49,8 @@ export class DhtSearch implements Rendezvous {
   #claim: Claim | undefined;
   /** The last read was complete. If this node announces itself, that read also showed its record and no other. */
   #isConfirmed = false;
+  /** After a write that may have been late, only a read that starts at this time or later confirms. */
+  #doubtEndsMs = Number.NEGATIVE_INFINITY;
   #hasRead = false;
   #failedReads = 0;
   /** Writes in a row that the DHT did not keep, although no other node took the slot. */
@@ -130,13 +132,14 @@ export class DhtSearch implements Rendezvous {
     signal.throwIfAborted();
     const self = this.#options.announcement();
     const held = this.#checkClaim(read);
-    this.#isConfirmed = read.problem === undefined && (self === undefined || (held !== undefined && this.#isAlone()));
+    const isTrusted = read.problem === undefined && this.#readMs >= this.#doubtEndsMs;
+    this.#isConfirmed = isTrusted && (self === undefined || (held !== undefined && this.#isAlone()));
     this.#hasRead ||= read.problem === undefined;
     this.#failedReads = read.problem === undefined ? 0 : this.#failedReads + 1;
     const sent = self === undefined ? undefined : this.#announce(self, read, held);
     this.problem = this.#problemOf(read);
     this.#report();
-    await sent;
+    if ((await sent)?.mayBeLate) this.#doubtEndsMs = this.#nowMs() + REPAIR_MS;
 
     const failures = Math.max(this.#failedReads, this.#lostWrites);
     const retryMs = failures === 0 ? 0 : backoffMs(failures, RETRY_MS, this.#options.env.random);
@@ -163,7 +166,7 @@ export class DhtSearch implements Rendezvous {
   }
 
   /** Renews the record or takes a slot. @returns undefined if nothing was written */
-  #announce(self: Announcement, read: Read, held: SlotRead | undefined): Promise<unknown> | undefined {
+  #announce(self: Announcement, read: Read, held: SlotRead | undefined): SlotWrite["sent"] | undefined {
     const previous = this.#claim?.entry;
     if (held !== undefined && previous !== undefined && !this.#isOutdated(previous, self)) return undefined;
     const usable = read.slots.filter(({ isComplete }) => isComplete).map(({ slot }) => slot);

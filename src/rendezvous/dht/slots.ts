@@ -51,7 +51,7 @@ export class SlotTable {
     this.#entries[slot] = entries.filter((entry) => returned.has(entry) || entry.sequence >= highest);
   }
 
-  /** Two nodes that take a slot together choose the same number, so DHT nodes keep the first write, even without compare-and-swap. */
+  /** Two nodes that take a slot together choose the same number, so most DHT nodes keep the first write. */
   nextSequence(slot: number): number {
     return (this.#entries[slot]?.[0]?.sequence ?? 0) + 1;
   }
