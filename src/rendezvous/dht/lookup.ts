@@ -144,7 +144,7 @@ class Lookup {
     const options = this.#recent.has(addressOf(contact)) ? {} : { fallback };
     const outcome = await queries.ask(contact, { method: "get", target: this.#target }, options);
     if (outcome !== "error" || signal.aborted) return [candidate, outcome];
-    const reply = await queries.ask(contact, fallback, { isUrgent: true });
+    const reply = await queries.ask(contact, fallback, { isRepeat: true });
     return [candidate, typeof reply === "string" ? outcome : { ...reply, token: undefined }];
   }
 

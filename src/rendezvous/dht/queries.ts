@@ -18,6 +18,8 @@ export type QueryOutcome = Reply | "error" | "timeout";
 export interface AskOptions {
   /** Counts toward the destination's rate limit, but never waits. */
   readonly isUrgent?: boolean;
+  /** It replaces a query that has already passed the rate limits. */
+  readonly isRepeat?: boolean;
   /** Sent before the query is repeated. Its reply is the outcome if the query itself gets none. */
   readonly fallback?: DhtQuery;
 }
@@ -58,7 +60,8 @@ export class Queries {
   }
 
   /** Never rejects. */
-  ask(to: HostAndPort, query: DhtQuery, { isUrgent = false, fallback }: AskOptions = {}): Promise<QueryOutcome> {
+  ask(to: HostAndPort, query: DhtQuery, options: AskOptions = {}): Promise<QueryOutcome> {
+    const { isUrgent = false, isRepeat = false, fallback } = options;
     if (this.#isClosed) return Promise.resolve("timeout");
     return new Promise((resolve) => {
       const transaction = this.#env.random.bytes(TRANSACTION_BYTES);
@@ -78,7 +81,8 @@ export class Queries {
         else next();
       };
       this.#pending.add(pending);
-      sendAfter(this.#reserveAt(to, isUrgent), () => sendAfter(isUrgent ? 0 : this.#reserve(), () => send(2)));
+      if (isRepeat) send(2);
+      else sendAfter(this.#reserveAt(to, isUrgent), () => sendAfter(isUrgent ? 0 : this.#reserve(), () => send(2)));
     });
   }
 
