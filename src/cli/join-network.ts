@@ -42,7 +42,7 @@ export async function asPeer<R>(
   const { addresses } = await sourcesOf(settings);
   const search = needsPeers ? await searchNodes({ settings, output }) : undefined;
   // MOSAIK_ADVERTISE may name a service on this host, so short-lived commands ignore it, like MOSAIK_LISTEN.
-  const advertise = needsPeers ? undefined : settings.advertise;
+  const advertise = needsPeers ? undefined : settings.advertiseFor(settings.listen);
   // Such a command runs until it is stopped, so its warnings cannot wait for a failure.
   if (!needsPeers) printWarnings(settings, output);
   const { Network } = await import("../index.ts");

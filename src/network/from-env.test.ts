@@ -126,6 +126,14 @@ test("MOSAIK_RELAY is a switch, and an override wins", async () => {
   await rejects(relayOf("yes"), { code: "bad-option", message: /MOSAIK_RELAY must be 1 or 0/ });
 });
 
+test("MOSAIK_ADVERTISE is ignored if `listen` overrides MOSAIK_LISTEN with another address", async () => {
+  const variables = { MOSAIK_LISTEN: "0.0.0.0:7000", MOSAIK_ADVERTISE: "a.example:7000" };
+  const { options, warnings } = await optionsFromEnv({ listen: "0.0.0.0:7001" }, variables);
+  equal(options.advertise, undefined);
+  equal(warnings.filter((text) => text.startsWith("MOSAIK_ADVERTISE is ignored")).length, 1);
+  equal((await optionsFromEnv({ listen: "0.0.0.0:7000" }, variables)).options.advertise, "a.example:7000");
+});
+
 test("MOSAIK_ADVERTISE sets `advertise`, and an override wins", async () => {
   const variables = { MOSAIK_ADVERTISE: "a.example:7000" };
   equal((await optionsFromEnv({}, variables)).options.advertise, "a.example:7000");

@@ -24,7 +24,7 @@ export async function optionsFromEnv(
     ...overrides,
     secret: overrides.secret ?? settings.secret,
     listen: overrides.listen ?? settings.listen,
-    advertise: overrides.advertise ?? settings.advertise,
+    advertise: overrides.advertise ?? settings.advertiseFor(overrides.listen ?? settings.listen),
     bootstrap: overrides.bootstrap ?? settings.bootstrap,
     relay: overrides.relay ?? settings.relay,
     dataDir: overrides.dataDir ?? settings.optionalDataDir,

@@ -49,13 +49,13 @@ export class NodeSettings {
     return this.given("MOSAIK_LISTEN", "listen")?.text;
   }
 
-  /** MOSAIK_ADVERTISE belongs to MOSAIK_LISTEN, so a command that listens elsewhere must not claim that address. */
-  get advertise(): string | undefined {
+  /** MOSAIK_ADVERTISE belongs to MOSAIK_LISTEN, so a node that listens elsewhere must not claim that address. */
+  advertiseFor(listen: string | undefined): string | undefined {
     const given = this.given("MOSAIK_ADVERTISE", "advertise");
-    const listen = this.given("MOSAIK_LISTEN")?.text ?? this.listen;
-    if (given?.name !== "MOSAIK_ADVERTISE" || listen === this.listen) return given?.text;
+    if (given?.name !== "MOSAIK_ADVERTISE") return given?.text;
+    if ((this.given("MOSAIK_LISTEN")?.text ?? listen) === listen) return given.text;
     this.warnings.add(
-      "MOSAIK_ADVERTISE is ignored, because `--listen` differs from MOSAIK_LISTEN; pass `--advertise` if you need one",
+      "MOSAIK_ADVERTISE is ignored, because this node does not listen on MOSAIK_LISTEN; pass the address to advertise as an option",
     );
     return undefined;
   }
