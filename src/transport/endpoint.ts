@@ -158,6 +158,7 @@ class LinkEndpoint implements CountingEndpoint {
       relay !== undefined && this.#handlers.get(protocol)?.onDirect !== undefined;
     this.#routes = new Routes({
       env: options.env,
+      ownAddresses: () => options.transport.localAddresses,
       movableLinks: () => [...this.#links].filter(isMovable),
       watchedLinks: () => [...this.#links].filter(({ protocol }) => this.#handlers.get(protocol)?.watchesExits),
       answersDirectly: (...target) => this.#answersDirectly(...target),
@@ -259,6 +260,7 @@ class LinkEndpoint implements CountingEndpoint {
 
   refreshAddresses(): void {
     this.#options.transport.refresh();
+    this.#routes.checkOwnAddresses();
   }
 
   resolve(

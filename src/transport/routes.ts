@@ -13,6 +13,8 @@ const LOCATE_AFTER_MS = 500;
 
 export interface RoutesOptions {
   readonly env: Env;
+  /** The addresses on which this node listens. */
+  readonly ownAddresses: () => readonly Address[];
   /** The relayed links that their protocols would replace with direct ones. */
   readonly movableLinks: () => readonly Link[];
   /** The links whose protocols need to know when the peer has exited. */
@@ -43,6 +45,7 @@ export class Routes {
   readonly #reachedHosts = new Map<PeerId, readonly string[]>();
   /** The addresses at which `#locate` last tried each peer. */
   readonly #located = new Map<PeerId, string>();
+  #ownAddresses: readonly Address[] = [];
   #locating: Timer | undefined;
   readonly #probing = new Set<PeerId>();
   #timer: Timer | undefined;
@@ -60,8 +63,11 @@ export class Routes {
   }
 
   /** Called with each new link. */
-  onLink({ remoteId, remoteAddress, relay }: Link): void {
+  onLink({ remoteId, remoteAddress, relay, isInitiator }: Link): void {
+    this.checkOwnAddresses();
     const host = parseAddress(remoteAddress)?.host;
+    const isFromElsewhere = host === undefined || this.#reachedHosts.get(remoteId)?.includes(host) === false;
+    if (!isInitiator && isFromElsewhere) this.#forgetHosts(remoteId);
     if (relay !== undefined) this.#probeLater();
     else if (host !== undefined) setNewest(this.#lastHosts, remoteId, host);
     this.#locateSoon();
@@ -69,9 +75,19 @@ export class Routes {
 
   /** Called when a peer has proved its id at a numeric address that this node dialed. */
   onReached(peer: PeerId, address: Address): void {
+    this.checkOwnAddresses();
     const host = hostOf(address);
     const others = (this.#reachedHosts.get(peer) ?? []).filter((other) => other !== host);
     setNewest(this.#reachedHosts, peer, [host, ...others].slice(0, LIMITS.addressesMax));
+  }
+
+  /** A node that has lost an address may be on another LAN now, where private addresses belong to other hosts. */
+  checkOwnAddresses(): void {
+    const [before, now] = [this.#ownAddresses, this.#o.ownAddresses()];
+    this.#ownAddresses = now;
+    if (before.every((address) => now.includes(address))) return;
+    for (const known of [this.#lastHosts, this.#reachedHosts, this.#located]) known.clear();
+    this.#locateSoon();
   }
 
   hasReached(peer: PeerId): boolean {
@@ -134,6 +150,7 @@ export class Routes {
       if (isRelayFull) throw new RelayFull(message);
       // Callers take a refused connection or a different peer as proof that the process has exited. Private addresses repeat behind each NAT, so
       // that holds only at a host where the peer is known to have been.
+      this.checkOwnAddresses();
       if (this.#hasBeenAt(peer, hosts)) throw directFailure;
       const isElsewhere = directFailure.failure === "self" || directFailure.failure === "wrong-peer";
       throw new DialError(isElsewhere ? "unreachable" : directFailure.failure, message);
@@ -144,7 +161,7 @@ export class Routes {
     return [this.#lastHosts.get(peer) ?? "", ...(this.#reachedHosts.get(peer) ?? [])].some((host) => hosts.has(host));
   }
 
-  /** A relay was faster, so the peer may have moved. If it has not, `#locate` finds it again. */
+  /** The peer was linked by another route, so it may have moved. If it has not, `#locate` finds it again. */
   #forgetHosts(peer: PeerId): void {
     const wasKnown = [this.#lastHosts.delete(peer), this.#reachedHosts.delete(peer)].includes(true);
     if (!wasKnown) return;
