@@ -20,6 +20,7 @@ interface InterfaceSearchInit extends Pick<SearchOptions, "env" | "logger" | "da
   foundCount(): number;
   /** Whether the address is in the subnet of any interface of this host. */
   isInAnySubnet(host: string): boolean;
+  isOwnAddress(host: string): boolean;
   onInstance(instance: Instance): void;
 }
 
@@ -156,7 +157,7 @@ export class InterfaceSearch {
     const hasWorked = this.failure === undefined;
     const reason = error ?? "its own packets do not come back";
     this.#fail(
-      `multicast does not work on ${this.#init.via.address} (${reason}): allow UDP port 5353 in the firewall, and local network access on macOS`,
+      `multicast does not work on ${this.#init.via.address} (${reason}): allow UDP port 5353 in the firewall and local network access on macOS, or set \`listen\` to the address of another interface`,
     );
     // Further attempts wait for `refresh`.
     if (hasWorked) this.open();
@@ -173,7 +174,7 @@ export class InterfaceSearch {
   }
 
   #onPacket(bytes: Uint8Array, from: HostAndPort): void {
-    const { env, via, service, own, isInAnySubnet } = this.#init;
+    const { env, via, service, own, isInAnySubnet, isOwnAddress } = this.#init;
     const isNear = isInSubnet(from.host, via);
     // Linux passes the packets of other interfaces to every socket. A sender in none of our subnets may be on a point-to-point link.
     // It gets no unicast response, because it may also be beyond the link (RFC 6762, section 11).
@@ -194,7 +195,8 @@ export class InterfaceSearch {
         ({ type, name }) => type === "PTR" && isSameName(name, service.question.name),
       );
       if (isOurs) this.#askedMs = nowMs(env);
-      if (isOurs && from.host === via.address && this.#round !== undefined) this.#round.hasReturned = true;
+      // Masquerading replaces the sender with the interface's first address.
+      if (isOurs && isOwnAddress(from.host) && this.#round !== undefined) this.#round.hasReturned = true;
     }
   }
 

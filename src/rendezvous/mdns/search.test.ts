@@ -273,6 +273,19 @@ lanTest("a socket that has stopped working is replaced", async (lan) => {
   deepEqual([addressesOf(bob), ada.problem], [["10.0.0.1:7000"], undefined]);
 });
 
+lanTest("a query that returns from another address of this host, as with masquerading, counts", async (lan) => {
+  const interfaces = on("10.0.0.1", "10.0.0.7");
+  const plain = lan.faulty(interfaces, () => undefined);
+  const datagrams: Datagrams = {
+    ...plain,
+    open: (options) =>
+      plain.open({ ...options, onPacket: (bytes, from) => options.onPacket(bytes, { ...from, host: "10.0.0.1" }) }),
+  };
+  const ada = lan.start("ada", interfaces, { datagrams });
+  await lan.sleep(4_000);
+  deepEqual([ada.isSettled, ada.problem], [true, undefined]);
+});
+
 lanTest("a LAN interface that cannot send keeps the search unsettled, and a VPN does not", async (lan) => {
   let fault: Error | undefined = new Error("send EPERM");
   const [ada, bob] = [

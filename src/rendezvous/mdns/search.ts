@@ -112,6 +112,7 @@ export class MdnsSearch implements Rendezvous {
       service: this.#service,
       foundCount: () => this.#heard.size,
       isInAnySubnet: (host) => this.#interfaces.some((one) => isInSubnet(host, one)),
+      isOwnAddress: (host) => this.#interfaces.some(({ address }) => address === host),
       onInstance: (instance) => this.#onInstance(instance),
       onChange: () => this.#report(),
     });
