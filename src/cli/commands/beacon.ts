@@ -23,7 +23,7 @@ It ignores MOSAIK_DATA_DIR, which may belong to a service on the same host.`,
   usesNetwork: true,
   options: {
     ...LISTEN_OPTIONS,
-    "data-dir": { type: "string", value: "DIR", help: "where to keep its key (default: a new id on every start)" },
+    "data-dir": { type: "string", value: "DIR", help: "where to keep its key (default: a new id each start)" },
     "no-relay": { type: "boolean", help: "do not relay (also: MOSAIK_RELAY=0)" },
   },
   async run(call) {
