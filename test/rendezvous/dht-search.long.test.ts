@@ -34,11 +34,11 @@ class Searches {
   isLost: (from: string, to: string) => boolean = () => false;
   #hosts = 0;
 
-  constructor(seed: number, size: number, behaviorOf?: (index: number) => Behavior) {
+  constructor(seed: number, size: number, behaviorOf?: (index: number) => Behavior, isOneHost = false) {
     this.world = new VirtualWorld({ seed, virtualMsMax: 60 * MINUTE });
     const random = this.world.random.fork("wire");
     this.wire = new MemoryDatagrams((from, to) => (this.isLost(from, to) ? undefined : 5_000 + random.below(50_000)));
-    this.dht = new SimulatedDht(this.wire, this.world.env("dht"), size, behaviorOf);
+    this.dht = new SimulatedDht(this.wire, this.world.env("dht"), size, behaviorOf, isOneHost);
   }
 
   start(name: string, { bootstrap = this.dht.bootstrap, isRelay = false, ...given }: Started = {}): DhtSearch {
@@ -129,6 +129,17 @@ scenario("a lone node settles after its second read, and a later one finds it an
   deepEqual(ada.found, [{ id: idOf("bob"), address: "10.0.0.2:7000" }]);
   deepEqual([ada.isSettled, bob.isSettled], [false, false]);
 });
+
+for (const seed of SEEDS) {
+  test(`nodes see each other in a private DHT whose nodes share one public address (seed ${seed})`, async () => {
+    const all = new Searches(seed, 3, undefined, true);
+    await all.world.run(async () => {
+      const searches = ["ada", "bob", "cyd", "dan"].map((name) => all.start(name));
+      await all.look(40_000, ...searches);
+      for (const search of searches) deepEqual([search.found.length, search.isSettled], [3, false]);
+    });
+  });
+}
 
 scenario("two nodes that take the same slot do not both settle, and end in different slots", 4, async (all) => {
   all.dht.setAll("careless");

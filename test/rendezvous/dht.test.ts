@@ -197,7 +197,12 @@ test("a lookup that is led to ever closer nodes stops after 128 queries, and is 
   await withQueries(
     () => ({ id: ID, token: "t", nodes: compactContacts([closer(), closer()]) }),
     async ({ queries, world, sent }) => {
-      const entrance = { contacts: [closer()], ranges: new Set(["private"] as const), isPublic: false };
+      const entrance = {
+        contacts: [closer()],
+        ranges: new Set(["private"] as const),
+        routerHosts: new Set<string>(),
+        isPublic: false,
+      };
       const { isComplete } = await new Neighborhood(new Uint8Array(20)).lookUp({
         ...{ queries, clock: world.env("ada").clock, signal: new AbortController().signal, onItem: () => {} },
         entrance: { ...entrance, routerCount: 1, answerCount: 1 },
@@ -211,7 +216,14 @@ test("a read is incomplete if most of the closest nodes are silent, even if each
   const holders = Array.from({ length: 8 }, () => ({ ...ROUTER, id: ID, token: ID, item: undefined }));
   const isComplete = (isPublic: boolean, ...counts: readonly number[]): boolean => {
     const slots = counts.map((missing, slot) => ({ slot, holders, missing, quorum: 5, isComplete: true }));
-    const entrance = { contacts: [], ranges: new Set([]), isPublic, routerCount: 1, answerCount: 1 };
+    const entrance = {
+      contacts: [],
+      ranges: new Set([]),
+      routerHosts: new Set([]),
+      isPublic,
+      routerCount: 1,
+      answerCount: 1,
+    };
     return (
       problemOf(
         entrance,

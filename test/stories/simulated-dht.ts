@@ -71,10 +71,12 @@ export class SimulatedDht {
     env: Env,
     size: number,
     behaviorOf: (index: number) => Behavior = () => "honest",
+    isOneHost = false,
   ) {
     this.#env = env;
     this.nodes = Array.from({ length: size }, (_, index) => {
-      const place = { id: env.random.bytes(20), host: `198.51.100.${index + 1}`, port: PORT };
+      const [host, port] = isOneHost ? [1, PORT + index] : [index + 1, PORT];
+      const place = { id: env.random.bytes(20), host: `198.51.100.${host}`, port };
       return { ...place, behavior: index === 0 ? "honest" : behaviorOf(index), items: new Map(), known: [] };
     });
     for (const node of this.nodes) {
@@ -84,7 +86,7 @@ export class SimulatedDht {
         buckets[bucket] = (buckets[bucket] ?? 0) + 1;
         return other !== node && buckets[bucket] <= BUCKET_SIZE;
       });
-      const socket = wire.of({ env, interfaces: () => [{ address: node.host, prefixBits: 24 }] }, PORT).open({
+      const socket = wire.of({ env, interfaces: () => [{ address: node.host, prefixBits: 24 }] }, node.port).open({
         onPacket: (packet, from) => {
           const answer = this.#answer(node, bdecode(packet) as Fields, from.host);
           if (answer !== undefined) void socket.then((open) => open.send(answer, from));

@@ -1,8 +1,8 @@
 import type { Clock } from "../../env/index.ts";
-import { addressOf, type Contact, distanceOf, rangeOf } from "./contacts.ts";
+import { addressOf, type Contact, distanceOf } from "./contacts.ts";
 import type { Item } from "./messages.ts";
 import type { Queries, QueryOutcome } from "./queries.ts";
-import { type DhtEntrance, usableContacts } from "./routers.ts";
+import { countsOnce, type DhtEntrance, usableContacts } from "./routers.ts";
 
 /** An item is stored on this many nodes, the closest to its target. It is also the number of queries that a lookup has in flight. */
 const CLOSEST = 8;
@@ -167,11 +167,11 @@ class Lookup {
     const { host, port } = candidate.contact;
     const { id, token, item } = outcome;
     const isRepeated =
-      rangeOf(candidate.contact) === "public" &&
+      countsOnce(candidate.contact, this.#context.entrance) &&
       [...this.#candidates.values()].some(({ state }) => typeof state !== "string" && state.host === host);
     candidate.state = token === undefined || isRepeated ? "useless" : { host, port, id, token, item };
     candidate.distance = distanceOf(id, this.#target);
-    candidate.named = usableContacts(outcome, this.#context.entrance.ranges).map((contact) => this.#add(contact));
+    candidate.named = usableContacts(outcome, this.#context.entrance).map((contact) => this.#add(contact));
     if (item !== undefined) this.#context.onItem(item);
   }
 

@@ -21,6 +21,8 @@ export interface DhtEntrance {
   readonly contacts: readonly Contact[];
   /** The addresses that may be contacted. */
   readonly ranges: ReadonlySet<AddressRange>;
+  /** The hosts of the configured routers. */
+  readonly routerHosts: ReadonlySet<string>;
   /** The public DHT has millions of nodes, so a few answers are never a majority of it. */
   readonly isPublic: boolean;
   readonly routerCount: number;
@@ -50,6 +52,7 @@ export async function enter(
   signal.throwIfAborted();
   const ranges = new Set<AddressRange>(["public", ...configured.map(rangeOf)]);
   if (ranges.has("loopback")) ranges.add("private");
+  const routerHosts = new Set(configured.map(({ host }) => host));
   const named: Contact[] = [];
   const asked = new Set<string>();
   let answerCount = 0;
@@ -62,7 +65,7 @@ export async function enter(
     const outcome = await queries.ask(router, { method: "find_node", target: queries.id });
     if (typeof outcome === "string") return { ...router, id: undefined };
     answerCount++;
-    named.push(...usableContacts(outcome, ranges));
+    named.push(...usableContacts(outcome, { ranges, routerHosts }));
     if (named.length > 0 && !isPatient) onNamed();
     return { ...router, id: outcome.id };
   };
@@ -75,17 +78,28 @@ export async function enter(
   return {
     contacts: [...own, ...named],
     ranges,
+    routerHosts,
     isPublic: item.hasPublicRouters,
     routerCount: asked.size,
     answerCount,
   };
 }
 
-/** The contacts of a reply that may be queried. Only one port per public host counts, so a reply cannot aim many packets at one victim. */
-export function usableContacts({ contacts }: Reply, ranges: DhtEntrance["ranges"]): readonly Contact[] {
+/**
+ * Whether only one port of this host counts, so that one host cannot pose as many nodes, and a reply cannot aim many packets at one victim.
+ * A router's host is exempt: it may run a whole private DHT, and clients that each chose one of its ports would not see each other.
+ */
+export function countsOnce(contact: HostAndPort, { routerHosts }: Pick<DhtEntrance, "routerHosts">): boolean {
+  return rangeOf(contact) === "public" && !routerHosts.has(contact.host);
+}
+
+/** The contacts of a reply that may be queried. */
+export function usableContacts(
+  { contacts }: Reply,
+  entrance: Pick<DhtEntrance, "ranges" | "routerHosts">,
+): readonly Contact[] {
   return contacts.filter((contact, index) => {
-    const range = rangeOf(contact);
-    const isRepeated = range === "public" && contacts.findIndex(({ host }) => host === contact.host) < index;
-    return ranges.has(range) && !isRepeated && !isClientId(contact.id);
+    const isRepeated = countsOnce(contact, entrance) && contacts.findIndex(({ host }) => host === contact.host) < index;
+    return entrance.ranges.has(rangeOf(contact)) && !isRepeated && !isClientId(contact.id);
   });
 }
