@@ -16,6 +16,7 @@ const ENTRIES = {
   "mosaik/sim": "src/sim/index.ts",
   "mosaik/testing": "src/testing/index.ts",
   "mosaik/tickets": "src/tickets/index.ts",
+  "mosaik/tdx": "src/tdx/index.ts",
 };
 const WIDTH = 120;
 

@@ -31,6 +31,7 @@ const SHELL = 'while IFS= read -r -u 3 command; do eval "$command"; done';
 export const ENTRY_POINTS = {
   "mosaik/adapters": join(ROOT, "src/adapters/index.ts"),
   "mosaik/http": join(ROOT, "src/http/index.ts"),
+  "mosaik/tdx": join(ROOT, "src/tdx/index.ts"),
   "mosaik/tickets": join(ROOT, "src/tickets/index.ts"),
   mosaik: join(ROOT, "src/index.ts"),
 };

@@ -25,6 +25,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   inspection: 4,
   operate: 4,
   tickets: 4,
+  tdx: 4.2,
   settings: 4.5,
   network: 5,
   "index.ts": 5.1,

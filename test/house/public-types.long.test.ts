@@ -14,6 +14,7 @@ const ENTRIES: Readonly<Record<string, string>> = {
   "mosaik/sim": "src/sim/index.ts",
   "mosaik/testing": "src/testing/index.ts",
   "mosaik/tickets": "src/tickets/index.ts",
+  "mosaik/tdx": "src/tdx/index.ts",
 };
 const SNAPSHOT = join(ROOT, "test/house/public-types.txt");
 
