@@ -97,6 +97,23 @@ function findTmux(): Program {
   return { path: "tmux", version: /tmux (\S+)/.exec(stdout)?.[1] ?? "", env: process.env };
 }
 
+export function findQemu(): Program {
+  return findOrInstall("qemu-system-x86_64", "qemu-system-x86");
+}
+
+/** A TPM in software. With one, a guest without TDX still logs what it boots. */
+export function findSwtpm(): Program {
+  return findOrInstall("swtpm", "swtpm");
+}
+
+function findOrInstall(path: string, debianPackage: string): Program {
+  const probe = () => spawnSync(path, ["--version"], { encoding: "utf8" });
+  if (probe().status !== 0) install(debianPackage);
+  const { stdout, status } = probe();
+  if (status !== 0) throw new MissingPeer(`${path} was not found, and cannot be installed`);
+  return { path, version: /version (\d[\d.]*)/.exec(stdout)?.[1] ?? "", env: process.env };
+}
+
 /** Returns a Python that can import `zeroconf`. Run it only in test/namespaces. */
 export function findZeroconf(): Program {
   return findPythonWith("zeroconf");
