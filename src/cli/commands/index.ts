@@ -17,6 +17,7 @@ import { secret } from "./secret.ts";
 import { send } from "./send.ts";
 import { deleteKey, set } from "./set.ts";
 import { status } from "./status.ts";
+import { tdx } from "./tdx.ts";
 import { ticket } from "./ticket.ts";
 import { ui } from "./ui.ts";
 import { vote } from "./vote.ts";
@@ -44,5 +45,6 @@ export const COMMANDS: readonly CliCommand[] = [
   dht,
   secret,
   ticket,
+  tdx,
   completionFor(() => COMMANDS),
 ];

@@ -1,0 +1,46 @@
+import { type CliCall, defineCommand } from "../cli-command.ts";
+import { wrongUsage } from "../failure.ts";
+
+const OPTIONS = {
+  collateral: { type: "string", value: "URL|FILE", help: "inspect: verify with this PCCS, or this JSON file" },
+  date: { type: "string", value: "DATE", help: "inspect: verify as of this date (default: now)" },
+  root: { type: "string", value: "FILE", help: "inspect: trust this root instead of Intel's" },
+} as const;
+
+export type TdxCall = CliCall<typeof OPTIONS>;
+
+interface TdxAction {
+  /** Loads its code with `import()`, so that other commands start without `mosaik/tdx`. */
+  run(call: TdxCall): Promise<number>;
+  readonly options: readonly (keyof typeof OPTIONS)[];
+}
+
+const ACTIONS: Readonly<Record<string, TdxAction>> = {
+  inspect: {
+    run: async (call) => (await import("./tdx-inspect.ts")).inspectQuote(call),
+    options: ["collateral", "date", "root"],
+  },
+};
+
+export const tdx = defineCommand({
+  name: "tdx",
+  parameters: "ACTION [FILE]",
+  choices: Object.keys(ACTIONS),
+  summary: "inspects Intel TDX quotes",
+  details: `
+\`inspect FILE\` prints the measurements in a quote (raw, hex or base64; \`-\` is
+stdin). It verifies the quote only if you pass --collateral.`,
+  example: "mosaik tdx inspect quote.bin",
+  usesNetwork: false,
+  options: OPTIONS,
+  async run(call) {
+    const [name = ""] = call.arguments;
+    const action = Object.hasOwn(ACTIONS, name) ? ACTIONS[name] : undefined;
+    if (action === undefined) throw wrongUsage(`ACTION must be ${Object.keys(ACTIONS).join(" or ")}`);
+    const stray = (Object.keys(OPTIONS) as (keyof typeof OPTIONS)[]).find(
+      (option) => Boolean(call.values[option]) && !action.options.includes(option),
+    );
+    if (stray !== undefined) throw wrongUsage(`\`mosaik tdx ${name}\` has no option \`--${stray}\``);
+    return action.run(call);
+  },
+});
