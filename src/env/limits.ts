@@ -126,6 +126,11 @@ export const LIMITS = {
   ticketCertificatesMax: 5,
   /** A certificate or key file, or a key server's response. */
   ticketSourceBytesMax: 1024 * KiB,
+  /** A TDX quote with its padding. Real ones have about 5 KiB. */
+  tdxQuoteBytesMax: 32 * KiB,
+  /** TDX quotes that wait for the verifier's thread, in total and from one processor. More are undecided. */
+  tdxQueueMax: 256,
+  tdxQueuePerProcessorMax: 16,
   /** Grace period for an admitted peer whose ticket has expired, because its next ticket may be in flight and clocks differ. */
   ticketGraceMs: 30_000,
   /** A new peer is validated within this time, or asked to retry. A 0.1.0 member forms a separate group after two seconds without a reply. */

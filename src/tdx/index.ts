@@ -7,3 +7,10 @@
  * - `image/`: packing a service as a guest.
  */
 export type { MeasurementRule, Measurements } from "./measurements.ts";
+export {
+  type Collateral,
+  type CollateralSource,
+  type RootOptions,
+  type TcbStatus,
+  verifyQuote,
+} from "./quote/index.ts";

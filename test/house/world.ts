@@ -99,6 +99,10 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/tickets\/host\/proxy\.ts$/, names: names("node:http node:https node:net process fetch globalThis") },
   { path: /^src\/tickets\/host\/files\.ts$/, names: names("node:fs") },
   { path: /^src\/tickets\/host\/pod\.ts$/, names: names("process") },
+  // Quotes are verified in a worker thread, by a package that the application installs. Collateral has dates.
+  { path: /^src\/tdx\/quote\/(collateral|verify-quote)\.ts$/, names: names("Date node:timers") },
+  { path: /^src\/tdx\/quote\/qvl-package\.ts$/, names: names("node:module process") },
+  { path: /^src\/tdx\/quote\/qvl-thread\.ts$/, names: names("node:worker_threads node:timers") },
   // The `MOSAIK_*` variables, the files that they name, and the program that prints a ticket.
   { path: /^src\/settings\//, names: names("process node:fs node:child_process") },
   // A worker's pm2 settings, the signals that stop it, its siblings' ports, and its directory.

@@ -100,6 +100,11 @@ export function namesIssuer(certificate: CertificateFields, issuer: CertificateF
   return Buffer.compare(certificate.issuer, issuer.subject) === 0;
 }
 
+/** Returns the value of one extension, by its dotted id. @throws DecodeError */
+export function extensionOf({ signed }: CertificateFields, id: string): Uint8Array | undefined {
+  return readExtensions(itemsOf(readValue(signed)).find(({ tag }) => tag === CONTEXT_TAG.extensions)).get(id)?.bytes;
+}
+
 function readExtensions(wrapped: DerValue | undefined): ReadonlyMap<string, Extension> {
   const extensions = new Map<string, Extension>();
   for (const item of wrapped === undefined ? [] : itemsOf(readValue(wrapped.content))) {
@@ -139,7 +144,7 @@ function readCommonName(subject: DerValue | undefined): string | undefined {
 }
 
 /** Two-digit years range from 1950 to 2049. */
-function readTime(value: DerValue | undefined): number {
+export function readTime(value: DerValue | undefined): number {
   const isShort = value?.tag === TAG.utcTime;
   const digits = Buffer.from(contentOf(value, isShort ? TAG.utcTime : TAG.generalizedTime)).toString("latin1");
   const whole = isShort ? `${digits < "50" ? "20" : "19"}${digits}` : digits;

@@ -25,6 +25,12 @@ export interface JsonAnswer {
   readonly body: JsonObject | undefined;
 }
 
+export interface HttpAnswer extends JsonAnswer {
+  /** By their lower-case names. */
+  readonly headers: Readonly<Record<string, unknown>>;
+  readonly bytes: Uint8Array;
+}
+
 /** How a request reaches its server. Default: a dedicated, direct connection. */
 export interface Route {
   readonly agent?: Agent;
@@ -37,7 +43,7 @@ export interface Route {
  *
  * @throws TicketObjection, undecided
  */
-export async function requestJson(url: string, init: JsonRequest, route: Route = {}): Promise<JsonAnswer> {
+export async function requestJson(url: string, init: JsonRequest, route: Route = {}): Promise<HttpAnswer> {
   try {
     const response = await send(url, init, route);
     // An agent's options override those of the request. Some agents also pass off the proxy's own response as the server's.
@@ -45,7 +51,7 @@ export async function requestJson(url: string, init: JsonRequest, route: Route =
       response.destroy();
       throw unreachable(url, `status ${response.statusCode} without a verified certificate`);
     }
-    return await readAnswer(url, response.statusCode ?? 0, response);
+    return await readAnswer(url, response.statusCode ?? 0, response.headers, response);
   } catch (cause) {
     throw TicketObjection.is(cause) ? cause : unreachable(url, reasonOf(cause, init.signal), cause);
   }
@@ -68,8 +74,9 @@ export function unreachable(url: string, why: string, cause?: unknown): TicketOb
 export async function readAnswer(
   url: string,
   status: number,
+  headers: HttpAnswer["headers"],
   body: AsyncIterable<Uint8Array> | null,
-): Promise<JsonAnswer> {
+): Promise<HttpAnswer> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of body ?? []) {
@@ -79,8 +86,9 @@ export async function readAnswer(
     }
     chunks.push(chunk);
   }
+  const whole = Buffer.concat(chunks);
   // A static JWKS is served as it was saved, perhaps with a byte order mark.
-  return { status, body: parseJsonObject(savedText(Buffer.concat(chunks).toString())) };
+  return { status, headers, bytes: whole, body: parseJsonObject(savedText(whole.toString())) };
 }
 
 /** Returns the body of a successful response. @throws TicketObjection, undecided */

@@ -7,14 +7,14 @@ import { BlockList, isIP, type Socket } from "node:net";
 import { TicketObjection } from "../../discovery/index.ts";
 import { runningEnv, withAnySignal } from "../../env/index.ts";
 import { fieldAt } from "../values.ts";
-import { isVerified, type JsonAnswer, readAnswer, reasonOf, requestJson, unreachable } from "./https.ts";
+import { type HttpAnswer, isVerified, readAnswer, reasonOf, requestJson, unreachable } from "./https.ts";
 
 /** The other routes start after this long without an answer. Two such delays fit in the timeout of a fetch. */
 const HEAD_START_MS = 750;
 const DISPATCHER = Symbol.for("undici.globalDispatcher.1");
 const UNDICI_REQUESTS = "undici:client:sendHeaders";
 
-type Get = (signal: AbortSignal) => Promise<JsonAnswer>;
+type Get = (signal: AbortSignal) => Promise<HttpAnswer>;
 
 interface NamedRoute {
   /** Introduces the route's failure in a message. */
@@ -33,7 +33,7 @@ export async function getThroughProxy(
   url: string,
   signal: AbortSignal,
   report?: (state: string) => void,
-): Promise<JsonAnswer> {
+): Promise<HttpAnswer> {
   const direct: NamedRoute = { name: "without it", get: (own) => requestJson(url, { signal: own }) };
   const proxies = proxiesFor(new URL(url));
   if (proxies[0] === undefined) return direct.get(signal);
@@ -41,7 +41,7 @@ export async function getThroughProxy(
   const [routes, preferred] = [[...proxies, direct], isPlain ? direct : proxies[0]];
   const states = new Map<NamedRoute, string>();
   const summary = (): string => routes.map((route) => `${route.name}, ${states.get(route) ?? "not tried"}`).join("; ");
-  const attempt = (route: NamedRoute, own: AbortSignal): Promise<JsonAnswer> => {
+  const attempt = (route: NamedRoute, own: AbortSignal): Promise<HttpAnswer> => {
     states.set(route, "no response");
     report?.(summary());
     return route.get(own).catch((cause: Error) => {
@@ -150,7 +150,7 @@ function openTunnel(variable: string, url: URL, signal: AbortSignal): Promise<So
 }
 
 /** `fetch` cannot insist on a verified certificate if its dispatcher does not, so the connection is inspected instead. */
-async function fetchJson(url: URL, signal: AbortSignal): Promise<JsonAnswer> {
+async function fetchJson(url: URL, signal: AbortSignal): Promise<HttpAnswer> {
   const verified: boolean[] = [];
   const inspect = (message: unknown): void => {
     const { request, socket } = message as { request: { origin: unknown; method: string }; socket: unknown };
@@ -159,10 +159,14 @@ async function fetchJson(url: URL, signal: AbortSignal): Promise<JsonAnswer> {
   };
   subscribe(UNDICI_REQUESTS, inspect);
   try {
-    const { status, body } = await fetch(url, { signal, redirect: "manual", headers: { "user-agent": "mosaik" } });
+    const { status, headers, body } = await fetch(url, {
+      signal,
+      redirect: "manual",
+      headers: { "user-agent": "mosaik" },
+    });
     if (url.protocol === "https:" && (verified.length === 0 || verified.includes(false)))
       throw unreachable(url.href, "the global dispatcher did not verify its certificate");
-    return await readAnswer(url.href, status, body);
+    return await readAnswer(url.href, status, Object.fromEntries(headers), body);
   } catch (cause) {
     throw TicketObjection.is(cause) ? cause : unreachable(url.href, reasonOf(cause, signal));
   } finally {

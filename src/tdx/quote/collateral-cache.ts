@@ -1,0 +1,90 @@
+import { TicketObjection } from "../../discovery/index.ts";
+import { orAborted, type RunningEnv, tryWithin, utcText, withTimeout } from "../../env/index.ts";
+import { type DatedCollateral, type PlatformKind, readCollateral, undecided } from "./collateral.ts";
+
+const FETCH_MS_MAX = 10_000;
+/** The pause after a failure, and the shortest time between two fetches. */
+const RETRY_MS = 3_000;
+const RENEW_MS = 24 * 3_600_000;
+/** A check waits this long for a renewal, and then uses the old collateral. */
+const RENEWAL_WAIT_MS = 1_000;
+/** Collateral may be signed while it is being fetched, by a clock that is ahead of ours. */
+const EARLY_MS_MAX = 60_000;
+
+export interface CollateralSupply {
+  fetch(platform: PlatformKind, signal: AbortSignal): Promise<unknown>;
+  /** Verifies the signatures. @throws TicketObjection, undecided */
+  authenticate(collateral: DatedCollateral): Promise<void>;
+}
+
+/**
+ * The collateral for one kind of platform. Only authentic, current collateral that is at least as new replaces it, so it survives an outage
+ * and a lying source. At most one fetch is in flight. Nothing runs between calls, so there is nothing to close.
+ */
+export class CollateralCache {
+  readonly #platform: PlatformKind;
+  readonly #supply: CollateralSupply;
+  #held: DatedCollateral | undefined;
+  /** Why the last fetch failed, if it did. */
+  #failure: TicketObjection | undefined;
+  #running: Promise<void> | undefined;
+  /** On the monotonic clock. */
+  #retryMs = Number.NEGATIVE_INFINITY;
+  #renewMs = Number.NEGATIVE_INFINITY;
+
+  constructor(platform: PlatformKind, supply: CollateralSupply) {
+    this.#platform = platform;
+    this.#supply = supply;
+  }
+
+  /** Returns collateral that is valid at `atMs`. @throws TicketObjection, undecided */
+  async get(env: RunningEnv, atMs: number): Promise<DatedCollateral> {
+    const isUsable = this.#held !== undefined && flawOfTime(this.#held, atMs) === undefined;
+    if (nowMs(env) >= this.#retryMs && (!isUsable || nowMs(env) >= this.#renewMs)) {
+      this.#running ??= this.#renew(env, atMs).finally(() => {
+        this.#running = undefined;
+      });
+    }
+    const running = this.#running;
+    if (!isUsable) await running;
+    else if (running !== undefined && this.#failure === undefined)
+      await tryWithin(env, { timeoutMs: RENEWAL_WAIT_MS }, (signal) => orAborted(running, signal));
+    const flaw = this.#held === undefined ? "there is no collateral" : flawOfTime(this.#held, atMs);
+    if (this.#held !== undefined && flaw === undefined) return this.#held;
+    throw this.#failure ?? undecided(`${flaw}`);
+  }
+
+  /** Never rejects. */
+  async #renew(env: RunningEnv, atMs: number): Promise<void> {
+    const { fmspc } = this.#platform;
+    const reason = (): Error => undecided(`the collateral for FMSPC ${fmspc} did not arrive in time`);
+    try {
+      const fetched = await withTimeout(env, { timeoutMs: FETCH_MS_MAX, reason }, (signal) =>
+        orAborted(this.#supply.fetch(this.#platform, signal), signal),
+      );
+      const next = readCollateral(fetched, this.#platform);
+      const flaw = flawOfTime(next, atMs);
+      if (flaw !== undefined) throw undecided(flaw);
+      if (this.#held?.editions.some((edition, index) => (next.editions[index] ?? 0) < edition))
+        throw undecided("the collateral is older than the one that its source returned before");
+      if (next.id !== this.#held?.id) await this.#supply.authenticate(next);
+      this.#held = next;
+      this.#failure = undefined;
+      this.#renewMs = nowMs(env) + Math.min(RENEW_MS, (next.untilMs - atMs) / 2);
+    } catch (cause) {
+      // Any other error comes from the application's function, and its message may hold a secret.
+      const why = TicketObjection.is(cause) ? cause.message : `the collateral for FMSPC ${fmspc} cannot be fetched`;
+      this.#failure = undecided(why, cause);
+    }
+    this.#retryMs = nowMs(env) + RETRY_MS;
+  }
+}
+
+function flawOfTime({ fromMs, untilMs }: DatedCollateral, atMs: number): string | undefined {
+  if (atMs >= untilMs) return `the collateral expired at ${utcText(untilMs)}`;
+  return atMs < fromMs - EARLY_MS_MAX ? `the collateral is not valid before ${utcText(fromMs)}` : undefined;
+}
+
+function nowMs(env: RunningEnv): number {
+  return env.clock.monotonicUs() / 1_000;
+}

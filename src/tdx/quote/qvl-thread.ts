@@ -1,0 +1,125 @@
+import { clearTimeout, setTimeout } from "node:timers";
+import { Worker } from "node:worker_threads";
+import { LIMITS } from "../../env/index.ts";
+import { type Collateral, undecided } from "./collateral.ts";
+
+/** A job takes about 150 ms, and the first one also loads the package. */
+const JOB_MS_MAX = 30_000;
+const IDLE_MS_MAX = 30_000;
+
+/** A text, so that it needs no file of its own and no compiler or bundler changes it. */
+const PROGRAM = `
+const { parentPort, workerData } = require("node:worker_threads");
+const { QuoteVerifier } = require(workerData);
+parentPort.on("message", ({ root, quote, collateral, atMs }) => {
+  try {
+    const report = new QuoteVerifier(Buffer.from(root)).verify(Buffer.from(quote), collateral, atMs / 1000);
+    parentPort.postMessage({ status: report.status, advisories: report.advisory_ids });
+  } catch (error) {
+    parentPort.postMessage({ error: String(error?.message).slice(0, 200) });
+  }
+});`;
+
+export interface QvlJob {
+  readonly root: Uint8Array;
+  readonly quote: Uint8Array;
+  readonly collateral: Collateral & { readonly pck_certificate_chain?: string };
+  readonly atMs: number;
+}
+
+export type QvlAnswer =
+  | { readonly status: string; readonly advisories: readonly string[] }
+  | { readonly error: string };
+
+interface QueuedJob {
+  readonly job: QvlJob;
+  resolve(answer: QvlAnswer): void;
+  reject(reason: Error): void;
+}
+
+/** Runs dcap-qvl in a worker thread, one job at a time. The thread starts on demand, and keeps the process alive only while it has work. */
+export class QvlThread {
+  readonly #path: string;
+  readonly #times: { readonly jobMs: number; readonly idleMs: number };
+  /** Lanes take turns, so a busy one delays each of the others by one job at most. None is empty. */
+  readonly #lanes = new Map<string, QueuedJob[]>();
+  #worker: Worker | undefined;
+  #current: QueuedJob | undefined;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(path: string, times = { jobMs: JOB_MS_MAX, idleMs: IDLE_MS_MAX }) {
+    this.#path = path;
+    this.#times = times;
+  }
+
+  /** @throws TicketObjection, undecided: the queue is full, or the thread failed */
+  run(lane: string, job: QvlJob): Promise<QvlAnswer> {
+    return new Promise((resolve, reject) => {
+      const jobs = this.#lanes.get(lane) ?? [];
+      if (jobs.length >= LIMITS.tdxQueuePerProcessorMax || !this.#makeRoom(jobs)) throw busy();
+      jobs.push({ job, resolve, reject });
+      this.#lanes.set(lane, jobs);
+      if (this.#current === undefined) this.#next();
+    });
+  }
+
+  /** In a full queue, the longest lane gives up a place to a shorter one. */
+  #makeRoom(own: readonly QueuedJob[]): boolean {
+    const lanes = [...this.#lanes.values()];
+    if (lanes.reduce((sum, { length }) => sum + length, 0) < LIMITS.tdxQueueMax) return true;
+    const longest = lanes.reduce((one, other) => (other.length > one.length ? other : one));
+    if (longest.length <= own.length + 1) return false;
+    longest.pop()?.reject(busy());
+    return true;
+  }
+
+  #next(): void {
+    clearTimeout(this.#timer);
+    const [lane, jobs] = this.#lanes.entries().next().value ?? [];
+    this.#current = jobs?.shift();
+    if (lane === undefined || jobs === undefined || this.#current === undefined) {
+      this.#worker?.unref();
+      this.#timer = setTimeout(() => this.#stop(), this.#times.idleMs).unref();
+      return;
+    }
+    this.#lanes.delete(lane);
+    if (jobs.length > 0) this.#lanes.set(lane, jobs);
+    this.#timer = setTimeout(() => this.#fail("did not finish in time"), this.#times.jobMs);
+    try {
+      this.#worker ??= this.#start();
+      this.#worker.ref();
+      this.#worker.postMessage(this.#current.job);
+    } catch (cause) {
+      this.#fail("cannot start a worker thread", cause);
+    }
+  }
+
+  #start(): Worker {
+    // The process's own flags could preload the application's code, or make the program an ES module.
+    const worker = new Worker(PROGRAM, { eval: true, workerData: this.#path, execArgv: [] });
+    const onEnd = (cause: unknown): void => {
+      if (this.#worker === worker) this.#fail("crashed", cause);
+    };
+    worker.on("error", onEnd).on("exit", onEnd);
+    return worker.on("message", (answer: QvlAnswer) => {
+      if (this.#worker !== worker) return;
+      this.#current?.resolve(answer);
+      this.#next();
+    });
+  }
+
+  #fail(what: string, cause?: unknown): void {
+    this.#stop();
+    this.#current?.reject(undecided(`the quote verifier ${what}`, cause));
+    this.#next();
+  }
+
+  #stop(): void {
+    void this.#worker?.terminate();
+    this.#worker = undefined;
+  }
+}
+
+function busy(): Error {
+  return undecided("too many quotes are waiting to be verified");
+}

@@ -1,0 +1,115 @@
+import { TicketObjection } from "../../discovery/index.ts";
+import { badOption, kindOf, type RunningEnv, runningEnv } from "../../env/index.ts";
+import { type ParsedCertificate, readPemCertificates } from "../../tickets/certificates/index.ts";
+import type { Measurements } from "../measurements.ts";
+import { type CollateralSource, type DatedCollateral, undecided } from "./collateral.ts";
+import { CollateralCache, type CollateralSupply } from "./collateral-cache.ts";
+import { checkServiceUrl, fetchCollateral } from "./collateral-service.ts";
+import { INTEL_ROOT } from "./intel-root.ts";
+import { parseQuote } from "./layout.ts";
+import { blankQuote, reasonForCollateral, reasonForQuote } from "./qvl-answers.ts";
+import { locateQvl } from "./qvl-package.ts";
+import { type QvlAnswer, QvlThread } from "./qvl-thread.ts";
+import { RecentValues } from "./recent.ts";
+import { hashOf, QuoteScreen } from "./screen.ts";
+
+const ANSWERS_MAX = 4_096;
+/** Far more than Intel has. Only a certificate under the root can add one. */
+const PLATFORMS_MAX = 256;
+
+/** Intel's verdict on the platform, the TDX module and the quoting enclave together. A revoked level is always rejected. */
+export type TcbStatus =
+  | "UpToDate"
+  | "SWHardeningNeeded"
+  | "ConfigurationNeeded"
+  | "ConfigurationAndSWHardeningNeeded"
+  | "OutOfDate"
+  | "OutOfDateConfigurationNeeded"
+  | "TDRelaunchAdvised"
+  | "TDRelaunchAdvisedConfigurationNeeded";
+
+export interface VerifiedQuote {
+  readonly status: TcbStatus;
+  readonly advisories: readonly string[];
+  readonly measurements: Measurements;
+  readonly reportData: Uint8Array;
+  /** When the collateral or a certificate in the quote expires, whichever is first. */
+  readonly expiresMs: number;
+}
+
+/** All verifiers of a process share one thread. */
+let sharedThread: QvlThread | undefined;
+
+/** Verifies quotes against one root, with collateral from one source. There is nothing to close. */
+export class QuoteVerifier {
+  readonly #root: ParsedCertificate;
+  readonly #screen: QuoteScreen;
+  readonly #supply: CollateralSupply;
+  readonly #thread: QvlThread;
+  readonly #platforms = new RecentValues<string, CollateralCache>(PLATFORMS_MAX);
+  readonly #answers = new RecentValues<string, Promise<QvlAnswer>>(ANSWERS_MAX);
+
+  /** @throws `bad-option`, also if dcap-qvl is missing or too old */
+  constructor(options: { readonly collateral: CollateralSource; readonly root?: string | undefined }) {
+    this.#root = checkRoot(options.root ?? INTEL_ROOT);
+    this.#screen = new QuoteScreen(this.#root);
+    this.#supply = { fetch: fetcherOf(options.collateral, this.#root), authenticate: (one) => this.#authenticate(one) };
+    sharedThread ??= new QvlThread(locateQvl());
+    this.#thread = sharedThread;
+  }
+
+  /**
+   * @param atMs - the time at which certificates and collateral must be valid
+   * @param env - paces the fetches
+   * @throws TicketObjection. It is undecided if the collateral is at fault, or the verifier is overloaded
+   */
+  async verify(bytes: Uint8Array, atMs: number, env: RunningEnv = runningEnv()): Promise<VerifiedQuote> {
+    // A copy, because the caller may reuse its bytes while this waits.
+    const copy = new Uint8Array(bytes.subarray(0, parseQuote(bytes).length));
+    const quote = parseQuote(copy);
+    const { id, platform, chainPem, untilMs } = this.#screen.check(quote, atMs);
+    const collateral = await this.#platforms
+      .obtain(`${platform.fmspc} ${platform.ca}`, () => new CollateralCache(platform, this.#supply))
+      .get(env, atMs);
+    // Anyone can re-encode a genuine quote in countless ways. The key covers only what is signed, so all of them share one job.
+    const key = hashOf(collateral.id, id, quote.enclaveReport, quote.signed);
+    const answer = await this.#answers.obtain(key, () => {
+      const fields = { ...collateral.fields, pck_certificate_chain: chainPem };
+      const job = { root: this.#root.der, quote: copy, collateral: fields, atMs: Math.max(atMs, collateral.fromMs) };
+      return this.#thread.run(id, job).catch((cause: unknown) => {
+        this.#answers.delete(key);
+        throw cause;
+      });
+    });
+    if ("error" in answer) throw new TicketObjection(reasonForQuote(answer.error));
+    return {
+      status: answer.status as TcbStatus,
+      advisories: [...answer.advisories],
+      measurements: quote.measurements,
+      reportData: new Uint8Array(quote.reportData),
+      expiresMs: Math.min(collateral.untilMs, untilMs),
+    };
+  }
+
+  async #authenticate({ id, fields, fromMs }: DatedCollateral): Promise<void> {
+    const job = { root: this.#root.der, quote: blankQuote(), collateral: fields, atMs: fromMs };
+    const answer = await this.#thread.run(id, job);
+    const reason = reasonForCollateral("error" in answer ? answer.error : "dcap-qvl accepted a blank quote");
+    if (reason !== undefined) throw undecided(reason);
+  }
+}
+
+function checkRoot(pem: unknown): ParsedCertificate {
+  const [root, more] = (typeof pem === "string" && readPemCertificates(pem)) || [];
+  // A view would take the rest of Node's buffer pool along to the thread.
+  if (root?.isAuthority && more === undefined) return { ...root, der: new Uint8Array(root.der) };
+  throw badOption("root", `must be one CA certificate as PEM, got ${kindOf(pem)}`);
+}
+
+function fetcherOf(source: CollateralSource, root: ParsedCertificate): CollateralSupply["fetch"] {
+  if (typeof source === "function") return async (platform) => source({ ...platform });
+  if (typeof source !== "string")
+    throw badOption("collateral", `must be an https URL or a function, got ${kindOf(source)}`);
+  const base = checkServiceUrl(source);
+  return (platform, signal) => fetchCollateral(base, root, platform, signal);
+}
