@@ -18,6 +18,7 @@ import {
   FrameDecoder,
   messagePack,
 } from "../../src/wire/index.ts";
+import { bootTargets } from "./boot-targets.ts";
 import { collectionTargets } from "./collection-targets.ts";
 import { dhtTargets } from "./dht-targets.ts";
 import { discoveryTargets } from "./discovery-targets.ts";
@@ -138,6 +139,7 @@ export const TARGETS: readonly FuzzTarget[] = [
   ...ticketTargets,
   ...mdnsTargets,
   ...dhtTargets,
+  ...bootTargets,
 ];
 
 /** Makes a random value of plain data. @param more - makes additional kinds of values */

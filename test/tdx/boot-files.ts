@@ -39,17 +39,17 @@ export function tinyFirmware(code: Uint8Array = driverHeader(RTMR_DRIVER)): Buff
   return file;
 }
 
-/** A bzImage with its PE header at 0x40, sections at 0x400 and 0x600, and 16 bytes of signature at 0x800. */
+/** A bzImage with its PE header at 0x40, sections at 0x400 and 0x600, and 16 bytes of signature at 0x1000. */
 export function tinyKernel(): Buffer {
-  const file = Buffer.alloc(0x810);
+  const file = Buffer.alloc(0x1010);
   file.write("MZ");
   file.set(words(0x40, 0x4550, 0x2_8664), 0x3c);
   file.set(words(160, 0x20b), 0x54);
   file.set(words(0x400), 0x94);
   file.set(words(6), 0xc4);
-  file.set(words(0x800, 16), 0xe8);
+  file.set(words(0x1000, 16), 0xe8);
   file.set(words(0x200, 0x400), 0x108);
-  file.set(words(0x200, 0x600), 0x130);
+  file.set(words(0x800, 0x600), 0x130);
   file.write("HdrS\x0f\x02", 0x202, "latin1");
   file[0x211] = 1;
   file.set(words(0x7fff_ffff, 0, 0x7f_0000, 2_047), 0x22c);
@@ -64,3 +64,9 @@ function words(...values: readonly number[]): Buffer {
   for (const [index, value] of values.entries()) bytes.writeUInt32LE(value, 4 * index);
   return bytes;
 }
+
+/** Made by liblzma from 1,577 bytes that contain the RTMR driver's header, with lc/lp/pb of 3/0/2 and 1/2/0. */
+export const LZMA_STREAMS: readonly Buffer[] = [
+  "XQAAgAApBgAAAAAAAAAYDoPO6M7xP8pGPD30355UIg7suJ0+vAg8i6AhAiQt/CRmyF3uGotnfa5JGd97sG+s6TRXG4xYG07x3gO7/enRZjHyH6Rzr38tiVr05jAajLJXo1KOpVqJMVi2yRyv6cGdvjM49MCI/F4fcmjCiEBsMU+7tq4R6c6LRdI5raYuYyxlPzzR5k/yu5QG1VhlqTHTPU0fwCUcCkRMOPZoatASYQB03nQS4TOt10jSW4Hm8sjLveLjaWHyLcCfguEl4/NkB5QJ3PHhfymc2/9wKRj5u2Cwd7AmYPdEEqkp85mk5hGX0eIL7q8M9WDtjajGQHKrgfvYVavBFrP8hLHHl0zCwVD7nkj5LfcT1GjD3XICjrysZC042KXk/umuyg==",
+  "EwAAgAApBgAAAAAAAAAYDvgWcscAFFuEH4TdeIcrNx0MmtJk1R6deoq9yOoHcaeq9N5AbFzXblj2/zd3RpOgRqjYgwhDUq2OAZeU9b9RFnXf81Zy/ZxtgK9ERpLzR7ui4fVdeTaTLiCW8sUrsfKRE+I30SXEOXCiM6BjCUw7E9VxxJ2VbsB8nxwQmu6Wqgrh3XIJRpGw8MEo5ifFlFPgvUL5fKWVKu9gudgcz/PA1e7UFG3MykKxSS6HyTCe9BFrs3x1FC7n97sFL0GucBgSNgHnG9H4JkbeN3b+w3G3dW8qTkXuah0Ep/O7dGpEudYqusXooc196329GBvt90c8wK/zegW69C2Fp8Gs9hwOVW7DkVsNZiLCgD5ew7TlPyBGeA4z8WxBWkeVHcoxSVsJTFzxLzRwMpHVhoWr5nwe/vRMyMc=",
+].map((text) => Buffer.from(text, "base64"));
