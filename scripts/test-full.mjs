@@ -20,12 +20,16 @@ if (isListing) {
 } else {
   exitOnSignals();
   const results = [];
-  for (const part of parts) results.push(await runPart(part));
+  const leftOut = parts.filter(({ needs }) => needs !== undefined && !process.env[needs]);
+  for (const part of parts) if (!leftOut.includes(part)) results.push(await runPart(part));
   console.log();
+  for (const { name, needs } of leftOut) console.log(`${name}: left out, because ${needs} is not set`);
   for (const { name, code, seconds } of results)
     console.log(`${name}: ${code === 0 ? "passed" : `FAILED with ${code}`} in ${seconds} s`);
   const failed = results.filter(({ code }) => code !== 0);
-  console.log(`${results.length - failed.length} passed, ${failed.length} failed`);
+  console.log(
+    `${results.length - failed.length} passed, ${failed.length} failed${leftOut.length > 0 ? `, ${leftOut.length} left out` : ""}`,
+  );
   process.exitCode = failed.length === 0 ? 0 : Math.min(...failed.map(({ code }) => code));
 }
 

@@ -1,7 +1,8 @@
 // The parts of `npm run test:full`, and how `--only` and `--shard` choose among them.
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
+import { readdirSync, readFileSync } from "node:fs";
+import { join, relative } from "node:path";
 import { ROOT } from "./ensure-dependencies.mjs";
+import { filesOfTier } from "./test-files.mjs";
 
 const RELEASES = readdirSync(join(ROOT, "test", "released")).filter((name) => /^\d+\.\d+\.\d+$/.test(name));
 
@@ -9,10 +10,28 @@ const RELEASES = readdirSync(join(ROOT, "test", "released")).filter((name) => /^
 const part = (name, minutes, script, args, env = {}) => ({ name, minutes, script, args, env });
 const seeds = (name, minutes, ...args) => part(`seeds-${name}`, minutes, "sim", args);
 
+/** The part that runs a `*.full.test.ts` file. */
+function partOf(path) {
+  if (!/^(src|test)\/tdx\//.test(path)) return "models";
+  if (/\/boot[^/]*$/.test(path)) return "tdx-boot";
+  return /\/samples\.ts"|MOSAIK_TDX_SAMPLES/.test(readFileSync(join(ROOT, path), "utf8")) ? "tdx-samples" : "tdx";
+}
+
+const FULL_TESTS = filesOfTier("full").map((path) => relative(ROOT, path).replaceAll("\\", "/"));
+const fullTests = (name, minutes) =>
+  part(
+    name,
+    minutes,
+    "test",
+    FULL_TESTS.filter((path) => partOf(path) === name),
+  );
+
 export const PARTS = [
   part("quick", 12, "test", ["--isolate"], { MOSAIK_TEST_SEEDS: "3" }),
   part("long", 15, "test", ["--long"], { MOSAIK_TEST_SEEDS: "5" }),
-  part("models", 2, "test", ["--full"]),
+  fullTests("models", 2),
+  fullTests("tdx", 1),
+  { ...fullTests("tdx-samples", 1), needs: "MOSAIK_TDX_SAMPLES" },
   part("mutations", 14, "sim", ["--mutations"]),
   seeds("1", 13, "--seed=101", "--seeds=100"),
   seeds("2", 13, "--seed=201", "--seeds=100"),

@@ -28,6 +28,7 @@ import type { FuzzRandom } from "./fuzz-random.ts";
 import { groupTargets } from "./group-targets.ts";
 import { inspectionTargets } from "./inspection-targets.ts";
 import { mdnsTargets } from "./mdns-targets.ts";
+import { quoteTargets } from "./quote-targets.ts";
 import { relayTargets } from "./relay-targets.ts";
 import { serviceTargets } from "./service-targets.ts";
 import { storageTargets } from "./storage-targets.ts";
@@ -137,6 +138,7 @@ export const TARGETS: readonly FuzzTarget[] = [
   ...serviceTargets,
   ...collectionTargets,
   ...ticketTargets,
+  ...quoteTargets,
   ...mdnsTargets,
   ...dhtTargets,
   ...bootTargets,

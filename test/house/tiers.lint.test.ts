@@ -77,7 +77,11 @@ test("`.ci/run` or `npm run test:full` runs every tier", () => {
     ok(ci.includes(`step npm ${command}\n`), command);
   ok(JSON.parse(read("package.json")).scripts.lint.includes("scripts/test.mjs --lint"));
   const commands = parts.map(({ script, args }) => [script, ...args].join(" "));
-  for (const command of ["test --full", "sim --mutations"]) ok(commands.includes(command), command);
+  ok(commands.includes("sim --mutations"));
+  deepEqual(
+    parts.flatMap(({ args }) => args.filter((one) => one.endsWith(".full.test.ts"))).sort(),
+    filesOfTier("full").map((path: string) => posix.relative(ROOT, path)),
+  );
 });
 
 test("`.ci/run` or `npm run test:full` runs every trial of the package", () => {

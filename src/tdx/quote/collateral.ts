@@ -60,6 +60,7 @@ export function undecided(reason: string, cause?: unknown): TicketObjection {
 export function readCollateral(value: unknown, platform: PlatformKind): DatedCollateral {
   const fields = Object.fromEntries(FIELDS.map((name) => [name, readField(value, name)])) as Collateral;
   const [tcb, enclave] = [readDocument(fields, "tcb_info"), readDocument(fields, "qe_identity")];
+  const parts = [tcb, enclave, readList(fields, "root_ca_crl"), readList(fields, "pck_crl")];
   const chains = CHAINS.map((name) => readPemCertificates(fields[name]) ?? malformed(name));
   if (tcb.id !== "TDX" || enclave.id !== "TD_QE") throw undecided("the collateral is not for TDX");
   if (tcb.fmspc !== platform.fmspc)
@@ -67,7 +68,6 @@ export function readCollateral(value: unknown, platform: PlatformKind): DatedCol
   const issuer = chains[0]?.[0];
   if (issuer === undefined || kindOfAuthority(issuer) !== platform.ca)
     throw undecided(`the collateral's revocation list is not from the ${platform.ca} CA`);
-  const parts = [tcb, enclave, readList(fields, "root_ca_crl"), readList(fields, "pck_crl")];
   const certificates = chains.flat();
   return {
     id: hashOf(JSON.stringify(fields)),

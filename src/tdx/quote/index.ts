@@ -3,7 +3,7 @@
  *
  * `@phala/dcap-qvl` gives the verdict, in a worker thread. It is slow, so `screen.ts` first rejects whatever no genuine processor has signed.
  */
-export { type Collateral, type CollateralSource, readCollateral } from "./collateral.ts";
+export type { Collateral, CollateralSource } from "./collateral.ts";
 export { type ParsedQuote, parseQuote } from "./layout.ts";
 export { QuoteVerifier, type TcbStatus, type VerifiedQuote } from "./verifier.ts";
 export { type RootOptions, verifyQuote } from "./verify-quote.ts";

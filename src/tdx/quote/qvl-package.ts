@@ -1,5 +1,5 @@
 import { createRequire } from "node:module";
-import { badOption } from "../../env/index.ts";
+import { wrongCall } from "../../env/index.ts";
 
 const NAME = "@phala/dcap-qvl";
 /** Older versions do not check revocations. */
@@ -14,11 +14,14 @@ const FIX = `run \`npm install ${NAME}@latest\``;
  */
 export function locateQvl(importers: readonly (string | undefined)[] = [import.meta.url, process.argv[1]]): string {
   const found = importers.map(installedFor).find((one) => one !== undefined);
-  if (found === undefined) throw badOption("collateral", `cannot be used without the package ${NAME}; ${FIX}`);
+  if (found === undefined) throw wrongCall(NAME, `verifying TDX quotes needs the package ${NAME}; ${FIX}`);
   const numbers = found.version.split(".").map((part) => Number.parseInt(part, 10));
   const difference = OLDEST.map((oldest, index) => (numbers[index] ?? 0) - oldest).find((one) => one !== 0) ?? 0;
   if (difference >= 0) return found.path;
-  throw badOption("collateral", `needs ${NAME} ${OLDEST.join(".")} or newer, found ${found.version}; ${FIX}`);
+  throw wrongCall(
+    NAME,
+    `verifying TDX quotes needs ${NAME} ${OLDEST.join(".")} or newer, found ${found.version}; ${FIX}`,
+  );
 }
 
 function installedFor(importer: string | undefined): { readonly path: string; readonly version: string } | undefined {
