@@ -12,6 +12,8 @@ import { CLOSE, type LinkClose } from "../wire/index.ts";
 import type { Candidate } from "./candidate.ts";
 import type { TicketVerdict } from "./ticket-review.ts";
 
+const WARN_EVERY_MS = 60_000;
+
 /** The effect that asks for a verdict on tickets. The driver answers it through `onVerdict`. */
 interface Validate {
   readonly type: "validate";
@@ -54,6 +56,7 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
   #timer: Timer | undefined;
   #isSettling = false;
   #isOver = false;
+  #nextWarningMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: MatchingDriverOptions<Effect>) {
     this.#o = options;
@@ -107,6 +110,7 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
     judgeTickets(validators, candidate, { clock: env.clock, logger })
       .then((standing) => {
         if (this.#isOver) return;
+        if (standing.type === "undecided") this.#warnUndecided(standing.reason);
         if (standing.type !== "admitted")
           logger.debug(
             { peer: UniqueId.short(id), reason: standing.reason },
@@ -116,6 +120,14 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
         this.settle();
       })
       .catch(context.onBug);
+  }
+
+  /** Otherwise an outage of a key or collateral server would look like a lack of peers. */
+  #warnUndecided(reason: string): void {
+    if (this.nowMs < this.#nextWarningMs) return;
+    this.#nextWarningMs = this.nowMs + WARN_EVERY_MS;
+    const { end, ...name } = this.#o.whose;
+    this.#o.context.logger.warn({ ...name, reason }, `a ${end} cannot validate tickets, so new peers have to wait`);
   }
 
   /** Tickets expire by the wall clock, but the core's timers use the monotonic clock. */
