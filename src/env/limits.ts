@@ -133,6 +133,8 @@ export const LIMITS = {
   tdxQueuePerProcessorMax: 16,
   /** Grace period for an admitted peer whose ticket has expired, because its next ticket may be in flight and clocks differ. */
   ticketGraceMs: 30_000,
+  /** The wait for a TDX quote. It is shorter than the node's 30 s for a ticket, so that the more specific error is reported. */
+  tdxQuoteMsMax: 25_000,
   /** A new peer is validated within this time, or asked to retry. A 0.1.0 member forms a separate group after two seconds without a reply. */
   judgeMsMax: 500,
   /** The same for a peer with the `admission` feature, which forms no group while it waits. A link needs four verdicts, and each late one costs a dial. */

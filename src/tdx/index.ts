@@ -14,3 +14,4 @@ export {
   type TcbStatus,
   verifyQuote,
 } from "./quote/index.ts";
+export { ownMeasurements, type QuoteOptions, tdxTicket, tdxValidator } from "./ticket/index.ts";

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { TicketObjection } from "../../src/discovery/index.ts";
 import { hashBytes } from "../../src/identity/index.ts";
+import { decodeTdxTicket, encodeTdxTicket } from "../../src/tdx/ticket/format.ts";
 import { readPemCertificates } from "../../src/tickets/certificates/certificate.ts";
 import { endOfChain, flawOfLeaf } from "../../src/tickets/certificates/chain.ts";
 import { decodeProof, encodeProof, readCertificate, readFields } from "../../src/tickets/certificates/index.ts";
@@ -46,6 +47,15 @@ export const ticketTargets: readonly FuzzTarget[] = [
         ...{ untilMs: chance.number(), signature: chance.bytes(64) },
       }),
     decode: decodeProof,
+  },
+  {
+    name: "tdx-ticket",
+    make: (chance) => {
+      const issuedMs = NOW_MS + chance.below(2 ** 32);
+      const untilMs = issuedMs + 1 + chance.below(2 ** 32);
+      return encodeTdxTicket({ issuedMs, untilMs, quote: chance.bytes(chance.size(8_000)) });
+    },
+    decode: decodeTdxTicket,
   },
   { name: "certificate-fields", make: (chance) => chance.pick(DERS), decode: readFields },
   {

@@ -103,6 +103,9 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/tdx\/quote\/(collateral|verify-quote)\.ts$/, names: names("Date node:timers") },
   { path: /^src\/tdx\/quote\/qvl-package\.ts$/, names: names("node:module process") },
   { path: /^src\/tdx\/quote\/qvl-thread\.ts$/, names: names("node:worker_threads node:timers") },
+  // A guest gets its quotes through configfs, and tickets expire at dates.
+  { path: /^src\/tdx\/ticket\/guest-files\.ts$/, names: names("node:fs/promises") },
+  { path: /^src\/tdx\/ticket\/(ticket|validator)\.ts$/, names: names("Date") },
   // The `MOSAIK_*` variables, the files that they name, and the program that prints a ticket.
   { path: /^src\/settings\//, names: names("process node:fs node:child_process") },
   // A worker's pm2 settings, the signals that stop it, its siblings' ports, and its directory.
