@@ -39,7 +39,8 @@ export async function visitNetwork(
 
 /** A node does not send its reason to an unauthenticated peer, so the advice points to its log. */
 export function adviceIfRefused(hasTickets: boolean): string {
-  if (!hasTickets) return `The network has \`require\`, but this command has no ticket: ${HOW_TO_SHOW}`;
+  const tdx = "This command cannot present a TDX ticket, so require those on groups, streams and services instead";
+  if (!hasTickets) return `The network has \`require\`, but this command has no ticket: ${HOW_TO_SHOW}. ${tdx}`;
   return "See the node's log for the reason. Test this command's ticket with `mosaik ticket check`, and set MOSAIK_TAGS to add tags";
 }
 

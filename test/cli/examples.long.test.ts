@@ -11,6 +11,7 @@ import { COMMANDS } from "../../src/cli/commands/index.ts";
 import { defineService, defineStream, Network } from "../../src/index.ts";
 import { program } from "../program.ts";
 import { loopbackDht } from "../rendezvous/loopback-dht.ts";
+import { TestPlatform } from "../tdx/platform.ts";
 import { buildPage } from "./mosaik.ts";
 
 const SECRET = "a secret of this test only";
@@ -22,6 +23,7 @@ chmodSync(join(folder, "mosaik"), 0o755);
 
 // The data directory of another node. As root, `mosaik restore` wants it to be there.
 mkdirSync(join(folder, "new-data"));
+writeFileSync(join(folder, "quote.bin"), new TestPlatform().quote());
 
 buildPage();
 
@@ -69,6 +71,7 @@ const PRINTED: Readonly<Record<string, RegExp>> = {
   dht: /^SLOT +PEER +AGE +ANSWERS +ADDRESSES\n\d +[0-9a-f]{10} +\d+ \w+ +yes +127\.0\.0\.1:\d+\n$/,
   secret: /^$/,
   ticket: /^issuer\.key signs tokens/,
+  tdx: /^mrTd +[0-9a-f]{96}$/m,
   completion: /^$/,
 };
 
