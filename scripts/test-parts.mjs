@@ -48,6 +48,7 @@ export const PARTS = [
   part("keyv", 2, "test-package", ["Keyv"]),
   part("fuzz", 3, "fuzz", []),
   part("torture", 4, "torture", ["--minutes", "3"]),
+  fullTests("tdx-boot", 3),
   part("namespaces", 5, "test-namespaces", []),
   ...RELEASES.map((version) => part(`upgrade-${version}`, 4, "upgrade", [version])),
 ];

@@ -157,6 +157,8 @@ export const LIMITS = {
   mdnsAddressesMax: 256,
   /** IPv4 addresses of this host on which `mdns` opens a socket. */
   mdnsInterfacesMax: 32,
+  /** The unpacked files of a TDX image. The guest's boot needs room for two copies of them in its lowest 2 GiB. */
+  tdxImageBytesMax: 768 * MiB,
   /** Peers whose latest entry is cached as verified, for the other nodes in the same process. */
   provenEntriesMax: 4_096,
   /** Concurrent dials to peers that should learn of this node. */

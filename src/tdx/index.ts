@@ -6,6 +6,7 @@
  * - `measure/`: calculating the registers from a firmware, a kernel and an initrd.
  * - `image/`: packing a service as a guest.
  */
+export { buildImage, type ImageOptions } from "./image/index.ts";
 export type { MeasurementRule, Measurements } from "./measurements.ts";
 export {
   type Collateral,

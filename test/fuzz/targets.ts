@@ -26,6 +26,7 @@ import { exportTargets } from "./export-targets.ts";
 import { fileTargets } from "./file-targets.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";
 import { groupTargets } from "./group-targets.ts";
+import { imageTargets } from "./image-targets.ts";
 import { inspectionTargets } from "./inspection-targets.ts";
 import { mdnsTargets } from "./mdns-targets.ts";
 import { quoteTargets } from "./quote-targets.ts";
@@ -139,6 +140,7 @@ export const TARGETS: readonly FuzzTarget[] = [
   ...collectionTargets,
   ...ticketTargets,
   ...quoteTargets,
+  ...imageTargets,
   ...mdnsTargets,
   ...dhtTargets,
   ...bootTargets,

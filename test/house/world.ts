@@ -106,6 +106,9 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // A guest gets its quotes through configfs, and tickets expire at dates.
   { path: /^src\/tdx\/ticket\/guest-files\.ts$/, names: names("node:fs/promises") },
   { path: /^src\/tdx\/ticket\/(ticket|validator)\.ts$/, names: names("Date") },
+  // Building an image reads and writes local files, and runs `xz` for kernel modules.
+  { path: /^src\/tdx\/image\//, names: names("node:fs node:path process") },
+  { path: /^src\/tdx\/image\/kernel-modules\.ts$/, names: names("node:child_process") },
   // The `MOSAIK_*` variables, the files that they name, and the program that prints a ticket.
   { path: /^src\/settings\//, names: names("process node:fs node:child_process") },
   // A worker's pm2 settings, the signals that stop it, its siblings' ports, and its directory.

@@ -16,6 +16,7 @@ interface TdxAction {
 }
 
 const ACTIONS: Readonly<Record<string, TdxAction>> = {
+  build: { run: async (call) => (await import("./tdx-build.ts")).buildFromFile(call), options: [] },
   inspect: {
     run: async (call) => (await import("./tdx-inspect.ts")).inspectQuote(call),
     options: ["collateral", "date", "root"],
@@ -26,8 +27,12 @@ export const tdx = defineCommand({
   name: "tdx",
   parameters: "ACTION [FILE]",
   choices: Object.keys(ACTIONS),
-  summary: "inspects Intel TDX quotes",
+  summary: "builds Intel TDX images and inspects quotes",
   details: `
+\`build FILE\` packs a Node.js service as a guest, and prints its measurements.
+FILE is a JSON object with the options of \`buildImage\`: app, entry, kernel,
+modules, firmware, busybox, out and others. Paths are relative to FILE.
+
 \`inspect FILE\` prints the measurements in a quote (raw, hex or base64; \`-\` is
 stdin). It verifies the quote only if you pass --collateral.`,
   example: "mosaik tdx inspect quote.bin",

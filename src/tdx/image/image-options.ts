@@ -1,0 +1,126 @@
+import { posix } from "node:path";
+import { badOption, checkFields, kindOf, type Options } from "../../env/index.ts";
+
+export type ImageOptions = {
+  /** The folder of the service, with its `node_modules`. It becomes `/app`, the working directory in the guest. */
+  readonly app: string;
+  /** The file that Node.js runs, relative to `app`. */
+  readonly entry: string;
+  /** A Linux kernel for x86-64, version 6.9 or newer. */
+  readonly kernel: string;
+  /** That kernel's folder in `lib/modules`. The image gets only the modules for quotes, the network and `hostEnv`. */
+  readonly modules: string;
+  /** An `OVMF.fd` that supports TDX. */
+  readonly firmware: string;
+  /** A statically linked BusyBox. */
+  readonly busybox: string;
+  /** The folder to write to. If it is inside `app`, it is left out of the image. */
+  readonly out: string;
+} & Options<{
+  /** The Node.js executable, which is packed with its shared libraries. Default: the running one. */
+  node: string;
+  /** Arguments for the service. */
+  args: readonly string[];
+  /** Environment variables that are part of the image, and therefore measured. */
+  env: Readonly<Record<string, string>>;
+  /**
+   * Upper-case names of variables that `launch.sh` passes from the host. Their values are not measured, so treat them as untrusted input. Names
+   * that would let the host run code or change admission are rejected, such as `NODE_*`, `LD_*`, `OPENSSL_*`, `PATH` and `MOSAIK_REQUIRE`.
+   */
+  hostEnv: readonly string[];
+  /** Additional files or folders. Each key is an absolute path in the guest, and its value is a local path. */
+  files: Readonly<Record<string, string>>;
+  /** The guest's memory. RTMR1 can depend on it. Default: 4,096. */
+  memoryMiB: number;
+  /** Default: 2. */
+  cpus: number;
+}>;
+
+export type ImageSettings = { readonly [Name in keyof ImageOptions]-?: Exclude<ImageOptions[Name], undefined> };
+
+const PATHS = ["app", "entry", "kernel", "modules", "firmware", "busybox", "out", "node"] as const;
+const FIELDS = [...PATHS, "args", "env", "hostEnv", "files", "memoryMiB", "cpus"];
+
+/** Variables with which the host could load code, redirect files, weaken TLS or replace the rules for admission. */
+const UNSAFE_FROM_HOST = [
+  /^(NODE|NPM|V8|UV|ICU|OPENSSL|SSL|LD|GLIBC|GCONV|MALLOC|LC|RES|RESOLV|GIT)_/,
+  /^(BASH|PYTHON|PERL)/,
+  /^(PATH|HOME|PWD|TMPDIR|TMP|TEMP|SSLKEYLOGFILE|LANG|LANGUAGE|LOCPATH|NLSPATH|TZDIR|HOSTALIASES|LOCALDOMAIN)$/,
+  /^(ENV|IFS|CDPATH|SHELL|SHELLOPTS|PS\d)$/,
+  /^MOSAIK_(.*REQUIRE.*|.*_FILE|.*_PROGRAM|DATA_DIR)$/,
+];
+
+/** The kernel and `init` own these paths. If `init` cannot start, some kernels run `/bin/sh` or another `init` on the host's console. */
+const RESERVED_PATH = /^\/((dev|proc|sys|init|mosaik|TRAILER!!!|bin\/sh|(s?bin|etc)\/init)(\/|$)|$)/;
+
+/** Validates the options, and fills in the defaults. Reads no file. */
+export function imageSettings(options: ImageOptions): ImageSettings {
+  checkFields(options, "image", FIELDS);
+  const { node = process.execPath, args = [], env = {}, hostEnv = [], files = {} } = options;
+  const { memoryMiB = 4_096, cpus = 2 } = options;
+  const settings = { ...options, node, args, env, hostEnv, files, memoryMiB, cpus };
+  for (const option of PATHS) checkPath(option, settings[option]);
+  checkTexts("args", args);
+  checkTexts("hostEnv", hostEnv);
+  for (const [name, value] of entriesOf("env", env)) {
+    if (!/^[A-Za-z_]\w*$/.test(name))
+      throw badOption("env", `must have names of letters, digits and underscores, got ${JSON.stringify(name)}`);
+    checkText(`env.${name}`, value);
+  }
+  for (const name of hostEnv) checkHostName(name, env);
+  for (const [path, source] of entriesOf("files", files)) {
+    checkGuestPath(path);
+    checkPath(`files.${path}`, source);
+  }
+  checkInteger("memoryMiB", memoryMiB, 512, 2 ** 24);
+  checkInteger("cpus", cpus, 1, 255);
+  return { ...settings, hostEnv: [...new Set(hostEnv)].sort() };
+}
+
+function checkHostName(name: string, env: object): void {
+  // The message omits the name, because `NAME=secret` is the likely mistake.
+  if (!/^[A-Z][A-Z0-9_]*$/.test(name))
+    throw badOption("hostEnv", "must list only names of upper-case letters, digits and underscores, without values");
+  if (UNSAFE_FROM_HOST.some((pattern) => pattern.test(name)))
+    throw badOption(
+      "hostEnv",
+      `must not include ${name}, which would let the host control the guest: set it in \`env\``,
+    );
+  if (Object.hasOwn(env, name))
+    throw badOption("hostEnv", `includes ${name}, which \`env\` also sets: remove it from one of them`);
+}
+
+function checkGuestPath(path: string): void {
+  checkText("files", path);
+  if (!path.startsWith("/") || posix.resolve(path) !== path)
+    throw badOption("files", `must have normalized absolute paths as keys, got ${JSON.stringify(path)}`);
+  if (RESERVED_PATH.test(path))
+    throw badOption("files", `must not include ${path}, which is reserved: use another path`);
+}
+
+function entriesOf(option: string, value: unknown): readonly (readonly [string, unknown])[] {
+  if (Object.prototype.toString.call(value) !== "[object Object]")
+    throw badOption(option, `must be a plain object, got ${kindOf(value)}`);
+  return Object.entries(value as object);
+}
+
+function checkTexts(option: string, values: unknown): void {
+  if (!Array.isArray(values)) throw badOption(option, `must be an array of strings, got ${kindOf(values)}`);
+  for (const [index, value] of values.entries()) checkText(`${option}[${index}]`, value);
+}
+
+function checkPath(option: string, value: unknown): void {
+  if (typeof value !== "string" || value === "") throw badOption(option, `must be a path, got ${kindOf(value)}`);
+  checkText(option, value);
+}
+
+function checkText(option: string, value: unknown): void {
+  if (typeof value !== "string") throw badOption(option, `must be a string, got ${kindOf(value)}`);
+  if (value.includes("\0") || !value.isWellFormed())
+    throw badOption(option, "must be well-formed Unicode without NUL characters");
+}
+
+function checkInteger(option: string, value: number, min: number, max: number): void {
+  if (!Number.isInteger(value) || value < min || value > max)
+    throw badOption(option, `must be an integer from ${min} to ${max}, got ${kindOf(value)}`);
+}
