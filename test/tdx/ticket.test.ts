@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { describe, it, type TestContext } from "node:test";
+import { issueTickets } from "../../src/discovery/options/index.ts";
 import { LIMITS, realEnv } from "../../src/env/index.ts";
 import { type PeerId, type Ticket, UniqueId } from "../../src/index.ts";
 import { ownMeasurements, tdxTicket, tdxValidator } from "../../src/tdx/index.ts";
@@ -63,6 +64,7 @@ describe("tdxTicket and ownMeasurements", () => {
   it("report that this is no guest", async (t) => {
     useKernel(t, { flags: "fpu" });
     await rejects(tdxTicket()(PEER.id), isBadOption(/not running in an Intel TDX guest/));
+    await rejects(issueTickets([tdxTicket()], PEER.id), isBadOption(/only to nodes inside one \(bad-option\)$/));
     equal(await ownMeasurements(), undefined);
   });
 

@@ -166,7 +166,8 @@ export async function issueTicket(source: TicketSource, self: PeerId): Promise<T
     made = await source(self);
   } catch (cause) {
     // The error may contain the secret that signs the ticket, so the message quotes only those of this package.
-    const reason = TicketObjection.is(cause) || MosaikError.is(cause, "bad-option") ? `: ${cause.message}` : "";
+    const isOurs = TicketObjection.is(cause) || MosaikError.is(cause, "bad-option");
+    const reason = isOurs ? `: ${cause.message.replace(/ \(bad-option\)$/, "")}` : "";
     throw mosaikError("bad-option", `option \`${option}\` has a function that threw${reason}`, {
       details: { option },
       cause,
