@@ -1,10 +1,9 @@
 import { readFileSync } from "node:fs";
 import { TicketObjection } from "../../src/discovery/index.ts";
-import { readCollateral } from "../../src/tdx/quote/collateral.ts";
+import { readList } from "../../src/tdx/quote/collateral.ts";
 import { parseQuote } from "../../src/tdx/quote/layout.ts";
 import { QuoteScreen } from "../../src/tdx/quote/screen.ts";
 import { type ParsedCertificate, readPemCertificates } from "../../src/tickets/certificates/index.ts";
-import { FMSPC } from "../tdx/platform.ts";
 import type { FuzzTarget } from "./target.ts";
 
 /** Made by `TestPlatform` for January 2030. It is a file, so that one seed gives the same inputs. */
@@ -23,7 +22,7 @@ export const quoteTargets: readonly FuzzTarget[] = [
     make: () => Buffer.from(PLATFORM.collateral.pck_crl, "hex"),
     decode: (bytes) =>
       unlessObjected(() =>
-        readCollateral({ ...PLATFORM.collateral, pck_crl: bytes }, { fmspc: FMSPC, ca: "platform" }),
+        readList({ ...PLATFORM.collateral, pck_crl: Buffer.from(bytes).toString("hex") }, "pck_crl"),
       ),
   },
 ];

@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { buildSync } from "esbuild";
 import { VERSION } from "../../src/env/index.ts";
 import { pack } from "../package/pack.ts";
 import { ROOT } from "../root.ts";
@@ -70,6 +71,17 @@ await simulate(async (sim) => {
   const end = await jwtValidator({ keys: key }).validate(ticket, network.discovery.self);
   console.log(Math.round((Number(end) - network.clock.nowMs()) / 10_000));
 }, { seeds: 1 });
+`;
+
+/** Prints the status of a generated quote, or why there is none. It compiles as either kind of module. */
+const TDX = `
+import { readFileSync } from "node:fs";
+import { verifyQuote } from "mosaik/tdx";
+const { root, quotes, collateral } = JSON.parse(readFileSync(process.argv[2] ?? "", "utf8"));
+verifyQuote(Buffer.from(quotes[0], "base64"), { root, collateral, at: new Date("2030-01-01") }).then(
+  ({ status }) => console.log(status),
+  ({ message }: Error) => console.log(message),
+);
 `;
 
 /** Two entry points, each required and imported. An error of one is an error of the other, and so is a machine. */
@@ -170,6 +182,7 @@ function compile(): void {
   writeFileSync(join(project, "adapters.mts"), ADAPTERS);
   writeFileSync(join(project, "http.mts"), HTTP);
   writeFileSync(join(project, "tickets.mts"), TICKETS);
+  for (const name of ["tdx.mts", "tdx.cts"]) writeFileSync(join(project, name), TDX);
   writeFileSync(join(project, "library.mts"), LIBRARY);
   writeFileSync(join(project, "throwing.mts"), THROWING);
   writeFileSync(join(project, "requiring.cts"), REQUIRING);
@@ -399,6 +412,31 @@ describe("the package", () => {
 
   test("tickets are there, and need no other package", () => {
     equal(run(project, process.execPath, ["tickets.mjs"]).stdout, "9\n");
+  });
+
+  test("only `mosaik/tdx` loads code for TDX", () => {
+    ok(sourcesLoadedBy("tdx.js", /\/src\/tdx\//).length > 0);
+    for (const file of ["index.js", "shared-node.js", "cli.js", "tickets.js", "testing.js", "sim.js"])
+      deepEqual(sourcesLoadedBy(file, /\/src\/tdx\//), [], file);
+  });
+
+  test("`mosaik/tdx` says what to install, and then verifies as ESM, as CommonJS and in a bundle", () => {
+    const platform = join(ROOT, "test", "vectors", "tdx-platform.json");
+    // An idle worker ends after 30 seconds, and must not keep the process alive until then.
+    const outputOf = (file: string): string => {
+      const args = ["--no-experimental-require-module", file, platform];
+      const { stdout, stderr, signal } = spawnSync(process.execPath, args, {
+        cwd: project,
+        encoding: "utf8",
+        timeout: 25_000,
+      });
+      return `${stdout}${stderr}${signal ?? ""}`;
+    };
+    match(outputOf("tdx.mjs"), /needs the package @phala\/dcap-qvl; run `npm install @phala\/dcap-qvl@latest`/);
+    symlinkSync(join(ROOT, "node_modules", "@phala"), join(project, "node_modules", "@phala"), "junction");
+    const files = { entryPoints: [join(project, "tdx.mjs")], outfile: join(project, "bundle.cjs") };
+    buildSync({ ...files, bundle: true, minify: true, platform: "node" });
+    for (const file of ["tdx.mjs", "tdx.cjs", "bundle.cjs"]) equal(outputOf(file), "UpToDate\n", file);
   });
 
   test("the simulator is there", () => {

@@ -106,7 +106,7 @@ function readDocument(
 }
 
 /** Reads the dates of a revocation list (RFC 5280, section 5.1). */
-function readList(fields: Collateral, name: "root_ca_crl" | "pck_crl"): CollateralPeriod {
+export function readList(fields: Collateral, name: "root_ca_crl" | "pck_crl"): CollateralPeriod {
   try {
     const parts = itemsOf(itemsOf(readValue(Buffer.from(fields[name], "hex")))[0]);
     const [, , thisUpdate, nextUpdate] = parts.slice(parts[0]?.tag === TAG.integer ? 1 : 0);
