@@ -7,7 +7,7 @@ import { type Collateral, undecided } from "./collateral.ts";
 const JOB_MS_MAX = 30_000;
 const IDLE_MS_MAX = 30_000;
 
-/** A text, so that it needs no file of its own and no compiler or bundler changes it. */
+/** A text, so that it needs no separate file and no compiler or bundler changes it. */
 const PROGRAM = `
 const { parentPort, workerData } = require("node:worker_threads");
 const { QuoteVerifier } = require(workerData);

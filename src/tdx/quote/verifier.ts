@@ -49,7 +49,7 @@ export class QuoteVerifier {
   readonly #platforms = new RecentValues<string, CollateralCache>(PLATFORMS_MAX);
   readonly #answers = new RecentValues<string, Promise<QvlAnswer>>(ANSWERS_MAX);
 
-  /** @throws `bad-option`, also if dcap-qvl is missing or too old */
+  /** @throws `bad-option`: an option is wrong, or dcap-qvl is missing or too old */
   constructor(options: { readonly collateral: CollateralSource; readonly root?: string | undefined }) {
     this.#root = checkRoot(options.root ?? INTEL_ROOT);
     this.#screen = new QuoteScreen(this.#root);
