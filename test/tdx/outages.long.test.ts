@@ -2,7 +2,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { defineService, type Network, type TicketValidator } from "../../src/index.ts";
 import { knows, ticking } from "../access/kit.ts";
-import { Counter, counted, type Nodes } from "../groups/nodes.ts";
+import { Counter, type Nodes } from "../groups/nodes.ts";
 import { type Guests, guestScenario, newPlatform } from "./guests.ts";
 
 const Ping = defineService<null, string>("ping");
@@ -33,7 +33,7 @@ async function connect(nodes: Nodes, guests: Guests, ticket: TicketValidator) {
     "network",
     nodes.until(() => isOver || !knows(gate, guest)),
   );
-  return { flow, lost, client, group, isKnown: () => knows(gate, guest) };
+  return { flow, lost };
 }
 
 guestScenario(
@@ -54,23 +54,24 @@ guestScenario(
   },
 );
 
-guestScenario("verdicts end with the collateral, and resume with a new one", async (nodes, guests) => {
-  let current = guests.platform.issueCollateral({ untilMs: guests.platform.nowMs + 20_000 });
-  const { flow, lost, client, group, isKnown } = await connect(
-    nodes,
-    guests,
-    guests.validator({ collateral: async () => current }),
-  );
-  await nodes.sleep(15_000);
-  deepEqual(lost, []);
-  await nodes.sleep(10_000);
-  deepEqual(lost, ["service"]);
-  await nodes.sleep(30_000);
-  ok(!isKnown());
-  current = guests.platform.issueCollateral();
-  await nodes.within(25_000, Promise.all([client.when.online(), nodes.until(isKnown), group.execute({ add: 1 })]));
-  await flow.lost();
-});
+guestScenario(
+  "when the collateral expires, admitted guests stay, new ones wait, and the log says so",
+  async (nodes, guests) => {
+    let current = guests.platform.issueCollateral({ untilMs: guests.platform.nowMs + 20_000 });
+    const { flow, lost } = await connect(nodes, guests, guests.validator({ collateral: async () => current }));
+    await nodes.sleep(25_000);
+    const gate = nodes.network("gate");
+    const late = await guests.start("late", {}, { bootstrap: gate.status().addresses });
+    await nodes.sleep(1.5 * LIFE_MS);
+    deepEqual([await flow.lost(), lost, knows(gate, late)], [0, [], false]);
+    equal(nodes.log.filter(({ fields }) => /revocations go unnoticed/.test(`${fields["reason"]}`)).length, 1);
+    current = guests.platform.issueCollateral();
+    await nodes.within(
+      25_000,
+      nodes.until(() => knows(gate, late)),
+    );
+  },
+);
 
 guestScenario("a flood of forged tickets reaches no verifier, and the leader stays", async (nodes, guests) => {
   const require = { ticket: guests.validator() };
@@ -89,18 +90,4 @@ guestScenario("a flood of forged tickets reaches no verifier, and the leader sta
   equal(guests.jobs, jobs);
   for (const network of members) equal(network.status().peers, 1);
   ok(nodes.log.some(({ message }) => /does not lead to the trusted root/.test(message)));
-});
-
-guestScenario("a group keeps its voters and its data while the collateral is expired", async (nodes, guests) => {
-  let current = guests.platform.issueCollateral({ untilMs: guests.platform.nowMs + 10_000 });
-  const require = { ticket: guests.validator({ collateral: async () => current }) };
-  const groups = await nodes.join(["ada", "bob"], { expect: 2, require }, { tickets: guests.tickets() });
-  await groups[0]?.execute({ add: 7 });
-  await nodes.sleep(35_000);
-  await nodes.within(1_000, Promise.all(groups.map((group) => group.execute({ add: 1 }))));
-  await nodes.within(20_000, Promise.all(groups.map((group) => group.when.offline())));
-  await nodes.sleep(60_000);
-  current = guests.platform.issueCollateral();
-  await nodes.within(25_000, Promise.all(groups.map((group) => group.when.online())));
-  for (const group of groups) deepEqual([await counted(group, "strong"), group.voters], [9, 2]);
 });

@@ -168,7 +168,7 @@ describe("tdxValidator", () => {
     equal(tdxValidator(RULE).describe?.(ticket), "a TDX guest with rtMr2 b2b2b2b2b2b2b2b2");
   });
 
-  it("ends its verdict with the ticket, `maxAgeMs` or the collateral", async (t) => {
+  it("ends its verdict with the ticket, `maxAgeMs` or the verification", async (t) => {
     const ticket = ticketOf();
     const { issuedMs } = ticket;
     const verdict = { expiresMs: issuedMs + 2 * HOUR_MS };

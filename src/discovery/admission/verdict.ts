@@ -45,6 +45,9 @@ export const UNDECIDED_AGAIN_MS = 1_000;
 /** A rejected ticket may not have been valid yet, so it is checked again after this time. */
 export const REFUSED_AGAIN_MS = 30_000;
 const TEXT_BYTES_MAX = 240;
+const WARN_EVERY_MS = 3_600_000;
+/** When each validator's warning was last logged, by the wall clock. */
+const warnedMs = new WeakMap<TicketValidator, number>();
 
 /** The credentials of a peer that presents only its tickets. */
 export function bareCredentials(id: PeerId, tickets: readonly Ticket[]): Credentials {
@@ -133,6 +136,7 @@ function ask(
     return refused("a validator rejected its ticket");
   };
   const onEnd = (end: unknown): Standing => {
+    logWarning(validator, context);
     const untilMs = expiryOf(end);
     if (untilMs === undefined) return refused("a validator returned something other than a date");
     const answer = unlessExpired({ type: "admitted", untilMs, by: [], tickets: [ticket] }, context.clock);
@@ -144,6 +148,20 @@ function ask(
     return isThenable(answer) ? Promise.resolve(answer).then(onEnd).catch(onThrow) : onEnd(answer);
   } catch (cause) {
     return onThrow(cause);
+  }
+}
+
+function logWarning(validator: TicketValidator, { clock, logger }: JudgeContext): void {
+  // Validators for earlier versions may have any other field of this name.
+  if (typeof validator.warning !== "function") return;
+  if (Math.abs(clock.wallMs() - (warnedMs.get(validator) ?? Number.NEGATIVE_INFINITY)) < WARN_EVERY_MS) return;
+  try {
+    const warning: unknown = validator.warning();
+    if (typeof warning !== "string") return;
+    warnedMs.set(validator, clock.wallMs());
+    logger.warn({ reason: shortLine(warning) }, "a ticket validator needs attention");
+  } catch {
+    // The ticket is still valid.
   }
 }
 

@@ -31,6 +31,8 @@ export interface TicketValidator {
   prepare?(): Promise<void>;
   /** Briefly describes the holder of an accepted ticket, for `mosaik status`. */
   describe?(ticket: Ticket): string;
+  /** A problem that does not keep it from accepting tickets yet, such as keys that cannot be renewed. The node logs it at most once an hour. */
+  warning?(): string | undefined;
 }
 
 const OBJECTION = Symbol.for("mosaik.ticket-objection");

@@ -37,10 +37,24 @@ export class CollateralCache {
     this.#supply = supply;
   }
 
-  /** Returns collateral that is valid at `atMs`. @throws TicketObjection, undecided */
-  async get(env: RunningEnv, atMs: number): Promise<DatedCollateral> {
-    const isUsable = this.#held !== undefined && flawOfTime(this.#held, atMs) === undefined;
-    if (nowMs(env) >= this.#retryMs && (!isUsable || nowMs(env) >= this.#renewMs)) {
+  /** Set while the collateral that is in use cannot be renewed. */
+  get warning(): string | undefined {
+    if (this.#held === undefined || this.#failure === undefined) return undefined;
+    return `new TDX guests have to wait from ${utcText(this.#held.untilMs)}, and revocations go unnoticed: ${this.#failure.message}`;
+  }
+
+  /**
+   * Returns collateral that is valid at `atMs`.
+   *
+   * @param takesExpired - return the last collateral if no valid one can be fetched
+   * @throws TicketObjection, undecided
+   */
+  async get(env: RunningEnv, atMs: number, takesExpired = false): Promise<DatedCollateral> {
+    const flawOf = (held: DatedCollateral): string | undefined =>
+      flawOfTime(held, takesExpired ? Math.min(atMs, held.untilMs - 1) : atMs);
+    const isValid = this.#held !== undefined && flawOfTime(this.#held, atMs) === undefined;
+    const isUsable = this.#held !== undefined && flawOf(this.#held) === undefined;
+    if (nowMs(env) >= this.#retryMs && (!isValid || nowMs(env) >= this.#renewMs)) {
       this.#running ??= this.#renew(env, atMs).finally(() => {
         this.#running = undefined;
       });
@@ -49,7 +63,7 @@ export class CollateralCache {
     if (!isUsable) await running;
     else if (running !== undefined && this.#failure === undefined)
       await tryWithin(env, { timeoutMs: RENEWAL_WAIT_MS }, (signal) => orAborted(running, signal));
-    const flaw = this.#held === undefined ? "there is no collateral" : flawOfTime(this.#held, atMs);
+    const flaw = this.#held === undefined ? "there is no collateral" : flawOf(this.#held);
     if (this.#held !== undefined && flaw === undefined) return this.#held;
     throw this.#failure ?? undecided(`${flaw}`);
   }

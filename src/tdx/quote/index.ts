@@ -5,5 +5,6 @@
  */
 export type { Collateral, CollateralSource } from "./collateral.ts";
 export { type ParsedQuote, parseQuote } from "./layout.ts";
+export { RecentValues } from "./recent.ts";
 export { QuoteVerifier, type TcbStatus, type VerifiedQuote } from "./verifier.ts";
 export { type RootOptions, verifyQuote } from "./verify-quote.ts";

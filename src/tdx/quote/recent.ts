@@ -16,6 +16,15 @@ export class RecentValues<Key, Value> {
     return value;
   }
 
+  /** Unlike `obtain`, this does not count as a use. */
+  peek(key: Key): Value | undefined {
+    return this.#values.get(key);
+  }
+
+  values(): Iterable<Value> {
+    return this.#values.values();
+  }
+
   delete(key: Key): void {
     this.#values.delete(key);
   }

@@ -13,6 +13,8 @@ import { type QvlAnswer, QvlThread } from "./qvl-thread.ts";
 import { RecentValues } from "./recent.ts";
 import { hashOf, QuoteScreen } from "./screen.ts";
 
+/** Ordinary tickets are renewed sooner, so their verdicts do not all end together when the collateral expires. */
+const VERDICT_MS_MIN = 24 * 3_600_000;
 const ANSWERS_MAX = 4_096;
 /** Far more than Intel has. Only a certificate under the root can add one. */
 const PLATFORMS_MAX = 256;
@@ -33,7 +35,7 @@ export interface VerifiedQuote {
   readonly advisories: readonly string[];
   readonly measurements: Measurements;
   readonly reportData: Uint8Array;
-  /** When the collateral or a certificate in the quote expires, whichever is first. */
+  /** When the quote must be verified again: when the collateral expires, but not within a day, or when one of its certificates does. */
   readonly expiresMs: number;
 }
 
@@ -58,24 +60,36 @@ export class QuoteVerifier {
     this.#thread = sharedThread;
   }
 
+  /** Set while some collateral cannot be renewed. */
+  get warning(): string | undefined {
+    return Array.from(this.#platforms.values(), ({ warning }) => warning).find(Boolean);
+  }
+
   /**
    * @param atMs - the time at which certificates and collateral must be valid
    * @param env - paces the fetches
+   * @param takesExpired - use the last collateral if no valid one can be fetched
    * @throws TicketObjection. It is undecided if the collateral is at fault, or the verifier is overloaded
    */
-  async verify(bytes: Uint8Array, atMs: number, env: RunningEnv = runningEnv()): Promise<VerifiedQuote> {
+  async verify(
+    bytes: Uint8Array,
+    atMs: number,
+    env: RunningEnv = runningEnv(),
+    takesExpired = false,
+  ): Promise<VerifiedQuote> {
     // A copy, because the caller may reuse its bytes while this waits.
     const copy = new Uint8Array(bytes.subarray(0, parseQuote(bytes).length));
     const quote = parseQuote(copy);
     const { id, platform, chainPem, untilMs } = this.#screen.check(quote, atMs);
     const collateral = await this.#platforms
       .obtain(`${platform.fmspc} ${platform.ca}`, () => new CollateralCache(platform, this.#supply))
-      .get(env, atMs);
+      .get(env, atMs, takesExpired);
     // Anyone can re-encode a genuine quote in countless ways. The key covers only what is signed, so all of them share one job.
     const key = hashOf(collateral.id, id, quote.enclaveReport, quote.signed);
     const answer = await this.#answers.obtain(key, () => {
       const fields = { ...collateral.fields, pck_certificate_chain: chainPem };
-      const job = { root: this.#root.der, quote: copy, collateral: fields, atMs: Math.max(atMs, collateral.fromMs) };
+      const validMs = Math.max(collateral.fromMs, Math.min(atMs, collateral.untilMs - 1_000));
+      const job = { root: this.#root.der, quote: copy, collateral: fields, atMs: validMs };
       return this.#thread.run(id, job).catch((cause: unknown) => {
         this.#answers.delete(key);
         throw cause;
@@ -87,7 +101,7 @@ export class QuoteVerifier {
       advisories: [...answer.advisories],
       measurements: quote.measurements,
       reportData: new Uint8Array(quote.reportData),
-      expiresMs: Math.min(collateral.untilMs, untilMs),
+      expiresMs: Math.min(Math.max(collateral.untilMs, atMs + VERDICT_MS_MIN), untilMs),
     };
   }
 

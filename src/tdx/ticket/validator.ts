@@ -20,6 +20,7 @@ import {
   type CollateralSource,
   parseQuote,
   QuoteVerifier,
+  RecentValues,
   type RootOptions,
   type TcbStatus,
   type VerifiedQuote,
@@ -40,6 +41,16 @@ const STATUSES: readonly TcbStatus[] = [
 /** Streams and services disconnect a peer if a validator takes `QUESTION_MS_MAX`, but keep it while the validator is undecided. */
 const VERIFY_MS_MAX = QUESTION_MS_MAX / 2;
 
+/** A peer counts as admitted for this long after its verdict has ended, which is when it is validated again. */
+const ADMITTED_AFTER_END_MS = 60_000;
+const ADMITTED_PEERS_MAX = 16_384;
+
+/** What a validator keeps between calls. */
+interface TdxMemory {
+  readonly verifier: QuoteVerifier;
+  readonly admitted: RecentValues<PeerId, { untilMs: number }>;
+}
+
 interface TdxPolicy {
   readonly accept: readonly AllowedRegisters[];
   readonly statuses: readonly TcbStatus[];
@@ -49,7 +60,7 @@ interface TdxPolicy {
 
 /**
  * Accepts a ticket from `tdxTicket` if its quote passes `verifyQuote`, is bound to the peer that presents it, and matches one rule in `accept`.
- * The verdict expires with the ticket, or with the collateral if that is earlier. Without valid collateral, the validator is undecided.
+ * Without valid collateral, the validator is undecided about new peers. Those that it has admitted are checked against the last collateral, and stay.
  * Share one validator between rules, because it caches collateral and results. Needs the package `@phala/dcap-qvl`.
  *
  * @throws `bad-option`
@@ -77,15 +88,18 @@ export function tdxValidator(
     notBeforeMs: checkNotBefore(rule.notBefore),
   };
   const verifier = new QuoteVerifier({ collateral: rule.collateral, root: rule.root });
+  const memory: TdxMemory = { verifier, admitted: new RecentValues(ADMITTED_PEERS_MAX) };
   return {
     class: TDX_CLASS,
-    validate: (ticket, peer) => validate(ticket.data, peer.id, policy, verifier),
+    validate: (ticket, peer) => validate(ticket.data, peer.id, policy, memory),
+    warning: () => verifier.warning,
     describe: ({ data }) => `a TDX guest with rtMr2 ${parseQuote(decode(data).quote).measurements.rtMr2.slice(0, 16)}`,
   };
 }
 
 /** The cheap checks come first, so that only a ticket that could be accepted is verified. */
-async function validate(data: Uint8Array, peer: PeerId, policy: TdxPolicy, verifier: QuoteVerifier): Promise<Date> {
+async function validate(data: Uint8Array, peer: PeerId, policy: TdxPolicy, memory: TdxMemory): Promise<Date> {
+  const { verifier, admitted } = memory;
   const env = runningEnv();
   const nowMs = env.clock.wallMs();
   const content = decode(data);
@@ -94,14 +108,18 @@ async function validate(data: Uint8Array, peer: PeerId, policy: TdxPolicy, verif
     throw new TicketObjection("its TDX ticket is for another peer, or its times were changed");
   const endMs = checkTimes(content, policy, nowMs);
   checkMeasurements(measurements, policy);
+  const isAdmitted = nowMs < (admitted.peek(peer)?.untilMs ?? 0) + ADMITTED_AFTER_END_MS;
   // A verification that times out continues, and the next call gets its result.
   const reason = (): Error =>
     new TicketObjection("a TDX quote is still waiting for its collateral or for the verifier", { isUndecided: true });
   const verified = await withTimeout(env, { timeoutMs: VERIFY_MS_MAX, reason }, (signal) =>
-    orAborted(verifier.verify(content.quote, nowMs, env), signal),
+    orAborted(verifier.verify(content.quote, nowMs, env, isAdmitted), signal),
   );
   checkStatus(verified, policy);
-  return new Date(Math.min(endMs, verified.expiresMs));
+  const untilMs = Math.min(endMs, verified.expiresMs);
+  const known = admitted.obtain(peer, () => ({ untilMs }));
+  known.untilMs = Math.max(known.untilMs, untilMs);
+  return new Date(untilMs);
 }
 
 function decode(data: Uint8Array): TdxTicketContent {
