@@ -1,12 +1,12 @@
 // Boots real images in QEMU's software emulation, inside network namespaces without a route to the outside.
-import { deepEqual, equal, match, ok } from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { build } from "esbuild";
 import { buildImage } from "../../src/tdx/index.ts";
-import { endOf, linesOf } from "../children.ts";
+import { endOf, linesOf, spawnProgram } from "../children.ts";
 import { type Host, Namespaces } from "../namespaces/namespaces.ts";
 import { ROOT } from "../root.ts";
 import { findNamespaces, findQemu } from "../tools/programs.ts";
@@ -75,4 +75,46 @@ test("the image boots, its service joins a group on the host, and the guest powe
     nameServers: "nameserver 10.0.2.3",
     addresses: ["127.0.0.1", "192.0.2.7"],
   });
+});
+
+test("examples/tdx builds and boots, and its producer sends nothing to a guest without TDX", {
+  timeout: 600_000,
+}, async (t) => {
+  const { folder, host } = await setUp(t);
+  const { kernel, modules, firmware, busybox } = debianFiles();
+  const built = await endOf(spawnProgram("examples/tdx/build.ts", [kernel, modules, firmware, busybox, folder]));
+  equal(built.exitCode, 0);
+
+  const address = `${host.address}:7000`;
+  const args = ["produce", join(folder, "measurements.json"), "https://127.0.0.1:8081"];
+  const producer = host.spawnProgram("examples/tdx/main.ts", args, { MOSAIK_SECRET: SECRET, MOSAIK_LISTEN: address });
+  const env = {
+    ...process.env,
+    MOSAIK_SECRET: SECRET,
+    MOSAIK_BOOTSTRAP: address,
+    MOSAIK_ADVERTISE: `${host.address}:7001`,
+  };
+  const guest = host.spawn(join(folder, "launch.sh"), ["--no-tdx", "--forward", `${host.address}:7001:7000`], { env });
+  const ended = endOf(guest);
+  const reports: string[] = [];
+  for await (const line of linesOf(producer)) {
+    if (guest.exitCode !== null || (line.startsWith("peers: 1") && reports.push(line) === 2)) break;
+  }
+  guest.kill();
+  match((await ended).stdout, /this consumer has no ticket/);
+  equal(reports[1], "peers: 1, admitted consumers: 0, records sent: 0");
+});
+
+test("a guest whose host gives it too little memory to unpack stops, and offers no shell", async (t) => {
+  const { folder, host } = await setUp(t);
+  const [app, out] = [join(folder, "app"), join(folder, "image")];
+  mkdirSync(app);
+  // The firmware must still be able to load the image, so its size must not depend on the version of Node.js.
+  writeFileSync(join(app, "main.js"), Buffer.alloc(100 * 2 ** 20));
+  const files = debianFiles();
+  await buildImage({ ...files, node: files.busybox, app, entry: "main.js", out, cpus: 1 });
+  const guest = host.spawn(join(out, "launch.sh"), ["--no-tdx", "--", "-m", "400M"], { timeout: 120_000 });
+  const { stdout } = await endOf(guest);
+  match(stdout, /unpacking failed.*Kernel panic/s);
+  doesNotMatch(stdout, /mosaik:|RSP:/);
 });
