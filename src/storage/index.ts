@@ -10,6 +10,7 @@
  */
 export { CustomCalls } from "./custom-calls.ts";
 export { customStorageFactory } from "./custom-storage.ts";
+export { isIdentityFile } from "./file/identity-file.ts";
 export {
   type DataDirectory,
   type DiskFigures,

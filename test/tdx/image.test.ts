@@ -5,6 +5,7 @@ import { chmodSync, readdirSync, rmSync, truncateSync, utimesSync } from "node:f
 import { createServer } from "node:net";
 import { describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
+import { encodeSecret } from "../../src/storage/file/identity-file.ts";
 import { hostEnvLines } from "../../src/tdx/image/guest-scripts.ts";
 import { InputFiles } from "../../src/tdx/image/input-files.ts";
 import type { ImageOptions } from "../../src/tdx/index.ts";
@@ -127,6 +128,7 @@ describe("buildImage", () => {
     const folder = new ImageFolder(t, INPUTS, {
       dynamic: tinyElf({ interpreter: "/lib/ld.so" }),
       bare: tinyElf(),
+      "tools/init": "",
       huge: "",
     });
     truncateSync(folder.path("huge"), 2 ** 30);
@@ -152,6 +154,10 @@ describe("buildImage", () => {
       [{ busybox: folder.path("bare") }, /lacks the commands sh, base64/],
       [{ node: folder.path("kernel") }, /`node` must be a Linux executable/],
       [{ files: { "/bin/sh": "x" } }, /is reserved/],
+      [{ files: { "/sbin": folder.path("tools") } }, /\/sbin\/init, which is reserved/],
+      [{ env: { MOSAIK_SECRET: "x" } }, /list it in `hostEnv`/],
+      [{ args: ["x".repeat(140_000)] }, /must be at most 122880 bytes/],
+      [{ out: folder.root }, /which the build would overwrite/],
       [{ files: { "/a/../init": "x" } }, /normalized absolute paths/],
       [{ files: { "/app/main.js/x": folder.path("bare") } }, /collides with the image's own \/app\/main.js/],
       [{ files: { "/huge": folder.path("huge") } }, /too large for an image/],
@@ -168,6 +174,7 @@ describe("buildImage", () => {
     const cases: readonly (readonly [Files, RegExp])[] = [
       [{ "app/config/.env.production": "" }, /\.env\.production, but the host can read the image/],
       [{ "app/node_modules/a": "-> ../../a", "a/package.json": "", "a/.env": "" }, /\.env, but the host can read/],
+      [{ "app/data/identity": encodeSecret(new Uint8Array(32)) }, /a node's private key/],
       [{ "app/link": "-> ../kernel" }, /outside the image/],
       [{ "app/node_modules/a": "-> ../../node_modules/.pnpm/a", "node_modules/.pnpm/a/": "" }, /pnpm deploy/],
       [{ "app/a.node": tinyElf({ needed: ["libmissing.so"] }) }, /needs the missing library libmissing.so/],

@@ -99,6 +99,14 @@ test("a firmware that does not measure the kernel is rejected", () => {
     rejected("firmware", firmware, /does not measure the kernel/);
 });
 
+test("a firmware that enforces Secure Boot is rejected", () => {
+  const variable = Buffer.concat([
+    Buffer.from("61dfe48bca93d211aa0d00e098032b8c", "hex"),
+    Buffer.from("PK\0", "utf16le"),
+  ]);
+  rejected("firmware", Buffer.from(tinyFirmware()).fill(variable, 0, variable.length), /enforces Secure Boot/);
+});
+
 test("the measuring driver is found in a compressed volume", () => {
   for (const stream of LZMA_STREAMS) {
     const hash = createHash("sha256").update(decompressLzma(stream, 1_577)).digest("hex");

@@ -22,10 +22,12 @@ export async function buildFromFile({ arguments: [, file], output }: TdxCall): P
 function readImageOptions(file: string): ImageOptions {
   let options: unknown;
   try {
-    options = JSON.parse(readFileSync(file, "utf8"));
+    options = JSON.parse(readFileSync(file, "utf8").replace(/^\uFEFF/, ""));
   } catch (error) {
     // A syntax error quotes the file, which may be the wrong one and hold a secret.
     if (!(error instanceof SyntaxError)) throw wrongUsage(`cannot read FILE: ${(error as Error).message}`);
+    const place = /at position \d+/.exec(error.message)?.[0];
+    throw wrongUsage(`FILE is not valid JSON${place === undefined ? "" : ` ${place}`}`);
   }
   if (!isRecord(options)) throw wrongUsage("FILE must hold a JSON object with the options of `buildImage`");
   const resolvePaths = (record: Record<string, unknown>, names: readonly string[]): void => {

@@ -33,6 +33,11 @@ export async function loadOrCreateSecret(files: FileSystem, env: Env, directory:
   }
 }
 
+/** True if these are the contents of such a file. */
+export function isIdentityFile(bytes: Buffer): boolean {
+  return bytes.length === FILE_BYTES && MAGIC.equals(bytes.subarray(0, MAGIC.length));
+}
+
 /** True if the directory has the identity of another node. */
 export async function isOtherIdentity(files: FileSystem, directory: string, secret: Uint8Array): Promise<boolean> {
   try {

@@ -34,6 +34,8 @@ export async function buildImage(image: ImageOptions): Promise<{ readonly accept
   // If `out` is inside `app`, the first build must see the same parent folders as later ones.
   writing(() => mkdirSync(settings.out, { recursive: true }));
   const out = inputs.realPath("out", settings.out);
+  if (inputs.realPath("kernel", settings.kernel) === `${out}/kernel`)
+    throw badOption("out", "must not be the folder of `kernel`, which the build would overwrite: use a subfolder");
   const initrd = guestTree(settings, inputs, modules, out).toArchive();
   inputs.checkUnchanged();
   const accept = measureBoot({ firmware, kernel, initrd, commandLine: COMMAND_LINE, memoryMiB: settings.memoryMiB });

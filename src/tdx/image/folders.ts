@@ -1,7 +1,9 @@
 import { existsSync, lstatSync } from "node:fs";
 import { posix } from "node:path";
 import { badOption } from "../../env/index.ts";
+import { isIdentityFile } from "../../storage/index.ts";
 import type { GuestTree } from "./guest-tree.ts";
+import { checkNotReserved } from "./image-options.ts";
 import { type InputFiles, reading } from "./input-files.ts";
 
 /** No service reads these. They hold credentials, or times and local paths that would make each build different. */
@@ -47,6 +49,7 @@ export class FolderCopier {
 
   /** @returns false for a socket, a pipe or a device, which is left out */
   #visit(option: string, source: string, path: string): boolean {
+    checkNotReserved(path);
     const stats = reading(option, () => lstatSync(source));
     if (stats.isSymbolicLink()) {
       this.#links.push({ option, source, path });
@@ -57,7 +60,13 @@ export class FolderCopier {
     if (stats.isDirectory()) this.#visitFolder(option, source, path);
     else {
       const kind = stats.mode & 0o100 ? "executable" : "file";
-      this.#tree.add(option, path, { kind, bytes: this.#inputs.read(option, source), source });
+      const bytes = this.#inputs.read(option, source);
+      if (isIdentityFile(bytes))
+        throw badOption(
+          option,
+          `includes ${source}, a node's private key, but the host can read the image: remove that \`dataDir\``,
+        );
+      this.#tree.add(option, path, { kind, bytes, source });
     }
     return true;
   }

@@ -41,6 +41,9 @@ export type ImageSettings = { readonly [Name in keyof ImageOptions]-?: Exclude<I
 const PATHS = ["app", "entry", "kernel", "modules", "firmware", "busybox", "out", "node"] as const;
 const FIELDS = [...PATHS, "args", "env", "hostEnv", "files", "memoryMiB", "cpus"];
 
+/** Linux starts no program that has an argument or a variable of 128 KiB. */
+const TEXT_BYTES_MAX = 120 * 1_024;
+
 /** Variables with which the host could load code, redirect files, weaken TLS or replace the rules for admission. */
 const UNSAFE_FROM_HOST = [
   /^(NODE|NPM|V8|UV|ICU|OPENSSL|SSL|LD|GLIBC|GCONV|MALLOC|LC|RES|RESOLV|GIT)_/,
@@ -65,6 +68,11 @@ export function imageSettings(options: ImageOptions): ImageSettings {
   for (const [name, value] of entriesOf("env", env)) {
     if (!/^[A-Za-z_]\w*$/.test(name))
       throw badOption("env", `must have names of letters, digits and underscores, got ${JSON.stringify(name)}`);
+    if (/^MOSAIK_.*SECRET$/.test(name))
+      throw badOption(
+        "env",
+        `must not include ${name}, because anyone who has the image can read it: list it in \`hostEnv\``,
+      );
     checkText(`env.${name}`, value);
   }
   for (const name of hostEnv) checkHostName(name, env);
@@ -94,6 +102,10 @@ function checkGuestPath(path: string): void {
   checkText("files", path);
   if (!path.startsWith("/") || posix.resolve(path) !== path)
     throw badOption("files", `must have normalized absolute paths as keys, got ${JSON.stringify(path)}`);
+  checkNotReserved(path);
+}
+
+export function checkNotReserved(path: string): void {
   if (RESERVED_PATH.test(path))
     throw badOption("files", `must not include ${path}, which is reserved: use another path`);
 }
@@ -118,6 +130,11 @@ function checkText(option: string, value: unknown): void {
   if (typeof value !== "string") throw badOption(option, `must be a string, got ${kindOf(value)}`);
   if (value.includes("\0") || !value.isWellFormed())
     throw badOption(option, "must be well-formed Unicode without NUL characters");
+  if (Buffer.byteLength(value) > TEXT_BYTES_MAX)
+    throw badOption(
+      option,
+      `must be at most ${TEXT_BYTES_MAX} bytes, got ${Buffer.byteLength(value)}: put it in a file`,
+    );
 }
 
 function checkInteger(option: string, value: number, min: number, max: number): void {

@@ -24,6 +24,8 @@ export interface BootFiles {
 }
 
 const FIRMWARE_FIX = "Use a single-file OVMF from edk2 2024.08 or newer, such as /usr/share/ovmf/OVMF.fd of Debian 13";
+/** The GUID and the name of the UEFI variable `PK`. Firmware that stores it enforces Secure Boot. */
+const PLATFORM_KEY = Buffer.from("61dfe48bca93d211aa0d00e098032b8c50004b000000", "hex");
 const KERNEL_FIX = "Use the vmlinuz of Linux 6.9 or newer for x86-64, built with CONFIG_EFI_STUB";
 
 /**
@@ -83,6 +85,8 @@ function measuringFirmware(file: Uint8Array): { sections: readonly FirmwareSecti
   const drivers = measuringDrivers(sections);
   if (!drivers.rtmr)
     throw new DecodeError("it does not measure the kernel (it has no TdTcg2Dxe), so a host could boot any other");
+  if (Buffer.from(file.buffer, file.byteOffset, file.length).includes(PLATFORM_KEY))
+    throw new DecodeError("it enforces Secure Boot, so it would not start this kernel");
   return { sections, offersTpm: drivers.tpm };
 }
 
