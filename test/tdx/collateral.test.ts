@@ -26,9 +26,9 @@ function cacheOf(source: () => unknown) {
   const cache = new CollateralCache(KIND, { fetch, authenticate: async () => {} });
   const env = manualEnv(nowMs);
   /** Advances the clock, and returns the day on which the collateral expires, or the objection. */
-  const after = (ms: number): Promise<string> => {
+  const after = (ms: number, isAdmitted = false): Promise<string> => {
     env.advance(ms);
-    const getting = cache.get(env, env.clock.wallMs());
+    const getting = cache.get(env, env.clock.wallMs(), isAdmitted);
     return verdictOf(getting.then(({ untilMs }) => ({ status: `day ${(untilMs - nowMs) / DAY_MS}` })));
   };
   const state = { source, fetches: 0, env, after };
@@ -56,7 +56,7 @@ test("old collateral serves during an outage until it expires, and failures are 
   deepEqual([await cache.after(2_000), cache.fetches], ["day 60", 4]);
 });
 
-test("a source that hangs is given up, and delays a check that has collateral by a second at most", async () => {
+test("a source that hangs is given up, and delays the check of an admitted peer by a second at most", async () => {
   const hang = (): Promise<never> => new Promise(() => {});
   const cache = cacheOf(hang);
   const first = cache.after(0);
@@ -65,9 +65,20 @@ test("a source that hangs is given up, and delays a check that has collateral by
   cache.source = () => lasting(30);
   await cache.after(3_000);
   cache.source = hang;
-  const renewing = cache.after(DAY_MS);
+  const renewing = cache.after(DAY_MS, true);
   cache.env.advance(1_000);
   equal(await renewing, "day 30");
+});
+
+test("a new peer waits for a slow renewal, which may revoke it", async () => {
+  const cache = cacheOf(() => lasting(30));
+  await cache.after(0);
+  cache.source = () => new Promise((resolve) => cache.env.after(3_000, () => resolve(lasting(40))));
+  const renewing = cache.after(10 * DAY_MS);
+  cache.env.advance(1_500);
+  await new Promise(setImmediate);
+  cache.env.advance(1_500);
+  equal(await renewing, "day 40");
 });
 
 test("no part of the collateral is ever rolled back", async () => {
@@ -100,6 +111,9 @@ test("a PCCS is read in each of its encodings, and its faults are undecided", as
   };
   for (const body of [collateral.pck_crl, pemOf(Buffer.from(collateral.pck_crl, "hex"), "X509 CRL")])
     deepEqual(await fetchWith("pckcrl", { body }), collateral);
+  const early = checkServiceUrl(`${service.url}/?update=early`);
+  await fetchCollateral(early, readCertificate(platform.rootCa.der), KIND, new AbortController().signal);
+  equal(service.requests.filter((url) => /(tcb\?fmspc=\w+&|identity\?)update=early$/.test(url)).length, 2);
   const faults: readonly (readonly [string, ServiceReply, RegExp])[] = [
     ["tcb", { status: 404 }, /tcb\?fmspc=\w+ returned status 404/],
     ["tcb", { headers: {} }, /no TCB-Info-Issuer-Chain header/],

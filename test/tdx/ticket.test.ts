@@ -140,7 +140,6 @@ describe("tdxValidator", () => {
       [changed({ quote: content.quote.subarray(0, 99) }), /quote is truncated/],
       [changed({ untilMs: content.untilMs + 1 }), /its times were changed/],
       [changed({ issuedMs: content.issuedMs + 1 }), /its times were changed/],
-      [ticketOf(-600_000), /in the future/],
       [ticketOf(HOUR_MS + 30_000), /expired at/],
       [ticketOf(600_000), /more than `maxAgeMs` ago/, { maxAgeMs: 60_000 }],
       [ticket, /before `notBefore`/, { notBefore: new Date(ticket.issuedMs + 1) }],
@@ -177,6 +176,11 @@ describe("tdxValidator", () => {
     equal(await validate(ticket, { maxAgeMs: 600_000 }), issuedMs + 630_000);
     verdict.expiresMs = issuedMs + 300_000;
     equal(await validate(ticket), verdict.expiresMs);
+  });
+
+  it("admits a guest whose clock is ahead", async (t) => {
+    useVerifier(t);
+    ok(await validate(ticketOf(-600_000)));
   });
 
   it("admits only the TCB statuses in `status`", async (t) => {

@@ -97,7 +97,8 @@ test("forged collateral is undecided; a verdict is cached, even for a re-encoded
   equal(await verdict(), "undecided: the collateral is invalid: CRL signature is invalid");
   collateral = platform.issueCollateral();
   env.advance(10_000);
-  equal((await verifier.verify(sound, nowMs, env)).expiresMs, nowMs + 30 * DAY_MS);
+  const days = ((await verifier.verify(sound, nowMs, env)).expiresMs - nowMs) / DAY_MS;
+  equal(days >= 0.5 && days < 1, true, `a verdict lasts ${days} days`);
 
   const jobs = t.mock.method(QvlThread.prototype, "run");
   const reencoded = quote({ chain: `${processor.pem}\n\n${authority.pem}${root}` });
@@ -113,6 +114,7 @@ test("wrong options are named", async () => {
   const { collateral } = platform;
   const cases: readonly (readonly [unknown, unknown, string])[] = [
     ["00", { collateral }, "quote"],
+    [new DataView(sound.buffer), { collateral }, "quote"],
     [sound, {}, "collateral"],
     [sound, { collateral: "http://pccs.example" }, "collateral"],
     [sound, { collateral, root: processor.pem }, "root"],

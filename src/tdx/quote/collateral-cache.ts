@@ -6,8 +6,10 @@ const FETCH_MS_MAX = 10_000;
 /** The pause after a failure, and the shortest time between two fetches. */
 const RETRY_MS = 3_000;
 const RENEW_MS = 24 * 3_600_000;
-/** A check waits this long for a renewal, and then uses the old collateral. */
+/** The check of an admitted peer waits this long for a renewal, and then uses the old collateral. */
 const RENEWAL_WAIT_MS = 1_000;
+/** For this long after a failure, no check that has collateral waits for a renewal. */
+const OUTAGE_MS = 60_000;
 /** Collateral may be signed while it is being fetched, by a clock that is ahead of ours. */
 const EARLY_MS_MAX = 60_000;
 
@@ -46,12 +48,12 @@ export class CollateralCache {
   /**
    * Returns collateral that is valid at `atMs`.
    *
-   * @param takesExpired - return the last collateral if no valid one can be fetched
+   * @param isAdmitted - the peer is admitted, so use the last collateral if no valid one can be fetched
    * @throws TicketObjection, undecided
    */
-  async get(env: RunningEnv, atMs: number, takesExpired = false): Promise<DatedCollateral> {
+  async get(env: RunningEnv, atMs: number, isAdmitted = false): Promise<DatedCollateral> {
     const flawOf = (held: DatedCollateral): string | undefined =>
-      flawOfTime(held, takesExpired ? Math.min(atMs, held.untilMs - 1) : atMs);
+      flawOfTime(held, isAdmitted ? Math.min(atMs, held.untilMs - 1) : atMs);
     const isValid = this.#held !== undefined && flawOfTime(this.#held, atMs) === undefined;
     const isUsable = this.#held !== undefined && flawOf(this.#held) === undefined;
     if (nowMs(env) >= this.#retryMs && (!isValid || nowMs(env) >= this.#renewMs)) {
@@ -60,8 +62,10 @@ export class CollateralCache {
       });
     }
     const running = this.#running;
-    if (!isUsable) await running;
-    else if (running !== undefined && this.#failure === undefined)
+    const isOutage = this.#failure !== undefined && nowMs(env) < this.#retryMs + OUTAGE_MS;
+    // On a quiet node the old collateral may be weeks old, so a new peer waits for the revocations since then.
+    if (!isUsable || !(isAdmitted || isOutage)) await running;
+    else if (running !== undefined && !isOutage)
       await tryWithin(env, { timeoutMs: RENEWAL_WAIT_MS }, (signal) => orAborted(running, signal));
     const flaw = this.#held === undefined ? "there is no collateral" : flawOf(this.#held);
     if (this.#held !== undefined && flaw === undefined) return this.#held;

@@ -15,23 +15,28 @@ export function checkServiceUrl(text: string): string {
   if (
     url === undefined ||
     (url.protocol !== "https:" && !isLocal) ||
-    `${url.username}${url.password}${url.search}` !== ""
+    `${url.username}${url.password}` !== "" ||
+    !/^(\?update=(early|standard))?$/.test(url.search)
   )
-    throw badOption("collateral", `must be an https URL without a login or a query, such as https://${INTEL_HOST}`);
-  return `${url.origin}${url.pathname.replace(/(\/(sgx|tdx)\/certification\/v4)?\/*$/, "")}`;
+    throw badOption(
+      "collateral",
+      `must be an https URL such as https://${INTEL_HOST}, without a login, and with no query except ?update=early`,
+    );
+  return `${url.origin}${url.pathname.replace(/(\/(sgx|tdx)\/certification\/v4)?\/*$/, "")}${url.search}`;
 }
 
 /** @throws TicketObjection, undecided */
 export async function fetchCollateral(
-  base: string,
+  service: string,
   root: ParsedCertificate,
   { fmspc, ca }: PlatformKind,
   signal: AbortSignal,
 ): Promise<Collateral> {
+  const [base = "", update] = service.split("?");
   // Every request ends before this function does, so that none outlives the caller's deadline.
   const requests = [
-    get(`${base}/tdx/certification/v4/tcb?fmspc=${fmspc}`, signal),
-    get(`${base}/tdx/certification/v4/qe/identity`, signal),
+    get(`${base}/tdx/certification/v4/tcb?fmspc=${fmspc}${update === undefined ? "" : `&${update}`}`, signal),
+    get(`${base}/tdx/certification/v4/qe/identity${update === undefined ? "" : `?${update}`}`, signal),
     get(`${base}/sgx/certification/v4/pckcrl?ca=${ca}&encoding=der`, signal),
     getRootList(base, root, signal),
   ] as const;

@@ -95,8 +95,8 @@ export class QvlThread {
   }
 
   #start(): Worker {
-    // The process's own flags could preload the application's code, or make the program an ES module.
-    const worker = new Worker(PROGRAM, { eval: true, workerData: this.#path, execArgv: [] });
+    // The process's flags and `NODE_OPTIONS` could preload the application's code, or make the program an ES module.
+    const worker = new Worker(PROGRAM, { eval: true, workerData: this.#path, execArgv: [], env: {} });
     const onEnd = (cause: unknown): void => {
       if (this.#worker === worker) this.#fail("crashed", cause);
     };

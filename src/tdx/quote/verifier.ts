@@ -13,8 +13,8 @@ import { type QvlAnswer, QvlThread } from "./qvl-thread.ts";
 import { RecentValues } from "./recent.ts";
 import { hashOf, QuoteScreen } from "./screen.ts";
 
-/** Ordinary tickets are renewed sooner, so their verdicts do not all end together when the collateral expires. */
-const VERDICT_MS_MIN = 24 * 3_600_000;
+/** A verdict lasts between one and two times this. If many ended together, their peers would be disconnected while they wait for the thread. */
+const VERDICT_MS_MIN = 12 * 3_600_000;
 const ANSWERS_MAX = 4_096;
 /** Far more than Intel has. Only a certificate under the root can add one. */
 const PLATFORMS_MAX = 256;
@@ -35,7 +35,7 @@ export interface VerifiedQuote {
   readonly advisories: readonly string[];
   readonly measurements: Measurements;
   readonly reportData: Uint8Array;
-  /** When the quote must be verified again: when the collateral expires, but not within a day, or when one of its certificates does. */
+  /** When the quote must be verified again: within a day, or when one of its certificates expires. */
   readonly expiresMs: number;
 }
 
@@ -68,14 +68,14 @@ export class QuoteVerifier {
   /**
    * @param atMs - the time at which certificates and collateral must be valid
    * @param env - paces the fetches
-   * @param takesExpired - use the last collateral if no valid one can be fetched
+   * @param isAdmitted - the peer is admitted, so use the last collateral if no valid one can be fetched
    * @throws TicketObjection. It is undecided if the collateral is at fault, or the verifier is overloaded
    */
   async verify(
     bytes: Uint8Array,
     atMs: number,
     env: RunningEnv = runningEnv(),
-    takesExpired = false,
+    isAdmitted = false,
   ): Promise<VerifiedQuote> {
     // A copy, because the caller may reuse its bytes while this waits.
     const copy = new Uint8Array(bytes.subarray(0, parseQuote(bytes).length));
@@ -83,7 +83,7 @@ export class QuoteVerifier {
     const { id, platform, chainPem, untilMs } = this.#screen.check(quote, atMs);
     const collateral = await this.#platforms
       .obtain(`${platform.fmspc} ${platform.ca}`, () => new CollateralCache(platform, this.#supply))
-      .get(env, atMs, takesExpired);
+      .get(env, atMs, isAdmitted);
     // Anyone can re-encode a genuine quote in countless ways. The key covers only what is signed, so all of them share one job.
     const key = hashOf(collateral.id, id, quote.enclaveReport, quote.signed);
     const answer = await this.#answers.obtain(key, () => {
@@ -101,7 +101,10 @@ export class QuoteVerifier {
       advisories: [...answer.advisories],
       measurements: quote.measurements,
       reportData: new Uint8Array(quote.reportData),
-      expiresMs: Math.min(Math.max(collateral.untilMs, atMs + VERDICT_MS_MIN), untilMs),
+      expiresMs: Math.min(
+        atMs + VERDICT_MS_MIN + (Buffer.from(key, "base64").readUIntBE(0, 6) % VERDICT_MS_MIN),
+        untilMs,
+      ),
     };
   }
 

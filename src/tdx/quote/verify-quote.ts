@@ -1,4 +1,5 @@
 import { clearInterval, setInterval } from "node:timers";
+import { types } from "node:util";
 import { badOption, checkFields, kindOf, type Options, runningEnv } from "../../env/index.ts";
 import type { Measurements } from "../measurements.ts";
 import type { Collateral, CollateralSource } from "./collateral.ts";
@@ -28,7 +29,7 @@ export async function verifyQuote(
 ): Promise<
   Readonly<{ status: TcbStatus; advisories: readonly string[]; measurements: Measurements; reportData: Uint8Array }>
 > {
-  if (!ArrayBuffer.isView(quote)) throw badOption("quote", `must be a Uint8Array, got ${kindOf(quote)}`);
+  if (!types.isUint8Array(quote)) throw badOption("quote", `must be a Uint8Array, got ${kindOf(quote)}`);
   checkFields(options, "options", ["collateral", "root", "at"]);
   const { collateral, root, at } = options;
   const atMs = at === undefined ? runningEnv().clock.wallMs() : at?.getTime?.();

@@ -130,11 +130,9 @@ function decode(data: Uint8Array): TdxTicketContent {
   }
 }
 
-/** Returns when the ticket stops being accepted. */
+/** Returns when the ticket stops being accepted. One from the future counts, because a guest's clock drifts, and a guest can claim any time anyway. */
 function checkTimes({ issuedMs, untilMs }: TdxTicketTimes, policy: TdxPolicy, nowMs: number): number {
   const issued = `its TDX ticket was issued at ${utcText(issuedMs)}`;
-  if (issuedMs > nowMs + CLOCK_TOLERANCE_MS)
-    throw new TicketObjection(`${issued}, which is in the future; synchronize the clocks`);
   if (issuedMs < policy.notBeforeMs) throw new TicketObjection(`${issued}, before \`notBefore\``);
   if (nowMs >= untilMs + CLOCK_TOLERANCE_MS) throw new TicketObjection(`its TDX ticket expired at ${utcText(untilMs)}`);
   const endMs = Math.min(untilMs, issuedMs + policy.maxAgeMs) + CLOCK_TOLERANCE_MS;
