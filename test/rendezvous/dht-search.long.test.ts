@@ -7,7 +7,7 @@ import { type DhtSearch, startSearch } from "../../src/rendezvous/dht/index.ts";
 import type { SearchOptions } from "../../src/rendezvous/index.ts";
 import { MemoryDatagrams } from "../../src/transport/index.ts";
 import { SEEDS } from "../seeds.ts";
-import { type Behavior, SimulatedDht } from "../stories/simulated-dht.ts";
+import { type Behavior, type DhtNode, SimulatedDht } from "../stories/simulated-dht.ts";
 
 const MINUTE = 60_000;
 /** In a small DHT, the second read waits for the rate limit of each DHT node. */
@@ -34,11 +34,16 @@ class Searches {
   isLost: (from: string, to: string) => boolean = () => false;
   #hosts = 0;
 
-  constructor(seed: number, size: number, behaviorOf?: (index: number) => Behavior, isOneHost = false) {
+  constructor(
+    seed: number,
+    size: number,
+    behaviorOf?: (index: number) => Behavior,
+    hostOf?: (index: number) => number,
+  ) {
     this.world = new VirtualWorld({ seed, virtualMsMax: 60 * MINUTE });
     const random = this.world.random.fork("wire");
     this.wire = new MemoryDatagrams((from, to) => (this.isLost(from, to) ? undefined : 5_000 + random.below(50_000)));
-    this.dht = new SimulatedDht(this.wire, this.world.env("dht"), size, behaviorOf, isOneHost);
+    this.dht = new SimulatedDht(this.wire, this.world.env("dht"), size, behaviorOf, hostOf);
   }
 
   start(name: string, { bootstrap = this.dht.bootstrap, isRelay = false, ...given }: Started = {}): DhtSearch {
@@ -130,15 +135,21 @@ scenario("a lone node settles after its second read, and a later one finds it an
   deepEqual([ada.isSettled, bob.isSettled], [false, false]);
 });
 
-for (const seed of SEEDS) {
-  test(`nodes see each other in a private DHT whose nodes share one public address (seed ${seed})`, async () => {
-    const all = new Searches(seed, 3, undefined, true);
-    await all.world.run(async () => {
-      const searches = ["ada", "bob", "cyd", "dan"].map((name) => all.start(name));
-      await all.look(40_000, ...searches);
-      for (const search of searches) deepEqual([search.found.length, search.isSettled], [3, false]);
+for (const [place, host] of [
+  ["the router's", 1],
+  ["another", 2],
+] as const) {
+  for (const seed of SEEDS) {
+    test(`nodes see each other in a private DHT whose nodes share ${place} public address (seed ${seed})`, async () => {
+      const all = new Searches(seed, 4, undefined, (index) => (index === 0 ? 1 : host));
+      (all.dht.nodes[0] as DhtNode).behavior = host === 1 ? "honest" : "routing";
+      await all.world.run(async () => {
+        const searches = ["ada", "bob", "cyd", "dan"].map((name) => all.start(name));
+        await all.look(60_000, ...searches);
+        for (const search of searches) deepEqual([search.found.length, search.isSettled], [3, false]);
+      });
     });
-  });
+  }
 }
 
 scenario("two nodes that take the same slot do not both settle, and end in different slots", 4, async (all) => {

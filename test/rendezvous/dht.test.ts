@@ -6,7 +6,7 @@ import { bdecode, bencode, type Encodable } from "../../src/rendezvous/dht/benco
 import { problemOf } from "../../src/rendezvous/dht/client.ts";
 import { newClientId } from "../../src/rendezvous/dht/contacts.ts";
 import { Neighborhood } from "../../src/rendezvous/dht/lookup.ts";
-import { decodeResponse, signedBytesOf, targetOf } from "../../src/rendezvous/dht/messages.ts";
+import { decodeResponse, type Reply, signedBytesOf, targetOf } from "../../src/rendezvous/dht/messages.ts";
 import { Queries } from "../../src/rendezvous/dht/queries.ts";
 import {
   type DhtRecord,
@@ -15,7 +15,7 @@ import {
   fittingAddresses,
   SlotKeys,
 } from "../../src/rendezvous/dht/records.ts";
-import { enter } from "../../src/rendezvous/dht/routers.ts";
+import { enter, usableContacts } from "../../src/rendezvous/dht/routers.ts";
 import type { DatagramOptions, HostAndPort } from "../../src/transport/index.ts";
 import { DecodeError } from "../../src/wire/index.ts";
 import { compactContacts } from "../stories/simulated-dht.ts";
@@ -163,7 +163,6 @@ test("private and loopback contacts are used only with such a router, and some c
   const never = ["0.0.0.0", "169.254.0.1", "224.0.0.251", "255.255.255.255"];
   const nodes = compactContacts([
     ...[...hosts, ...never].map((host) => ({ id: ID, host, port: 1 })),
-    { id: ID, host: "203.0.113.1", port: 2 },
     { id: ID, host: "203.0.113.2", port: 0 },
     { id: newClientId(new SeededRandom(1)), host: "203.0.113.3", port: 1 },
   ]);
@@ -185,6 +184,13 @@ test("private and loopback contacts are used only with such a router, and some c
       deepEqual(await contactsWith("224.0.0.1:6881"), []);
     },
   );
+});
+
+test("only one port of a public host is used, unless a configured router vouches for the host", () => {
+  const reply = { contacts: [1, 2].map((port) => ({ id: ID, host: "203.0.113.1", port })) } as unknown as Reply;
+  const portsWith = (...hosts: string[]): readonly number[] =>
+    usableContacts(reply, { ranges: new Set(["public"]), routerHosts: new Set(hosts) }).map(({ port }) => port);
+  deepEqual([portsWith("198.51.100.1"), portsWith("203.0.113.1")], [[1], [1, 2]]);
 });
 
 test("a lookup that is led to ever closer nodes stops after 128 queries, and is incomplete", async () => {

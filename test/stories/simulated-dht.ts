@@ -71,11 +71,12 @@ export class SimulatedDht {
     env: Env,
     size: number,
     behaviorOf: (index: number) => Behavior = () => "honest",
-    isOneHost = false,
+    hostOf: (index: number) => number = (index) => index + 1,
   ) {
     this.#env = env;
     this.nodes = Array.from({ length: size }, (_, index) => {
-      const [host, port] = isOneHost ? [1, PORT + index] : [index + 1, PORT];
+      const host = hostOf(index);
+      const port = host === index + 1 ? PORT : PORT + index;
       const place = { id: env.random.bytes(20), host: `198.51.100.${host}`, port };
       return { ...place, behavior: index === 0 ? "honest" : behaviorOf(index), items: new Map(), known: [] };
     });

@@ -21,7 +21,7 @@ export interface DhtEntrance {
   readonly contacts: readonly Contact[];
   /** The addresses that may be contacted. */
   readonly ranges: ReadonlySet<AddressRange>;
-  /** The hosts of the configured routers. */
+  /** The hosts of the configured routers, and in a private DHT those that they name. */
   readonly routerHosts: ReadonlySet<string>;
   /** The public DHT has millions of nodes, so a few answers are never a majority of it. */
   readonly isPublic: boolean;
@@ -65,6 +65,7 @@ export async function enter(
     const outcome = await queries.ask(router, { method: "find_node", target: queries.id });
     if (typeof outcome === "string") return { ...router, id: undefined };
     answerCount++;
+    if (!item.hasPublicRouters) for (const { host } of outcome.contacts) routerHosts.add(host);
     named.push(...usableContacts(outcome, { ranges, routerHosts }));
     if (named.length > 0 && !isPatient) onNamed();
     return { ...router, id: outcome.id };
@@ -87,7 +88,7 @@ export async function enter(
 
 /**
  * Whether only one port of this host counts, so that one host cannot pose as many nodes, and a reply cannot aim many packets at one victim.
- * A router's host is exempt: it may run a whole private DHT, and clients that each chose one of its ports would not see each other.
+ * `routerHosts` are exempt: one of them may run a whole private DHT, and clients that each chose one of its ports would not see each other.
  */
 export function countsOnce(contact: HostAndPort, { routerHosts }: Pick<DhtEntrance, "routerHosts">): boolean {
   return rangeOf(contact) === "public" && !routerHosts.has(contact.host);
