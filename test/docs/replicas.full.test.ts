@@ -16,6 +16,8 @@ import { replicatedExamples } from "./replicas.ts";
 const TESTED_ELSEWHERE = [
   // They need an issuer: see `test/access`.
   "mosaik/tickets",
+  // They need a TDX guest: see `test/tdx`.
+  "mosaik/tdx",
   // It runs on one node, after the others are lost: see `test/groups/recover.test.ts`.
   ".recover(",
   // NestJS is not installed here: see the `frameworks` part of `npm run test:full`.

@@ -102,7 +102,7 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   // Quotes are verified in a worker thread, by a package that the application installs. Collateral has dates.
   { path: /^src\/tdx\/quote\/(collateral|verify-quote)\.ts$/, names: names("Date node:timers") },
   { path: /^src\/tdx\/quote\/qvl-package\.ts$/, names: names("node:module process") },
-  { path: /^src\/tdx\/quote\/qvl-thread\.ts$/, names: names("node:worker_threads node:timers") },
+  { path: /^src\/tdx\/quote\/qvl-thread\.ts$/, names: names("node:worker_threads node:timers process") },
   // A guest gets its quotes through configfs, and tickets expire at dates.
   { path: /^src\/tdx\/ticket\/guest-files\.ts$/, names: names("node:fs/promises") },
   { path: /^src\/tdx\/ticket\/(ticket|validator)\.ts$/, names: names("Date") },

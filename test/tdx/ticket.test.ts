@@ -140,6 +140,7 @@ describe("tdxValidator", () => {
       [changed({ quote: content.quote.subarray(0, 99) }), /quote is truncated/],
       [changed({ untilMs: content.untilMs + 1 }), /its times were changed/],
       [changed({ issuedMs: content.issuedMs + 1 }), /its times were changed/],
+      [ticketOf(-2 * HOUR_MS), /in the future/],
       [ticketOf(HOUR_MS + 30_000), /expired at/],
       [ticketOf(600_000), /more than `maxAgeMs` ago/, { maxAgeMs: 60_000 }],
       [ticket, /before `notBefore`/, { notBefore: new Date(ticket.issuedMs + 1) }],

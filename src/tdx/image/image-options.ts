@@ -44,6 +44,8 @@ const FIELDS = [...PATHS, "args", "env", "hostEnv", "files", "memoryMiB", "cpus"
 /** Linux starts no program that has an argument or a variable of 128 KiB. */
 const TEXT_BYTES_MAX = 120 * 1_024;
 
+const SECRET_NAME = /^MOSAIK_(.*SECRET|TOKEN)(_FILE)?$/;
+
 /** Variables with which the host could load code, redirect files, weaken TLS or replace the rules for admission. */
 const UNSAFE_FROM_HOST = [
   /^(NODE|NPM|V8|UV|ICU|OPENSSL|SSL|LD|GLIBC|GCONV|MALLOC|LC|RES|RESOLV|GIT)_/,
@@ -68,10 +70,10 @@ export function imageSettings(options: ImageOptions): ImageSettings {
   for (const [name, value] of entriesOf("env", env)) {
     if (!/^[A-Za-z_]\w*$/.test(name))
       throw badOption("env", `must have names of letters, digits and underscores, got ${JSON.stringify(name)}`);
-    if (/^MOSAIK_.*SECRET$/.test(name))
+    if (SECRET_NAME.test(name))
       throw badOption(
         "env",
-        `must not include ${name}, because anyone who has the image can read it: list it in \`hostEnv\``,
+        `must not include ${name}, because anyone who has the image can read it: pass the value itself through \`hostEnv\``,
       );
     checkText(`env.${name}`, value);
   }
@@ -92,7 +94,7 @@ function checkHostName(name: string, env: object): void {
   if (UNSAFE_FROM_HOST.some((pattern) => pattern.test(name)))
     throw badOption(
       "hostEnv",
-      `must not include ${name}, which would let the host control the guest: set it in \`env\``,
+      `must not include ${name}, which would let the host control the guest: ${SECRET_NAME.test(name) ? "use the variable without `_FILE`" : "set it in `env`"}`,
     );
   if (Object.hasOwn(env, name))
     throw badOption("hostEnv", `includes ${name}, which \`env\` also sets: remove it from one of them`);

@@ -96,7 +96,14 @@ export class QvlThread {
 
   #start(): Worker {
     // The process's flags and `NODE_OPTIONS` could preload the application's code, or make the program an ES module.
-    const worker = new Worker(PROGRAM, { eval: true, workerData: this.#path, execArgv: [], env: {} });
+    // Yarn's Plug'n'Play needs its own preload to find any package.
+    const hasPlugAndPlay = "pnp" in process.versions;
+    const worker = new Worker(PROGRAM, {
+      eval: true,
+      workerData: this.#path,
+      execArgv: [],
+      ...(hasPlugAndPlay ? {} : { env: {} }),
+    });
     const onEnd = (cause: unknown): void => {
       if (this.#worker === worker) this.#fail("crashed", cause);
     };

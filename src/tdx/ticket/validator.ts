@@ -43,6 +43,8 @@ const VERIFY_MS_MAX = QUESTION_MS_MAX / 2;
 
 /** A peer counts as admitted for this long after its verdict has ended, which is when it is validated again. */
 const ADMITTED_AFTER_END_MS = 60_000;
+/** Nothing corrects the clock of a guest, so it may drift for a long time. */
+const AHEAD_MS_MAX = 3_600_000;
 const ADMITTED_PEERS_MAX = 16_384;
 
 /** What a validator keeps between calls. */
@@ -130,9 +132,11 @@ function decode(data: Uint8Array): TdxTicketContent {
   }
 }
 
-/** Returns when the ticket stops being accepted. One from the future counts, because a guest's clock drifts, and a guest can claim any time anyway. */
+/** Returns when the ticket stops being accepted. */
 function checkTimes({ issuedMs, untilMs }: TdxTicketTimes, policy: TdxPolicy, nowMs: number): number {
   const issued = `its TDX ticket was issued at ${utcText(issuedMs)}`;
+  if (issuedMs > nowMs + AHEAD_MS_MAX)
+    throw new TicketObjection(`${issued}, more than an hour in the future; correct its host's clock, and restart it`);
   if (issuedMs < policy.notBeforeMs) throw new TicketObjection(`${issued}, before \`notBefore\``);
   if (nowMs >= untilMs + CLOCK_TOLERANCE_MS) throw new TicketObjection(`its TDX ticket expired at ${utcText(untilMs)}`);
   const endMs = Math.min(untilMs, issuedMs + policy.maxAgeMs) + CLOCK_TOLERANCE_MS;
