@@ -334,6 +334,20 @@ export const LIMITS = {
   lockWaitersMax: 10_000,
   /** Concurrent holders of one lock. */
   lockPermitsMax: 10_000,
+  // Members must agree on the limits of job queues, so they can never change.
+  /** The encoded result or progress of a job. */
+  jobResultBytesMax: 64 * KiB,
+  /** The encoded failure of a job. A larger one is cut. */
+  jobFailureBytesMax: 4 * KiB,
+  /** The `reason` of a failure that is kept even in a full group. */
+  jobReasonBytesMax: 64,
+  /** The jobs in one `after`. */
+  jobAfterMax: 10_000,
+  /** The jobs that one worker runs concurrently. */
+  jobConcurrencyMax: 10_000,
+  workersPerQueueMax: 1_024,
+  /** The jobs that one command takes, reports, wakes or drops. */
+  jobsPerCommandMax: 1_024,
   /** Changes to a map, set or cell that are queued for one watcher. Beyond this, only the last change per key is kept. */
   watchBytesMax: 32 * MiB,
   secretCharactersMin: 16,

@@ -18,7 +18,7 @@ export type Note =
   | { readonly type: "key"; readonly collection: string; readonly key: Key; readonly position: number }
   /** The collection was last changed at `position`; 0: it was empty. */
   | { readonly type: "whole"; readonly collection: string; readonly position: number }
-  /** The client's claim of this number holds the lock. `position` is its token, for the error. */
+  /** The client's claim of this number holds the lock, or the job is running under this token. `position` is the fencing token, for the error. */
   | {
       readonly type: "lease";
       readonly collection: string;

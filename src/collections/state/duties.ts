@@ -119,8 +119,8 @@ export function isUpkeep({ notes, operations }: Write): boolean {
   return notes.length === 0 && operations.length > 0 && operations.every(({ code }) => codes.includes(code));
 }
 
-/** Release, the end of a leased key, writing it again, and upkeep. */
-const LEASE_CODES: readonly number[] = [31, 32, 33, 34, expireType.code, forget.code, bound.code];
+/** Release, the end of a leased key, writing it again, the commands of a worker, and upkeep. */
+const LEASE_CODES: readonly number[] = [31, 32, 33, 34, 50, 51, expireType.code, forget.code, bound.code];
 
 /** True for a command that keeps leases and lifetimes on time, so it must get through an overload. One without operations is a renewal. */
 export function isUrgent({ notes, operations }: Write): boolean {

@@ -16,18 +16,19 @@ export function fits(
 ): boolean {
   const allowed = Math.max(0, freeBytes);
   if (store.version < 2) return fitsInVersion1(store, types, operations, allowed);
-  return growthMax(types, operations) <= allowed || growthOnTrial(store, types, operations) <= allowed;
+  return growthMax(store, types, operations) <= allowed || growthOnTrial(store, types, operations) <= allowed;
 }
 
 /** A cheap upper bound, which settles nearly all commands. */
-function growthMax(types: OperationTypes, operations: readonly Operation[]): number {
+function growthMax(store: Store, types: OperationTypes, operations: readonly Operation[]): number {
   let bytes = 0;
   let previous: Operation | undefined;
   for (const operation of operations) {
-    if (types.of(operation).growthOf === undefined) continue;
+    const type = types.of(operation);
+    if (type.growthOf === undefined) continue;
     const { collection, kind } = operation;
     if (collection !== previous?.collection) bytes += KINDS[kind].emptyBytes + 2 * collection.length;
-    bytes += addedBytesMax(operation, KINDS[kind]);
+    bytes += kind === KIND.queue ? type.growthOf(store, operation) : addedBytesMax(operation, KINDS[kind]);
     previous = operation;
   }
   return bytes;

@@ -29,7 +29,7 @@ export { LayeredStore } from "./layered-store.ts";
 export { type EndKey, endKey, givesLease } from "./leased-key-operations.ts";
 export { dueMsOf, expiresAtOf, LIFETIME_MS_MAX, type LifetimeChange } from "./lifetimes.ts";
 export { type Needs, SILENT_MS } from "./line.ts";
-export { ListCollection, type ListItem } from "./list.ts";
+export { ListCollection, type ListCursor, type ListItem } from "./list.ts";
 export { type ListSplice, type Push, pushItem, spliceItems, type TakeItem, takeItem } from "./list-operations.ts";
 export { type Acquire, acquireLock, type Release, releaseLock } from "./lock-operations.ts";
 export { type LockClaim, LockCollection, type SeenLock } from "./locks.ts";

@@ -1,5 +1,5 @@
 /** The kinds of collections. These numbers are part of the wire and storage formats. */
-export const KIND = { map: 1, set: 2, cell: 3, once: 4, list: 5, ranking: 6, locks: 7 } as const;
+export const KIND = { map: 1, set: 2, cell: 3, once: 4, list: 5, ranking: 6, locks: 7, queue: 8 } as const;
 export type Kind = (typeof KIND)[keyof typeof KIND];
 
 /** The kinds that are stored as a `KeyedCollection`. */

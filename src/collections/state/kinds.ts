@@ -11,6 +11,11 @@ import { LOCK_OPERATIONS } from "./lock-operations.ts";
 import { LockCollection } from "./locks.ts";
 import { CLAIM_BYTES, ENTRY_BYTES, LOCK_BYTES } from "./memory.ts";
 import type { OperationType } from "./operation.ts";
+import { QueueCollection } from "./queue/collection.ts";
+import { JOB_OPERATIONS } from "./queue/job-operations.ts";
+import { QUEUE_BYTES } from "./queue/memory.ts";
+import { SOURCE_OPERATIONS } from "./queue/source-operations.ts";
+import { WORKER_OPERATIONS } from "./queue/worker-operations.ts";
 import { RankingCollection } from "./ranking.ts";
 import { RANKING_OPERATIONS } from "./ranking-operations.ts";
 
@@ -58,6 +63,15 @@ export const KINDS: Readonly<Record<Kind, KindType>> = {
     operations: LOCK_OPERATIONS,
     emptyBytes: 300,
     itemBytesMax: CLAIM_BYTES + LOCK_BYTES,
+  },
+  [KIND.queue]: {
+    name: "queue",
+    text: "a job queue",
+    create: (name) => new QueueCollection(name),
+    operations: [...JOB_OPERATIONS, ...WORKER_OPERATIONS, ...SOURCE_OPERATIONS],
+    emptyBytes: QUEUE_BYTES,
+    // Each of its operations has its own bound.
+    itemBytesMax: 0,
   },
 };
 

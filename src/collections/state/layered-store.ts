@@ -43,7 +43,7 @@ export class LayeredStore extends Store {
 
   onChange(collection: Collection): void {
     collection.changedAt = this.position;
-    if (collection.size === 0) this.drop(collection.name);
+    if (collection.size === 0 && collection.isKept !== true) this.drop(collection.name);
   }
 
   // Only the group's own housekeeping does these.

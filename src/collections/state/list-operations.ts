@@ -130,6 +130,7 @@ function replace(
   const { position } = store;
   const added = values.map((value) => ({ value, position }));
   if (added.length > 0 && start + deleteCount < list.size) list.isInOrder = false;
+  if (list.isKept) list.moveCursors(start, deleteCount, added.length, position);
   const removed = list.sequence.splice(start, deleteCount, added);
   for (const { value } of added) store.bytes += itemBytes(value);
   for (const { value } of removed) store.bytes -= itemBytes(value);
@@ -138,11 +139,20 @@ function replace(
   return removed;
 }
 
-function dropOldest(store: Store, list: ListCollection, lengthMax: number): void {
+/** Spares the items that a queue has not taken yet. */
+export function dropOldest(store: Store, list: ListCollection, lengthMax: number): void {
   if (lengthMax === 0 || list.size <= lengthMax) return;
-  for (const { position } of replace(store, list, 0, list.size - lengthMax, [])) {
+  for (const { position } of replace(store, list, 0, Math.min(list.size - lengthMax, list.takenByAll), [])) {
     list.droppedAt = Math.max(list.droppedAt, position);
   }
+}
+
+/** Whether an operation may add items that `maxLength` cannot make room for, because a queue has not taken the old ones. */
+export function outrunsFollower(store: Store, operation: Operation, all: readonly Operation[]): boolean {
+  if (operation.code !== push.code && operation.code !== splice.code) return false;
+  const { collection, lengthMax, values } = operation as Push & Partial<Pick<ListSplice, "values">>;
+  const list = lengthMax === 0 ? undefined : (store.find(collection) as ListCollection | undefined);
+  return list?.isKept === true && list.size - list.takenByAll + (values?.length ?? all.length) > lengthMax;
 }
 
 /** New values evict old ones, so a full list does not grow. Reads only as many old items as it takes to offset the new ones. */

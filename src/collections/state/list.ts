@@ -18,6 +18,23 @@ interface ListFacts {
   readonly droppedAt: number;
 }
 
+/** How far a queue has followed a list. */
+export interface ListCursor {
+  /** The index of the first item that it has not taken. */
+  readonly taken: number;
+  /** The position at which it last moved, or at which an item that it has not taken was moved or removed. */
+  readonly version: number;
+}
+
+/** Encoded like `ListFacts`, and after them. Since version 2. */
+interface CursorRecord extends ListCursor {
+  readonly queue: string;
+}
+
+type ListRecord = ListFacts | CursorRecord | ListItem;
+
+const NO_CURSORS: ReadonlyMap<string, ListCursor> = new Map();
+
 export class ListCollection implements Collection {
   readonly kind = KIND.list;
   readonly name: string;
@@ -30,6 +47,9 @@ export class ListCollection implements Collection {
    * more accurate value.
    */
   isInOrder = true;
+  /** By the name of the queue. A change replaces the map. */
+  cursors = NO_CURSORS;
+  #hasReadFacts = false;
 
   constructor(name: string, sequence = new Sequence<ListItem>()) {
     this.name = name;
@@ -38,6 +58,33 @@ export class ListCollection implements Collection {
 
   get size(): number {
     return this.sequence.length;
+  }
+
+  get isKept(): boolean {
+    return this.cursors.size > 0;
+  }
+  /** The number of items that all followers have taken. */
+  get takenByAll(): number {
+    let count = this.size;
+    for (const { taken } of this.cursors.values()) count = Math.min(count, taken);
+    return count;
+  }
+
+  setCursor(queue: string, cursor: ListCursor | undefined): void {
+    const cursors = new Map(this.cursors);
+    if (cursor === undefined) cursors.delete(queue);
+    else cursors.set(queue, cursor);
+    this.cursors = cursors;
+  }
+
+  /** Called before a splice. Items that are inserted before a cursor count as taken. */
+  moveCursors(start: number, deleteCount: number, addedCount: number, position: number): void {
+    if (start === this.size || deleteCount + addedCount === 0) return;
+    for (const [queue, { taken, version }] of this.cursors) {
+      const moved = start < taken ? taken - Math.min(deleteCount, taken - start) + addedCount : taken;
+      const isSame = start < taken && start + deleteCount <= taken;
+      this.setCursor(queue, { taken: moved, version: isSame ? version : position });
+    }
   }
 
   /** Items have no keys. */
@@ -53,28 +100,38 @@ export class ListCollection implements Collection {
     copy.changedAt = this.changedAt;
     copy.droppedAt = this.droppedAt;
     copy.isInOrder = this.isInOrder;
+    copy.cursors = this.cursors;
     return copy;
   }
 
-  items(): Iterable<ListFacts | ListItem> {
-    const { droppedAt } = this;
+  items(): Iterable<ListRecord> {
+    const { droppedAt, cursors } = this;
     const sequence = this.sequence.fork();
     return {
-      *[Symbol.iterator](): Generator<ListFacts | ListItem, void, void> {
+      *[Symbol.iterator](): Generator<ListRecord, void, void> {
         yield { droppedAt };
+        for (const [queue, cursor] of cursors) yield { queue, ...cursor };
         yield* sequence;
       },
     };
   }
 
-  writeItem(writer: ByteWriter, item: ListFacts | ListItem): void {
+  writeItem(writer: ByteWriter, item: ListRecord): void {
     if ("droppedAt" in item) writer.varint(0).varint(item.droppedAt);
+    else if ("queue" in item) writer.varint(0).text(item.queue).varint(item.taken).varint(item.version);
     else writer.varint(item.position).latin1(item.value);
   }
 
-  readItem(reader: ByteReader): ListFacts | ListItem {
+  readItem(reader: ByteReader): ListRecord {
     const position = reader.varint();
+    if (position === 0 && this.#hasReadFacts) {
+      const queue = reader.text(LIMITS.nameBytesMax);
+      const cursor = { taken: reader.varint(), version: reader.varint() };
+      this.setCursor(queue, cursor);
+      return { queue, ...cursor };
+    }
     if (position === 0) {
+      this.#hasReadFacts = true;
       this.droppedAt = reader.varint();
       return { droppedAt: this.droppedAt };
     }
@@ -84,7 +141,7 @@ export class ListCollection implements Collection {
     return item;
   }
 
-  bytesOf(item: ListFacts | ListItem): number {
+  bytesOf(item: ListRecord): number {
     return "value" in item ? itemBytes(item.value) : 0;
   }
 

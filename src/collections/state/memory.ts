@@ -73,6 +73,6 @@ function keyBytes(key: Key, version: number): number {
 const BEYOND_LATIN_1 = /[\u0100-\uffff]/;
 
 /** V8 stores two bytes per character if any of them needs it. */
-function textBytes(text: string): number {
+export function textBytes(text: string): number {
   return BEYOND_LATIN_1.test(text) ? 2 * text.length : text.length;
 }

@@ -80,6 +80,19 @@ export class Sequence<T> implements Iterable<T> {
     return chunk === this.#chunks.length ? this.#length : (this.#startsOfChunks()[chunk] as number) + at;
   }
 
+  /** Copies the items after those for which `isBefore` holds, as long as `isWithin` holds. Unlike an iterator, this does not slow down later changes. */
+  range(isBefore: (item: T) => boolean, isWithin: (item: T) => boolean, max: number): T[] {
+    const found: T[] = [];
+    for (let { chunk, at } = this.#search(isBefore); chunk < this.#chunks.length; chunk++, at = 0) {
+      const { items } = this.#chunks[chunk] as Chunk<T>;
+      for (; at < items.length; at++) {
+        if (found.length >= max || !isWithin(items[at] as T)) return found;
+        found.push(items[at] as T);
+      }
+    }
+    return found;
+  }
+
   /** The items from this index on. Later changes do not show. */
   from(index: number): Iterable<T> {
     return upwards(this.#share(), this.#placeOf(Math.min(index, this.#length)));

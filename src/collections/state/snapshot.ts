@@ -7,7 +7,7 @@ import type { Answers, KeptOutcome } from "./answers.ts";
 import type { Client } from "./clients.ts";
 import type { Collection } from "./collection.ts";
 import { KeyedCollection } from "./keyed.ts";
-import type { Kind } from "./kind-codes.ts";
+import { KIND, type Kind } from "./kind-codes.ts";
 import { KINDS } from "./kinds.ts";
 import { captureLapses, readLapses } from "./lapses.ts";
 import type { PlaceInLine } from "./line.ts";
@@ -48,12 +48,12 @@ export function captureState(state: CollectionsState): Iterable<Uint8Array> {
   return { [Symbol.iterator]: encode };
 }
 
-/** True if an entry has `expiresAt`, the only data that a snapshot of version 1 cannot hold. */
-export function hasDeadlines({ deadlines, all }: CollectionsState): boolean {
-  // The schedule also lists entries that are gone.
-  if (deadlines.nextMs === undefined) return false;
+/** True if there is a queue, or an entry with `expiresAt`. A snapshot of version 1 can hold all other data. */
+export function needsVersion2({ deadlines, all }: CollectionsState): boolean {
   for (const collection of all) {
-    if (!(collection instanceof KeyedCollection)) continue;
+    if (collection.kind === KIND.queue) return true;
+    // The schedule also lists entries that are gone.
+    if (deadlines.nextMs === undefined || !(collection instanceof KeyedCollection)) continue;
     for (const { subject } of collection.timed()) if ("expiresAt" in subject) return true;
   }
   return false;

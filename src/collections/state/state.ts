@@ -17,7 +17,7 @@ import type { Note, Operation, Write, WriteAnswer } from "./command.ts";
 import { fits } from "./growth.ts";
 import { KeyedCollection } from "./keyed.ts";
 import { checkSums, removeIfDue } from "./keyed-operations.ts";
-import type { Kind } from "./kind-codes.ts";
+import { KIND, type Kind } from "./kind-codes.ts";
 import { KINDS } from "./kinds.ts";
 import { Lapses } from "./lapses.ts";
 import type { Lapse, Lifetime } from "./lifetimes.ts";
@@ -25,6 +25,9 @@ import { Line, type Needs } from "./line.ts";
 import { LockCollection } from "./locks.ts";
 import { collectionBytes } from "./memory.ts";
 import type { OwnKeys } from "./own-keys.ts";
+import { checkBacklog } from "./queue/backlog.ts";
+import { QueueCollection } from "./queue/collection.ts";
+import { expireInQueue } from "./queue/upkeep.ts";
 import { Schedule } from "./schedule.ts";
 import { type ItemChange, refuse, Store } from "./store.ts";
 import type { StoredEntry } from "./stored-entry.ts";
@@ -66,7 +69,7 @@ export class CollectionsState extends Store {
     return this.#bounds;
   }
   /** The group's memory limit in bytes: the smallest among the voters. */
-  get bytesMax(): number {
+  override get bytesMax(): number {
     return this.#bytesMax;
   }
 
@@ -106,17 +109,20 @@ export class CollectionsState extends Store {
     const { notes, operations } = write;
     for (const note of notes) if (note.type === "key") this.#removeExpired(note.collection, note.key);
     this.#checkKinds(operations);
+    let mayAddBacklog = false;
     for (const operation of operations) {
       const key = this.#types.of(operation).keyOf(operation);
       if (key !== undefined) this.#removeExpired(operation.collection, key);
+      mayAddBacklog ||= operation.kind === KIND.queue || operation.kind === KIND.list;
     }
     if (this.line.size > 0) this.#waitForTurn(write);
     for (const note of notes) if (!this.#holds(note)) this.#onChanged(write, note);
+    if (mayAddBacklog) checkBacklog(this, this.#types, operations);
     if (isCacheWrite(operations)) this.#checkHeadroom(operations);
     else if (!fits(this, this.#types, operations, this.#bytesMax - this.bytes)) refuse("full", this.#bytesMax);
     if (this.version >= 2 && operations.length > 1) checkSums(this, operations);
     else for (const operation of operations) this.#types.of(operation).check?.(this, operation);
-    this.claim = notes.length > 0 && this.version >= 2 ? claimIn(notes) : undefined;
+    this.claim = notes.length > 0 && this.version >= 2 ? claimIn(this, notes) : undefined;
     let answer: WriteAnswer = true;
     for (const operation of operations) {
       const type = this.#types.of(operation);
@@ -163,6 +169,7 @@ export class CollectionsState extends Store {
     const collection = this.find(name);
     if (collection instanceof KeyedCollection) removeIfDue(this, collection, key);
     else if (collection instanceof LockCollection) collection.removeSilent(this, key);
+    else if (collection instanceof QueueCollection) expireInQueue(this, name, key);
   }
 
   forget(id: number): void {
@@ -190,7 +197,7 @@ export class CollectionsState extends Store {
   ): void {
     const { name, kind } = collection;
     collection.changedAt = this.position;
-    if (collection.size === 0) this.drop(name);
+    if (collection.size === 0 && collection.isKept !== true) this.drop(name);
     if (isExpired && collection instanceof KeyedCollection) {
       this.ownKeys?.onExpired(collection, before as StoredEntry);
       this.lapses.onExpired(collection, before as StoredEntry, this.position);
@@ -219,9 +226,9 @@ export class CollectionsState extends Store {
       this.ownKeys.onTimed(name, key, subject as Lifetime);
   }
 
-  onUntimed(name: string, lifetime: Lifetime): void {
-    this.scheduleOf(lifetime).noteStale();
-    this.ownKeys?.onUntimed(name, lifetime);
+  onUntimed(name: string, subject: object): void {
+    this.scheduleOf(subject).noteStale();
+    this.ownKeys?.onUntimed(name, subject as Lifetime);
   }
 
   scheduleOf(subject: object): Schedule {
@@ -232,8 +239,12 @@ export class CollectionsState extends Store {
   endRestore(): void {
     for (const client of this.clients.all) this.schedule.add({ collection: "", key: client.id, subject: client });
     this.lockWaiters = 0;
+    this.finishedJobBytes = 0;
     for (const collection of this.all) {
       if (collection instanceof LockCollection) this.lockWaiters += collection.waiting;
+      if (!(collection instanceof QueueCollection)) continue;
+      this.finishedJobBytes += collection.finishedBytes;
+      collection.setAlarms(this);
     }
   }
 
@@ -264,6 +275,8 @@ export class CollectionsState extends Store {
     const collection = this.find(note.collection);
     if (note.type === "whole") return (collection?.changedAt ?? 0) === position;
     if (note.type === "key") return collection === undefined ? position === 0 : collection.isAt(note.key, position);
+    if (collection instanceof QueueCollection)
+      return collection.entries.get(note.key)?.isRunningAs(note.number) === true;
     if (!(collection instanceof LockCollection)) return false;
     return (collection.find(note.key, this.client.id, note.number)?.token ?? 0) > 0;
   }
@@ -309,8 +322,11 @@ export class CollectionsState extends Store {
 }
 
 /** See `ClientLease.claim`. */
-function claimIn(notes: readonly Note[]): number | undefined {
+function claimIn(store: Store, notes: readonly Note[]): number | undefined {
   let claim: number | undefined;
-  for (const note of notes) if (note.type === "lease") claim = (claim ?? note.number) === note.number ? note.number : 0;
+  for (const note of notes) {
+    if (note.type === "lease" && store.find(note.collection) instanceof LockCollection)
+      claim = (claim ?? note.number) === note.number ? note.number : 0;
+  }
   return claim;
 }

@@ -4,7 +4,7 @@ import type { Key } from "../keys.ts";
 import { type Client, type Clients, newClient } from "./clients.ts";
 import type { Collection, CollectionFactory } from "./collection.ts";
 import type { Kind } from "./kind-codes.ts";
-import { dueMsOf, expiresAtOf, type Lapse, type Lifetime, type LifetimeChange } from "./lifetimes.ts";
+import { dueMsOf, expiresAtOf, type Lapse, LIFETIME_MS_MAX, type Lifetime, type LifetimeChange } from "./lifetimes.ts";
 import { collectionBytes } from "./memory.ts";
 
 /** A change to an item, for watchers. */
@@ -34,6 +34,8 @@ export type Refusal =
   | "full"
   /** A cache would use the memory that it must leave free. Since version 2. */
   | "reserved"
+  /** A queue, or a list that a queue follows, would grow beyond its limit. Since version 2. */
+  | "backlog"
   /** A collection of this name is of another kind. */
   | "kind"
   /** The lease that the write needed is over. */
@@ -61,6 +63,8 @@ export abstract class Store {
   bytes = 0;
   /** Calls that wait for a lock. */
   lockWaiters = 0;
+  /** The memory of the done and cancelled jobs that may be dropped early. */
+  finishedJobBytes = 0;
   /** The position of the command that is being applied. */
   position = 0;
   /** The version that the group had agreed on at the command being applied. At version 1, `apply` must do exactly what 0.2.0 does. */
@@ -74,6 +78,14 @@ export abstract class Store {
   /** The lock that the command being applied requires. See `ClientLease.claim`. */
   claim: number | undefined;
 
+  /** The group's memory limit in bytes. A layer has none, so nothing is dropped there to make room. */
+  get bytesMax(): number {
+    return Number.POSITIVE_INFINITY;
+  }
+  /** The wall clock that queues record. */
+  get nowMs(): number {
+    return Math.min(Math.max(0, this.wallMs), LIFETIME_MS_MAX);
+  }
   /** The number of all collections. */
   get count(): number {
     return this.#collections.size;
@@ -153,6 +165,6 @@ export abstract class Store {
 
   /** Called when something got a lifetime. @param subject - what is due then. See `Schedule` */
   abstract onTimed(collection: string, key: Key, subject: object): void;
-  /** Called when an entry no longer has this lifetime. */
-  abstract onUntimed(collection: string, lifetime: Lifetime): void;
+  /** Called when a subject of `onTimed` is gone. */
+  abstract onUntimed(collection: string, subject: object): void;
 }

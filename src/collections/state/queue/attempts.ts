@@ -1,0 +1,147 @@
+import { backoffMs, LIMITS } from "../../../env/index.ts";
+import type { QueueCollection } from "./collection.ts";
+import type { QueueEdit } from "./edit.ts";
+import { deleteJob, endJob, replaceJob } from "./lifecycle.ts";
+import { backlogBytesMax } from "./memory.ts";
+import { nextStartMs, startsLeft, withStarts } from "./rate.ts";
+import {
+  type Enlistment,
+  JobDraft,
+  type JobRecord,
+  type LaneRecord,
+  type SlotRecord,
+  type StoredAttempt,
+  type StoredFailure,
+  type WorkerRecord,
+} from "./records.ts";
+
+// How jobs are taken, and what becomes of them when an attempt ends.
+
+/** The wait before the next attempt, unless the worker has its own. Members must agree on it, so it changes only with the state machine's version. */
+export const JOB_BACKOFF = { firstMs: 1_000, maxMs: 3_600_000 } as const;
+/** A job whose result is awaited, but does not fit into the group, runs again after this time. */
+export const NO_ROOM_DELAY_MS = 1_000;
+export const WORKER_LOST: StoredFailure = { reason: "worker-lost", detail: "" };
+
+export type AttemptOutcome =
+  | { readonly type: "done"; readonly result: string }
+  /** It is tried again after `delayMs` if it has attempts left, unless it `isFinal`. */
+  | { readonly type: "failed"; readonly failure: StoredFailure; readonly delayMs: number; readonly isFinal: boolean }
+  /** The attempt does not count. */
+  | { readonly type: "postponed"; readonly delayMs: number };
+
+/** How many jobs the queue's own limits let a worker start now. */
+export function startsAllowed(queue: QueueCollection, { limit }: Enlistment, timeMs: number): number {
+  if (queue.isPaused) return 0;
+  const free = limit.running === 0 ? Number.POSITIVE_INFINITY : limit.running - queue.indexes.slots.size;
+  return Math.max(0, Math.min(free, startsLeft(queue.starts, limit.rate, timeMs)));
+}
+
+/** Starts up to `wanted` jobs. @returns how many */
+export function takeJobs(edit: QueueEdit, enlistment: Enlistment, wanted: number): number {
+  const { store, queue } = edit;
+  const max = Math.min(wanted, startsAllowed(queue, enlistment, store.timeMs));
+  const attempt = { token: store.position, worker: enlistment.id, peer: enlistment.peer, startedAtMs: store.nowMs };
+  let count = 0;
+  for (let steps = LIMITS.jobsPerCommandMax; steps > 0 && count < max; steps--) {
+    const next = queue.indexes.ready.first;
+    if (next === undefined) break;
+    if (next.type === "job") start(edit, next, attempt, count++);
+    else if (startInLane(edit, next, enlistment, attempt, count)) count++;
+  }
+  queue.starts = withStarts(queue.starts, enlistment.limit.rate, store.timeMs, count);
+  return count;
+}
+
+/** A lane does not know its limits, so it may be ready although this worker's limits are reached. It is then only set aside. */
+function startInLane(
+  edit: QueueEdit,
+  lane: LaneRecord,
+  { limitPerKey }: Enlistment,
+  attempt: StoredAttempt,
+  index: number,
+): boolean {
+  const { timeMs } = edit.store;
+  const { rate } = limitPerKey;
+  const runningMax = limitPerKey.running || Number.POSITIVE_INFINITY;
+  const starts = lane.running < runningMax && startsLeft(lane.starts, rate, timeMs) > 0 ? 1 : 0;
+  if (starts > 0) start(edit, edit.queue.headOf(lane.key) as JobRecord, attempt, index);
+  const window = withStarts(lane.starts, rate, timeMs, starts);
+  const nextMs = nextStartMs(window, rate);
+  edit.updateLane(lane.key, {
+    running: starts,
+    starts: window,
+    isFull: lane.running + starts >= runningMax,
+    restsUntilMs: nextMs > timeMs ? nextMs : 0,
+    yields: true,
+  });
+  return starts > 0;
+}
+
+function start(edit: QueueEdit, known: JobRecord, attempt: StoredAttempt, index: number): void {
+  const job = new JobDraft(known);
+  job.state = "running";
+  job.attempts++;
+  job.attempt = attempt;
+  edit.putJob(known, job);
+  const { worker, token } = attempt;
+  edit.put(undefined, { type: "slot", worker, token, index, id: job.id, lane: job.lane });
+}
+
+export function releaseSlot(edit: QueueEdit, slot: SlotRecord): void {
+  edit.put(slot, undefined);
+  if (slot.lane !== undefined) edit.updateLane(slot.lane, { running: -1, isFull: false });
+}
+
+/** Records the outcome of a running job. It needs no room: what does not fit is left out. */
+export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutcome, enlistment: Enlistment): void {
+  const { store, queue } = edit;
+  const copies = 1 + queue.waitersOf(job.id).length;
+  if (outcome.type === "postponed") return putBack(edit, job, outcome.delayMs, undefined);
+  if (outcome.type === "done") {
+    const { result } = outcome;
+    const fits = result === "" || store.bytes + copies * result.length <= store.bytesMax;
+    const isAwaited = copies > 1 || queue.edgesOf(job.id, 1).length > 0;
+    if (!fits && isAwaited) return putBack(edit, job, NO_ROOM_DELAY_MS, undefined);
+    const ended = endJob(edit, job, { state: "done", result }, enlistment);
+    if (!fits && ended !== undefined) deleteJob(edit, ended);
+    return;
+  }
+  const { reason, detail } = outcome.failure;
+  const fits = store.bytes + copies * detail.length <= backlogBytesMax(store.bytesMax);
+  const failure = fits ? outcome.failure : { reason, detail: "" };
+  if (outcome.isFinal || job.attempts >= enlistment.attempts)
+    endJob(edit, job, { state: "failed", failure }, enlistment);
+  else putBack(edit, job, outcome.delayMs, failure);
+}
+
+/** @param failure - undefined if the attempt does not count */
+function putBack(edit: QueueEdit, known: JobRecord, delayMs: number, failure: StoredFailure | undefined): void {
+  if (known.next !== undefined) return replaceJob(edit, known, known.next);
+  const job = new JobDraft(known);
+  job.state = delayMs > 0 ? "delayed" : "waiting";
+  job.wakeAtMs = delayMs > 0 ? edit.store.nowMs + delayMs : 0;
+  if (failure === undefined) job.attempts--;
+  else job.failure = failure;
+  edit.putJob(known, job);
+}
+
+/** @param isLost - its attempts count as failed. Otherwise they are handed back */
+export function removeWorker(edit: QueueEdit, worker: WorkerRecord, isLost: boolean): void {
+  const { enlistment } = worker;
+  for (const slot of edit.queue.slotsOf(enlistment.id)) {
+    const job = edit.queue.entries.get(slot.id);
+    if (job?.isRunningAs(slot.token)) endAttempt(edit, job, isLost ? lossOf(job) : HANDED_BACK, enlistment);
+    releaseSlot(edit, slot);
+  }
+  edit.put(worker, undefined);
+  edit.store.onUntimed(edit.queue.name, enlistment);
+}
+
+export const HANDED_BACK: AttemptOutcome = { type: "postponed", delayMs: 0 };
+
+/** The jitter must be the same on all members, so it comes from the job's order. */
+export function lossOf({ attempts, order }: Pick<JobRecord, "attempts" | "order">): AttemptOutcome {
+  const below = (bound: number): number => (Math.imul(order, 0x9e3779b1) >>> 0) % bound;
+  return { type: "failed", failure: WORKER_LOST, delayMs: backoffMs(attempts, JOB_BACKOFF, { below }), isFinal: false };
+}

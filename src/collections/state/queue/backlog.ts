@@ -1,0 +1,45 @@
+import type { Operation } from "../command.ts";
+import { fits } from "../growth.ts";
+import { KIND } from "../kind-codes.ts";
+import { outrunsFollower } from "../list-operations.ts";
+import { refuse, type Store } from "../store.ts";
+import type { OperationTypes } from "../write.ts";
+import { queueIn } from "./collection.ts";
+import { type AddJob, isAddJob } from "./job-operations.ts";
+import { backlogBytesMax } from "./memory.ts";
+import { isWriteAttempt } from "./worker-operations.ts";
+
+/** The data of the refusal `backlog`. */
+export interface FullBacklog {
+  readonly name: string;
+  readonly bytesMax: number;
+  /** Whose limit it is. `list`: the group's, for a list that has outgrown its `maxLength` because a queue has not taken its items yet. */
+  readonly of: "queue" | "group" | "list";
+}
+
+/** Rejects a command that would grow a backlog beyond its limits. What a job writes with `save` or `finish` may, or a full queue could not drain. */
+export function checkBacklog(store: Store, types: OperationTypes, operations: readonly Operation[]): void {
+  const grows = operations.find((operation) => isAddJob(operation) || outrunsFollower(store, operation, operations));
+  if (grows === undefined) return;
+  const own = operations.find(isWriteAttempt)?.collection;
+  const bytesMax = backlogBytesMax(store.bytesMax);
+  if (own === undefined && !fits(store, types, operations, bytesMax - store.bytes))
+    refuseBacklog({ name: grows.collection, bytesMax, of: grows.kind === KIND.list ? "list" : "group" });
+  const limited = new Map<string, AddJob[]>();
+  for (const operation of operations) {
+    if (!isAddJob(operation) || operation.bytesMax === 0 || operation.collection === own) continue;
+    const adds = limited.get(operation.collection) ?? [];
+    limited.set(operation.collection, adds);
+    adds.push(operation);
+  }
+  for (const [name, adds] of limited) {
+    const queueMax = (adds[0] as AddJob).bytesMax;
+    // The memory of an empty queue counts only toward the group's limit.
+    const usedBytes = queueIn(store, name)?.bytes ?? -store.kinds[KIND.queue].emptyBytes;
+    if (!fits(store, types, adds, queueMax - usedBytes)) refuseBacklog({ name, bytesMax: queueMax, of: "queue" });
+  }
+}
+
+function refuseBacklog(data: FullBacklog): never {
+  refuse("backlog", data);
+}

@@ -1,0 +1,93 @@
+import { KIND } from "../kind-codes.ts";
+import type { Store } from "../store.ts";
+import { type QueueCollection, queueIn } from "./collection.ts";
+import { NO_STARTS } from "./rate.ts";
+import type { JobDraft, JobRecord, LaneRecord, QueueRecord } from "./records.ts";
+
+type LaneChange = Partial<Pick<LaneRecord, "isFull" | "restsUntilMs" | "starts">> & {
+  /** These two are added. */
+  readonly open?: number;
+  readonly running?: number;
+  /** The lane goes behind the others. */
+  readonly yields?: boolean;
+};
+
+const NEW_LANE = { open: 0, running: 0, order: 0, isFull: false, restsUntilMs: 0, starts: NO_STARTS };
+
+/** The changes of one operation to one queue. It keeps the memory count, the lanes and the watchers up to date. */
+export class QueueEdit {
+  readonly store: Store;
+  readonly queue: QueueCollection;
+  /** The edits of the other queues that this operation has changed. */
+  #others: Map<string, QueueEdit> | undefined;
+
+  /** Runs `work` on a queue, which is created if necessary, and dropped if it is empty afterwards. */
+  static run<R>(store: Store, name: string, work: (edit: QueueEdit) => R): R {
+    const edit = new QueueEdit(store, store.open(name, KIND.queue) as QueueCollection);
+    const result = work(edit);
+    for (const one of edit.#others?.values() ?? [edit]) one.#close();
+    return result;
+  }
+
+  private constructor(store: Store, queue: QueueCollection) {
+    this.store = store;
+    this.queue = queue;
+  }
+
+  /** Undefined if there is no such queue. */
+  of(name: string): QueueEdit | undefined {
+    if (name === this.queue.name) return this;
+    this.#others ??= new Map([[this.queue.name, this]]);
+    const known = this.#others.get(name);
+    const queue = known === undefined ? queueIn(this.store, name) : undefined;
+    if (queue === undefined) return known;
+    const edit = new QueueEdit(this.store, queue);
+    edit.#others = this.#others.set(name, edit);
+    return edit;
+  }
+
+  nextOrder(): number {
+    return ++this.queue.lastOrder;
+  }
+
+  /** Adds, replaces or removes a record. Jobs go through `putJob`. */
+  put<R extends QueueRecord>(before: R | undefined, after: R | undefined): void {
+    const { store, queue } = this;
+    const { bytes, finishedBytes } = queue;
+    queue.replace(before, after);
+    queue.changedAt = store.position;
+    store.bytes += queue.bytes - bytes;
+    store.finishedJobBytes += queue.finishedBytes - finishedBytes;
+    const { type } = (after ?? before) as R;
+    if (type === "job" || type === "waiter") store.onChange(queue, { before, after });
+  }
+
+  putJob(before: JobRecord | undefined, after: JobDraft | undefined): void {
+    if (after !== undefined) after.position = this.store.position;
+    this.put(before, after);
+    const left = before?.hasEnded === false ? before.lane : undefined;
+    const entered = after?.hasEnded === false ? after.lane : undefined;
+    if (left !== undefined) this.updateLane(left, { open: left === entered ? 0 : -1 });
+    if (entered !== undefined && entered !== left) this.updateLane(entered, { open: 1 });
+  }
+
+  /** Also decides whether the lane has a job that can start, and forgets a lane that has no more use. */
+  updateLane(key: string, change: LaneChange): void {
+    const before = this.queue.lane(key);
+    const base = before ?? NEW_LANE;
+    const { isFull = base.isFull, restsUntilMs = base.restsUntilMs, starts = base.starts } = change;
+    const [open, running] = [base.open + (change.open ?? 0), base.running + (change.running ?? 0)];
+    if (open + running === 0 && starts.endsMs <= this.store.timeMs) return before && this.put(before, undefined);
+    const head = this.queue.headOf(key);
+    const isReady = head?.state === "waiting" && !isFull && restsUntilMs === 0;
+    const order = !isReady ? 0 : base.order > 0 && change.yields !== true ? base.order : this.nextOrder();
+    const priority = head?.priority ?? 0;
+    this.put(before, { type: "lane", key, open, running, priority, order, isFull, restsUntilMs, starts });
+  }
+
+  #close(): void {
+    const { store, queue } = this;
+    queue.setAlarms(store);
+    if (queue.isEmpty) store.drop(queue.name);
+  }
+}

@@ -1,0 +1,20 @@
+/** The replicated part of job queues. docs/internals/queues.md explains the design. */
+export {
+  type AttemptOutcome,
+  HANDED_BACK,
+  JOB_BACKOFF,
+  lossOf,
+  NO_ROOM_DELAY_MS,
+  startsAllowed,
+  WORKER_LOST,
+} from "./attempts.ts";
+export type { FullBacklog } from "./backlog.ts";
+export { QueueCollection, queueIn } from "./collection.ts";
+export { encodedSpecBytesMax } from "./encoding.ts";
+export * from "./job-operations.ts";
+export { CANCELLED } from "./lifecycle.ts";
+export { backlogBytesMax, newJobBytes, QUEUE_BYTES, recordBytes } from "./memory.ts";
+export { nextStartMs } from "./rate.ts";
+export * from "./records.ts";
+export * from "./source-operations.ts";
+export * from "./worker-operations.ts";

@@ -1,0 +1,142 @@
+import type { QueueEdit } from "./edit.ts";
+import { JobDraft, type JobRecord, type JobSpec, type Retention, type StoredFailure } from "./records.ts";
+
+// How a job enters the queue, ends and leaves it.
+
+/** How long the outcome of a `run` is kept for a caller that does not confirm it. */
+const OUTCOME_MS = 600_000;
+
+export const CANCELLED: StoredFailure = { reason: "cancelled", detail: "" };
+
+export type Ending =
+  | { readonly state: "done"; readonly result: string }
+  | { readonly state: "failed" | "cancelled"; readonly failure: StoredFailure };
+
+/** @returns false if a job with this id had not ended yet */
+export function addJob(edit: QueueEdit, spec: JobSpec, replaces: boolean): boolean {
+  const known = edit.queue.entries.get(spec.id);
+  if (known === undefined || known.hasEnded) {
+    enter(edit, known, new JobDraft(spec));
+    return true;
+  }
+  if (!replaces) return false;
+  if (known.state === "running") edit.putJob(known, Object.assign(new JobDraft(known), { next: spec }));
+  else replaceJob(edit, known, spec);
+  return false;
+}
+
+/** Gives a job that has not ended a new value and time, and starts it from its first attempt. It still waits for its `after`. */
+export function replaceJob(edit: QueueEdit, known: JobRecord, spec: JobSpec): void {
+  const job = new JobDraft(spec);
+  job.after = known.after;
+  job.blockers = known.blockers;
+  stamp(edit, job);
+  // Otherwise a job that is replaced often would never get its turn.
+  if (job.state === "waiting" && known.holdsPlace && known.lane === job.lane) job.order = known.order;
+  edit.putJob(known, job);
+}
+
+/** Restarts a job that failed or was cancelled, with its progress. */
+export function restartJob(edit: QueueEdit, known: JobRecord): void {
+  const { id, value, lane, priority, after, progress } = known;
+  enter(edit, known, new JobDraft({ id, value, lane, priority, after, progress, dueAtMs: 0 }));
+}
+
+/** Ends the delay of a job. */
+export function makeDue(edit: QueueEdit, known: JobRecord): void {
+  const job = new JobDraft(known);
+  job.state = "waiting";
+  job.wakeAtMs = 0;
+  if (!known.holdsPlace) job.order = edit.nextOrder();
+  edit.putJob(known, job);
+}
+
+/** @returns the ended job, unless its replacement has taken its place */
+export function endJob(edit: QueueEdit, known: JobRecord, ending: Ending, keep: Retention): JobRecord | undefined {
+  const { store, queue } = edit;
+  const job = new JobDraft(known);
+  const result = ending.state === "done" ? ending.result : "";
+  const failure = ending.state === "done" ? undefined : ending.failure;
+  job.state = ending.state;
+  job.result = result;
+  job.failure = failure ?? known.failure;
+  job.order = edit.nextOrder();
+  job.endedAtMs = store.nowMs;
+  job.wakeAtMs = store.nowMs + (ending.state === "failed" ? keep.keepFailedMs : keep.keepDoneMs);
+  job.blockers = 0;
+  job.next = undefined;
+  edit.putJob(known, job);
+  for (const waiter of queue.waitersOf(job.id)) {
+    const { id, caller } = waiter;
+    edit.put(waiter, { type: "waiter", id, caller, dueMs: store.timeMs + OUTCOME_MS, result, failure });
+  }
+  releaseParents(edit, job);
+  unblockChildren(edit, job.id);
+  if (known.next === undefined || ending.state === "cancelled") return job;
+  enter(edit, job, new JobDraft(known.next));
+  return undefined;
+}
+
+/** Cancels a job if it has not ended, and forgets it. */
+export function deleteJob(edit: QueueEdit, known: JobRecord): void {
+  const job = known.hasEnded ? known : endJob(edit, known, { state: "cancelled", failure: CANCELLED }, KEEP_NOTHING);
+  for (const edge of edit.queue.edgesOf(known.id)) edit.put(edge, undefined);
+  edit.putJob(job, undefined);
+}
+
+const KEEP_NOTHING: Retention = { keepDoneMs: 0, keepFailedMs: 0, bytesMax: 0 };
+
+/** @param ended - the job that had this id before. A job that is added can only wait for earlier ones, so there are no cycles */
+function enter(edit: QueueEdit, ended: JobRecord | undefined, job: JobDraft): void {
+  const child = job.after.length === 0 ? undefined : { queue: edit.queue.name, id: job.id };
+  for (const { queue, id } of job.after) {
+    const other = edit.of(queue);
+    const parent = other?.queue.entries.get(id);
+    if (other === undefined || parent === undefined || child === undefined) continue;
+    if (other.queue.edge(id, child) !== undefined) continue;
+    other.put(undefined, { type: "edge", id: parent.id, child, isOpen: !parent.hasEnded });
+    if (!parent.hasEnded) job.blockers++;
+  }
+  stamp(edit, job);
+  edit.putJob(ended, job);
+}
+
+/** Sets the state and the times of a job that starts from its first attempt. */
+function stamp(edit: QueueEdit, job: JobDraft): void {
+  const { nowMs } = edit.store;
+  job.addedAtMs = nowMs;
+  job.dueAtMs ||= nowMs;
+  place(edit, job);
+}
+
+/** Only the leader's clock ends a delay, so a job that had one is delayed even if its time seems to have passed. */
+function place(edit: QueueEdit, job: JobDraft): void {
+  job.state = job.blockers > 0 ? "blocked" : job.dueAtMs > job.addedAtMs ? "delayed" : "waiting";
+  job.wakeAtMs = job.state === "delayed" ? job.dueAtMs : 0;
+  job.order = edit.nextOrder();
+}
+
+function releaseParents(edit: QueueEdit, job: JobRecord): void {
+  for (const { queue, id } of job.after) {
+    const other = edit.of(queue);
+    const edge = other?.queue.edge(id, { queue: edit.queue.name, id: job.id });
+    if (edge !== undefined) other?.put(edge, undefined);
+  }
+}
+
+function unblockChildren(edit: QueueEdit, id: string): void {
+  const edges = edit.queue.edgesOf(id);
+  if (edges.length === 0) return;
+  const children = edges.flatMap((edge) => {
+    const other = edge.isOpen ? edit.of(edge.child.queue) : undefined;
+    const known = other?.queue.entries.get(edge.child.id);
+    return other === undefined || known === undefined ? [] : [{ edge, other, known }];
+  });
+  // Jobs that become due together start in the order in which they were added.
+  for (const { edge, other, known } of children.sort((a, b) => a.known.order - b.known.order)) {
+    edit.put(edge, { type: "edge", id, child: edge.child, isOpen: false });
+    const job = new JobDraft(known);
+    if (--job.blockers === 0) place(other, job);
+    other.putJob(known, job);
+  }
+}

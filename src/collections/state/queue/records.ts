@@ -1,0 +1,223 @@
+import type { PeerId } from "../../../identity/index.ts";
+import type { Rate, RateWindow } from "./rate.ts";
+
+// What a queue stores. Every record is immutable, and a change replaces it. Times are by the wall clock, unless they say otherwise.
+
+/** `delayed` jobs are not due yet, or wait for their next attempt. `blocked` jobs wait for `after`. The last three states mean that the job has ended. */
+export type JobState = "waiting" | "delayed" | "blocked" | "running" | "done" | "failed" | "cancelled";
+
+/** The index is part of the storage format. */
+export const JOB_STATES = ["waiting", "delayed", "blocked", "running", "done", "failed", "cancelled"] as const;
+
+/** Identifies a job within a group. */
+export type JobName = Readonly<{ queue: string; id: string }>;
+
+export const NO_JOBS: readonly JobName[] = [];
+
+/** What `add` says about a job. */
+export interface JobSpec {
+  readonly id: string;
+  readonly value: string;
+  /** The job's `key`. Inside the library it is called a lane, because the key of an item is its id. */
+  readonly lane: string | undefined;
+  readonly priority: number;
+  /** 0: now. */
+  readonly dueAtMs: number;
+  readonly after: readonly JobName[];
+}
+
+export interface StoredFailure {
+  /** Cut to a length that needs no room. */
+  readonly reason: string;
+  /** The encoded `JobFailure`. Empty if there is nothing more to say, or no room for it. */
+  readonly detail: string;
+}
+
+export interface StoredAttempt {
+  /** The position at which the job was taken. */
+  readonly token: number;
+  readonly worker: number;
+  readonly peer: PeerId;
+  readonly startedAtMs: number;
+}
+
+/** A job that is still being built. It is a class, because a spread would triple its memory. */
+export class JobDraft implements JobSpec {
+  id: string;
+  value: string;
+  lane: string | undefined;
+  priority: number;
+  dueAtMs: number;
+  after: readonly JobName[];
+  state: JobState;
+  /** Unique in the queue. It is assigned when the job is added, becomes due, or ends. A job that is tried again keeps it. */
+  order: number;
+  position: number;
+  addedAtMs: number;
+  /** When a delayed job becomes due, or an ended one is dropped. */
+  wakeAtMs: number;
+  /** The jobs of `after` that have not ended. */
+  blockers: number;
+  attempts: number;
+  /** The current or last attempt. */
+  attempt: StoredAttempt | undefined;
+  progress: string;
+  failure: StoredFailure | undefined;
+  result: string;
+  endedAtMs: number | undefined;
+  /** The replacement that starts after the running attempt. */
+  next: JobSpec | undefined;
+
+  constructor(from: JobSpec & Partial<JobRecord>) {
+    this.id = from.id;
+    this.value = from.value;
+    this.lane = from.lane;
+    this.priority = from.priority;
+    this.dueAtMs = from.dueAtMs;
+    this.after = from.after;
+    this.state = from.state ?? "waiting";
+    this.order = from.order ?? 0;
+    this.position = from.position ?? 0;
+    this.addedAtMs = from.addedAtMs ?? 0;
+    this.wakeAtMs = from.wakeAtMs ?? 0;
+    this.blockers = from.blockers ?? 0;
+    this.attempts = from.attempts ?? 0;
+    this.attempt = from.attempt;
+    this.progress = from.progress ?? "";
+    this.failure = from.failure;
+    this.result = from.result ?? "";
+    this.endedAtMs = from.endedAtMs;
+    this.next = from.next;
+  }
+
+  get type(): "job" {
+    return "job";
+  }
+  get key(): string {
+    return this.id;
+  }
+  get hasEnded(): boolean {
+    return this.endedAtMs !== undefined;
+  }
+  /** Later jobs with its key must wait for it. */
+  get holdsPlace(): boolean {
+    return this.state === "waiting" || (this.state === "delayed" && this.attempt !== undefined);
+  }
+
+  isRunningAs(token: number): boolean {
+    return this.state === "running" && this.attempt?.token === token;
+  }
+}
+
+export type JobRecord = Readonly<JobDraft>;
+
+/** The scheduling state of one `key`. Its times are the group's. */
+export interface LaneRecord {
+  readonly type: "lane";
+  readonly key: string;
+  /** Its jobs that have not ended. */
+  readonly open: number;
+  /** Its slots. */
+  readonly running: number;
+  /** That of its first job. */
+  readonly priority: number;
+  /** Its turn among the other lanes and the jobs without a key. 0 while it has no job that can start. */
+  readonly order: number;
+  /** It has reached its limit of running jobs. */
+  readonly isFull: boolean;
+  /** It has used up its rate until this time. Otherwise 0. */
+  readonly restsUntilMs: number;
+  readonly starts: RateWindow;
+}
+
+/** A limit for the whole queue, or for each key. */
+export interface StoredLimit {
+  /** 0: no limit. */
+  readonly running: number;
+  readonly rate: Rate | undefined;
+}
+
+/** How long ended jobs are kept. */
+export interface Retention {
+  readonly keepDoneMs: number;
+  readonly keepFailedMs: number;
+  /** The queue's own memory limit. 0: none. */
+  readonly bytesMax: number;
+}
+
+/** What a worker says about itself, and about the queue as it has defined it. */
+export interface Enlistment extends Retention {
+  /** Random. */
+  readonly id: number;
+  readonly peer: PeerId;
+  readonly leaseMs: number;
+  readonly concurrency: number;
+  readonly attempts: number;
+  readonly limit: StoredLimit;
+  readonly limitPerKey: StoredLimit;
+}
+
+export interface WorkerRecord {
+  readonly type: "worker";
+  readonly enlistment: Enlistment;
+  /** Its slots. */
+  readonly running: number;
+  /** How many slots it wants at most. 0 while it closes. */
+  readonly slotsMax: number;
+  /** The group's time of its last command. */
+  readonly heardMs: number;
+  /** The position at which it last took a job. */
+  readonly tookAt: number;
+}
+
+/** A handler that is running. It counts toward the limits even after its job was cancelled or has timed out. */
+export interface SlotRecord {
+  readonly type: "slot";
+  readonly worker: number;
+  readonly token: number;
+  /** Its place among the slots with this token. */
+  readonly index: number;
+  readonly id: string;
+  readonly lane: string | undefined;
+}
+
+/** A call of `run`. It keeps the outcome for its caller, whatever happens to the job afterwards. */
+export interface WaiterRecord {
+  readonly type: "waiter";
+  readonly id: string;
+  readonly caller: string;
+  /** The group's time at which the outcome is dropped. 0 while the job has not ended. */
+  readonly dueMs: number;
+  readonly result: string;
+  readonly failure: StoredFailure | undefined;
+}
+
+/** The job `child` names the job `id` in its `after`. The record is in the queue of `id`, and keeps that job until `child` has ended. */
+export interface EdgeRecord {
+  readonly type: "edge";
+  readonly id: string;
+  readonly child: JobName;
+  /** The child is still waiting for it. */
+  readonly isOpen: boolean;
+}
+
+/** How far a schedule has come, or which list the queue follows. The list itself knows how far. */
+export interface MarkRecord {
+  readonly type: "mark";
+  readonly isList: boolean;
+  readonly name: string;
+  /** The last time of the schedule that was taken. */
+  readonly timeMs: number;
+  /** The member that last moved the mark. It goes first the next time. */
+  readonly owner: number;
+}
+
+export type QueueRecord = JobRecord | LaneRecord | WorkerRecord | SlotRecord | WaiterRecord | EdgeRecord | MarkRecord;
+
+/** The rest of a queue's state. */
+export interface QueueFacts {
+  readonly type: "facts";
+  readonly isPaused: boolean;
+  readonly lastOrder: number;
+  readonly starts: RateWindow;
+}

@@ -1,0 +1,208 @@
+import { LIMITS } from "../../../env/index.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../../../wire/index.ts";
+import type { Operation } from "../command.ts";
+import { KIND } from "../kind-codes.ts";
+import { operationType } from "../operation.ts";
+import { type AttemptOutcome, endAttempt, releaseSlot, removeWorker, takeJobs } from "./attempts.ts";
+import { queueIn } from "./collection.ts";
+import { QueueEdit } from "./edit.ts";
+import {
+  readEnlistment,
+  readFailure,
+  readId,
+  readMany,
+  readMs,
+  readResult,
+  writeEnlistment,
+  writeFailure,
+} from "./encoding.ts";
+import { endJob } from "./lifecycle.ts";
+import { type Enlistment, JobDraft, type WorkerRecord } from "./records.ts";
+import { dropFinished } from "./upkeep.ts";
+
+// What workers do to a queue. These are duties, which a queued transaction cannot block. Sending one twice does no harm.
+
+/** Adds a worker. The answer is false if the queue has too many. */
+export interface Enlist extends Operation {
+  readonly code: 50;
+  readonly enlistment: Enlistment;
+}
+
+export interface SlotReport {
+  readonly token: number;
+  readonly index: number;
+  /** Undefined if it was reported before, or no longer counts. */
+  readonly outcome: AttemptOutcome | undefined;
+  /** The handler is still running. */
+  readonly keepsSlot: boolean;
+}
+
+/** After its reports, a worker takes jobs, only renews its lease, or leaves and hands back the jobs that it still has. */
+export const WORK_STEPS = ["take", "renew", "leave"] as const;
+
+/** Renews a worker's lease, and records its reports. The answer is false if the group does not know the worker. */
+export interface Work extends Operation {
+  readonly code: 51;
+  readonly worker: number;
+  readonly reports: readonly SlotReport[];
+  readonly step: (typeof WORK_STEPS)[number];
+  /** How many slots it wants in total. */
+  readonly slotsMax: number;
+}
+
+/** Stores the progress (52) or the result (53) of a running job. A note of its command checks that the attempt still counts. */
+export interface WriteAttempt extends Operation {
+  readonly code: 52 | 53;
+  readonly key: string;
+  readonly token: number;
+  readonly value: string;
+}
+
+const kind = KIND.queue;
+const COMMON = { command: "write", kinds: [kind], isDuty: true };
+
+export function enlistWorker(collection: string, enlistment: Enlistment): Enlist {
+  return { code: 50, kind, collection, enlistment };
+}
+export function workInQueue(collection: string, work: Omit<Work, keyof Operation>): Work {
+  const { worker, reports, step, slotsMax } = work;
+  return { code: 51, kind, collection, worker, reports, step, slotsMax };
+}
+export function saveJob(collection: string, key: string, token: number, value: string): WriteAttempt {
+  return { code: 52, kind, collection, key, token, value };
+}
+export function finishJob(collection: string, key: string, token: number, value: string): WriteAttempt {
+  return { code: 53, kind, collection, key, token, value };
+}
+
+const enlist = operationType<Enlist>({
+  ...COMMON,
+  code: 50,
+  keyOf: () => undefined,
+  write: (writer, { enlistment }) => writeEnlistment(writer, enlistment),
+  read: (reader, { collection }) => enlistWorker(collection, readEnlistment(reader)),
+  // Only the queue itself, if it does not exist.
+  growthOf: () => 0,
+  apply: (store, { collection, enlistment }) =>
+    QueueEdit.run(store, collection, (edit) => {
+      if (edit.queue.worker(enlistment.id) !== undefined) return true;
+      if (edit.queue.indexes.workers.size >= LIMITS.workersPerQueueMax) return false;
+      const slotsMax = enlistment.concurrency;
+      edit.put(undefined, { type: "worker", enlistment, running: 0, slotsMax, heardMs: store.timeMs, tookAt: 0 });
+      store.onTimed(collection, enlistment.id, enlistment);
+      return true;
+    }),
+});
+
+const work = operationType<Work>({
+  ...COMMON,
+  code: 51,
+  keyOf: () => undefined,
+  write(writer, { worker, reports, step, slotsMax }) {
+    writer.varint(worker).u8(WORK_STEPS.indexOf(step)).varint(slotsMax).varint(reports.length);
+    for (const report of reports) writeReport(writer, report);
+  },
+  read(reader, { collection }) {
+    const [worker, step] = [reader.varint(), WORK_STEPS[reader.u8()]];
+    if (step === undefined) throw new DecodeError("unknown worker step");
+    const slotsMax = reader.varint(LIMITS.jobConcurrencyMax);
+    const reports = readMany(reader, LIMITS.jobsPerCommandMax, readReport);
+    return { code: 51, kind, collection, worker, reports, step, slotsMax };
+  },
+  apply: (store, operation) =>
+    QueueEdit.run(store, operation.collection, (edit) => {
+      const worker = edit.queue.worker(operation.worker);
+      if (worker !== undefined) applyWork(edit, worker, operation);
+      return worker !== undefined;
+    }),
+});
+
+function applyWork(edit: QueueEdit, worker: WorkerRecord, { reports, step, slotsMax }: Work): void {
+  const { store, queue } = edit;
+  const { enlistment } = worker;
+  let { running, tookAt } = worker;
+  for (const { token, index, outcome, keepsSlot } of reports) {
+    const slot = queue.slot(enlistment.id, token, index);
+    if (slot === undefined) continue;
+    const job = queue.entries.get(slot.id);
+    if (outcome !== undefined && job?.isRunningAs(token)) endAttempt(edit, job, outcome, enlistment);
+    if (keepsSlot) continue;
+    releaseSlot(edit, slot);
+    running--;
+  }
+  if (reports.length > 0) dropFinished(edit, enlistment);
+  if (step === "leave") return removeWorker(edit, worker, false);
+  // A token names one command, so a worker takes jobs once in each.
+  const taken = step === "take" && tookAt < store.position ? takeJobs(edit, enlistment, slotsMax - running) : 0;
+  if (taken > 0) tookAt = store.position;
+  edit.put(worker, { type: "worker", enlistment, running: running + taken, slotsMax, heardMs: store.timeMs, tookAt });
+}
+
+const ATTEMPT_WRITE = {
+  ...COMMON,
+  keyOf: ({ key }: WriteAttempt) => key,
+  write: (writer: ByteWriter, { key, token, value }: WriteAttempt) => void writer.text(key).varint(token).latin1(value),
+};
+
+const save = operationType<WriteAttempt>({
+  ...ATTEMPT_WRITE,
+  code: 52,
+  read: (reader, { collection }) => saveJob(collection, readId(reader), reader.varint(), readResult(reader)),
+  growthOf: (_, { value }) => value.length,
+  apply: (store, { collection, key, token, value }) =>
+    QueueEdit.run(store, collection, (edit) => {
+      const job = edit.queue.entries.get(key);
+      if (job?.isRunningAs(token)) edit.putJob(job, Object.assign(new JobDraft(job), { progress: value }));
+      return true;
+    }),
+});
+
+const finish = operationType<WriteAttempt>({
+  ...ATTEMPT_WRITE,
+  code: 53,
+  read: (reader, { collection }) => finishJob(collection, readId(reader), reader.varint(), readResult(reader)),
+  growthOf: (store, { collection, key, value }) =>
+    value.length * (1 + (queueIn(store, collection)?.waitersOf(key).length ?? 0)),
+  apply: (store, { collection, key, token, value }) =>
+    QueueEdit.run(store, collection, (edit) => {
+      const job = edit.queue.entries.get(key);
+      const worker = job?.isRunningAs(token) ? edit.queue.worker(job.attempt?.worker ?? 0) : undefined;
+      if (job === undefined || worker === undefined) return true;
+      endJob(edit, job, { state: "done", result: value }, worker.enlistment);
+      dropFinished(edit, worker.enlistment);
+      return true;
+    }),
+});
+
+export const WORKER_OPERATIONS = [enlist, work, save, finish];
+
+export function isWriteAttempt({ code }: Operation): boolean {
+  return code === save.code || code === finish.code;
+}
+
+const OUTCOME = { none: 0, done: 1, failed: 2, final: 3, postponed: 4 } as const;
+
+function writeReport(writer: ByteWriter, { token, index, outcome, keepsSlot }: SlotReport): void {
+  writer.varint(token).varint(index).bool(keepsSlot);
+  if (outcome === undefined) writer.u8(OUTCOME.none);
+  else if (outcome.type === "done") writer.u8(OUTCOME.done).latin1(outcome.result);
+  else if (outcome.type === "postponed") writer.u8(OUTCOME.postponed).varint(outcome.delayMs);
+  else
+    writeFailure(writer.u8(outcome.isFinal ? OUTCOME.final : OUTCOME.failed).varint(outcome.delayMs), outcome.failure);
+}
+
+function readReport(reader: ByteReader): SlotReport {
+  return { token: reader.varint(), index: reader.varint(), keepsSlot: reader.bool(), outcome: readOutcome(reader) };
+}
+
+function readOutcome(reader: ByteReader): AttemptOutcome | undefined {
+  const tag = reader.u8();
+  if (tag === OUTCOME.none) return undefined;
+  if (tag === OUTCOME.done) return { type: "done", result: readResult(reader) };
+  if (tag > OUTCOME.postponed) throw new DecodeError("unknown attempt outcome");
+  const delayMs = readMs(reader);
+  if (tag === OUTCOME.postponed) return { type: "postponed", delayMs };
+  const failure = readFailure(reader);
+  if (failure === undefined) throw new DecodeError("a failed attempt has no reason");
+  return { type: "failed", failure, delayMs, isFinal: tag === OUTCOME.final };
+}
