@@ -38,7 +38,7 @@ export interface CacheWriter {
 export function cacheWriterOf(name: string, budgetBytes: number): CollectionDefinition<CacheWriter> {
   return defineCollection(name, {
     kind: KIND.map,
-    writes: writeMethods<CacheWriter>({}),
+    writes: writeMethods<CacheWriter>({ clear: true }),
     view: (access): CacheWriter => new Writer(access, name, budgetBytes),
   });
 }

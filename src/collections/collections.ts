@@ -131,6 +131,15 @@ export class CollectionsRegistry implements Collections {
     return readContent(this.#o.env, shared.member, request, signal);
   }
 
+  get hasQueueTasks(): boolean {
+    return [...this.#shared.values()].some(({ member }) => member.queues.hasTasks);
+  }
+
+  /** Stops all workers, and waits up to five seconds for their jobs, which may still use every group. */
+  async drain(): Promise<void> {
+    await Promise.all(Array.from(this.#shared.values(), ({ member }) => member.queues.drain()));
+  }
+
   /** Releases what this node holds in its groups, before they close. */
   async close(): Promise<void> {
     for (const [id, shared] of this.#shared) void this.#close(id, shared);

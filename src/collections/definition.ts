@@ -10,6 +10,13 @@ export interface CollectionDefinition<Collection> {
   readonly "~type"?: Collection;
 }
 
+/** What a queue needs to know about a list that it follows. */
+export interface FollowedList {
+  readonly name: string;
+  readonly lengthMax: number;
+  readonly codec: unknown;
+}
+
 interface Parts<Collection> {
   readonly kind: Kind;
   readonly writes: WriteMethods<keyof NoInfer<Collection>>;
@@ -17,6 +24,8 @@ interface Parts<Collection> {
   readonly hasCodec?: boolean;
   /** Unknown options of the definition. They are logged when it is opened, because only a node has a logger. */
   readonly ignored?: readonly string[];
+  /** Set for a list. */
+  readonly followed?: FollowedList;
   /** Creates a view of the collection in one group, or in a transaction. */
   readonly view: (access: Access) => Collection;
 }
@@ -37,7 +46,10 @@ export function unknownIn(options: object, known: readonly string[]): readonly s
 }
 
 /** The origin of each view, so that a transaction can create a matching view. */
-const ORIGINS = new WeakMap<object, { readonly parts: Pick<Parts<object>, "view">; readonly owner: object }>();
+const ORIGINS = new WeakMap<
+  object,
+  { readonly parts: Pick<Parts<object>, "view" | "followed">; readonly owner: object }
+>();
 
 /**
  * Opens a collection.
@@ -70,4 +82,11 @@ export function viewOf<C extends object>(collection: C, access: Access): C {
     throw badOption("collection", "must be a collection of this group: write `on(orders).set(…)`");
   }
   return origin.parts.view(access) as C;
+}
+
+/** @throws `bad-option` unless the value is a list of the same group */
+export function followedListOf(list: object, access: Access): FollowedList {
+  const origin = ORIGINS.get(list);
+  if (origin?.parts.followed !== undefined && origin.owner === access.owner) return origin.parts.followed;
+  throw badOption("list", "must be a writable list of this group: write `follow(group.collection(defineList(…)))`");
 }

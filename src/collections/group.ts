@@ -140,7 +140,7 @@ class Handle implements CollectionGroup {
 
   transaction<R extends NotAsync>(run: (on: On) => R, options: LeaseOptions = {}): Written<R> {
     this.#member.assertAlone("transaction");
-    return transact(this.#member, this.#access, run, options);
+    return transact(this.#access, run, options);
   }
 
   outcomeOf(receipt: Receipt, options?: Deadline): ReturnType<Group["outcomeOf"]> {

@@ -97,6 +97,7 @@ export function defineList<V, In = V>(
     writes: WRITES,
     hasCodec: options.codec !== undefined,
     ignored: unknownIn(options, ["schema", "codec", "maxLength"]),
+    followed: { name, lengthMax: parts.lengthMax, codec: options.codec },
     view: (access) => new ListView(access, parts),
   });
 }

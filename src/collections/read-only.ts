@@ -3,13 +3,13 @@ import type { Written } from "./options.ts";
 
 /** The read-only part of a collection's interface. For locks, that is only `holders`. */
 export type ReadsOf<C> = {
-  readonly [M in keyof C as M extends TakesLock ? never : C[M] extends Write ? never : M]: C[M];
+  readonly [M in keyof C as M extends OtherWrite ? never : C[M] extends Write ? never : M]: C[M];
 };
 
 // biome-ignore lint/suspicious/noExplicitAny: matches methods of any parameters
 type Write = (...input: any) => Written<any>;
-/** The lock methods that write, but do not return `Written`. */
-type TakesLock = "acquire" | "tryAcquire" | "run";
+/** The methods of locks and queues that write, but do not return `Written`. */
+type OtherWrite = "acquire" | "tryAcquire" | "run" | "clear" | "work" | "schedule" | "follow";
 
 /** The names that a read-only view blocks. `Members` ties them to the interface that they were checked against. */
 export interface WriteMethods<Members> {

@@ -11,11 +11,19 @@ export const BATCH_BYTES_MAX = 262_144;
 /** How long an item of a slow source waits for more items. */
 const FLUSH_MS = 20;
 
+/** Sends one batch, in any number of commands. @param onApplied - called with the number of items that each has written */
+export type SendBatch = (
+  operations: readonly Operation[],
+  values: readonly unknown[],
+  onApplied: (count: number) => void,
+) => Written<WriteAnswer>;
+
 /**
  * Writes many items, or an endless source, in order and in batches. The next batch is sent once the previous one is applied.
  *
  * @param prepare - runs once the options are checked, and returns the function that encodes an item
  * @param resultOf - gets the answer to the last item, or `true` if there was none
+ * @param send - default: one command for each batch
  */
 export function sendMany<T, R>(
   access: Access,
@@ -24,11 +32,12 @@ export function sendMany<T, R>(
   options: LeaseOptions,
   prepare: () => (item: T) => Operation,
   resultOf: (answer: WriteAnswer) => R,
+  send?: SendBatch,
 ): Written<R> {
   access.assertAlone(method.name);
   const work = async (): Written<R> => {
     checkOptions(access, method, options);
-    const batch = new Batch(access, options);
+    const batch = new Batch(access, options, send);
     try {
       const { position, result } = await drain(items, batch, prepare(), options.signal);
       return { position, result: resultOf(result) };
@@ -86,7 +95,7 @@ class Batch {
   /** How many items earlier batches have written. */
   applied = 0;
   readonly #access: Access;
-  readonly #send: (operations: readonly Operation[], values: readonly unknown[]) => Written<WriteAnswer>;
+  readonly #send: SendBatch;
   #operations: Operation[] = [];
   #values: unknown[] = [];
   #bytes = 0;
@@ -94,14 +103,20 @@ class Batch {
   #due: Promise<undefined> | undefined;
   #written: Positioned<WriteAnswer> | undefined;
 
-  constructor(access: Access, options: LeaseOptions) {
+  constructor(access: Access, options: LeaseOptions, send: SendBatch | undefined) {
     const { signal, timeoutMs } = options;
     // An empty source sends no command, whose options would be checked.
     if (timeoutMs !== undefined) checkTimeout(timeoutMs);
     const notes = leaseNotesOf(access, options);
     this.#access = access;
-    this.#send = (operations, values) =>
-      access.write(() => ({ operations, notes, values, resultOf: (answer) => answer }), { signal, timeoutMs });
+    this.#send =
+      send ??
+      (async (operations, values, onApplied) => {
+        const request = { operations, notes, values, resultOf: (answer: WriteAnswer) => answer };
+        const written = await access.write(() => request, { signal, timeoutMs });
+        onApplied(operations.length);
+        return written;
+      });
   }
 
   hasRoomFor(bytes: number): boolean {
@@ -126,14 +141,14 @@ class Batch {
   }
 
   async send(): Written<WriteAnswer> {
-    const { length } = this.#operations;
-    const sending = this.#send(this.#operations, this.#values);
+    const sending = this.#send(this.#operations, this.#values, (count) => {
+      this.applied += count;
+    });
     this.stopTimer();
     this.#operations = [];
     this.#values = [];
     this.#bytes = 0;
     this.#written = await sending;
-    this.applied += length;
     return this.#written;
   }
 

@@ -9,7 +9,6 @@ import {
 import type { Deadline, NotAsync } from "../groups/index.ts";
 import { viewOf } from "./definition.ts";
 import type { Access, Request } from "./member/access.ts";
-import type { CollectionsMember } from "./member/collections-member.ts";
 import type { TransactionDraft } from "./member/draft.ts";
 import { DraftAccess } from "./member/draft-access.ts";
 import type { LeaseOptions, Written } from "./options.ts";
@@ -39,22 +38,31 @@ export type WritesOf<C> = {
 /** Returns a collection's write methods within a transaction. */
 export type On = <C extends object>(collection: C) => WritesOf<C>;
 
+/** What a job adds to a transaction: the condition that its attempt still counts, and a last operation. */
+export interface AttemptStep {
+  readonly note: Note;
+  readonly operationOf: (result: unknown) => Operation;
+}
+
 /** Runs a transaction, and retries it while concurrent writes invalidate its reads. See `CollectionGroup.transaction`. */
 export function transact<R extends NotAsync>(
-  member: CollectionsMember,
   access: Access,
   run: (on: On) => R,
   options: LeaseOptions,
+  attempt?: AttemptStep,
 ): Written<R> {
   let latest: TransactionDraft | undefined;
   const request = computedRequestOf(access, METHOD, options, () => {
     checkSynchronous("run", run);
-    const leases = leaseNotesOf(access, options);
+    const leases = attempt === undefined ? leaseNotesOf(access, options) : [attempt.note];
     return (): Request<R> => {
-      const { draft, outcome } = member.draft((open) => {
+      const { draft, outcome } = access.draft((open) => {
         for (const lease of leases) open.need(lease);
         try {
-          return checkNotPromise("run", run(onOf(new DraftAccess(access, open)))) as R;
+          const result = checkNotPromise("run", run(onOf(new DraftAccess(access, open)))) as R;
+          // No read can follow it, so it is not applied to the draft.
+          if (attempt !== undefined) open.operations.push(attempt.operationOf(result));
+          return result;
         } finally {
           open.isOpen = false;
         }

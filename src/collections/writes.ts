@@ -5,6 +5,7 @@ import { type Lease, LeaseProof } from "./lease.ts";
 import type { Access, Request } from "./member/access.ts";
 import type { WriteOptions, Written } from "./options.ts";
 import type { Note, Operation } from "./state/index.ts";
+import { encodedSpecBytesMax, type JobSpec } from "./state/queue/index.ts";
 
 // The path from a call to its command, for all collections: validate the options, encode the values once, then send.
 
@@ -171,5 +172,6 @@ export function encodedBytesMax(step: Operation | Note): number {
   };
   let bytes = 40 + Buffer.byteLength(collection) + Buffer.byteLength(String(key ?? "")) + (value?.length ?? 0);
   for (const item of values ?? []) bytes += item.length + 3;
+  if ("job" in step) bytes += encodedSpecBytesMax(step.job as JobSpec);
   return bytes;
 }

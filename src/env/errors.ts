@@ -103,6 +103,17 @@ export interface ErrorDetails {
    */
   "lease-lost": { readonly token: number };
   /**
+   * A job that `run` waited for has failed, or was cancelled or deleted. It is also the reason of a job's `signal` after a cancellation or a timeout.
+   * The other fields are those of a `JobFailure`.
+   */
+  "job-failed": {
+    readonly id: string;
+    readonly reason: string;
+    readonly data: unknown;
+    readonly message: string;
+    readonly stack: string | undefined;
+  };
+  /**
    * A transaction or an `update` had no effect, because an `ifPosition` did not match or a `defineOnce` value was already
    * set. `name` is the collection.
    *

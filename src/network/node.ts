@@ -469,8 +469,9 @@ export class Node {
     if (slot !== undefined && dataDir === undefined && cause === undefined)
       await waitForSuccessor(this.#world.env, slot.siblings, () => this.#isLastMember());
     this.#operatorDesk?.close();
-    // Servers go first, because their running handlers may use everything else.
-    if (this.#services.hasServers) await this.#services.drain();
+    // Servers and workers go first, because their running handlers may use everything else.
+    if (this.#collections.hasQueueTasks) await Promise.all([this.#collections.drain(), this.#services.drain()]);
+    else if (this.#services.hasServers) await this.#services.drain();
     await Promise.all([
       this.#services.close(),
       this.#streams.close(),

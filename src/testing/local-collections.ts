@@ -25,7 +25,7 @@ import { LocalLog, MachineCopy } from "./machine-copy.ts";
 /** In-process collections without a network. They behave like those of a group. */
 export interface LocalCollections extends Pick<CollectionGroup, "collection" | "transaction" | "position"> {
   readonly when: Pick<CollectionGroup["when"], "matches">;
-  /** Advances the group's time, which expires entries and renews leases. */
+  /** Advances the group's time, which expires entries, renews leases, and ends the delays of jobs. */
   advance(ms: number): Promise<void>;
   /** Cancels all subscriptions and pending waits. */
   close(): Promise<void>;
@@ -99,17 +99,18 @@ class Local implements LocalCollections {
     return openCollection(definition, this.#access, options);
   }
 
-  transaction: LocalCollections["transaction"] = (run, options = {}) =>
-    transact(this.#member, this.#access, run, options);
+  transaction: LocalCollections["transaction"] = (run, options = {}) => transact(this.#access, run, options);
 
   async advance(ms: number): Promise<void> {
     const endMs = this.#log.timeMs + checkMs("ms", ms);
+    // Workers and schedules set their timers at the end of a turn.
+    if (this.#member.queues.hasTasks) await nextTurn();
     while ((this.#timers.first?.timeUs ?? Number.POSITIVE_INFINITY) <= endMs * 1_000) {
       const timer = this.#timers.pop() as TimedEvent & { run: () => void };
       this.#log.timeMs = Math.max(this.#log.timeMs, Math.floor(timer.timeUs / 1_000));
       timer.run();
       // Let the work that this timer started run before the next timer fires.
-      await new Promise<void>((done) => realEnv().after(0, done));
+      await nextTurn();
     }
     this.#log.timeMs = endMs;
   }
@@ -142,4 +143,8 @@ class Local implements LocalCollections {
       compute: (job) => job(),
     };
   }
+}
+
+function nextTurn(): Promise<void> {
+  return new Promise((done) => realEnv().after(0, done));
 }

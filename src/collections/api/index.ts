@@ -24,6 +24,19 @@ export {
   type Range,
   type Ranked,
 } from "../priority-queue.ts";
+export type {
+  Job,
+  JobChange,
+  JobFailure,
+  JobInfo,
+  JobOptions,
+  Limit,
+  Queue,
+  QueueOptions,
+  WorkOptions,
+} from "../queue/types.ts";
+export { defineQueue } from "../queue/view.ts";
 export type { ReadsOf } from "../read-only.ts";
 export { defineSet, type ReplicatedSet, type SetChange } from "../set.ts";
+export type { JobName, JobState } from "../state/queue/index.ts";
 export type { On, WritesOf } from "../transaction.ts";

@@ -1,7 +1,9 @@
 import type { Env, Subscription, Wait } from "../../env/index.ts";
 import type { Deadline, Positioned } from "../../groups/index.ts";
 import type { Key } from "../keys.ts";
+import type { QueueHost } from "../queue/host.ts";
 import type { Collection, Kind, Note, Operation, StoredEntry, WriteAnswer } from "../state/index.ts";
+import type { TransactionDraft } from "./draft.ts";
 import type { Headroom } from "./headroom.ts";
 import type { Leases } from "./leases.ts";
 import type { ChangeBuffer } from "./watches.ts";
@@ -87,6 +89,13 @@ export interface Access {
   readonly headroom: Headroom;
   /** Takes locks for this process. @throws `bad-option` in a transaction */
   readonly leases: Pick<Leases, "acquire" | "tryAcquire">;
+  /** Runs the workers and other tasks of job queues. */
+  readonly queues: QueueHost;
+  /** Runs `work`, whose reads and writes go to a draft. @throws `bad-option` in a transaction */
+  draft<R>(work: (draft: TransactionDraft) => R): {
+    readonly draft: TransactionDraft;
+    readonly outcome: { result: R } | { error: unknown };
+  };
   /** Waits until `probe` returns a value. It is called after each change. */
   until<T>(probe: () => T | undefined, wait: Wait): Promise<T>;
   /** Subscribes to a collection's changes. The buffer receives them and turns them into the reader's events. */

@@ -6,6 +6,7 @@ import {
   mosaikError,
   type Receipt,
   type Subscription,
+  silentLogger,
   type Wait,
   wrongCall,
 } from "../../env/index.ts";
@@ -20,6 +21,7 @@ import {
 import type { PeerId } from "../../identity/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import type { Key } from "../keys.ts";
+import { QueueHost } from "../queue/host.ts";
 import {
   assertKind,
   type Collection,
@@ -40,7 +42,7 @@ import { ignoredOptionLog } from "./ignored-options.ts";
 import { Leases } from "./leases.ts";
 import { type ReadReplica, resume } from "./resume.ts";
 import { Sender } from "./sender.ts";
-import { findsEntry, VersionGate } from "./version-gate.ts";
+import { findsEntry, usesQueue, VersionGate } from "./version-gate.ts";
 import { type ChangeBuffer, Watches } from "./watches.ts";
 
 export interface MemberParts {
@@ -93,6 +95,7 @@ export class CollectionsMember {
   /** One uses group time, the other the wall clock. */
   readonly #expiries: readonly Expiry[];
   readonly leases: Leases;
+  readonly queues: QueueHost;
   /** The collections that this process has opened, for the CLI. The first ones are kept, because generated names come later than fixed ones. */
   readonly opened = new Map<string, Opened>();
   /** The state that reads see. Undefined before this member was online for the first time. */
@@ -138,6 +141,7 @@ export class CollectionsMember {
       start: () => startOf(member.incarnation).position,
       onWatch: () => this.#watchState(),
     });
+    this.queues = this.#newQueueHost();
     const led = (): CollectionsState | undefined => (group.isLeader ? this.#live : undefined);
     const send = (operations: readonly Operation[]): Promise<void> => this.sendUpkeep(operations, DUTY_TIMEOUT_MS);
     this.#expiries = [
@@ -265,6 +269,8 @@ export class CollectionsMember {
       leftMs: (lifetime) => this.leftMs(lifetime),
       write: (request, options) => this.write(request, options, timeoutMs),
       headroom: this.#headroom,
+      queues: this.queues,
+      draft: (work) => this.#runDraft(work),
       leases: {
         acquire: (request, wait) => this.leases.acquire(request, wait),
         tryAcquire: (request, { signal, timeoutMs: ownMs = timeoutMs }) =>
@@ -314,13 +320,17 @@ export class CollectionsMember {
     return { start, position, now: state.find(name) };
   }
 
-  /** Runs `work`, whose reads and writes go to a draft. */
-  draft<R>(work: (draft: TransactionDraft) => R): {
-    readonly draft: TransactionDraft;
-    readonly outcome: { result: R } | { error: unknown };
+  #runDraft<R>(work: (draft: TransactionDraft) => R): {
+    draft: TransactionDraft;
+    outcome: { result: R } | { error: unknown };
   } {
     if (this.#draft !== undefined) throw wrongCall("transaction", "transactions cannot be nested");
-    const draft = new TransactionDraft(this.applied, OPERATION_TYPES, this.#o.member.timeMs);
+    const draft = new TransactionDraft(
+      this.applied,
+      OPERATION_TYPES,
+      this.#o.member.timeMs,
+      Math.floor(this.#o.env.clock.wallMs()),
+    );
     this.#draft = draft;
     try {
       return { draft, outcome: { result: work(draft) } };
@@ -331,13 +341,15 @@ export class CollectionsMember {
     }
   }
 
-  /** Releases this process's locks and leased keys, then closes. Later calls return the same promise. */
+  /** Lets running jobs finish, releases this process's locks and leased keys, then closes. Later calls return the same promise. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
   }
 
   async #close(): Promise<void> {
+    if (this.queues.hasTasks) await this.queues.drain();
+    this.queues.close();
     await this.leases.close();
     this.#gate.close();
     this.#isClosed = true;
@@ -345,6 +357,30 @@ export class CollectionsMember {
     for (const expiry of this.#expiries) expiry.stop();
     this.#watches.close();
     await this.#o.group.close();
+  }
+
+  #newQueueHost(): QueueHost {
+    const { env, member, group, selfId, logger = silentLogger } = this.#o;
+    return new QueueHost({
+      env,
+      logger,
+      peer: selfId,
+      isSoleProcess: this.#o.version !== undefined,
+      send: (operations, options) => this.#sender.send(operations, options),
+      state: () => this.#state,
+      isCurrent: () => member.isOnline && this.#state === this.#live && this.#incarnation === member.incarnation,
+      failure: () =>
+        member.failure ?? (group.state === "closed" ? mosaikError("closed", "the group is closed") : undefined),
+      version: () => this.version,
+      timeMs: () => member.timeMs,
+      tokenBase: () => this.tokenBase,
+      onWatch: () => this.#watchState(),
+    });
+  }
+
+  #onHistoryEnded(): void {
+    this.leases.onHistoryEnded();
+    this.queues.onHistoryEnded();
   }
 
   #newSender(): Sender {
@@ -377,13 +413,13 @@ export class CollectionsMember {
   }
 
   /**
-   * A command that depends on an entry always carries the wall clock, because this replica may not have seen that entry's `expiresAt` yet. Others
+   * A command for a queue, or that depends on an entry, always carries the wall clock, because this replica may not have seen that entry's `expiresAt` yet. Others
    * carry it only while entries may have `expiresAt`, which a member that has not caught up with its history cannot rule out.
    */
   #wallMs(attempt: Pick<Request<unknown>, "operations" | "notes">): number | undefined {
     const state = this.#incarnation === this.#followed ? this.#state : undefined;
     const hasDeadlines = state === undefined || state.deadlines.nextMs !== undefined;
-    const isNeeded = hasDeadlines || findsEntry(attempt);
+    const isNeeded = hasDeadlines || findsEntry(attempt) || usesQueue(attempt);
     return isNeeded && this.version >= 2 ? Math.max(0, Math.floor(this.#o.env.clock.wallMs())) : undefined;
   }
 
@@ -399,11 +435,11 @@ export class CollectionsMember {
     if (incarnation !== this.#followed) {
       const hasEnded = this.#followed !== undefined;
       this.#followed = incarnation;
-      if (hasEnded) this.leases.onHistoryEnded();
+      if (hasEnded) this.#onHistoryEnded();
       const isNew = this.#state !== undefined && incarnation !== undefined && incarnation !== this.#incarnation;
       if (isNew && startOf(incarnation).position === 0) this.#history.abort();
     }
-    if (this.#o.member.isSuperseded === true) this.leases.onHistoryEnded();
+    if (this.#o.member.isSuperseded === true) this.#onHistoryEnded();
     const live = this.#live;
     if (live !== undefined && live !== this.#state && this.#mayShow(live)) this.#replace(live);
     const changes = this.#state?.changes;
@@ -411,10 +447,12 @@ export class CollectionsMember {
       this.#state.changes = this.#isWatched ? [] : undefined;
       this.#watches.tell(changes, this.#state);
       this.leases.tell(changes, this.#state);
+      this.queues.tell(changes);
     }
     if (this.#state !== undefined) this.leases.look(this.#state);
     for (const expiry of this.#expiries) expiry.look();
     this.#gate.look();
+    this.queues.look();
   }
 
   /**
@@ -438,13 +476,14 @@ export class CollectionsMember {
     this.leases.replace(former, state, isSameHistory);
     if (!this.#isWatched) return;
     state.changes = [];
+    this.queues.onReplaced();
     if (!isSameHistory) this.#watches.onNewHistory(startOf(this.#incarnation).position);
     this.#watches.replace(former, state);
   }
 
   /** Whether any listener needs every change. */
   get #isWatched(): boolean {
-    return !this.#watches.isEmpty || this.leases.isWatching;
+    return !this.#watches.isEmpty || this.leases.isWatching || this.queues.hasTasks;
   }
 
   /** Lets the state keep its changes from now on. */

@@ -29,11 +29,15 @@ export class DraftAccess implements Access {
   get headroom(): Access["headroom"] {
     return this.#access.headroom;
   }
+  get queues(): Access["queues"] {
+    return this.#access.queues;
+  }
   get owner(): object {
     return this.#access.owner;
   }
 
   checkKind: Access["checkKind"] = (name, kind) => this.#access.checkKind(name, kind);
+  draft: Access["draft"] = (work) => this.#access.draft(work);
   allowUnhandled: Access["allowUnhandled"] = (call, wait) => this.#access.allowUnhandled(call, wait);
   logIgnored: Access["logIgnored"] = (method, option) => this.#access.logIgnored(method, option);
   read: Access["read"] = (name, kind, key) => this.#access.read(name, kind, key);

@@ -32,6 +32,7 @@ export class TransactionDraft extends LayeredStore {
   failure: { readonly error: unknown } | undefined;
   readonly #state: CollectionsState;
   readonly #types: OperationTypes;
+  readonly #wallMs: number;
   /** What was read of each collection: some keys, or `all`. */
   readonly #read = new Map<string, Set<Key> | "all">();
   readonly #leases = new Set<Note>();
@@ -39,11 +40,16 @@ export class TransactionDraft extends LayeredStore {
   readonly #entangled = new Set<string>();
 
   /** @param nowMs - the group's time as this member estimates it. In an idle group, that of the last command is long ago */
-  constructor(state: CollectionsState, types: OperationTypes, nowMs: number) {
+  constructor(state: CollectionsState, types: OperationTypes, nowMs: number, wallMs = 0) {
     super(state, 0);
+    this.#wallMs = wallMs;
     this.#state = state;
     this.#types = types;
     this.timeMs = Math.max(state.timeMs, nowMs);
+  }
+
+  override get nowMs(): number {
+    return this.#wallMs;
   }
 
   /** Notes a read. @param key - undefined: several keys, the size or the order */

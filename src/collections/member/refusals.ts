@@ -1,6 +1,7 @@
 import { type MosaikError, mosaikError } from "../../env/index.ts";
 import { Rejection } from "../../groups/index.ts";
 import { KINDS, type Kind, type Refusal } from "../state/index.ts";
+import type { FullBacklog } from "../state/queue/index.ts";
 
 /** Why a command had no effect. */
 export interface Refused {
@@ -25,6 +26,10 @@ export function refusalError({ reason, data }: Refused, name: string, rejected: 
       const text = `a write to \`${name}\` would fill the group beyond ${data} bytes, and Keyv stores leave a quarter of \`maxBytes\` free: delete some data, limit all caches with \`evictAboveBytes\` so that together they stay below that, or raise \`maxBytes\` on all members`;
       return mosaikError("group-full", text, { ...init, details: { bytesMax: data as number } });
     }
+    case "backlog": {
+      const full = data as FullBacklog;
+      return mosaikError("group-full", backlogText(full), { ...init, details: { bytesMax: full.bytesMax } });
+    }
     case "kind": {
       const text = `this call writes to a collection that already exists as ${KINDS[data as Kind]?.text}: use the matching definition or a different name`;
       return mosaikError("definition-conflict", text, { details: { name } });
@@ -44,6 +49,14 @@ export function refusalError({ reason, data }: Refused, name: string, rejected: 
     default:
       return mosaikError("overloaded", "too many calls are waiting for the same keys: retry later", init);
   }
+}
+
+function backlogText({ name, bytesMax, of }: FullBacklog): string {
+  const fix = "wait for the workers, delete failed jobs, or raise";
+  if (of === "queue") return `the job would exceed the \`maxBytes\` of \`${name}\`, which is ${bytesMax}: ${fix} it`;
+  const limit = `would fill the group beyond ${bytesMax} bytes, and backlogs leave a quarter of \`maxBytes\` free`;
+  if (of === "group") return `a job for \`${name}\` ${limit}: ${fix} \`maxBytes\` on all members`;
+  return `\`${name}\` keeps its items until every queue that follows it has taken them. Another item ${limit}: start that queue's \`follow\` and \`work\`, or \`clear()\` the queue if it is no longer used`;
 }
 
 export function conditionFailed(name: string): MosaikError {

@@ -7,6 +7,7 @@ import {
   type Positioned,
 } from "../../groups/index.ts";
 import { commandTracer } from "../../tracing/index.ts";
+import { NEEDS_VERSION_2 } from "../queue/host.ts";
 import { KEYED_KINDS, KIND, type Note, type Put } from "../state/index.ts";
 import { encodedBytesMax } from "../writes.ts";
 import type { Access, Request } from "./access.ts";
@@ -28,7 +29,7 @@ interface Held {
 
 /**
  * Holds the writes whose command depends on the group's version while that is unknown, as right after a join. Members of version 1 could decode neither
- * `expiresAt` nor the sender's clock, and without that clock a write could find an entry that has expired. Later writes wait behind a held one, so that
+ * queues, `expiresAt` nor the sender's clock, and without that clock a write could find an entry that has expired. Later writes wait behind a held one, so that
  * they keep their order.
  */
 export class VersionGate {
@@ -55,7 +56,8 @@ export class VersionGate {
     }
     const built = first;
     const isEarly = (built.readsReplica === true || findsEntry(built)) && offline() !== undefined;
-    const mustWait = this.#held.size > 0 || hasDeadline(built) || isEarly || built.needsVersion === true;
+    const mustWait =
+      this.#held.size > 0 || hasDeadline(built) || usesQueue(built) || isEarly || built.needsVersion === true;
     if (mustWait && (built.readsReplica === true || built.needsVersion === true)) first = undefined;
     const replay = (): Request<R> => {
       const now = first ?? request();
@@ -86,9 +88,10 @@ export class VersionGate {
   }
 
   #checked<R>(request: Request<R>): Request<R> {
-    if ((this.#o.version() ?? 1) >= 2 || !hasDeadline(request)) return request;
-    const text =
-      "`expiresAt` needs version 2 of collections, but this group is at version 1: use `ttlMs` for now, or upgrade all members to mosaik 0.3.0 and wait ten minutes";
+    if ((this.#o.version() ?? 1) >= 2 || !(hasDeadline(request) || usesQueue(request))) return request;
+    const text = usesQueue(request)
+      ? `job queues cannot be used yet: ${NEEDS_VERSION_2}`
+      : "`expiresAt` needs version 2 of collections, but this group is at version 1: use `ttlMs` for now, or upgrade all members to mosaik 0.3.0 and wait ten minutes";
     const hidden = { rejected: request.values ?? [] };
     throw mosaikError("command-unsupported", text, { outcome: "not-applied", details: { members: [] }, hidden });
   }
@@ -144,6 +147,11 @@ export function findsEntry({ operations, notes }: Pick<Request<unknown>, "operat
     const isPlainPut = isBlind && "value" in one && one.kind !== KIND.set;
     if (!isPlainPut && KEYED_KINDS.includes(one.kind) && "key" in one) return true;
   }
+  return false;
+}
+
+export function usesQueue({ operations }: Pick<Request<unknown>, "operations">): boolean {
+  for (const { kind } of operations) if (kind === KIND.queue) return true;
   return false;
 }
 

@@ -1,0 +1,66 @@
+import type { Wait } from "../../env/index.ts";
+import type { Access } from "../member/access.ts";
+import { refusalError } from "../member/refusals.ts";
+import type { SendBatch } from "../send-many.ts";
+import {
+  type AddJob,
+  addManyToQueue,
+  backlogBytesMax,
+  backlogRoom,
+  type FullBacklog,
+  newJobBytes,
+  QUEUE_BYTES,
+  queueIn,
+} from "../state/queue/index.ts";
+import type { QueueParts } from "./options.ts";
+
+/** A full queue is filled again in steps of this share of its limit, and not job by job. */
+const REFILL_SHARE = 1 / 32;
+
+/** Returns the function that sends each batch of an `addMany`. Its answer is the number of new jobs so far. */
+export function jobBatchSender(access: Access, { name, bytesMax }: QueueParts, { signal }: Wait): SendBatch {
+  let added = 0;
+
+  /** Waits until some of the jobs fit, and returns those. */
+  async function whenRoom(jobs: readonly AddJob[], values: readonly unknown[]): Promise<readonly AddJob[]> {
+    const sizes = jobs.map(({ job }) => newJobBytes(job));
+    const [firstBytes, allBytes] = [sizes[0] as number, sizes.reduce((sum, bytes) => sum + bytes, 0)];
+    let room = await access.until(
+      () => {
+        const state = access.queues.o.state();
+        if (state === undefined) return undefined;
+        const groupMax = backlogBytesMax(state.bytesMax);
+        const limit = Math.min(bytesMax || groupMax, groupMax - QUEUE_BYTES - 2 * name.length);
+        if (firstBytes > limit) {
+          const data: FullBacklog = { name, bytesMax: limit, of: limit === bytesMax ? "queue" : "group" };
+          throw refusalError({ reason: "backlog", data }, name, values);
+        }
+        const free = backlogRoom(state, name, bytesMax);
+        // An idle queue frees no more room.
+        const isIdle = (queueIn(state, name)?.indexes.ready.size ?? 0) === 0;
+        return free >= Math.max(firstBytes, isIdle ? 0 : Math.min(allBytes, limit * REFILL_SHARE)) ? free : undefined;
+      },
+      { signal },
+    );
+    const count = sizes.findIndex((bytes) => (room -= bytes) < 0);
+    return count < 0 ? jobs : jobs.slice(0, count);
+  }
+
+  return async (operations, values, onApplied) => {
+    let [done, piece] = [0, operations as readonly AddJob[]];
+    for (;;) {
+      const request = {
+        operations: piece.length === 0 ? [] : [addManyToQueue(name, piece, bytesMax)],
+        values: values.slice(done),
+        resultOf: (answer: unknown) => (answer === true ? [0, 0] : (answer as [number, number])),
+      };
+      const { position, result } = await access.write(() => request, { signal });
+      const [taken = 0, fresh = 0] = result;
+      onApplied(taken);
+      done += taken;
+      added += fresh;
+      if (done === operations.length) return { position, result: added };
+      piece = await whenRoom((operations as readonly AddJob[]).slice(done), values.slice(done));
+    }
+  };
+}

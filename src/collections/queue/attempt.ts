@@ -1,0 +1,324 @@
+import {
+  allowUnhandled,
+  backoffMs,
+  checkSynchronous,
+  isBranded,
+  MosaikError,
+  mosaikError,
+  type Timer,
+  wrongCall,
+} from "../../env/index.ts";
+import { isRejection } from "../../groups/index.ts";
+import type { Access } from "../member/access.ts";
+import {
+  type AttemptOutcome,
+  CANCELLED,
+  finishJob,
+  JOB_BACKOFF,
+  type JobName,
+  type JobRecord,
+  lossOf,
+  NO_ROOM_DELAY_MS,
+  queueIn,
+  type SlotRecord,
+  saveJob,
+  type WriteAttempt,
+} from "../state/queue/index.ts";
+import { type On, transact } from "../transaction.ts";
+import { durationOf, type QueueParts, type WorkSettings } from "./options.ts";
+import { jobFailed, resultOf, storedFailure, storedResult, TIMED_OUT } from "./outcomes.ts";
+import type { Job } from "./types.ts";
+
+const POSTPONED = Symbol.for("mosaik.postponed");
+
+/** What an attempt needs from its worker. */
+export interface AttemptOwner {
+  readonly access: Access;
+  readonly parts: QueueParts;
+  readonly settings: WorkSettings;
+  readonly handler: (job: Job<unknown, unknown>) => unknown;
+  /** The worker's lease is certain to last. */
+  isHeld(): boolean;
+  /** The attempt no longer counts, but its handler is still running. @param outcome - undefined if the group knows it */
+  onStopped(attempt: Attempt, outcome: AttemptOutcome | undefined): void;
+  /** The handler has returned, or has ignored its signal for `leaseMs`. */
+  onReleased(attempt: Attempt, outcome: AttemptOutcome | undefined): void;
+}
+
+/** One run of a handler. */
+export class Attempt {
+  readonly slot: SlotRecord;
+  readonly record: JobRecord;
+  readonly token: number;
+  /** Encoded. */
+  progress: string;
+  /** Its outcome is still to be decided. */
+  isOpen = true;
+  isAborted = false;
+  readonly #owner: AttemptOwner;
+  /** Created on first use, because it costs more than the rest of an attempt. */
+  #controller: AbortController | undefined;
+  #timer: Timer | undefined;
+  #isFinished = false;
+  #isReleased = false;
+  /** Calls of `save` and `finish` in flight. */
+  #writes: Set<Promise<unknown>> | undefined;
+  #finishing = 0;
+
+  constructor(owner: AttemptOwner, slot: SlotRecord, record: JobRecord) {
+    this.#owner = owner;
+    this.slot = slot;
+    this.record = record;
+    this.progress = record.progress;
+    this.token = owner.access.queues.o.tokenBase() + slot.token;
+  }
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    return this.#controller.signal;
+  }
+  get isHeld(): boolean {
+    return this.isOpen && this.#owner.isHeld();
+  }
+
+  async run(): Promise<void> {
+    const { access, parts, settings, handler } = this.#owner;
+    let value: unknown;
+    try {
+      value = parts.values.decode(this.record.value);
+    } catch (error) {
+      return this.#release(this.#failed(error, true, "the job's value cannot be decoded: "));
+    }
+    if (settings.attemptTimeoutMs !== undefined)
+      this.#timer = access.env.after(settings.attemptTimeoutMs, () => this.#timeOut());
+    try {
+      const result = await handler(new RunningJob(this, value));
+      // A `finish` that the handler did not await still decides the outcome.
+      if (this.#writes !== undefined) await Promise.all(this.#writes);
+      this.#release(this.isOpen ? this.#done(result) : undefined);
+    } catch (error) {
+      if (this.#writes !== undefined) await Promise.allSettled(this.#writes);
+      this.#release(this.isOpen ? this.#thrown(error) : undefined);
+    }
+  }
+
+  /** Aborts the attempt if the group has ended it. While a `finish` is in flight, its answer decides. */
+  verify(): void {
+    if (!this.isOpen || this.#finishing > 0) return;
+    const { access, parts } = this.#owner;
+    const { id, worker, token, index } = this.slot;
+    const state = access.queues.o.state();
+    const queue = state && queueIn(state, parts.name);
+    if (queue?.entries.get(id)?.isRunningAs(token) === true) return;
+    const hasSlot = queue?.slot(worker, token, index) !== undefined;
+    this.abort(hasSlot ? jobFailed(parts.name, id, CANCELLED) : this.#leaseLost(), undefined);
+  }
+
+  lose(): void {
+    this.abort(this.#leaseLost(), lossOf(this.record));
+  }
+
+  /** @param outcome - what the group is to record, unless the job has ended already */
+  abort(reason: MosaikError, outcome: AttemptOutcome | undefined): void {
+    if (this.isAborted || this.#isReleased) return;
+    this.isAborted = true;
+    const { access, settings } = this.#owner;
+    this.#timer?.cancel();
+    this.#timer = access.env.after(settings.leaseMs, () => this.#release(undefined));
+    this.#stop(outcome);
+    this.#controller ??= new AbortController();
+    this.#controller.abort(reason);
+  }
+
+  /** Called when the worker has ended, so that no timer is left. */
+  forget(): void {
+    this.#isReleased = true;
+    this.#timer?.cancel();
+  }
+
+  save(progress: unknown, write: (on: On) => unknown = () => {}): Promise<void> {
+    return this.#track(async () => {
+      const text = storedResult("progress", progress);
+      await this.#transact("save", write, () => saveJob(this.#owner.parts.name, this.slot.id, this.slot.token, text));
+      this.progress = text;
+    });
+  }
+
+  finish(write: (on: On) => unknown): Promise<unknown> {
+    const { parts } = this.#owner;
+    const { id, token } = this.slot;
+    return this.#track(async () => {
+      const result = await this.#transact("finish", write, (value) =>
+        finishJob(parts.name, id, token, storedResult("result", value)),
+      );
+      this.#isFinished = true;
+      this.#stop(undefined);
+      return result;
+    });
+  }
+
+  #track<T>(work: () => Promise<T>): Promise<T> {
+    const writing = work();
+    const writes = (this.#writes ??= new Set()).add(writing);
+    const forget = (): boolean => writes.delete(writing);
+    writing.then(forget, forget);
+    return allowUnhandled(writing, this.signal);
+  }
+
+  async #transact(
+    method: "save" | "finish",
+    write: (on: On) => unknown,
+    operationOf: (result: unknown) => WriteAttempt,
+  ): Promise<unknown> {
+    const { access, parts } = this.#owner;
+    const { signal } = this;
+    checkSynchronous("write", write);
+    access.assertAlone(method);
+    if (this.#isFinished || (this.#isReleased && !signal.aborted))
+      throw wrongCall(method, "this attempt has already ended");
+    signal.throwIfAborted();
+    const { id, token } = this.slot;
+    const note = { type: "lease", collection: parts.name, key: id, position: this.token, number: token } as const;
+    const isFinish = Number(method === "finish");
+    this.#finishing += isFinish;
+    try {
+      const options = { signal, timeoutMs: Number.POSITIVE_INFINITY };
+      const { result } = await transact(access, write as (on: On) => undefined, options, { note, operationOf });
+      this.#finishing -= isFinish;
+      return result;
+    } catch (error) {
+      this.#finishing -= isFinish;
+      const job = this.#ownJob();
+      if (isFinish && job?.state === "done" && MosaikError.is(error, "outcome-unknown", "result-unavailable"))
+        return resultOf(job.result);
+      this.verify();
+      throw signal.aborted ? signal.reason : error;
+    }
+  }
+
+  #ownJob(): JobRecord | undefined {
+    const state = this.#owner.access.queues.o.state();
+    const job = state && queueIn(state, this.#owner.parts.name)?.entries.get(this.slot.id);
+    return job?.attempt?.token === this.slot.token ? job : undefined;
+  }
+
+  #stop(outcome: AttemptOutcome | undefined): void {
+    if (!this.isOpen) return;
+    this.#owner.onStopped(this, outcome);
+    this.isOpen = false;
+  }
+
+  #release(outcome: AttemptOutcome | undefined): void {
+    if (this.#isReleased) return;
+    this.forget();
+    this.#owner.onReleased(this, outcome);
+    this.isOpen = false;
+  }
+
+  #timeOut(): void {
+    const error = jobFailed(this.#owner.parts.name, this.slot.id, TIMED_OUT);
+    this.abort(error, this.isOpen ? { ...this.#failed(error, false), failure: TIMED_OUT } : undefined);
+  }
+
+  #done(result: unknown): AttemptOutcome {
+    try {
+      return { type: "done", result: storedResult("result", result) };
+    } catch (error) {
+      return this.#failed(error, true, "the handler's result cannot be stored: ");
+    }
+  }
+
+  #thrown(error: unknown): AttemptOutcome {
+    try {
+      if (isBranded(error, POSTPONED)) return { type: "postponed", delayMs: Reflect.get(error as object, "delayMs") };
+      if (MosaikError.is(error, "group-full")) return { type: "postponed", delayMs: NO_ROOM_DELAY_MS };
+      return this.#failed(error, isRejection(error));
+    } catch {
+      // A revoked proxy, for example, cannot be examined.
+      return this.#failed(undefined, false);
+    }
+  }
+
+  #failed(error: unknown, isFinal: boolean, prefix?: string): AttemptOutcome & { readonly type: "failed" } {
+    const { access, parts, settings } = this.#owner;
+    const { id, attempts } = this.record;
+    const isLast = isFinal || attempts >= settings.attempts;
+    const fields = { queue: parts.name, id, attempt: attempts, cause: error };
+    if (isLast && !isRejection(error)) access.queues.o.logger.warn(fields, "a job has failed");
+    else access.queues.o.logger.debug(fields, "an attempt at a job has failed");
+    return {
+      type: "failed",
+      failure: storedFailure(error, prefix),
+      delayMs: isLast ? 0 : this.#backoffMs(error),
+      isFinal,
+    };
+  }
+
+  #backoffMs(error: unknown): number {
+    const { access, parts, settings } = this.#owner;
+    const given = settings.backoffMs;
+    if (typeof given === "number") return given;
+    try {
+      if (given !== undefined) return durationOf("backoffMs", given(this.record.attempts, error));
+    } catch (cause) {
+      access.queues.o.logger.warn({ queue: parts.name, cause }, "`backoffMs` has failed, so the default is used");
+    }
+    return backoffMs(this.record.attempts, JOB_BACKOFF, access.env.random);
+  }
+
+  #leaseLost(): MosaikError {
+    const { parts, settings } = this.#owner;
+    const text = `a worker of \`${parts.name}\` has lost its job: the group has restarted, or this process could not confirm a renewal in time (\`leaseMs\` is ${settings.leaseMs})`;
+    return mosaikError("lease-lost", text, { details: { token: this.token } });
+  }
+}
+
+/** What the handler gets. Its methods are getters, so that they work after destructuring. */
+class RunningJob implements Job<unknown, unknown> {
+  readonly id: string;
+  readonly value: unknown;
+  readonly key: string | undefined;
+  readonly attempt: number;
+  readonly dueAtMs: number;
+  readonly token: number;
+  readonly #attempt: Attempt;
+
+  constructor(attempt: Attempt, value: unknown) {
+    const { record } = attempt;
+    this.#attempt = attempt;
+    this.id = record.id;
+    this.value = value;
+    this.key = record.lane;
+    this.attempt = record.attempts;
+    this.dueAtMs = record.dueAtMs;
+    this.token = attempt.token;
+  }
+
+  get signal(): AbortSignal {
+    return this.#attempt.signal;
+  }
+  get isHeld(): boolean {
+    return this.#attempt.isHeld;
+  }
+  get after(): readonly JobName[] {
+    return this.#attempt.record.after.map(({ queue, id }) => ({ queue, id }));
+  }
+  get progress(): unknown {
+    return resultOf(this.#attempt.progress);
+  }
+  get save(): Job<unknown, unknown>["save"] {
+    return (progress, write) => this.#attempt.save(progress, write);
+  }
+  get finish(): Job<unknown, unknown>["finish"] {
+    return (write) => this.#attempt.finish(write);
+  }
+  get postpone(): Job<unknown, unknown>["postpone"] {
+    return postpone;
+  }
+}
+
+function postpone(givenMs: number): Error {
+  const delayMs = durationOf("delayMs", givenMs);
+  const error = new Error(`the job was postponed by ${delayMs} ms: let the handler throw this error`);
+  return Object.defineProperties(error, { [POSTPONED]: { value: true }, delayMs: { value: delayMs } });
+}

@@ -1,0 +1,178 @@
+import { badOption, checkFields, checkName, kindOf, LIMITS } from "../../env/index.ts";
+import { leaseMsOf } from "../options.ts";
+import { LIFETIME_MS_MAX } from "../state/index.ts";
+import {
+  JOB_STATES,
+  type JobName,
+  type JobState,
+  type NewJob,
+  NO_JOBS,
+  type Retention,
+  type StoredLimit,
+} from "../state/queue/index.ts";
+import type { Values } from "../values.ts";
+import type { JobOptions, Limit, QueueOptions, WorkOptions } from "./types.ts";
+
+// Every function here throws `bad-option`.
+
+const DAY_MS = 86_400_000;
+/** Longer timers would fire immediately. */
+export const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** A queue as this process has defined it. */
+export interface QueueParts<V = unknown, In = never> extends Retention {
+  readonly name: string;
+  readonly values: Pick<Values<V, In>, "decode"> & { readonly encode: (value: In) => string };
+  readonly codec: unknown;
+  readonly limit: StoredLimit;
+  readonly limitPerKey: StoredLimit;
+}
+
+export const JOB_FIELDS = ["id", "replace", "key", "priority", "delayMs", "at", "after"];
+
+/** Where the options of BullMQ, and of the other calls, are here. */
+export const ELSEWHERE = {
+  jobId: "use `id`",
+  delay: "use `delayMs`",
+  attempts: "pass it to `work`",
+  backoff: "pass `backoffMs` to `work`",
+  backoffMs: "pass it to `work`",
+  concurrency: "pass it to `work`",
+  attemptTimeoutMs: "pass it to `work`",
+  timeout: "pass `attemptTimeoutMs` to `work`",
+  repeat: "use `schedule`",
+  parent: "use `after`",
+  deduplication: "use `id`, and `replace` to debounce",
+  removeOnComplete: "pass `keepDoneMs` to `defineQueue`",
+  removeOnFail: "pass `keepFailedMs` to `defineQueue`",
+  limiter: "pass `limit` to `defineQueue`",
+  limit: "pass it to `defineQueue`",
+  lockDuration: "pass `leaseMs` to `work`",
+  lease: "add the job in a `transaction` that has the `lease`",
+} as const;
+
+export function settingsOf(options: QueueOptions): Omit<QueueParts, "name" | "values" | "codec"> {
+  const known = ["schema", "codec", "limit", "limitPerKey", "maxBytes", "keepDoneMs", "keepFailedMs"];
+  checkFields(options, "options", known, ELSEWHERE);
+  const { limit, limitPerKey, maxBytes, keepDoneMs = DAY_MS / 24, keepFailedMs = 14 * DAY_MS } = options;
+  return {
+    limit: limitOf("limit", limit, 0),
+    limitPerKey: limitOf("limitPerKey", limitPerKey, 1),
+    bytesMax: maxBytes === undefined ? 0 : countOf("maxBytes", maxBytes, 1_024),
+    keepDoneMs: durationOf("keepDoneMs", keepDoneMs),
+    keepFailedMs: durationOf("keepFailedMs", keepFailedMs),
+  };
+}
+
+function limitOf(option: string, limit: Limit = {}, defaultRunning: number): StoredLimit {
+  checkFields(limit, option, ["running", "rate"]);
+  const { running: given, rate } = limit;
+  const running =
+    given === undefined
+      ? defaultRunning
+      : given === Number.POSITIVE_INFINITY
+        ? 0
+        : countOf(`${option}.running`, given, 1);
+  if (rate === undefined) return { running, rate };
+  checkFields(rate, `${option}.rate`, ["count", "perMs"]);
+  const count = countOf(`${option}.rate.count`, rate.count, 1);
+  return { running, rate: { count, perMs: durationOf(`${option}.rate.perMs`, rate.perMs, 1) } };
+}
+
+export interface WorkSettings {
+  readonly concurrency: number;
+  readonly attempts: number;
+  readonly backoffMs: WorkOptions["backoffMs"];
+  readonly attemptTimeoutMs: number | undefined;
+  readonly leaseMs: number;
+}
+
+export function workSettingsOf(options: WorkOptions): WorkSettings {
+  checkFields(options, "options", ["concurrency", "attempts", "backoffMs", "attemptTimeoutMs", "leaseMs"], {
+    ...ELSEWHERE,
+    timeoutMs: "use `attemptTimeoutMs`",
+  });
+  const { concurrency = 1, attempts = 5, backoffMs, attemptTimeoutMs, leaseMs = 15_000 } = options;
+  const timeoutMs = attemptTimeoutMs === undefined ? undefined : durationOf("attemptTimeoutMs", attemptTimeoutMs, 1);
+  return {
+    concurrency: countOf("concurrency", concurrency, 1, LIMITS.jobConcurrencyMax),
+    attempts: attempts === Number.POSITIVE_INFINITY ? Number.MAX_SAFE_INTEGER : countOf("attempts", attempts, 1),
+    backoffMs:
+      backoffMs === undefined || typeof backoffMs === "function" ? backoffMs : durationOf("backoffMs", backoffMs),
+    attemptTimeoutMs: timeoutMs !== undefined && timeoutMs <= TIMER_MS_MAX ? timeoutMs : undefined,
+    leaseMs: Math.min(leaseMsOf(leaseMs), TIMER_MS_MAX),
+  };
+}
+
+/** @param value - encoded */
+export function newJobOf(id: string, value: string, options: JobOptions, wallMs: () => number): NewJob {
+  const { replace = false, key, priority = 0, delayMs, at, after } = options;
+  if (typeof replace !== "boolean") throw badOption("replace", `must be a boolean, got ${kindOf(replace)}`);
+  if (replace && options.id === undefined) throw badOption("replace", "needs the `id` of the job to replace");
+  if (replace && after !== undefined) throw badOption("after", "cannot be combined with `replace`");
+  if (at !== undefined && delayMs !== undefined) throw badOption("at", "cannot be combined with `delayMs`");
+  if (!Number.isFinite(priority)) throw badOption("priority", `must be a finite number, got ${kindOf(priority)}`);
+  const waitMs = delayMs === undefined ? 0 : durationOf("delayMs", delayMs);
+  const dueAtMs = at === undefined ? (waitMs === 0 ? 0 : Math.ceil(wallMs()) + waitMs) : timeOf("at", at);
+  const job = {
+    id,
+    value,
+    lane: key === undefined ? undefined : textOf("key", key),
+    priority: priority === 0 ? 0 : priority,
+    dueAtMs: Math.min(dueAtMs, LIFETIME_MS_MAX),
+    after: after === undefined ? NO_JOBS : namesOf(after),
+  };
+  return { job, replaces: replace };
+}
+
+function namesOf(after: readonly JobName[]): readonly JobName[] {
+  if (!Array.isArray(after)) throw badOption("after", `must be an array of \`{ queue, id }\`, got ${kindOf(after)}`);
+  if (after.length > LIMITS.jobAfterMax)
+    throw badOption("after", `may name at most ${LIMITS.jobAfterMax} jobs, got ${after.length}`);
+  return Array.from(after, (name: Partial<JobName> | undefined) => {
+    if (typeof name?.queue !== "string")
+      throw badOption("after", `must hold \`{ queue, id }\`, such as the \`result\` of \`add\`, got ${kindOf(name)}`);
+    checkName("after.queue", name.queue);
+    return { queue: name.queue, id: textOf("after.id", name.id) };
+  });
+}
+
+/** An id or a key. */
+export function textOf(option: string, text: unknown): string {
+  if (typeof text !== "string" || text === "") {
+    const fix = typeof text === "number" || typeof text === "bigint" ? ": convert it with `String()`" : "";
+    throw badOption(option, `must be a non-empty string, got ${kindOf(text)}${fix}`);
+  }
+  const max = LIMITS.collectionKeyBytesMax;
+  if (text.length * 3 > max && Buffer.byteLength(text) > max)
+    throw badOption(option, `must be at most ${max} bytes, got ${Buffer.byteLength(text)}`);
+  if (!text.isWellFormed()) throw badOption(option, "must be well-formed Unicode, got a string with a lone surrogate");
+  return text;
+}
+
+export function stateOf(state: unknown): JobState {
+  if ((JOB_STATES as readonly unknown[]).includes(state)) return state as JobState;
+  throw badOption("state", `must be one of ${JOB_STATES.join(", ")}, got ${kindOf(state)}`);
+}
+
+/** `Infinity` becomes centuries. */
+export function durationOf(option: string, ms: unknown, min = 0): number {
+  if (typeof ms === "number" && ms >= min) return Math.min(Math.ceil(ms), LIFETIME_MS_MAX) + 0;
+  throw badOption(option, `must be a number of milliseconds, at least ${min}, got ${kindOf(ms)}`);
+}
+
+export function timeOf(option: string, date: unknown): number {
+  const ms: unknown = (date as Partial<Date> | null | undefined)?.getTime?.();
+  if (typeof ms === "number" && Number.isFinite(ms)) return Math.min(Math.max(1, ms), LIFETIME_MS_MAX);
+  throw badOption(option, `must be a valid Date, got ${kindOf(date)}`);
+}
+
+export function countOf(option: string, count: unknown, min: number, max = Number.MAX_SAFE_INTEGER): number {
+  if (Number.isSafeInteger(count) && (count as number) >= min && (count as number) <= max) return count as number;
+  const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
+  throw badOption(option, `must be an integer ${range}, got ${kindOf(count)}`);
+}
+
+export function checkFunction(option: string, value: unknown): void {
+  if (typeof value !== "function") throw badOption(option, `must be a function, got ${kindOf(value)}`);
+}

@@ -1,0 +1,106 @@
+import { inspect } from "node:util";
+import { isError, LIMITS, type MosaikError, mosaikError } from "../../env/index.ts";
+import { isRejection } from "../../groups/index.ts";
+import { decodeMessagePack } from "../../wire/index.ts";
+import type { StoredFailure } from "../state/queue/index.ts";
+import { bytesOf, textOfValue } from "../values.ts";
+import type { JobFailure } from "./types.ts";
+
+// The stored forms of results, progress and failures.
+
+export const TIMED_OUT: StoredFailure = { reason: "timeout", detail: "" };
+
+/** The most that each part of a failure takes, in bytes. The stack gets what is left of `LIMITS.jobFailureBytesMax`. */
+const PART_BYTES = { reason: 256, message: 1_024, data: 2_048, fields: 64 } as const;
+
+const MESSAGES = new Map([
+  ["cancelled", "the job was cancelled or deleted"],
+  ["timeout", "the attempt took longer than `attemptTimeoutMs`"],
+  ["worker-lost", "the worker stopped renewing its lease: its process died, froze or was disconnected"],
+]);
+
+/** @throws `not-encodable`, `too-large` */
+export function storedResult(what: "result" | "progress", value: unknown): string {
+  if (value === undefined) return "";
+  const text = textOfValue(value);
+  const bytesMax = LIMITS.jobResultBytesMax;
+  if (text.length <= bytesMax) return text;
+  const message = `the ${what} of a job may have at most ${bytesMax} bytes, got ${text.length}: store it elsewhere, and pass a reference`;
+  throw mosaikError("too-large", message, { outcome: "not-applied", details: { bytesMax }, hidden: { rejected: [] } });
+}
+
+export function resultOf(text: string): unknown {
+  return text === "" ? undefined : decodeMessagePack(bytesOf(text), 2);
+}
+
+/** Describes whatever a handler has thrown. Never throws. @param prefix - goes before the message */
+export function storedFailure(thrown: unknown, prefix = ""): StoredFailure {
+  const { reason, data, message, stack } = describe(thrown);
+  const dataBytes = encodedBytes(data);
+  const keepsData = dataBytes <= PART_BYTES.data;
+  const note = keepsData
+    ? ""
+    : `(its \`data\` is not plain data of at most ${PART_BYTES.data} bytes, and was left out) `;
+  const kept = { reason: cut(reason, PART_BYTES.reason), message: cut(prefix + note + message, PART_BYTES.message) };
+  const usedBytes = PART_BYTES.fields + Buffer.byteLength(kept.reason + kept.message) + (keepsData ? dataBytes : 0);
+  const brief = cut(reason, LIMITS.jobReasonBytesMax);
+  const parts = {
+    ...kept,
+    data: keepsData ? data : undefined,
+    stack: stack && cut(stack, LIMITS.jobFailureBytesMax - usedBytes),
+  };
+  try {
+    const detail = textOfValue(parts);
+    // A getter in `data` may have returned more the second time.
+    return { reason: brief, detail: detail.length <= LIMITS.jobFailureBytesMax ? detail : "" };
+  } catch {
+    return { reason: brief, detail: "" };
+  }
+}
+
+export function failureOf({ reason, detail }: StoredFailure): JobFailure {
+  const stored = resultOf(detail) as Partial<JobFailure> | undefined;
+  const message = stored?.message ?? MESSAGES.get(reason) ?? "the group had no room for the details of this failure";
+  return { reason: stored?.reason ?? reason, data: stored?.data, message, stack: stored?.stack };
+}
+
+export function jobFailed(queue: string, id: string, failure: StoredFailure): MosaikError {
+  const { reason, data, message, stack } = failureOf(failure);
+  return mosaikError("job-failed", `job \`${id}\` of \`${queue}\` failed (${reason}): ${message}`, {
+    details: { id, reason, message },
+    hidden: { data, stack },
+  });
+}
+
+/** Even reading a thrown value can throw. */
+function describe(thrown: unknown): JobFailure {
+  try {
+    if (!isError(thrown)) {
+      const message = typeof thrown === "string" ? thrown : inspect(thrown, { depth: 2, maxStringLength: 200 });
+      return { reason: "error", data: undefined, message, stack: undefined };
+    }
+    const { message, stack, cause } = thrown;
+    const causes = isError(cause) ? `\nCaused by: ${cause.stack ?? cause.message}` : "";
+    const trace = typeof stack === "string" ? stack + causes : undefined;
+    if (!isRejection(thrown)) return { reason: "error", data: undefined, message: String(message), stack: trace };
+    const reason = String(thrown.reason);
+    return { reason, data: thrown.data, message: `the handler rejected the job: ${reason}`, stack: trace };
+  } catch {
+    return { reason: "error", data: undefined, message: "the thrown value cannot be read", stack: undefined };
+  }
+}
+
+function encodedBytes(data: unknown): number {
+  try {
+    return data === undefined ? 0 : textOfValue(data).length;
+  } catch {
+    return Number.POSITIVE_INFINITY;
+  }
+}
+
+function cut(text: string, bytesMax: number): string {
+  const bytes = Buffer.from(text.slice(0, bytesMax + 1));
+  if (bytes.length <= bytesMax) return bytes.toString();
+  // A broken character at the end becomes one of three bytes.
+  return `${bytes.toString("utf8", 0, bytesMax - 6)}...`;
+}

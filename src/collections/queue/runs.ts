@@ -1,0 +1,116 @@
+import { LIMITS, type MosaikError, mosaikError, whenAborted } from "../../env/index.ts";
+import type { Positioned } from "../../groups/index.ts";
+import { piecesOf } from "../member/pieces.ts";
+import type { ItemChange } from "../state/index.ts";
+import { type EndWait, endWait, type QueueRecord, queueIn, type WaiterRecord } from "../state/queue/index.ts";
+import type { QueueHost } from "./host.ts";
+import { jobFailed, resultOf } from "./outcomes.ts";
+import { QueueTask } from "./task.ts";
+
+/** Calls that have ended are confirmed once this many are together, or after a short wait. */
+const ENDS_AT_ONCE = LIMITS.jobsPerCommandMax / 4;
+
+interface WaitingCall {
+  readonly id: string;
+  readonly caller: string;
+  /** The position of its `add`. Undefined until that has an answer. */
+  position: number | undefined;
+  readonly resolve: (result: unknown) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** This process's calls of `run` on one queue. The group keeps the outcome of each until this confirms it. */
+export class QueueRuns extends QueueTask {
+  protected readonly role = "caller";
+  readonly #calls = new Map<string, WaitingCall>();
+  readonly #ends: EndWait[] = [];
+
+  /** @throws `closed` */
+  static of(host: QueueHost, queue: string): QueueRuns {
+    for (const task of host.tasksOf(queue)) if (task instanceof QueueRuns) return task;
+    const runs = new QueueRuns(host, queue);
+    host.add(runs, false);
+    return runs;
+  }
+
+  /** @param add - adds the job for this caller */
+  async wait(
+    id: string,
+    signal: AbortSignal | undefined,
+    add: (caller: string) => Promise<Positioned<unknown>>,
+  ): Promise<unknown> {
+    const caller = this.host.newId();
+    let stopListening: (() => void) | undefined;
+    let adding: Promise<void> | undefined;
+    try {
+      return await new Promise((resolve, reject) => {
+        const call: WaitingCall = { id, caller, position: undefined, resolve, reject };
+        this.#calls.set(caller, call);
+        adding = add(caller).then(({ position }) => {
+          call.position = position;
+          if (!this.#calls.has(caller)) return;
+          if (signal?.aborted === true) reject(signal.reason);
+          else stopListening = whenAborted(signal, reject);
+          this.#check(call);
+        }, reject);
+      });
+    } finally {
+      stopListening?.();
+      this.#calls.delete(caller);
+      // The group drops an unconfirmed outcome by itself, so the list may stay short while it is unreachable.
+      if (adding !== undefined && this.#ends.length < LIMITS.heldWritesMax)
+        this.#ends.push(endWait(this.queue, id, caller));
+      this.host.look();
+    }
+  }
+
+  override onChange({ after }: ItemChange): void {
+    const record = after as QueueRecord | undefined;
+    if (record?.type === "waiter") this.#settle(record);
+  }
+
+  override onReplaced(): void {
+    for (const call of this.#calls.values()) this.#check(call);
+  }
+
+  override onHistoryEnded(): void {
+    // The next history may count its positions from 1.
+    for (const call of this.#calls.values()) call.position &&= 0;
+  }
+
+  /** Jobs that are still draining may be waiting for other jobs. */
+  override async drain(): Promise<void> {}
+
+  override end(failure?: MosaikError): void {
+    super.end(failure);
+    const text = "the group was closed on this node while `run` was waiting. The job is not cancelled";
+    for (const { reject } of this.#calls.values())
+      reject(failure ?? mosaikError("closed", text, { outcome: "unknown" }));
+  }
+
+  protected step(): Promise<unknown> | undefined {
+    if (this.#ends.length === 0) return this.#calls.size === 0 ? void this.end() : undefined;
+    if (this.#ends.length < ENDS_AT_ONCE && !this.hasWaitedFor(this.#ends[0])) return undefined;
+    const piece = piecesOf(this.#ends).next().value ?? [];
+    return this.send(piece).then(() => this.#ends.splice(0, piece.length));
+  }
+
+  #check({ id, caller, position, reject }: WaitingCall): void {
+    const state = this.host.o.state();
+    const waiter = state && queueIn(state, this.queue)?.waiter(id, caller);
+    if (waiter !== undefined) return this.#settle(waiter);
+    if (position === undefined || state === undefined || state.position < position) return;
+    const text = `the outcome of job \`${id}\` of \`${this.queue}\` is unknown: the group has lost its state, or this node was disconnected for ten minutes after the job ended`;
+    reject(mosaikError("result-unavailable", text, { outcome: "unknown", details: { position } }));
+  }
+
+  #settle({ id, caller, dueMs, result, failure }: WaiterRecord): void {
+    const call = dueMs === 0 ? undefined : this.#calls.get(caller);
+    try {
+      if (failure === undefined) call?.resolve(resultOf(result));
+      else call?.reject(jobFailed(this.queue, id, failure));
+    } catch (error) {
+      call?.reject(error);
+    }
+  }
+}

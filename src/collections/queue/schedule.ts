@@ -1,0 +1,94 @@
+import { badOption, kindOf } from "../../env/index.ts";
+import type { CollectionsState } from "../state/index.ts";
+import { type JobSpec, queueIn, takeTime } from "../state/queue/index.ts";
+import type { QueueHost } from "./host.ts";
+import { durationOf, timeOf } from "./options.ts";
+import { QueueTask } from "./task.ts";
+
+/** The first time after the given one. Infinity if there is none. */
+type NextTime = (afterMs: number) => number;
+
+/** A mark this far in the future was set by a node with a wrong clock. */
+const AHEAD_MS = 60_000;
+
+/** @throws `bad-option` */
+export function nextTimeOf(next: unknown): NextTime {
+  if (typeof next === "number") {
+    const everyMs = durationOf("next", next, 1);
+    return (afterMs) => (Math.floor(afterMs / everyMs) + 1) * everyMs;
+  }
+  if (typeof next !== "function") {
+    const fix =
+      typeof next === "string"
+        ? ": for a cron pattern, pass `(after) => cron.nextRun(after)` of a library such as croner"
+        : "";
+    throw badOption("next", `must be a number of milliseconds or a function, got ${kindOf(next)}${fix}`);
+  }
+  return (afterMs) => {
+    const date: unknown = next(new Date(afterMs));
+    if (date === null || date === undefined) return Number.POSITIVE_INFINITY;
+    const timeMs = timeOf("the result of next", date);
+    if (timeMs > afterMs) return timeMs;
+    throw badOption("next", `must return a time after its argument, got ${timeMs} for ${afterMs}`);
+  };
+}
+
+/** The last time up to `nowMs`, given one that has passed. It bisects, because an outage may have missed millions. */
+export function latestTime(next: NextTime, passedMs: number, nowMs: number): number {
+  let [latestMs, belowMs] = [passedMs, nowMs];
+  for (let followingMs = next(latestMs); followingMs <= nowMs; followingMs = next(latestMs)) {
+    const middleMs = Math.floor((followingMs + Math.max(followingMs, belowMs)) / 2);
+    const laterMs = next(middleMs);
+    if (laterMs > nowMs) belowMs = middleMs;
+    latestMs = laterMs > nowMs ? followingMs : laterMs;
+  }
+  return latestMs;
+}
+
+/** Adds a job at each time of a schedule. Every node may run one, because the group takes each time once. */
+export class QueueSchedule extends QueueTask {
+  protected readonly role = "schedule";
+  readonly #job: JobSpec;
+  readonly #next: NextTime;
+  /** A new schedule includes the times that pass while this node joins the group. */
+  #openedMs: number | undefined;
+  #planned: { readonly afterMs: number; readonly dueMs: number } | undefined;
+
+  /** @throws what `next` throws */
+  constructor(host: QueueHost, queue: string, job: JobSpec, next: NextTime) {
+    super(host, queue);
+    this.#job = job;
+    this.#next = next;
+    this.#openedMs = this.#wallMs;
+    next(this.#openedMs);
+  }
+
+  protected step(state: CollectionsState): Promise<unknown> | undefined {
+    const mark = queueIn(state, this.queue)?.mark(false, this.#job.id);
+    const nowMs = this.#wallMs;
+    if (mark === undefined) return this.#take(this.#openedMs ?? nowMs, true);
+    this.#openedMs = undefined;
+    if (this.#planned?.afterMs !== mark.timeMs) {
+      this.#planned = { afterMs: mark.timeMs, dueMs: this.#next(mark.timeMs) };
+      if (mark.timeMs > nowMs + AHEAD_MS) this.#warnOfClock(mark.timeMs - nowMs);
+    }
+    const { dueMs } = this.#planned;
+    if (dueMs > nowMs) return dueMs === Number.POSITIVE_INFINITY ? undefined : this.wakeIn(dueMs - nowMs);
+    if (mark.owner !== this.host.owner && !this.hasWaitedFor(mark.timeMs)) return undefined;
+    return this.#take(latestTime(this.#next, dueMs, nowMs), false);
+  }
+
+  #take(dueAtMs: number, isFirst: boolean): Promise<unknown> {
+    return this.send([takeTime(this.queue, { ...this.#job, dueAtMs }, isFirst, this.host.owner)]);
+  }
+
+  #warnOfClock(aheadMs: number): void {
+    const text =
+      "a schedule has already taken a time in this node's future, and waits until then: check the clocks of all nodes";
+    this.host.o.logger.warn({ queue: this.queue, id: this.#job.id, aheadMs }, text);
+  }
+
+  get #wallMs(): number {
+    return Math.max(1, Math.floor(this.host.o.env.clock.wallMs()));
+  }
+}

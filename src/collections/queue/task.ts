@@ -1,0 +1,167 @@
+import {
+  backoffMs,
+  checkWait,
+  type Handle,
+  MosaikError,
+  mosaikError,
+  showAs,
+  type Timer,
+  type Wait,
+} from "../../env/index.ts";
+import {
+  assertKind,
+  type CollectionsState,
+  type ItemChange,
+  KIND,
+  type Operation,
+  type WriteAnswer,
+} from "../state/index.ts";
+import type { HostedTask, QueueHost } from "./host.ts";
+
+const RETRY_MS = { firstMs: 50, maxMs: 1_000 };
+const COMMAND_TIMEOUT_MS = 10_000;
+/** How long a task leaves a step to the node whose turn it is. */
+const PATIENCE_MS = 50;
+/** A longer wait is checked again after this time, because the wall clock may jump. */
+const WAIT_MS_MAX = 60_000;
+
+/** A loop that reads the state, and sends one command at a time. Its commands are safe to repeat, so it retries after any temporary error. */
+export abstract class QueueTask implements HostedTask {
+  readonly queue: string;
+  readonly closed: Promise<MosaikError | undefined>;
+  protected readonly host: QueueHost;
+  /** Its name in logs. */
+  protected abstract readonly role: string;
+  #onClosed: (failure: MosaikError | undefined) => void = () => {};
+  /** Withdraws the commands of a history that has ended. */
+  #history = new AbortController();
+  #isBusy = false;
+  #isEnded = false;
+  #failures = 0;
+  #loggedCode: string | undefined;
+  #timer: { readonly timer: Timer; readonly atMs: number } | undefined;
+  #retryAtMs = Number.NEGATIVE_INFINITY;
+  #patience: { readonly stamp: unknown; readonly endsMs: number } | undefined;
+
+  constructor(host: QueueHost, queue: string) {
+    this.host = host;
+    this.queue = queue;
+    this.closed = new Promise((resolve) => {
+      this.#onClosed = resolve;
+    });
+  }
+
+  get isEnded(): boolean {
+    return this.#isEnded;
+  }
+
+  /** Starts the task, and returns what the application gets. */
+  open(): Handle {
+    this.host.add(this, true);
+    const close = async (options: Wait = {}): Promise<void> => {
+      checkWait(options);
+      await this.drain(options?.signal);
+    };
+    const handle = { closed: this.closed, close, [Symbol.asyncDispose]: () => close() };
+    showAs(handle, () => ({ [this.role]: this.queue, isClosed: this.#isEnded }));
+    return handle;
+  }
+
+  run(): void {
+    if (this.#isBusy || this.#isEnded) return;
+    const state = this.host.serving;
+    if (state === undefined) return;
+    if (this.#nowMs < this.#retryAtMs) return this.wakeIn(this.#retryAtMs - this.#nowMs);
+    try {
+      assertKind(state.find(this.queue), KIND.queue);
+      const sending = this.step(state);
+      if (sending !== undefined) void this.#await(sending);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  onChange(_change: ItemChange): void {}
+  onReplaced(): void {}
+
+  onHistoryEnded(): void {
+    this.#history.abort(mosaikError("not-ready", "the group has restarted"));
+    this.#history = new AbortController();
+  }
+
+  async drain(_signal: AbortSignal | undefined): Promise<void> {
+    this.end();
+  }
+
+  end(failure?: MosaikError): void {
+    this.#isEnded = true;
+    this.#timer?.timer.cancel();
+    this.host.remove(this);
+    this.#onClosed(failure);
+  }
+
+  /** Does what is due. It is called again once the returned command has ended. */
+  protected abstract step(state: CollectionsState): Promise<unknown> | undefined;
+
+  protected send(operations: readonly Operation[], timeoutMs = COMMAND_TIMEOUT_MS): Promise<WriteAnswer> {
+    return this.host.o.send(operations, { signal: this.#history.signal, timeoutMs });
+  }
+
+  protected wakeIn(delayMs: number): undefined {
+    const waitMs = Math.min(Math.max(1, Math.ceil(delayMs)), WAIT_MS_MAX);
+    const atMs = this.#nowMs + waitMs;
+    if (this.#isEnded || (this.#timer !== undefined && this.#timer.atMs <= atMs + 1)) return;
+    this.#timer?.timer.cancel();
+    const timer = this.host.o.env.after(waitMs, () => {
+      this.#timer = undefined;
+      this.host.look();
+    });
+    this.#timer = { timer, atMs };
+  }
+
+  /** True once this task has waited long enough for another node. @param stamp - changes when that node acts. Undefined if there is nothing to do */
+  protected hasWaitedFor(stamp: unknown): boolean {
+    if (stamp === undefined) this.#patience = undefined;
+    else if (this.#patience?.stamp !== stamp) this.#patience = { stamp, endsMs: this.#nowMs + PATIENCE_MS };
+    if (this.#patience === undefined) return false;
+    const leftMs = this.#patience.endsMs - this.#nowMs;
+    if (leftMs > 0) this.wakeIn(leftMs);
+    return leftMs <= 0;
+  }
+
+  async #await(sending: Promise<unknown>): Promise<void> {
+    this.#isBusy = true;
+    try {
+      await sending;
+      this.#failures = 0;
+      this.#loggedCode = undefined;
+    } catch (error) {
+      if (!isTemporary(error)) return this.#fail(error);
+      this.#retryAtMs = this.#nowMs + backoffMs(++this.#failures, RETRY_MS, this.host.o.env.random);
+      if (MosaikError.is(error, "group-full", "not-allowed", "overloaded") && error.code !== this.#loggedCode) {
+        this.#loggedCode = error.code;
+        this.host.o.logger.warn({ queue: this.queue, cause: error }, `a ${this.role} is waiting, and keeps trying`);
+      }
+    } finally {
+      this.#isBusy = false;
+      this.host.look();
+    }
+  }
+
+  #fail(cause: unknown): void {
+    if (this.#isEnded) return;
+    const text = `a ${this.role} of \`${this.queue}\` has stopped`;
+    const failure = this.host.o.failure() ?? (MosaikError.is(cause) ? cause : mosaikError("closed", text, { cause }));
+    // Few applications read `closed`.
+    if (this.host.o.failure() === undefined) this.host.o.logger.error({ queue: this.queue, cause }, text);
+    this.end(failure);
+  }
+
+  get #nowMs(): number {
+    return this.host.o.env.clock.monotonicUs() / 1_000;
+  }
+}
+
+function isTemporary(error: unknown): error is MosaikError {
+  return MosaikError.is(error) && !MosaikError.is(error, "closed", "definition-conflict", "too-large", "bad-option");
+}

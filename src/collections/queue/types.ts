@@ -1,0 +1,225 @@
+import type { Handle, Options, Subscription, Wait } from "../../env/index.ts";
+import type { Deadline } from "../../groups/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { Lease } from "../lease.ts";
+import type { ReplicatedList } from "../list.ts";
+import type { WatchOptions, Written } from "../options.ts";
+import type { JobName, JobState } from "../state/queue/index.ts";
+import type { On } from "../transaction.ts";
+
+/** `running` is how many jobs may run at once. `rate` allows at most `count` starts in any span of `perMs`, in group time. */
+export type Limit = Options<{ running: number; rate: Readonly<{ count: number; perMs: number }> }>;
+
+/** Each process sends these settings with its commands, so a deploy changes them. */
+export type QueueOptions = Options<{
+  /** Applies to all workers together. Default: none. */
+  limit: Limit;
+  /** Applies to the jobs of each `key`. `running` defaults to 1. */
+  limitPerKey: Limit;
+  /** The memory that this queue may use. In any case, `add` leaves a quarter of the group's `maxBytes` free. */
+  maxBytes: number;
+  /** How long a done or cancelled job is kept. Default: an hour. The oldest are dropped early if such jobs use 1/16 of the memory limit. */
+  keepDoneMs: number;
+  /** How long a failed job is kept. It is never dropped early. Default: 14 days. */
+  keepFailedMs: number;
+}>;
+
+export type JobOptions = Options<{
+  /** While a job with this id has not ended, no other is added. One that has ended is replaced. Default: a new unique id. */
+  id: string;
+  /**
+   * Requires `id`. If that job has not ended, it gets this value, key, priority and time, and restarts at its first attempt. With `delayMs`, this is a
+   * debounce. If the job is running, the last replacement starts after that attempt.
+   */
+  replace: boolean;
+  /** Jobs with the same key start in the order in which they became due, and keys take turns. A job that will be retried keeps its place. */
+  key: string;
+  /** The lowest starts first, and ties go to the job that became due first. It does not reorder the jobs of one key. Default: 0. */
+  priority: number;
+  /** The job starts no earlier than this long from now, by the wall clock. */
+  delayMs: number;
+  /** The job starts no earlier than this time. Cannot be combined with `delayMs`. */
+  at: Date;
+  /**
+   * The job waits until these jobs of the same group have ended, whether or not they succeeded. They are kept until this one has ended, so its
+   * handler can `get` their results. A job that does not exist counts as ended. Cannot be combined with `replace`.
+   */
+  after: readonly JobName[];
+}>;
+
+/** `reason` and `data` come from a `Rejection`. Otherwise `reason` is `error`, `timeout`, `worker-lost` or `cancelled`. */
+export type JobFailure = Readonly<{ reason: string; data: unknown; message: string; stack: string | undefined }>;
+
+/** A copy of a job, as this member knows it. Times are in milliseconds since 1970. */
+export type JobInfo<V, Result, Progress> = Readonly<
+  {
+    id: string;
+    value: V;
+    key: string | undefined;
+    priority: number;
+    /** The attempts that have started, except for those that were postponed or handed back. */
+    attempts: number;
+    progress: Progress | undefined;
+    /** Why the last failed attempt failed. */
+    failure: JobFailure | undefined;
+    /** The node that runs the job, or ran it last. */
+    worker: PeerId | undefined;
+    addedAtMs: number;
+    /** When a delayed job becomes due. For other jobs, when they first did. */
+    dueAtMs: number;
+    startedAtMs: number | undefined;
+    endedAtMs: number | undefined;
+  } & (
+    | { state: "done"; result: Result }
+    | { state: "failed" | "cancelled"; failure: JobFailure }
+    | { state: "waiting" | "delayed" | "blocked" | "running" }
+  )
+>;
+
+export type WorkOptions = Options<{
+  /** How many jobs this worker runs at once. Default: 1. */
+  concurrency: number;
+  /** How often a job is tried. An attempt counts when it starts, so a job that kills its workers fails too. Default: 5. */
+  attempts: number;
+  /** The wait after a failed attempt. The default, which always applies after a lost worker, is 1 s, doubling up to an hour, with jitter. */
+  backoffMs: number | ((attempt: number, error: unknown) => number);
+  /** An attempt fails after this time, and its `signal` aborts. Default: no limit. */
+  attemptTimeoutMs: number;
+  /** How long this worker's jobs wait if its process dies. It does not limit how long a job may take. Default: 15,000. Minimum: 5,000. */
+  leaseMs: number;
+}>;
+
+/** Prevents an asynchronous function from matching where the result is `void`. */
+// biome-ignore lint/suspicious/noConfusingVoidType: a union with `void` accepts no promise
+export type Synchronous<R> = [R] extends [void] ? void | undefined : R;
+
+/**
+ * One attempt at a job.
+ *
+ * `signal` aborts when the lease is lost (`lease-lost`), the job is cancelled or times out (`job-failed`), or the worker stops waiting for it (`closed`).
+ * The handler's result is then ignored. The job keeps its key and its place in `limit` until the handler returns, but for at most `leaseMs`.
+ *
+ * `token` increases with each attempt at a job, and with each job of a key, so an external resource can reject lower ones. As an idempotency key, use `id`.
+ */
+export interface Job<V, Result = void, Progress = unknown> extends Pick<Lease, "token" | "signal" | "isHeld"> {
+  readonly id: string;
+  readonly value: V;
+  readonly key: string | undefined;
+  /** Starts at 1. */
+  readonly attempt: number;
+  /** When the job first became due. For a schedule, the time that the job stands for. */
+  readonly dueAtMs: number;
+  readonly after: readonly JobName[];
+  /** What was saved last, by this attempt or an earlier one. */
+  readonly progress: Progress | undefined;
+
+  /**
+   * Stores how far the job has come, so that all members see it and the next attempt can continue from there. `write` is a transaction that commits with it.
+   *
+   * @throws the reason of `signal`, if the attempt no longer counts; `too-large`, `not-encodable`, `group-full`
+   */
+  save(progress: Progress, write?: (on: On) => Synchronous<void>): Promise<void>;
+
+  /**
+   * Ends the job with the result of `write`, in one transaction with its writes, so they take effect exactly once. It waits through elections. Once it
+   * has resolved, what the handler returns or throws is ignored.
+   *
+   * @throws what `write` throws; `group-full`, which uses no attempt if the handler rethrows it
+   * @throws the reason of `signal`. The transaction may still have committed, and then the job does not run again
+   */
+  finish(write: (on: On) => Synchronous<Result>): Promise<Result>;
+
+  /** Throw the returned error to run the job again after `delayMs`, without counting this attempt. */
+  postpone(delayMs: number): Error;
+}
+
+/** A job's state or progress changed. `job` is undefined if it was deleted or dropped. */
+export type JobChange<V, Result, Progress> = Readonly<{
+  id: string;
+  job: JobInfo<V, Result, Progress> | undefined;
+  position: number;
+}>;
+
+/**
+ * A replicated job queue. Reads are local. `add`, `cancel`, `retry`, `delete`, `pause` and `resume` can be part of a transaction.
+ *
+ * `work`, `schedule` and `follow` return immediately, and their handles keep working through elections. If one cannot continue, its `closed` gives the error.
+ */
+export interface Queue<V, Result = void, Progress = unknown, In = V> {
+  readonly name: string;
+  readonly counts: Readonly<Record<JobState, number>>;
+  readonly workers: readonly Readonly<{ peer: PeerId; concurrency: number; running: number }>[];
+  readonly isPaused: boolean;
+  get(id: string): JobInfo<V, Result, Progress> | undefined;
+  /** Returns the jobs in one state, as they were when the loop started. The oldest comes first, or the next due if delayed, or the latest if ended. */
+  jobs(state: JobState, options?: Options<{ offset: number }>): Iterable<JobInfo<V, Result, Progress>>;
+  /** Subscribes to changes of state and progress. As with a map, a slow reader may get only the last change of a job. */
+  watch(options?: WatchOptions<string>): Subscription<JobChange<V, Result, Progress>>;
+
+  /** Adds a job. `isNew` is false if a job with this `id` had not ended yet. @throws `group-full`; the errors of `Group.execute` */
+  add(value: In, options?: Deadline & JobOptions): Written<JobName & { readonly isNew: boolean }>;
+  /** Adds many jobs, or an endless source, in order and in batches. It waits while there is no room. The result is the number of new jobs. */
+  addMany(
+    jobs: Iterable<{ readonly value: In } & JobOptions> | AsyncIterable<{ readonly value: In } & JobOptions>,
+    options?: Wait,
+  ): Written<number>;
+  /**
+   * Adds a job, or joins the one with this `id`, and waits for its result. Aborting ends the wait, but not the job.
+   *
+   * @throws `job-failed` if the job fails, is cancelled or is deleted; the errors of `add`
+   * @throws `result-unavailable` if the group has lost its state, or this node was disconnected for ten minutes after the job ended
+   */
+  run(value: In, options?: Wait & Omit<JobOptions, "replace">): Promise<Result>;
+
+  /** Cancels a job, and aborts its handler on any node. The result is `false` if the job had ended or does not exist. */
+  cancel(id: string, options?: Deadline): Written;
+  /** Restarts a failed or cancelled job at attempt 1, with its progress, or makes a delayed one due now. The result is `false` for any other job. */
+  retry(id: string, options?: Deadline): Written;
+  /** Cancels the job if it has not ended, and forgets it. */
+  delete(id: string, options?: Deadline): Written;
+  /** Deletes the jobs in one state, in batches, and returns their number. Without `state`, it deletes all jobs and resets schedules and followed lists. */
+  clear(options?: Wait & Options<{ state: JobState }>): Promise<number>;
+  /** Stops all workers from taking jobs. Running jobs continue. */
+  pause(options?: Deadline): Written;
+  resume(options?: Deadline): Written;
+
+  /**
+   * Runs jobs on this node. If the handler throws, any worker retries the job. A `Rejection`, or a result that cannot be stored, fails it immediately.
+   *
+   * `close` stops taking jobs and waits for the running ones. If its signal aborts, it aborts them and hands them back, which uses no attempt.
+   * `network.close()` does the same after five seconds.
+   *
+   * @throws `bad-option`
+   */
+  work(handler: (job: Job<V, Result, Progress>) => Result | Promise<Result>, options?: WorkOptions): Handle;
+
+  /**
+   * Adds a job at each time that `next` gives, while such a handle is open on any node. The group takes each time once. A number means its multiples
+   * since 1970. A function is for a cron library: `(after) => cron.nextRun(after)`.
+   *
+   * The job is added with this `id` and `replace`, so runs never overlap or pile up, and all missed times result in one job, for the latest.
+   *
+   * @throws `bad-option`, `schema-rejected`, `not-encodable`
+   */
+  schedule(
+    id: string,
+    next: number | ((after: Date) => Date | null | undefined),
+    value: In,
+    options?: Pick<JobOptions, "key" | "priority">,
+  ): Handle;
+
+  /**
+   * Makes this queue a consumer group of a list in the same group: while such a handle is open on any node, each appended item becomes one job, in order.
+   * The group remembers how far the queue has come, and the list's `maxLength` spares the items that it has not taken yet.
+   *
+   * `since` is the position after which to start, and counts only the first time. The default of 0 takes all that the list holds. If `where` or `key`
+   * throws, the item becomes a failed job. The list and the queue need the same `codec`.
+   *
+   * @throws `bad-option`
+   */
+  follow(
+    // biome-ignore lint/suspicious/noExplicitAny: the list's input type does not matter
+    list: ReplicatedList<V, any>,
+    options?: Options<{ since: number; where: (value: V) => boolean; key: (value: V) => string | undefined }>,
+  ): Handle;
+}

@@ -1,0 +1,290 @@
+import { LIMITS, type MosaikError, mosaikError, type Timer, whenAborted } from "../../env/index.ts";
+import { CapturedContext } from "../../tracing/index.ts";
+import type { Access } from "../member/access.ts";
+import { Heartbeat, readClocks } from "../member/heartbeat.ts";
+import { BATCH_BYTES_MAX } from "../send-many.ts";
+import type { CollectionsState, ItemChange, Operation } from "../state/index.ts";
+import {
+  type AttemptOutcome,
+  type Enlistment,
+  enlistWorker,
+  HANDED_BACK,
+  nextStartMs,
+  type QueueCollection,
+  type QueueRecord,
+  queueIn,
+  type SlotRecord,
+  type SlotReport,
+  startsAllowed,
+  type Work,
+  type WorkerRecord,
+  workInQueue,
+} from "../state/queue/index.ts";
+import { Attempt, type AttemptOwner } from "./attempt.ts";
+import { type QueueParts, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
+import { QueueTask } from "./task.ts";
+
+/** How long a close that has run out of time still waits for the group, which may have lost its quorum. */
+const HAND_BACK_MS = 1_000;
+
+/**
+ * Runs a queue's jobs on this node. One command reports the attempts that have ended, and takes jobs for the free slots. The worker learns which
+ * ones from the state and not from the answer, so neither a snapshot nor a lost answer can hide a job from it.
+ */
+export class QueueWorker extends QueueTask implements AttemptOwner {
+  readonly access: Access;
+  readonly parts: QueueParts;
+  readonly settings: WorkSettings;
+  readonly handler: AttemptOwner["handler"];
+  protected readonly role = "worker";
+  readonly #heartbeat: Heartbeat;
+  #enlistment: Enlistment;
+  #hasEnlisted = false;
+  /** The handlers that are running, even if they no longer count. */
+  readonly #attempts = new Set<Attempt>();
+  /** Those that count, by job. */
+  readonly #open = new Map<string, Attempt>();
+  /** Reports that the group has not confirmed. */
+  #reports: SlotReport[] = [];
+  /** The token of the last slot that this worker has seen. */
+  #seenToken = 0;
+  #slotsMax: number;
+  #isClosing = false;
+  #closeTimer: { readonly timer: Timer; readonly ms: number } | undefined;
+  readonly #drained: Promise<void>;
+  #onDrained: () => void = () => {};
+
+  constructor(access: Access, parts: QueueParts, handler: AttemptOwner["handler"], settings: WorkSettings) {
+    super(access.queues, parts.name);
+    this.access = access;
+    this.parts = parts;
+    this.settings = settings;
+    // Otherwise a handler would run in the context of whichever call happened to wake the worker.
+    const context = new CapturedContext();
+    this.handler = (job) => context.run(handler, job);
+    this.#enlistment = this.#newEnlistment();
+    this.#slotsMax = settings.concurrency;
+    this.#heartbeat = new Heartbeat({
+      env: access.env,
+      renew: (timeoutMs) => this.#renew(timeoutMs),
+      onSilent: () => this.#loseAll(),
+    });
+    this.#drained = new Promise((resolve) => {
+      this.#onDrained = resolve;
+    });
+  }
+
+  isHeld(): boolean {
+    return !this.#heartbeat.isOver(this.#enlistment.leaseMs);
+  }
+
+  onStopped(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
+    this.#stopCounting(attempt);
+    if (outcome !== undefined) this.#report(attempt.slot, outcome, true);
+  }
+
+  onReleased(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
+    if (attempt.isOpen) this.#stopCounting(attempt);
+    this.#attempts.delete(attempt);
+    this.#report(attempt.slot, outcome, false);
+    if (this.#isClosing && this.#attempts.size === 0) this.#giveUpIn(this.settings.leaseMs);
+  }
+
+  override onChange({ before }: ItemChange): void {
+    const record = before as QueueRecord | undefined;
+    if (record?.type === "job" && record.state === "running") this.#open.get(record.id)?.verify();
+  }
+
+  override onReplaced(): void {
+    for (const attempt of [...this.#open.values()]) attempt.verify();
+  }
+
+  /** The next history may lack this worker's last renewals, and reuse its tokens, so the worker starts over under a new id. */
+  override onHistoryEnded(): void {
+    if (!this.#hasEnlisted) return;
+    super.onHistoryEnded();
+    this.#loseAll();
+    this.#heartbeat.renewed.remove(this.#enlistment.leaseMs);
+    this.#hasEnlisted = false;
+    this.#enlistment = this.#newEnlistment();
+    this.#reports = [];
+    this.#seenToken = 0;
+  }
+
+  override async drain(signal: AbortSignal | undefined): Promise<void> {
+    this.#isClosing = true;
+    if (!this.#hasEnlisted && this.#attempts.size === 0) return this.end();
+    if (this.#attempts.size === 0) this.#giveUpIn(this.settings.leaseMs);
+    this.host.look();
+    const handBack = (): void => {
+      this.#abortAll(mosaikError("closed", "the worker was closed, and has handed the job back"), HANDED_BACK);
+      this.#giveUpIn(HAND_BACK_MS);
+    };
+    if (signal?.aborted === true) handBack();
+    const stopListening = signal?.aborted === false ? whenAborted(signal, handBack) : undefined;
+    await this.#drained;
+    stopListening?.();
+  }
+
+  override end(failure?: MosaikError): void {
+    super.end(failure);
+    this.#abortAll(failure ?? mosaikError("closed", "the worker was closed"), undefined);
+    for (const attempt of this.#attempts) attempt.forget();
+    this.#heartbeat.stop();
+    this.#closeTimer?.timer.cancel();
+    this.#onDrained();
+  }
+
+  protected step(state: CollectionsState): Promise<unknown> | undefined {
+    const queue = queueIn(state, this.queue);
+    const record = queue?.worker(this.#enlistment.id);
+    if (queue === undefined || record === undefined) return this.#enlist();
+    const taken = queue.slotsOf(this.#enlistment.id, this.#seenToken);
+    if (taken.length > 0) {
+      // After a command without an answer, only another one proves that the lease still runs.
+      if (!this.isHeld()) return this.#work(record, "renew");
+      for (const slot of taken) this.#start(queue, slot);
+      // Handlers that end in this turn get into the next command.
+      return void this.host.look();
+    }
+    if (this.#isClosing) return this.#stepToClose(record);
+    if (this.#reports.length > 0 || this.#shouldTake(queue)) return this.#work(record, "take");
+    return undefined;
+  }
+
+  #stepToClose(record: WorkerRecord): Promise<unknown> | undefined {
+    if (this.#attempts.size === 0) return this.#work(record, "leave");
+    if (this.#reports.length > 0 || record.slotsMax > 0) return this.#work(record, "renew");
+    // Handlers that ignore their signal keep their slots, but do not delay the close.
+    if (this.#closeTimer !== undefined) this.#onDrained();
+    return undefined;
+  }
+
+  #enlist(): Promise<unknown> | undefined {
+    // The group has no slots left to report on.
+    this.#reports = [];
+    if (this.#isClosing) return this.#attempts.size === 0 ? void this.end() : undefined;
+    if (!this.#hasEnlisted) this.#heartbeat.renewed.add(this.#enlistment.leaseMs);
+    this.#hasEnlisted = true;
+    return this.send([enlistWorker(this.queue, this.#enlistment)]).then((isEnlisted) => {
+      if (isEnlisted) return;
+      const text = `\`${this.queue}\` already has ${LIMITS.workersPerQueueMax} workers: use fewer, with a higher \`concurrency\``;
+      throw mosaikError("overloaded", text, { outcome: "not-applied", hidden: { rejected: [] } });
+    });
+  }
+
+  async #work(record: WorkerRecord, wanted: Work["step"]): Promise<void> {
+    const { concurrency } = this.settings;
+    const pending = this.#reports;
+    const reports = pending.slice(0, fittingReports(pending));
+    const step = wanted === "leave" && reports.length < pending.length ? "renew" : wanted;
+    const keptSlots = record.running - reports.filter(({ keepsSlot }) => !keepsSlot).length;
+    const freeSlots = concurrency - this.#attempts.size;
+    this.#slotsMax = this.#isClosing ? 0 : Math.max(0, Math.min(concurrency, keptSlots + freeSlots));
+    await this.#send(workInQueue(this.queue, { worker: this.#enlistment.id, reports, step, slotsMax: this.#slotsMax }));
+    pending.splice(0, reports.length);
+    if (step === "leave") this.end();
+  }
+
+  /** A separate command, because the loop may be waiting for one that is lost. */
+  async #renew(timeoutMs: number): Promise<boolean> {
+    const work = { worker: this.#enlistment.id, reports: [], step: "renew", slotsMax: this.#slotsMax } as const;
+    return this.#send(workInQueue(this.queue, work), timeoutMs).catch(() => false);
+  }
+
+  async #send(work: Operation, timeoutMs?: number): Promise<boolean> {
+    const sent = readClocks(this.access.env);
+    const isKnown = (await this.send([work], timeoutMs)) === true;
+    if (isKnown) this.#heartbeat.note(sent);
+    return isKnown;
+  }
+
+  /** Leaves a job to the worker whose turn it is, so that one command takes it, and work spreads evenly. */
+  #shouldTake(queue: QueueCollection): boolean {
+    const timeMs = this.host.o.timeMs();
+    const ready = this.#attempts.size < this.settings.concurrency && !queue.isPaused ? queue.indexes.ready.size : 0;
+    const available = ready === 0 ? 0 : Math.min(ready, startsAllowed(queue, this.#enlistment, timeMs));
+    if (available === 0) {
+      const rateMs = ready === 0 ? 0 : nextStartMs(queue.starts, this.parts.limit.rate) - timeMs;
+      if (rateMs > 0) this.wakeIn(rateMs);
+      return this.hasWaitedFor(undefined);
+    }
+    const first = nextWorker(queue, timeMs);
+    if (first === undefined || first.enlistment.id === this.#enlistment.id) return true;
+    return available > first.slotsMax - first.running || this.hasWaitedFor(first.enlistment.id + first.tookAt);
+  }
+
+  #start(queue: QueueCollection, slot: SlotRecord): void {
+    this.#seenToken = slot.token;
+    const job = queue.entries.get(slot.id);
+    if (job?.isRunningAs(slot.token) !== true) return this.#report(slot, undefined, false);
+    // An earlier handler may have closed the worker, or blocked the event loop for longer than the lease.
+    if (this.#isClosing || this.isEnded || !this.isHeld()) return this.#report(slot, HANDED_BACK, false);
+    const attempt = new Attempt(this, slot, job);
+    this.#attempts.add(attempt);
+    this.#open.set(slot.id, attempt);
+    this.#heartbeat.held.add(this.#enlistment.leaseMs);
+    void attempt.run();
+  }
+
+  #stopCounting(attempt: Attempt): void {
+    if (this.#open.get(attempt.slot.id) === attempt) this.#open.delete(attempt.slot.id);
+    this.#heartbeat.held.remove(this.#enlistment.leaseMs);
+  }
+
+  #report({ worker, token, index }: SlotRecord, outcome: AttemptOutcome | undefined, keepsSlot: boolean): void {
+    if (worker === this.#enlistment.id) this.#reports.push({ token, index, outcome, keepsSlot });
+    this.host.look();
+  }
+
+  #loseAll(): void {
+    for (const attempt of [...this.#attempts]) if (attempt.isOpen) attempt.lose();
+  }
+
+  #abortAll(reason: MosaikError, outcome: AttemptOutcome | undefined): void {
+    for (const attempt of [...this.#attempts]) attempt.abort(reason, outcome);
+  }
+
+  /** Bounds the wait for the last reports. Without them, the group ends the worker's lease. */
+  #giveUpIn(ms: number): void {
+    if (this.isEnded || ms >= (this.#closeTimer?.ms ?? Number.POSITIVE_INFINITY)) return;
+    this.#closeTimer?.timer.cancel();
+    const giveUp = (): void => {
+      this.#closeTimer = undefined;
+      if (this.#attempts.size === 0) this.end();
+      else this.#onDrained();
+    };
+    this.#closeTimer = { timer: this.access.env.after(ms, giveUp), ms };
+    this.host.look();
+  }
+
+  #newEnlistment(): Enlistment {
+    const { limit, limitPerKey, keepDoneMs, keepFailedMs, bytesMax } = this.parts;
+    const { concurrency, attempts } = this.settings;
+    const leaseMs = this.host.o.isSoleProcess ? TIMER_MS_MAX : this.settings.leaseMs;
+    const [id, peer] = [this.host.newNumber(), this.host.o.peer];
+    return { id, peer, leaseMs, concurrency, attempts, limit, limitPerKey, keepDoneMs, keepFailedMs, bytesMax };
+  }
+}
+
+/** The worker with the smallest share of busy slots, and then the one that has waited longest. One that has missed a renewal is skipped. */
+function nextWorker({ indexes }: QueueCollection, timeMs: number): WorkerRecord | undefined {
+  const shareOf = ({ running, enlistment }: WorkerRecord): number => running / enlistment.concurrency;
+  let first: WorkerRecord | undefined;
+  for (const worker of indexes.workers.leading(() => true)) {
+    if (worker.running >= worker.slotsMax || timeMs - worker.heardMs > worker.enlistment.leaseMs / 2) continue;
+    if (first === undefined || (shareOf(worker) - shareOf(first) || worker.tookAt - first.tookAt) < 0) first = worker;
+  }
+  return first;
+}
+
+/** How many of the reports fit into one command. */
+function fittingReports(reports: readonly SlotReport[]): number {
+  let bytes = 0;
+  const count = reports.findIndex(({ outcome }, at) => {
+    bytes +=
+      outcome?.type === "done" ? outcome.result.length : outcome?.type === "failed" ? outcome.failure.detail.length : 0;
+    return bytes > BATCH_BYTES_MAX || at === LIMITS.jobsPerCommandMax;
+  });
+  return count < 0 ? reports.length : count;
+}
