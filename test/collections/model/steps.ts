@@ -11,7 +11,8 @@ import type { Given } from "./model.ts";
 import { priorityQueue } from "./priority-queue.ts";
 import { set } from "./set.ts";
 
-export type KindName = Extract<keyof typeof collections, `define${string}`>;
+/** A job queue needs a clock and workers, so it has a separate model: see `queue.test.ts`. */
+export type KindName = Exclude<Extract<keyof typeof collections, `define${string}`>, "defineQueue">;
 export const KINDS: Readonly<Record<KindName, Kind>> = {
   defineMap: map,
   defineSet: set,
