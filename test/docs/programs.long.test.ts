@@ -8,6 +8,7 @@ describe("programs print what their page says", { concurrency: 1 }, () => {
     "docs/start/five-minutes.md",
     "docs/start/service.md",
     "docs/guides/access.md",
+    "docs/guides/jobs.md",
     "docs/guides/services.md",
   ]) {
     it(page, async () => {
