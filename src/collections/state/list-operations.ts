@@ -81,7 +81,9 @@ const take = operationType<TakeItem>({
   read: (reader, { kind, collection }) => ({ code: 11, kind, collection, isFirst: reader.bool() }),
   apply(store, { collection: name, isFirst }) {
     const list = store.find(name) as ListCollection | undefined;
-    return list && replace(store, list, isFirst ? 0 : list.size - 1, 1, [])[0]?.value;
+    // A list that a queue follows exists even while it is empty.
+    if (list === undefined || list.size === 0) return undefined;
+    return replace(store, list, isFirst ? 0 : list.size - 1, 1, [])[0]?.value;
   },
 });
 
@@ -136,6 +138,8 @@ function replace(
   for (const { value } of removed) store.bytes -= itemBytes(value);
   for (const before of removed) store.onChange(list, { before, index: start });
   for (const [offset, after] of added.entries()) store.onChange(list, { after, index: start + offset });
+  // `ifPosition: 0` means that the list is empty, even if a queue keeps it in the store.
+  if (list.size === 0) list.changedAt = 0;
   return removed;
 }
 
