@@ -3,7 +3,7 @@ import { type ByteReader, type ByteWriter, DecodeError } from "../../../wire/ind
 import type { Operation } from "../command.ts";
 import { KIND } from "../kind-codes.ts";
 import { operationType } from "../operation.ts";
-import { type AttemptOutcome, endAttempt, releaseSlot, removeWorker, takeJobs } from "./attempts.ts";
+import { type AttemptOutcome, endAttempt, HANDED_BACK, releaseSlot, removeWorker, takeJobs } from "./attempts.ts";
 import { queueIn } from "./collection.ts";
 import { QueueEdit } from "./edit.ts";
 import {
@@ -125,7 +125,9 @@ function applyWork(edit: QueueEdit, worker: WorkerRecord, { reports, step, slots
     const slot = queue.slot(enlistment.id, token, index);
     if (slot === undefined) continue;
     const job = queue.entries.get(slot.id);
-    if (outcome !== undefined && job?.isRunningAs(token)) endAttempt(edit, job, outcome, enlistment);
+    // A job that kept running without a slot would never end.
+    const ending = outcome ?? (keepsSlot ? undefined : HANDED_BACK);
+    if (ending !== undefined && job?.isRunningAs(token)) endAttempt(edit, job, ending, enlistment);
     if (keepsSlot) continue;
     releaseSlot(edit, slot);
     running--;
