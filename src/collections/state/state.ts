@@ -27,6 +27,7 @@ import { collectionBytes } from "./memory.ts";
 import type { OwnKeys } from "./own-keys.ts";
 import { checkBacklog } from "./queue/backlog.ts";
 import { QueueCollection } from "./queue/collection.ts";
+import { isStartFollowing } from "./queue/source-operations.ts";
 import { expireInQueue } from "./queue/upkeep.ts";
 import { Schedule } from "./schedule.ts";
 import { type ItemChange, refuse, Store } from "./store.ts";
@@ -267,6 +268,12 @@ export class CollectionsState extends Store {
       const known = this.find(collection)?.kind ?? made?.get(collection) ?? kind;
       if (known !== kind) refuse("kind", known);
       made?.set(collection, kind);
+    }
+    if (made === undefined) return;
+    // `follow` may create its list, which the other operations must not mistake for their collection.
+    for (const operation of operations) {
+      const kind = isStartFollowing(operation) ? made.get(operation.list) : undefined;
+      if (kind !== undefined && kind !== KIND.list) refuse("kind", kind);
     }
   }
 

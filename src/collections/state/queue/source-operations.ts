@@ -208,6 +208,10 @@ function addItems(edit: QueueEdit, list: ListCollection, from: number, { picks, 
 
 export const SOURCE_OPERATIONS = [time, start, items];
 
+export function isStartFollowing(operation: Operation): operation is StartFollowing {
+  return operation.code === start.code;
+}
+
 function readPrefix(reader: ByteReader): string {
   const prefix = readId(reader);
   if (prefix.length > PREFIX_BYTES_MAX) throw new DecodeError("the prefix of job ids is too long");
