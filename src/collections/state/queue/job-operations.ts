@@ -9,7 +9,7 @@ import { QueueEdit } from "./edit.ts";
 import { readId, readMany, readRetention, readSpec, writeRetention, writeSpec } from "./encoding.ts";
 import { addJob, CANCELLED, deleteJob, endJob, makeDue, restartJob } from "./lifecycle.ts";
 import { backlogBytesMax, laneBytes, newJobBytes, QUEUE_BYTES, waiterBytes } from "./memory.ts";
-import { JOB_STATES, type JobSpec, type JobState, type Retention } from "./records.ts";
+import { JOB_STATES, type JobRecord, type JobSpec, type JobState, type Retention } from "./records.ts";
 import { removeMark } from "./source-operations.ts";
 import { dropFinished } from "./upkeep.ts";
 
@@ -216,11 +216,12 @@ const clear = operationType<ClearJobs>({
   apply: (store, { collection, state }) =>
     QueueEdit.run(store, collection, (edit) => {
       const indexes = (state === undefined ? CLEARED_STATES : [state]).map((one) => edit.queue.indexes[one]);
-      let count = 0;
-      for (const index of indexes) {
-        for (; index.first !== undefined && count < LIMITS.jobsPerCommandMax; count++) deleteJob(edit, index.first);
-      }
-      return [count, indexes.reduce((left, { size }) => left + size, 0)];
+      const total = indexes.reduce((sum, { size }) => sum + size, 0);
+      // Deleting a job changes the state of those that wait for it, so the jobs are chosen first.
+      const max = LIMITS.jobsPerCommandMax;
+      const jobs = indexes.flatMap((index) => index.leading(() => true, max)).slice(0, max);
+      for (const { id } of jobs) deleteJob(edit, edit.queue.entries.get(id) as JobRecord);
+      return [jobs.length, total - jobs.length];
     }),
 });
 
