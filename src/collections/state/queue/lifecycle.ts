@@ -47,7 +47,11 @@ export function makeDue(edit: QueueEdit, known: JobRecord): void {
   const job = new JobDraft(known);
   job.state = "waiting";
   job.wakeAtMs = 0;
-  if (!known.holdsPlace) job.order = edit.nextOrder();
+  if (!known.holdsPlace) {
+    job.order = edit.nextOrder();
+    // `retry` ends a delay early.
+    job.dueAtMs = Math.min(job.dueAtMs, edit.store.nowMs);
+  }
   edit.putJob(known, job);
 }
 
