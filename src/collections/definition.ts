@@ -22,6 +22,8 @@ interface Parts<Collection> {
   readonly writes: WriteMethods<keyof NoInfer<Collection>>;
   /** True if its values have a custom codec. */
   readonly hasCodec?: boolean;
+  /** Set for a queue. */
+  readonly keepDoneMs?: number;
   /** Unknown options of the definition. They are logged when it is opened, because only a node has a logger. */
   readonly ignored?: readonly string[];
   /** Set for a list. */

@@ -348,6 +348,8 @@ export const LIMITS = {
   workersPerQueueMax: 1_024,
   /** The jobs that one command takes, reports, wakes or drops. */
   jobsPerCommandMax: 1_024,
+  /** The queues of one group that get their own label in a node's metrics. The others are added up. */
+  queuesInMetricsMax: 100,
   /** Changes to a map, set or cell that are queued for one watcher. Beyond this, only the last change per key is kept. */
   watchBytesMax: 32 * MiB,
   secretCharactersMin: 16,

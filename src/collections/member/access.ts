@@ -12,6 +12,8 @@ import type { ChangeBuffer } from "./watches.ts";
 export interface Opened {
   readonly kind: Kind;
   readonly hasCodec?: boolean;
+  /** Set for a queue, because `cancel` carries it. */
+  readonly keepDoneMs?: number | undefined;
 }
 
 /** What a call asks of the group: operations that apply only if the notes still hold. */

@@ -251,8 +251,8 @@ export class CollectionsMember {
       timeoutMs,
       env: this.#o.env,
       logIgnored: this.#logIgnored,
-      onOpened: (name, { kind, hasCodec = false }) => {
-        if (this.opened.size < LIMITS.openedCollectionsMax) this.opened.set(name, { kind, hasCodec });
+      onOpened: (name, { kind, hasCodec = false, keepDoneMs }) => {
+        if (this.opened.size < LIMITS.openedCollectionsMax) this.opened.set(name, { kind, hasCodec, keepDoneMs });
       },
       get isReady() {
         return member.isReady;

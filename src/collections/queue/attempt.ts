@@ -152,6 +152,7 @@ export class Attempt {
         finishJob(parts.name, id, token, storedResult("result", value)),
       );
       this.#isFinished = true;
+      this.#owner.access.queues.countAttempt(parts.name, "done");
       this.#stop(undefined);
       return result;
     });

@@ -1,4 +1,12 @@
-import { atEndOfTurn, type Env, type Logger, type MosaikError, mosaikError, tryWithin } from "../../env/index.ts";
+import {
+  atEndOfTurn,
+  type Env,
+  LIMITS,
+  type Logger,
+  type MosaikError,
+  mosaikError,
+  tryWithin,
+} from "../../env/index.ts";
 import type { Deadline } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type CollectionsState, type ItemChange, KIND, type Operation, type WriteAnswer } from "../state/index.ts";
@@ -46,6 +54,8 @@ export interface HostedTask {
 /** Runs the tasks of one member's job queues. */
 export class QueueHost {
   readonly o: QueueHostOptions;
+  /** How this node's attempts have ended, by queue. Queues beyond the limit share the empty name. */
+  readonly attempts = new Map<string, { done: number; failed: number }>();
   readonly #tasks = new Map<string, Set<HostedTask>>();
   #idPrefix: string | undefined;
   #ids = 0;
@@ -72,6 +82,13 @@ export class QueueHost {
       this.o.logger.warn({ queues: [...this.#tasks.keys()] }, `job queues are waiting: ${NEEDS_VERSION_2}`);
     }
     return undefined;
+  }
+
+  countAttempt(queue: string, result: "done" | "failed"): void {
+    const name = this.attempts.size < LIMITS.queuesInMetricsMax || this.attempts.has(queue) ? queue : "";
+    const counts = this.attempts.get(name);
+    if (counts === undefined) this.attempts.set(name, { done: 0, failed: 0, [result]: 1 });
+    else counts[result]++;
   }
 
   /** An id that no process has used before. */

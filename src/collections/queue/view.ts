@@ -74,6 +74,7 @@ export function defineQueue<V, Result = void, Progress = unknown, In = V>(
     kind: KIND.queue,
     writes: WRITES,
     hasCodec: codec !== undefined,
+    keepDoneMs: settings.keepDoneMs,
     view: (access) => new QueueView(access, parts),
   });
 }

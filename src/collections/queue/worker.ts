@@ -233,6 +233,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   }
 
   #report({ worker, token, index }: SlotRecord, outcome: AttemptOutcome | undefined, keepsSlot: boolean): void {
+    if (outcome !== undefined && outcome.type !== "postponed") this.host.countAttempt(this.queue, outcome.type);
     if (worker === this.#enlistment.id) this.#reports.push({ token, index, outcome, keepsSlot });
     this.host.look();
   }

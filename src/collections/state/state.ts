@@ -48,6 +48,8 @@ export class CollectionsState extends Store {
   readonly schedule = new Schedule((item) => this.#dueOf(item));
   /** The entries with `expiresAt`, by the wall clock. */
   readonly deadlines = new Schedule((item) => this.#dueOf(item));
+  /** The job queues, so that monitoring never scans the other collections. */
+  readonly queues = new Map<string, QueueCollection>();
   readonly #bounds = new Map<PeerId, number>();
   /** A write of this process's caches had no room. A hint for the status, not part of the replicated state. */
   hasRefusedCache = false;
@@ -72,6 +74,16 @@ export class CollectionsState extends Store {
   /** The group's memory limit in bytes: the smallest among the voters. */
   override get bytesMax(): number {
     return this.#bytesMax;
+  }
+
+  override put(collection: Collection): void {
+    super.put(collection);
+    if (collection instanceof QueueCollection) this.queues.set(collection.name, collection);
+  }
+
+  override drop(name: string): void {
+    super.drop(name);
+    this.queues.delete(name);
   }
 
   /** @throws Rejection, with a `Refusal` */
