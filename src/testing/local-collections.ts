@@ -27,7 +27,7 @@ export interface LocalCollections extends Pick<CollectionGroup, "collection" | "
   readonly when: Pick<CollectionGroup["when"], "matches">;
   /** Advances the group's time, which expires entries, renews leases, and ends the delays of jobs. */
   advance(ms: number): Promise<void>;
-  /** Cancels all subscriptions and pending waits. */
+  /** Cancels all subscriptions and pending waits, and aborts running jobs. To let those finish, close their worker first. */
   close(): Promise<void>;
 }
 
@@ -72,7 +72,7 @@ class Local implements LocalCollections {
       get position(): number {
         return local.position;
       },
-      execute: (command: unknown, options: unknown) => OwnCall.follow(options, this.#execute(command)),
+      execute: (command: unknown, options?: Wait) => OwnCall.follow(options, this.#execute(command, options?.signal)),
       outcomeOf: async () => undefined,
       close: async () => this.#conditions.close(),
     };
@@ -116,10 +116,13 @@ class Local implements LocalCollections {
   }
 
   close(): Promise<void> {
+    // The five seconds that a group gives running jobs would never pass here.
+    this.#member.queues.close();
     return this.#member.close();
   }
 
-  async #execute(command: unknown): Promise<Positioned<unknown>> {
+  async #execute(command: unknown, signal: AbortSignal | undefined): Promise<Positioned<unknown>> {
+    signal?.throwIfAborted();
     const outcome = this.#copy.apply(this.#log.append(command));
     const { position } = this;
     this.#conditions.notify();
