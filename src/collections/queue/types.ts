@@ -16,7 +16,7 @@ export type QueueOptions = Options<{
   limit: Limit;
   /** Applies to the jobs of each `key`. `running` defaults to 1. */
   limitPerKey: Limit;
-  /** The memory that this queue may use. In any case, `add` leaves a quarter of the group's `maxBytes` free. */
+  /** The memory that this queue may use, plus a sixteenth for done and cancelled jobs. In any case, `add` leaves a quarter of the group's `maxBytes` free. */
   maxBytes: number;
   /** How long a done or cancelled job is kept. Default: an hour. The oldest are dropped early if such jobs use 1/16 of the memory limit. */
   keepDoneMs: number;

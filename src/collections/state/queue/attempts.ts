@@ -2,7 +2,7 @@ import { backoffMs, LIMITS } from "../../../env/index.ts";
 import type { QueueCollection } from "./collection.ts";
 import type { QueueEdit } from "./edit.ts";
 import { deleteJob, endJob, replaceJob } from "./lifecycle.ts";
-import { backlogBytesMax } from "./memory.ts";
+import { backlogBytesLeft } from "./memory.ts";
 import { nextStartMs, startsLeft, withStarts } from "./rate.ts";
 import {
   type Enlistment,
@@ -108,7 +108,7 @@ export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutc
     return;
   }
   const { reason, detail } = outcome.failure;
-  const fits = store.bytes + copies * detail.length <= backlogBytesMax(store.bytesMax);
+  const fits = copies * detail.length <= backlogBytesLeft(store);
   const failure = fits ? outcome.failure : { reason, detail: "" };
   if (outcome.isFinal || job.attempts >= enlistment.attempts)
     endJob(edit, job, { state: "failed", failure }, enlistment);

@@ -6,7 +6,7 @@ import { refuse, type Store } from "../store.ts";
 import type { OperationTypes } from "../write.ts";
 import { queueIn } from "./collection.ts";
 import { type AddJob, isAddJob } from "./job-operations.ts";
-import { backlogBytesMax } from "./memory.ts";
+import { backlogBytesLeft, backlogBytesMax } from "./memory.ts";
 import { isWriteAttempt } from "./worker-operations.ts";
 
 /** The data of the refusal `backlog`. */
@@ -23,7 +23,7 @@ export function checkBacklog(store: Store, types: OperationTypes, operations: re
   if (grows === undefined) return;
   const own = operations.find(isWriteAttempt)?.collection;
   const bytesMax = backlogBytesMax(store.bytesMax);
-  if (own === undefined && !fits(store, types, operations, bytesMax - store.bytes))
+  if (own === undefined && !fits(store, types, operations, backlogBytesLeft(store)))
     refuseBacklog({ name: grows.collection, bytesMax, of: grows.kind === KIND.list ? "list" : "group" });
   const limited = new Map<string, AddJob[]>();
   for (const operation of operations) {
@@ -35,7 +35,7 @@ export function checkBacklog(store: Store, types: OperationTypes, operations: re
   for (const [name, adds] of limited) {
     const queueMax = (adds[0] as AddJob).bytesMax;
     // The memory of an empty queue counts only toward the group's limit.
-    const usedBytes = queueIn(store, name)?.bytes ?? -store.kinds[KIND.queue].emptyBytes;
+    const usedBytes = queueIn(store, name)?.backlogBytes ?? -store.kinds[KIND.queue].emptyBytes;
     if (!fits(store, types, adds, queueMax - usedBytes)) refuseBacklog({ name, bytesMax: queueMax, of: "queue" });
   }
 }

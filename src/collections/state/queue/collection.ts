@@ -63,6 +63,10 @@ export class QueueCollection implements Collection {
     const { waiting, delayed, blocked, running } = this.indexes;
     return waiting.size + delayed.size + blocked.size + running.size;
   }
+  /** What counts toward the queue's own limit. */
+  get backlogBytes(): number {
+    return this.bytes - this.finishedBytes;
+  }
   get isEmpty(): boolean {
     return this.bytes === 0 && this.indexes.workers.size === 0 && !this.isPaused && this.starts.endsMs === 0;
   }

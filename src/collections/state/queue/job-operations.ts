@@ -8,7 +8,7 @@ import { queueIn } from "./collection.ts";
 import { QueueEdit } from "./edit.ts";
 import { readId, readMany, readRetention, readSpec, writeRetention, writeSpec } from "./encoding.ts";
 import { addJob, CANCELLED, deleteJob, endJob, makeDue, restartJob } from "./lifecycle.ts";
-import { backlogBytesMax, laneBytes, newJobBytes, QUEUE_BYTES, waiterBytes } from "./memory.ts";
+import { backlogBytesLeft, laneBytes, newJobBytes, QUEUE_BYTES, waiterBytes } from "./memory.ts";
 import { JOB_STATES, type JobRecord, type JobSpec, type JobState, type Retention } from "./records.ts";
 import { removeMark } from "./source-operations.ts";
 import { dropFinished } from "./upkeep.ts";
@@ -92,9 +92,8 @@ export const clearMarks = (collection: string): ClearMarks => ({ code: 48, kind,
 /** The memory that producers may still add to a queue. @param bytesMax - the queue's limit, or 0 */
 export function backlogRoom(store: Store, name: string, bytesMax: number): number {
   const queue = queueIn(store, name);
-  const inGroup =
-    backlogBytesMax(store.bytesMax) - store.bytes - (queue === undefined ? QUEUE_BYTES + 2 * name.length : 0);
-  return bytesMax === 0 ? inGroup : Math.min(inGroup, bytesMax - (queue?.bytes ?? 0));
+  const inGroup = backlogBytesLeft(store) - (queue === undefined ? QUEUE_BYTES + 2 * name.length : 0);
+  return bytesMax === 0 ? inGroup : Math.min(inGroup, bytesMax - (queue?.backlogBytes ?? 0));
 }
 
 const add = operationType<AddJob>({

@@ -1,4 +1,5 @@
 import { textBytes } from "../memory.ts";
+import type { Store } from "../store.ts";
 import type { JobRecord, JobSpec, QueueRecord } from "./records.ts";
 
 // What the records of a queue count toward `maxBytes`. A job counts the same in every state, so that taking and ending it needs no room.
@@ -14,6 +15,11 @@ export const QUEUE_BYTES = 3_500;
 /** Producers leave a quarter of the group's memory free, so that the jobs in the backlog can still write. */
 export function backlogBytesMax(groupBytesMax: number): number {
   return Math.floor(groupBytesMax * 0.75);
+}
+
+/** What is left of that. Done jobs do not count, because they have their own share, and an idle queue could not get rid of them. */
+export function backlogBytesLeft({ bytesMax, bytes, finishedJobBytes }: Store): number {
+  return Math.min(backlogBytesMax(bytesMax) + finishedJobBytes, bytesMax) - bytes;
 }
 
 /** Jobs that are done or cancelled are dropped early beyond this share of the group's or the queue's memory. */

@@ -21,7 +21,7 @@ import {
   writeSpec,
 } from "./encoding.ts";
 import { addJob, endJob } from "./lifecycle.ts";
-import { backlogBytesMax, markBytes, newJobBytes } from "./memory.ts";
+import { backlogBytesLeft, markBytes, newJobBytes } from "./memory.ts";
 import {
   type JobRecord,
   type JobSpec,
@@ -85,10 +85,10 @@ export function followedJob(prefix: string, number: number, { value }: ListItem,
 
 /** The memory that a follower may add to a queue now. @param bytesMax - the queue's limit, or 0 */
 export function followerRoom(store: Store, queue: QueueCollection, bytesMax: number): number {
-  const inGroup = (queue.openCount < OPEN_JOBS_MIN ? store.bytesMax : backlogBytesMax(store.bytesMax)) - store.bytes;
+  const inGroup = queue.openCount < OPEN_JOBS_MIN ? store.bytesMax - store.bytes : backlogBytesLeft(store);
   // An empty queue takes one item of any size. Otherwise an item above its limit would block the list forever.
   const isEmpty = queue.openCount + queue.indexes.failed.size === 0;
-  return bytesMax === 0 || isEmpty ? inGroup : Math.min(inGroup, bytesMax - queue.bytes);
+  return bytesMax === 0 || isEmpty ? inGroup : Math.min(inGroup, bytesMax - queue.backlogBytes);
 }
 
 export function removeMark(edit: QueueEdit, mark: MarkRecord): void {
@@ -199,7 +199,7 @@ function addItems(edit: QueueEdit, list: ListCollection, from: number, { picks, 
     const job = followedJob(prefix, number, item, pick.lane);
     if (newJobBytes(job) > followerRoom(store, queue, keep.bytesMax)) return number;
     if (!addJob(edit, job, false) || pick.failure === undefined) continue;
-    const fits = store.bytes + pick.failure.detail.length <= backlogBytesMax(store.bytesMax);
+    const fits = pick.failure.detail.length <= backlogBytesLeft(store);
     const failure = fits ? pick.failure : { ...pick.failure, detail: "" };
     endJob(edit, queue.entries.get(job.id) as JobRecord, { state: "failed", failure }, keep);
   }
