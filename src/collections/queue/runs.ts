@@ -1,4 +1,4 @@
-import { LIMITS, type MosaikError, mosaikError, whenAborted } from "../../env/index.ts";
+import { LIMITS, MosaikError, mosaikError, whenAborted } from "../../env/index.ts";
 import type { Positioned } from "../../groups/index.ts";
 import { piecesOf } from "../member/pieces.ts";
 import type { ItemChange } from "../state/index.ts";
@@ -46,13 +46,22 @@ export class QueueRuns extends QueueTask {
       return await new Promise((resolve, reject) => {
         const call: WaitingCall = { id, caller, position: undefined, resolve, reject };
         this.#calls.set(caller, call);
-        adding = add(caller).then(({ position }) => {
-          call.position = position;
-          if (!this.#calls.has(caller)) return;
+        const listen = (): void => {
           if (signal?.aborted === true) reject(signal.reason);
-          else stopListening = whenAborted(signal, reject);
-          this.#check(call);
-        }, reject);
+          else if (this.#calls.has(caller)) stopListening = whenAborted(signal, reject);
+        };
+        adding = add(caller).then(
+          ({ position }) => {
+            call.position = position;
+            listen();
+            this.#check(call);
+          },
+          (error: unknown) => {
+            if (!MosaikError.is(error, "outcome-unknown")) return reject(error);
+            listen();
+            return this.#recover(call, error);
+          },
+        );
       });
     } finally {
       stopListening?.();
@@ -93,6 +102,20 @@ export class QueueRuns extends QueueTask {
     if (this.#ends.length < ENDS_AT_ONCE && !this.hasWaitedFor(this.#ends[0])) return undefined;
     const piece = piecesOf(this.#ends).next().value ?? [];
     return this.send(piece).then(() => this.#ends.splice(0, piece.length));
+  }
+
+  /** The job may have been added without an answer. Once a later command has one, the state shows whether it was. */
+  async #recover(call: WaitingCall, unknown: MosaikError): Promise<void> {
+    try {
+      await this.send([endWait(this.queue, call.id, "")], Number.POSITIVE_INFINITY);
+    } catch {
+      return call.reject(unknown);
+    }
+    const state = this.host.o.state();
+    if (state === undefined || queueIn(state, this.queue)?.waiter(call.id, call.caller) === undefined)
+      return call.reject(unknown);
+    call.position = state.position;
+    this.#check(call);
   }
 
   #check({ id, caller, position, reject }: WaitingCall): void {
