@@ -103,7 +103,7 @@ const FIELDS = {
 /** Queues are new, so unlike other collections they reject every unknown option. @throws `bad-option` */
 function checkOptions(options: unknown, known: readonly string[]): void {
   if (options === NO_OPTIONS) return;
-  checkCallOptions(options, []);
+  checkCallOptions(options, known);
   checkFields(options, "options", known, ELSEWHERE);
 }
 
