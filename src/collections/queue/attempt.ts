@@ -41,6 +41,8 @@ export interface AttemptOwner {
   isHeld(): boolean;
   /** The attempt no longer counts, but its handler is still running. @param outcome - undefined if the group knows it */
   onStopped(attempt: Attempt, outcome: AttemptOutcome | undefined): void;
+  /** The job runs again, because its writes did not fit into the group. */
+  onNoRoom(cause: MosaikError): void;
   /** The handler has returned, or has ignored its signal for `leaseMs`. */
   onReleased(attempt: Attempt, outcome: AttemptOutcome | undefined): void;
 }
@@ -64,6 +66,8 @@ export class Attempt {
   /** Calls of `save` and `finish` in flight. */
   #writes: Set<Promise<unknown>> | undefined;
   #finishing = 0;
+  /** Why the last `save` or `finish` did not fit. Any other `group-full` counts as a failure, or a job could repeat its side effects forever. */
+  #noRoom: MosaikError | undefined;
 
   constructor(owner: AttemptOwner, slot: SlotRecord, record: JobRecord) {
     this.#owner = owner;
@@ -192,6 +196,7 @@ export class Attempt {
       const job = this.#ownJob();
       if (isFinish && job?.state === "done" && MosaikError.is(error, "outcome-unknown", "result-unavailable"))
         return resultOf(job.result);
+      if (MosaikError.is(error, "group-full")) this.#noRoom = error;
       this.verify();
       throw signal.aborted ? signal.reason : error;
     }
@@ -232,7 +237,10 @@ export class Attempt {
   #thrown(error: unknown): AttemptOutcome {
     try {
       if (isBranded(error, POSTPONED)) return { type: "postponed", delayMs: Reflect.get(error as object, "delayMs") };
-      if (MosaikError.is(error, "group-full")) return { type: "postponed", delayMs: NO_ROOM_DELAY_MS };
+      if (this.#noRoom !== undefined && error === this.#noRoom) {
+        this.#owner.onNoRoom(this.#noRoom);
+        return { type: "postponed", delayMs: NO_ROOM_DELAY_MS };
+      }
       return this.#failed(error, isRejection(error));
     } catch {
       // A revoked proxy, for example, cannot be examined.

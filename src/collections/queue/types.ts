@@ -116,7 +116,7 @@ export interface Job<V, Result = void, Progress = unknown> extends Pick<Lease, "
   /**
    * Stores how far the job has come, so that all members see it and the next attempt can continue from there. `write` is a transaction that commits with it.
    *
-   * @throws the reason of `signal`, if the attempt no longer counts; `too-large`, `not-encodable`, `group-full`
+   * @throws the reason of `signal`, if the attempt no longer counts; `too-large`, `not-encodable`; `group-full`, as for `finish`
    */
   save(progress: Progress, write?: (on: On) => Synchronous<void>): Promise<void>;
 

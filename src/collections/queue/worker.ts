@@ -26,6 +26,7 @@ import { QueueTask } from "./task.ts";
 
 /** How long a close that has run out of time still waits for the group, which may have lost its quorum. */
 const HAND_BACK_MS = 1_000;
+const WARN_EVERY_MS = 60_000;
 
 /**
  * Runs a queue's jobs on this node. One command reports the attempts that have ended, and takes jobs for the free slots. The worker learns which
@@ -50,6 +51,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   #seenToken = 0;
   #slotsMax: number;
   #isClosing = false;
+  #quietUntilUs = Number.NEGATIVE_INFINITY;
   #closeTimer: { readonly timer: Timer; readonly ms: number } | undefined;
   readonly #drained: Promise<void>;
   #onDrained: () => void = () => {};
@@ -81,6 +83,13 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   onStopped(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
     this.#stopCounting(attempt);
     if (outcome !== undefined) this.#report(attempt.slot, outcome, true);
+  }
+
+  onNoRoom(cause: MosaikError): void {
+    const nowUs = this.access.env.clock.monotonicUs();
+    if (nowUs < this.#quietUntilUs) return;
+    this.#quietUntilUs = nowUs + WARN_EVERY_MS * 1_000;
+    this.host.o.logger.warn({ queue: this.queue, cause }, "jobs are postponed, because their writes do not fit");
   }
 
   onReleased(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
