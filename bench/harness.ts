@@ -56,6 +56,8 @@ export interface Case {
   readonly layout: Layout;
   /** The goal for this case, set by the benchmark that defines it. Undefined if there is none. */
   readonly target: Target | undefined;
+  /** A ratio beyond `target` that is worth working toward. */
+  readonly goal?: number | undefined;
   /** A side with a meter also reports its p99 latency and its CPU time per operation. */
   readonly meters?: { readonly ours: Meter; readonly peer?: Meter | undefined };
   ours(): Promise<number>;
@@ -83,6 +85,8 @@ export interface Row extends Costs {
   readonly ratio: number;
   /** The ratio that the case should reach. Null if there is no target. */
   readonly target: number | null;
+  /** A ratio beyond `target` that is worth working toward. Absent for most cases. */
+  readonly goal?: number;
   readonly repeats: number;
   readonly layout: Layout;
 }
@@ -147,7 +151,7 @@ function medianCosts(samples: readonly Costs[]): Costs {
 }
 
 export function rowOf(what: Omit<Case, "ours" | "peer">, ours: readonly number[], peer: readonly number[]): Row {
-  const { bench, case: name, metric, unit, better, peerName, layout, target } = what;
+  const { bench, case: name, metric, unit, better, peerName, layout, target, goal } = what;
   const figures = { ours: median(ours), peer: median(peer) };
   return {
     bench,
@@ -162,6 +166,7 @@ export function rowOf(what: Omit<Case, "ours" | "peer">, ours: readonly number[]
     target: target === undefined ? null : rounded(targetRatio(target, better, figures.peer)),
     repeats: ours.length,
     layout,
+    ...(goal === undefined ? {} : { goal }),
   };
 }
 
@@ -207,8 +212,8 @@ export function rounded(value: number): number {
 
 const P99 = "p99 us (ours / peer)";
 const CPU = "CPU us/op";
-const HEADS = ["case", "metric", "layout", "ours", "peer", "unit", "ratio", P99, CPU, "target", ""] as const;
-const NUMBERS = new Set<(typeof HEADS)[number]>(["ours", "peer", "ratio", P99, CPU, "target"]);
+const HEADS = ["case", "metric", "layout", "ours", "peer", "unit", "ratio", P99, CPU, "target", "goal", ""] as const;
+const NUMBERS = new Set<(typeof HEADS)[number]>(["ours", "peer", "ratio", P99, CPU, "target", "goal"]);
 
 /** Formats a human-readable table. The last column shows whether the target was met. */
 export function table(rows: readonly Row[]): string {
@@ -223,6 +228,7 @@ export function table(rows: readonly Row[]): string {
     pair(row.oursP99Us, row.peerP99Us),
     pair(row.oursCpuUs, row.peerCpuUs),
     row.target?.toString() ?? "-",
+    row.goal?.toString() ?? "",
     row.target === null ? "" : row.ratio >= row.target ? "met" : "missed",
   ]);
   // A column without any content gets no width, and is left out.

@@ -116,6 +116,10 @@ export class Hosts {
     this.#options = options;
   }
 
+  get isProfiling(): boolean {
+    return this.#options.profileFolder !== undefined;
+  }
+
   start(): Host {
     const host = new Host(this.#options);
     this.#hosts.add(host);

@@ -56,14 +56,19 @@ function librariesIn(folder: string): string {
   return names.map((name) => join(libraries, name)).join(":");
 }
 
-/** Returns the folder whose `node_modules` has this npm package. No install scripts run. @throws MissingPeer */
-export function npmPackage(name: string, version: string): string {
+/**
+ * Returns the folder whose `node_modules` has this npm package. No install scripts run.
+ *
+ * @param peers - optional peer dependencies to install with it, as `name@version`
+ * @throws MissingPeer
+ */
+export function npmPackage(name: string, version: string, ...peers: readonly string[]): string {
   const folder = join(CACHE, `${name}-${version}`);
   if (existsSync(join(folder, "node_modules", name, "package.json"))) return folder;
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, "package.json"), '{ "private": true }\n');
   const args = ["install", `${name}@${version}`, "--ignore-scripts", "--no-audit", "--no-fund", "--no-package-lock"];
-  if (!isDone("npm", args, folder)) throw new MissingPeer(`the npm package ${name} is unavailable`);
+  if (!isDone("npm", [...args, ...peers], folder)) throw new MissingPeer(`the npm package ${name} is unavailable`);
   return folder;
 }
 

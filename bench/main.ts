@@ -33,7 +33,8 @@ import { Hosts } from "./hosts.ts";
 import { idle } from "./idle.ts";
 import { importing } from "./import.ts";
 import { inspection } from "./inspection.ts";
-import { ETCD, NATS, RAW_TLS, REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK } from "./peers.ts";
+import { jobs } from "./jobs.ts";
+import { BULLMQ, ETCD, NATS, RAW_TLS, REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK } from "./peers.ts";
 import { DIRECT, relay } from "./relay.ts";
 import { rpc } from "./rpc.ts";
 import { snapshot } from "./snapshot.ts";
@@ -59,6 +60,7 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["relay", { run: relay, peers: [DIRECT] }],
   ["rpc", { run: rpc, peers: [NATS, RAW_TLS] }],
   ["collections", { run: collections, peers: [REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK, ETCD], takesBuild: true }],
+  ["jobs", { run: jobs, peers: [BULLMQ] }],
   ["failover", { run: failover, peers: [RAW_TLS] }],
   ["discovery", { run: discovery, peers: [], takesBuild: true }],
   ["idle", { run: idle, peers: [ETCD], takesBuild: true }],

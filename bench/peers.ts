@@ -16,6 +16,8 @@ export const REDIS_FSYNC = "redis-fsync";
 export const REDIS_REPLICATED = "redis-replicated";
 /** Locks on three Redis servers, with a client from npm. */
 export const REDLOCK = "redlock";
+/** The job queue from npm, on one Redis server. */
+export const BULLMQ = "bullmq";
 
 export function isWanted({ peers }: Pick<Plan, "peers">, name: string): boolean {
   return peers?.includes(name) ?? true;

@@ -14,8 +14,8 @@ import { REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK } from "./peers.ts";
 
 const CLIENT = { name: "redis", version: "6.4.0" } as const;
 const LOCKS = { name: "redlock", version: "4.2.0" } as const;
-/** The client with which Redlock works. */
-const LOCKS_CLIENT = { name: "ioredis", version: "6.2.0" } as const;
+/** The client with which Redlock and BullMQ work. */
+export const IOREDIS = { name: "ioredis", version: "6.2.0" } as const;
 /** Redlock needs a majority of independent servers. */
 const LOCK_SERVERS = 3;
 const REPLICAS = 2;
@@ -121,7 +121,7 @@ export async function startReplicatedRedis(hosts: Hosts, persistence: Persistenc
 export async function startRedlock(hosts: Hosts): Promise<RedisServers> {
   const program = serverProgram();
   const redlockFolder = npmPackage(LOCKS.name, LOCKS.version);
-  const redisFolder = npmPackage(LOCKS_CLIENT.name, LOCKS_CLIENT.version);
+  const redisFolder = npmPackage(IOREDIS.name, IOREDIS.version);
   const ports = await freePorts(LOCK_SERVERS);
   const servers = ports.map((port) => startServer(program, port, ARGUMENTS.memory));
   const client = await hosts.start().make("redis", "RedlockClient", { redlockFolder, redisFolder, ports });
@@ -131,6 +131,22 @@ export async function startRedlock(hosts: Hosts): Promise<RedisServers> {
     servers,
     stop: async () => void (await Promise.all(servers.map((child) => kill(child)))),
   };
+}
+
+/** Starts a server for BullMQ. In memory it takes Redis's default snapshots, and on disk it syncs each write instead. @throws MissingPeer */
+export async function startQueueServer(
+  persistence: Persistence,
+): Promise<{ version: string; port: number; server: ChildProcess; stop: () => Promise<void> }> {
+  const program = serverProgram();
+  const data = mkdtempSync(join(tmpdir(), "mosaik-bench-redis-"));
+  const [port = 0] = await freePorts(1);
+  const snapshots = persistence === "memory" ? ["--save", ..."3600 1 300 100 60 10000".split(" ")] : [];
+  const server = startServer(program, port, ["--dir", data, ...ARGUMENTS[persistence], ...snapshots]);
+  const stop = async (): Promise<void> => {
+    await kill(server);
+    rmSync(data, { recursive: true, force: true });
+  };
+  return { version: program.version, port, server, stop };
 }
 
 /** @throws MissingPeer */
