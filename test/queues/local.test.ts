@@ -1,34 +1,7 @@
 // What one process sees of a queue, without a network.
 import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
-import { test } from "node:test";
 import { defineList, defineMap, defineQueue, MosaikError, Rejection } from "../../src/index.ts";
-import { type LocalCollections, localCollections } from "../../src/testing/index.ts";
-
-const DAY_MS = 86_400_000;
-
-function local(title: string, play: (shop: LocalCollections) => Promise<void>): void {
-  test(title, async () => {
-    const shop = localCollections();
-    try {
-      await play(shop);
-    } finally {
-      await shop.close();
-    }
-  });
-}
-
-local("a reminder is sent after three days, unless it was cancelled", async (shop) => {
-  const reminders = shop.collection(defineQueue<string>("reminders"));
-  const sent: string[] = [];
-  reminders.work(({ value }) => void sent.push(value));
-  for (const user of ["ada", "bob"]) await reminders.add(user, { id: user, delayMs: 3 * DAY_MS });
-  await shop.advance(2 * DAY_MS);
-  await reminders.cancel("bob");
-  equal(reminders.counts.delayed, 1);
-  await shop.advance(DAY_MS);
-  await shop.when.matches(() => reminders.counts.done === 1);
-  deepEqual(sent, ["ada"]);
-});
+import { local } from "./setup.ts";
 
 local("jobs start by priority, and then in the order in which they were added", async (shop) => {
   const queue = shop.collection(defineQueue<string>("q"));
