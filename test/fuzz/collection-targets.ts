@@ -1,6 +1,6 @@
 import type { Key } from "../../src/collections/keys.ts";
 import {
-  type CollectionsState,
+  CollectionsState,
   collectionsMachine,
   KIND,
   type Note,
@@ -9,13 +9,17 @@ import {
   type Write,
 } from "../../src/collections/state/index.ts";
 import { captureState, restoreState } from "../../src/collections/state/snapshot.ts";
+import { writeCodec } from "../../src/collections/state/write.ts";
+import { Rejection } from "../../src/groups/index.ts";
 import { runtimeOf } from "../../src/groups/machine/index.ts";
 import { UniqueId } from "../../src/identity/index.ts";
 import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
+import { RandomOperations } from "../queues/state-operations.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";
 import { type FuzzTarget, id, text } from "./target.ts";
 
 const runtime = runtimeOf(collectionsMachine());
+const CODEC = writeCodec(OPERATION_TYPES);
 const ID = UniqueId.from("fuzzed");
 /** Parts of one snapshot, cut at lengths that the bytes before them say. */
 const LENGTH_BYTES = 4;
@@ -26,24 +30,59 @@ export const collectionTargets: readonly FuzzTarget[] = [
     make: (chance) => encodeWrite(write(chance)),
     decode: (bytes) => runtime.readCommand(new ByteReader(bytes), bytes.length),
   },
+  { name: "collections-snapshot", make: (chance) => encodeSnapshot(state(chance)), decode: decodeSnapshot },
   {
-    name: "collections-snapshot",
+    name: "queue-command",
     make(chance) {
-      const parts = [...captureState(state(chance))];
-      const writer = new ByteWriter();
-      for (const part of parts) writer.u32(part.length).fixed(part);
-      return writer.finish();
+      const random = new RandomOperations(chance, new CollectionsState(OPERATION_TYPES));
+      return encodeWrite({
+        ...write(chance),
+        wallMs: chance.number(),
+        operations: chance.list(4, () => random.next()),
+      });
     },
     decode(bytes) {
-      const reader = new ByteReader(bytes);
-      const parts: Uint8Array[] = [];
-      while (reader.remaining >= LENGTH_BYTES) parts.push(reader.fixed(Math.min(reader.u32(), reader.remaining)));
-      const restored = restoreState(parts, OPERATION_TYPES);
-      // What was accepted can be written again.
-      return [...captureState(restored)].length;
+      const command = CODEC.read(new ByteReader(bytes), bytes.length);
+      applyInVersion2(new CollectionsState(OPERATION_TYPES), command);
+      return command;
     },
   },
+  { name: "queue-snapshot", make: (chance) => encodeSnapshot(stateOfQueues(chance)), decode: decodeSnapshot },
 ];
+
+function encodeSnapshot(captured: CollectionsState): Uint8Array {
+  const writer = new ByteWriter();
+  for (const part of captureState(captured)) writer.u32(part.length).fixed(part);
+  return writer.finish();
+}
+
+function decodeSnapshot(bytes: Uint8Array): number {
+  const reader = new ByteReader(bytes);
+  const parts: Uint8Array[] = [];
+  while (reader.remaining >= LENGTH_BYTES) parts.push(reader.fixed(Math.min(reader.u32(), reader.remaining)));
+  const restored = restoreState(parts, OPERATION_TYPES);
+  // What was accepted can be written again.
+  return [...captureState(restored)].length;
+}
+
+/** Any error but a `Rejection` would stop the group. */
+function applyInVersion2(target: CollectionsState, command: Write): void {
+  try {
+    target.apply(command, { position: target.position + 1, timeMs: target.timeMs + 1, version: 2 });
+  } catch (error) {
+    if (!(error instanceof Rejection)) throw error;
+  }
+}
+
+function stateOfQueues(chance: FuzzRandom): CollectionsState {
+  const made = new CollectionsState(OPERATION_TYPES);
+  const random = new RandomOperations(chance, made);
+  for (let call = 1; call <= 30; call++) {
+    const header = { client: 1, call, settled: call - 1, doubtful: [], first: call, isRepeated: false, notes: [] };
+    applyInVersion2(made, { ...header, wallMs: random.wallMs, operations: [random.next()] });
+  }
+  return made;
+}
 
 function encodeWrite(command: Write): Uint8Array {
   const writer = new ByteWriter();
