@@ -105,6 +105,28 @@ const ROWS = [
     ],
   },
   {
+    title: "Queues",
+    height: 7,
+    panels: [
+      lines("Jobs", "Without done and cancelled jobs.", "short", {
+        query: `max by (${SCOPE}, group, queue, state) (mosaik_queue_jobs{${GROUP}, state!~"done|cancelled"})`,
+        legend: "{{group}}/{{queue}} {{state}}",
+      }),
+      lines("Oldest waiting job", "Time since it first became due.", "s", {
+        query: `max by (${SCOPE}, group, queue) (mosaik_queue_oldest_waiting_seconds{${GROUP}})`,
+        legend: "{{group}}/{{queue}}",
+      }),
+      lines("Attempts per second", "By result.", "ops", {
+        query: `sum by (${SCOPE}, group, queue, result) (${rate("mosaik_queue_attempts_total", GROUP)})`,
+        legend: "{{group}}/{{queue}} {{result}}",
+      }),
+      lines("Workers", "", "short", {
+        query: `max by (${SCOPE}, group, queue) (mosaik_queue_workers{${GROUP}})`,
+        legend: "{{group}}/{{queue}}",
+      }),
+    ],
+  },
+  {
     title: "Streams",
     height: 7,
     panels: [

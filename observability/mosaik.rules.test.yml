@@ -316,3 +316,41 @@ tests:
             exp_annotations:
               summary: "orders is missing 1 of its voters"
               description: "The group is available, but another failure may stop it. Restart the missing node, or start a replacement."
+
+  - name: waiting jobs have no worker until one starts, unlike those of a paused, a served and an empty queue
+    interval: 1m
+    input_series:
+      - series: 'mosaik_queue_jobs{network="shop",group="orders",queue="mail",instance="a",state="waiting"}'
+        values: "7x6"
+      - series: 'mosaik_queue_workers{network="shop",group="orders",queue="mail",instance="a"}'
+        values: "0x3 1x2"
+      - series: 'mosaik_queue_paused{network="shop",group="orders",queue="mail",instance="a"}'
+        values: "0x6"
+      - series: 'mosaik_queue_jobs{network="shop",group="orders",queue="paused",instance="a",state="waiting"}'
+        values: "7x6"
+      - series: 'mosaik_queue_workers{network="shop",group="orders",queue="paused",instance="a"}'
+        values: "0x6"
+      - series: 'mosaik_queue_paused{network="shop",group="orders",queue="paused",instance="a"}'
+        values: "1x6"
+      - series: 'mosaik_queue_jobs{network="shop",group="orders",queue="served",instance="a",state="waiting"}'
+        values: "7x6"
+      - series: 'mosaik_queue_workers{network="shop",group="orders",queue="served",instance="a"}'
+        values: "2x6"
+      - series: 'mosaik_queue_paused{network="shop",group="orders",queue="served",instance="a"}'
+        values: "0x6"
+      - series: 'mosaik_queue_jobs{network="shop",group="orders",queue="empty",instance="a",state="waiting"}'
+        values: "0x6"
+      - series: 'mosaik_queue_workers{network="shop",group="orders",queue="empty",instance="a"}'
+        values: "0x6"
+      - series: 'mosaik_queue_paused{network="shop",group="orders",queue="empty",instance="a"}'
+        values: "0x6"
+    alert_rule_test:
+      - { eval_time: 1m, alertname: MosaikQueueHasNoWorker, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: MosaikQueueHasNoWorker
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, queue: mail, severity: warning }
+            exp_annotations:
+              summary: "Queue mail of orders has 7 waiting jobs and no worker"
+              description: "The jobs are kept, but none will run. Start a process that calls `work` on this queue, or pause the queue."
+      - { eval_time: 5m, alertname: MosaikQueueHasNoWorker, exp_alerts: [] }

@@ -68,6 +68,14 @@ groups:
         annotations:
           summary: "The collections of {{ $labels.group }} use {{ $value | humanizePercentage }} of their memory limit"
           description: "At 100%, the group rejects writes that add data. Delete entries, or raise `maxBytes` on all voters."
+      - alert: MosaikQueueHasNoWorker
+        # A worker that any member knows of counts, so a member that lags raises no alert.
+        expr: max by (cluster, namespace, job, network, group, queue) (mosaik_queue_jobs{state="waiting"}) > 0 and max by (cluster, namespace, job, network, group, queue) (mosaik_queue_workers + mosaik_queue_paused) == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Queue {{ $labels.queue }} of {{ $labels.group }} has {{ $value }} waiting jobs and no worker"
+          description: "The jobs are kept, but none will run. Start a process that calls `work` on this queue, or pause the queue."
       - alert: MosaikClockOff
         expr: max by (cluster, namespace, job, network, instance) (mosaik_clock_offset_seconds) > 25
         for: 5m

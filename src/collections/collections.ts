@@ -1,11 +1,22 @@
-import { badOption, type Env, kindOf, type Logger, mosaikError, type Options, type Problems } from "../env/index.ts";
+import {
+  badOption,
+  type Env,
+  kindOf,
+  type Logger,
+  mosaikError,
+  type Options,
+  type ProblemReporter,
+  type Problems,
+} from "../env/index.ts";
 import type { Group, GroupRegistry, JoinedMember, OpenOptions, RoleOptions } from "../groups/index.ts";
 import type { PeerId, UniqueId } from "../identity/index.ts";
 import { type Content, type ContentRequest, readContent } from "./content.ts";
 import { type CollectionGroup, collectionGroup } from "./group.ts";
 import { Bounds } from "./member/bounds.ts";
 import { CollectionsMember } from "./member/collections-member.ts";
+import { MissingWorkers } from "./missing-workers.ts";
 import { type CollectionsOverview, overviewOf } from "./overview.ts";
+import { type QueueFigures, QueueMeter } from "./queue-figures.ts";
 import { type CollectionsMachine, collectionsMachine, isUpkeep, isUrgent, type Write } from "./state/index.ts";
 
 /** The entry point to replicated collections and locks: `network.collections`. */
@@ -43,6 +54,8 @@ interface Shared {
   readonly group: Group<CollectionsMachine>;
   readonly member: CollectionsMember;
   readonly bounds: Bounds;
+  readonly missingWorkers: MissingWorkers;
+  readonly isOnline: () => boolean;
   /** The application's `maxBytes`, or the default. */
   readonly maxBytes: number;
   /** The number of handles that the application has open. */
@@ -64,6 +77,7 @@ export interface CollectionsContext {
     group: string,
     sizes: Pick<Bounds, "bytes" | "bytesMax">,
     member: Pick<CollectionsMember, "lockFigures">,
+    readQueues: () => readonly QueueFigures[],
   ) => () => void;
 }
 
@@ -111,7 +125,16 @@ export class CollectionsRegistry implements Collections {
   overviewOf(group: UniqueId, listedMax: number): CollectionsOverview | undefined {
     const shared = this.#shared.get(group);
     const state = shared?.bounds.state;
-    return state && overviewOf(state, shared.bounds.bytesMax, listedMax, shared.member.tokenBase);
+    const wallMs = this.#o.env.clock.wallMs();
+    return state && overviewOf(state, shared.bounds.bytesMax, listedMax, shared.member.tokenBase, wallMs);
+  }
+
+  /** Updates the problems of queues. The node calls it once per second, so that no group needs a timer for it. */
+  checkQueues(): void {
+    for (const { bounds, missingWorkers, isOnline } of this.#shared.values()) {
+      const state = isOnline() ? bounds.state : undefined;
+      if (state !== undefined) missingWorkers.check(state.queues);
+    }
   }
 
   /**
@@ -153,23 +176,39 @@ export class CollectionsRegistry implements Collections {
     member.roles.isUpkeep = (command) => isUpkeep(command as Write);
     member.proposer.mayUseReserve = (command) => isUrgent(command as Write);
     const mayWrite = (): boolean => member.roles.admits("write", selfId);
+    const groupProblems: ProblemReporter = {
+      // `update` may hide the group later.
+      begin: (...problem) => problems.ofGroup(group.name, member.isHidden).begin(...problem),
+      end: problems.ofGroup(group.name).end,
+    };
     // Created first, so that it reports the limit before the member sends the writes that waited for the group.
     const bounds = new Bounds({
       env,
       group: group.name,
       room: { peer: selfId, bytesMax: maxBytes },
       member,
-      problems: {
-        // `update` may hide the group later.
-        begin: (...problem) => problems.ofGroup(group.name, member.isHidden).begin(...problem),
-        end: problems.ofGroup(group.name).end,
-      },
+      problems: groupProblems,
       describe,
       send: (operations) => own.sendUpkeep(operations, BOUND_TIMEOUT_MS),
       end: (cause) => member.shutdown.stop(cause),
     });
     const own = new CollectionsMember({ env, member, group, selfId, maxBytes, mayWrite, logger: this.#o.logger });
-    const shared = { group, member: own, bounds, maxBytes, handles: 0, onGone: onOpened(group.name, bounds, own) };
+    const meter = new QueueMeter();
+    const readQueues = (): readonly QueueFigures[] => {
+      // A member that is still replaying its log would report old counts.
+      const state = member.state === "joining" ? undefined : bounds.state;
+      return state === undefined ? [] : meter.read(state.queues, own.queues.attempts, env.clock.wallMs());
+    };
+    const shared = {
+      group,
+      member: own,
+      bounds,
+      missingWorkers: new MissingWorkers(env.clock, group.name, groupProblems),
+      isOnline: () => member.isOnline,
+      maxBytes,
+      handles: 0,
+      onGone: onOpened(group.name, bounds, own, readQueues),
+    };
     this.#shared.set(group.id, shared);
     void group.closed.then(() => this.#close(group.id, shared));
     return shared;
@@ -180,6 +219,7 @@ export class CollectionsRegistry implements Collections {
     this.#closing.add(shared);
     shared.onGone();
     shared.bounds.stop();
+    shared.missingWorkers.stop();
     await shared.member.close();
     this.#closing.delete(shared);
   }

@@ -1,7 +1,10 @@
 import { type Env, tryWithin } from "../env/index.ts";
+import { type JobPage, jobItem, jobItems } from "./job-content.ts";
 import type { Key } from "./keys.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";
+import { type QueueNumbers, queueNumbers } from "./queue-figures.ts";
 import { type CollectionsState, type ContentItem, KINDS } from "./state/index.ts";
+import type { QueueCollection } from "./state/queue/index.ts";
 
 /** A collection's contents, for a reader that does not have its definition, such as the CLI. */
 export interface Content {
@@ -16,7 +19,13 @@ export interface Content {
   /** The items are immutable. In a list of collections, each has the `kind` and `size` of one. */
   readonly items: readonly (ContentItem & { readonly kind?: string; readonly size?: number })[];
   /** How this node has defined the collection. Without `kind` if it has not opened it. */
-  readonly opened?: { readonly kind?: string; readonly hasCodec?: boolean | undefined };
+  readonly opened?: {
+    readonly kind?: string;
+    readonly hasCodec?: boolean | undefined;
+    readonly keepDoneMs?: number | undefined;
+  };
+  /** Set for a queue, and for any request with a `page`. */
+  readonly queue?: QueueNumbers | undefined;
 }
 
 export interface ContentRequest {
@@ -28,6 +37,8 @@ export interface ContentRequest {
   readonly isCurrent: boolean;
   /** If set, waits until the content's position differs from this one. */
   readonly known: number | undefined;
+  /** Selects the jobs of a queue. */
+  readonly page?: JobPage | undefined;
 }
 
 /** Further items are omitted. Reading this many takes a fraction of a millisecond. */
@@ -39,7 +50,7 @@ const WAIT_MS = 20_000;
 export async function readContent(
   env: Env,
   member: Pick<CollectionsMember, "applied" | "history" | "opened" | "until">,
-  { collection, key, known }: ContentRequest,
+  { collection, key, known, page }: ContentRequest,
   signal: AbortSignal,
 ): Promise<Content> {
   if (collection === "") return listOf(member.applied);
@@ -48,8 +59,23 @@ export async function readContent(
     await tryWithin(env, { timeoutMs: WAIT_MS, signal }, (either) => member.until(hasChanged, { signal: either }));
   }
   const own = member.opened.get(collection);
-  const opened = own === undefined ? {} : { kind: KINDS[own.kind].name, hasCodec: own.hasCodec };
-  return { ...contentOf(member.applied, collection, key), history: member.history, opened };
+  const opened = own === undefined ? {} : { ...own, kind: KINDS[own.kind].name };
+  const { applied: state, history } = member;
+  const queue = state.queues.get(collection);
+  if (queue === undefined && page === undefined) return { ...contentOf(state, collection, key), history, opened };
+  return {
+    ...contentOf(state, collection, key, 0),
+    items: queue === undefined ? [] : jobsOf(queue, key, page),
+    queue: queueNumbers(collection, queue, env.clock.wallMs()),
+    history,
+    opened,
+  };
+}
+
+function jobsOf(queue: QueueCollection, id: string | undefined, page: JobPage | undefined): Content["items"] {
+  if (id === undefined) return jobItems(queue, page ?? { state: "", offset: 0, limit: ITEMS_MAX }, ITEMS_MAX);
+  const job = queue.entries.get(id);
+  return job === undefined ? [] : [jobItem(job, true)];
 }
 
 function listOf(state: CollectionsState): Content {

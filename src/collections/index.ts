@@ -9,5 +9,6 @@ export { type CacheItem, type CacheWriter, cacheWriterOf } from "./cache.ts";
 export { CollectionsRegistry } from "./collections.ts";
 export { openCollection } from "./definition.ts";
 export { CollectionsMember } from "./member/collections-member.ts";
+export type { QueueFigures } from "./queue-figures.ts";
 export { collectionsMachine } from "./state/index.ts";
 export { transact } from "./transaction.ts";

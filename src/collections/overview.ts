@@ -1,5 +1,7 @@
 import type { PeerId } from "../identity/index.ts";
+import { lacksWorker, type QueueNumbers, queueNumbers } from "./queue-figures.ts";
 import { type Collection, type CollectionsState, KINDS, LockCollection, type SeenLock } from "./state/index.ts";
+import type { QueueCollection } from "./state/queue/index.ts";
 
 /** Keeps a report with a thousand locks small. */
 const KEY_LENGTH_MAX = 100;
@@ -19,6 +21,10 @@ export interface CollectionsOverview {
   readonly locks: readonly LockNumbers[];
   /** Calls that wait for any lock. */
   readonly waiting: number;
+  /** The total number of job queues. Both fields are missing if there are none. */
+  readonly queueCount?: number;
+  /** The queues whose jobs have no worker, then those with the most jobs. */
+  readonly queues?: readonly QueueNumbers[];
 }
 
 export interface CollectionNumbers {
@@ -44,12 +50,13 @@ export interface LockNumbers {
   readonly waiting: number;
 }
 
-/** @param listedMax - the maximum number of collections to list, and of locks */
+/** @param listedMax - the maximum number of collections to list, of locks, and of queues */
 export function overviewOf(
   state: CollectionsState,
   bytesMax: number,
   listedMax: number,
   tokenBase = 0,
+  wallMs = 0,
 ): CollectionsOverview {
   const largest = new Ranking<Collection>(listedMax, (a, b) => b.size - a.size);
   const locks = new Ranking<LockNumbers>(listedMax, (a, b) => b.waiting - a.waiting || a.token - b.token);
@@ -68,7 +75,17 @@ export function overviewOf(
     lockCount,
     locks: locks.first,
     waiting: state.lockWaiters,
+    ...(state.queues.size > 0 && { queueCount: state.queues.size, queues: firstQueues(state, listedMax, wallMs) }),
   };
+}
+
+function firstQueues({ queues }: CollectionsState, max: number, wallMs: number): readonly QueueNumbers[] {
+  const ranking = new Ranking<QueueCollection>(
+    max,
+    (a, b) => Number(lacksWorker(b)) - Number(lacksWorker(a)) || b.size - a.size,
+  );
+  for (const queue of queues.values()) ranking.add(queue);
+  return ranking.first.map((queue) => queueNumbers(queue.name, queue, wallMs));
 }
 
 /** The most contended locks of one collection. They are ranked first, because computing statistics for every lock would take far longer. */

@@ -24,6 +24,7 @@ export type ProblemCode =
   | "no-bootstrap"
   | "clock"
   | "handler-stuck"
+  | "no-worker"
   | "duplicate-identity";
 
 /** A node's current problem. `message` describes what is wrong and how to fix it. */

@@ -29,6 +29,10 @@ test("questions have these bytes, since nodes of other versions read them", () =
       { id: 2, topic: TOPIC.content, since: 0, read: READ },
       `020600${hex(UniqueId.toBytes(GROUP))}020102${"05"}${hex(Buffer.from("flags"))}01${"010161"}${"01ac02"}`,
     ],
+    [
+      { id: 3, topic: TOPIC.jobs, since: 0, read: { ...READ, page: { state: "done", offset: 300, limit: 20 } } },
+      `030700${hex(UniqueId.toBytes(GROUP))}02010205${hex(Buffer.from("flags"))}0101016101ac02${"04646f6e65ac0214"}`,
+    ],
   ];
   for (const [question, bytes] of written) {
     equal(hex(encodeQuestion(question)), bytes);

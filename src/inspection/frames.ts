@@ -22,6 +22,8 @@ export const TOPIC = {
   history: 5,
   /** The content of a collection. The question has a `ReadRequest`. */
   content: 6,
+  /** Some jobs of a queue. The question has a `ReadRequest` with a `page`, and the answer is as for `content`. */
+  jobs: 7,
 } as const;
 
 /** Why a question is not answered. */
@@ -47,7 +49,7 @@ export interface Question {
   readonly topic: number;
   /** For `TOPIC.events`: the number of the first event that is wanted. For `TOPIC.history`: the time of the last known point. Otherwise 0. */
   readonly since: number;
-  /** Only for `TOPIC.content`. */
+  /** Only for `TOPIC.content` and `TOPIC.jobs`. */
   readonly read?: ReadRequest | undefined;
 }
 
@@ -63,6 +65,8 @@ export interface ReadRequest {
   readonly isCurrent: boolean;
   /** The response waits until the position differs from this one, or until a timeout. Undefined: respond immediately. */
   readonly known: number | undefined;
+  /** Only for `TOPIC.jobs`. An empty `state` means each state, and `offset` and `limit` apply to each separately. */
+  readonly page?: { readonly state: string; readonly offset: number; readonly limit: number } | undefined;
 }
 
 /** A part of the answer to a question: UTF-8 text of a JSON document, cut anywhere. */
@@ -103,20 +107,23 @@ export function decodeShown(payload: Uint8Array): ShownTickets {
 export function encodeQuestion({ id, topic, since, read }: Question): Uint8Array {
   const writer = new ByteWriter(64).varint(id).u8(topic).varint(since);
   if (read === undefined) return writer.finish();
-  const { group, proof, collection, key, isCurrent, known } = read;
+  const { group, proof, collection, key, isCurrent, known, page } = read;
   writer.id(group).bytes(proof).text(collection).bool(isCurrent);
   writer.bool(key !== undefined).text(key ?? "");
-  return writer
-    .bool(known !== undefined)
-    .varint(known ?? 0)
-    .finish();
+  writer.bool(known !== undefined).varint(known ?? 0);
+  if (page !== undefined) writer.text(page.state).varint(page.offset).varint(page.limit);
+  return writer.finish();
 }
 
 /** Fields that a later version appends are skipped. @throws DecodeError */
 export function decodeQuestion(payload: Uint8Array): Question {
   const reader = new ByteReader(payload);
   const question = { id: reader.varint(), topic: reader.u8(), since: reader.varint() };
-  return question.topic === TOPIC.content ? { ...question, read: readRequest(reader) } : question;
+  if (question.topic === TOPIC.content) return { ...question, read: readRequest(reader) };
+  if (question.topic !== TOPIC.jobs) return question;
+  const read = readRequest(reader);
+  const page = { state: reader.text(LIMITS.nameBytesMax), offset: reader.varint(), limit: reader.varint() };
+  return { ...question, read: { ...read, page } };
 }
 
 function readRequest(reader: ByteReader): ReadRequest {

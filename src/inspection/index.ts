@@ -7,7 +7,14 @@
  */
 export { CollectionReader, ReadError, type ReadFailure } from "./collection-reader.ts";
 export { INSPECTION_PROTOCOL, TOPIC } from "./frames.ts";
-export { type GroupReport, type NodeReport, type PeerReport, type ReportedProblem, readReport } from "./node-report.ts";
+export {
+  type GroupReport,
+  type NodeReport,
+  type PeerReport,
+  type QueueReport,
+  type ReportedProblem,
+  readReport,
+} from "./node-report.ts";
 export { type BootstrapSources, NodeSearch, openSearch, splitBootstrap } from "./node-search.ts";
 export { type OpenSurvey, openSurvey, type SurveyTarget } from "./open-survey.ts";
 export {

@@ -36,6 +36,24 @@ const lockReport = object({
   waiting: number,
 });
 
+export type QueueReport = ReturnType<typeof queueReport>;
+export const queueReport = object({
+  name: text,
+  counts: object({
+    waiting: number,
+    delayed: number,
+    blocked: number,
+    running: number,
+    done: number,
+    failed: number,
+    cancelled: number,
+  }),
+  workers: number,
+  isPaused: boolean,
+  /** How long ago the oldest waiting job first became due. Undefined if no job is waiting. */
+  oldestWaitingMs: optional(number),
+});
+
 /** Statistics of a collection group, without entries. */
 export type CollectionsReport = ReturnType<typeof collectionsReport>;
 const collectionsReport = object({
@@ -50,6 +68,10 @@ const collectionsReport = object({
   locks: list(lockReport),
   /** Calls that wait for any lock. */
   waiting: number,
+  /** Both are undefined if the group has no job queues. */
+  queueCount: optional(number),
+  /** Some of the `queueCount` queues: those whose jobs have no worker, then those with the most jobs. */
+  queues: optional(list(queueReport)),
 });
 
 /** One member's view of a group. A group with its own secret or `require` reports only the fields up to `votersConnected`. */

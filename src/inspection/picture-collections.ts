@@ -37,10 +37,11 @@ export function pictureCollections(
       times.set(keyOf(lock), Math.min(sinceMs, times.get(keyOf(lock)) ?? sinceMs));
     }
   }
-  const { listed, locks, ...numbers } = collections;
+  const { listed, locks, queues, queueCount, ...numbers } = collections;
   return {
     ...numbers,
     listed: [...listed].sort((a, b) => (a.name < b.name ? -1 : 1)),
+    ...(queues && { queueCount, queues: [...queues].sort((a, b) => (a.name < b.name ? -1 : 1)) }),
     locks: locks.map((lock) => ({ ...lock, holder: nameOf(lock.holder), sinceMs: times.get(keyOf(lock)) as number })),
   };
 }

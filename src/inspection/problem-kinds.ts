@@ -127,6 +127,11 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     shared: "never",
     timeline: (key) => [`handlers of service \`${key}\` were stuck`, `no handler of service \`${key}\` is stuck`],
   },
+  "no-worker": {
+    severity: "problem",
+    shared: "always",
+    timeline: (key) => [`queue \`${key}\` had jobs but no worker`, `queue \`${key}\` no longer waits for a worker`],
+  },
   "duplicate-identity": {
     severity: "problem",
     shared: "never",

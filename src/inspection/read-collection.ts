@@ -1,9 +1,27 @@
 import { DecodeError, decodeMessagePack } from "../wire/index.ts";
+import { queueReport } from "./node-report.ts";
 import { boolean, list, number, object, optional, optionalBase64, optionalFinite, text, texts } from "./schema.ts";
 
 /** A collection's contents, as reported by one member. */
 export type ReadCollection = ReturnType<typeof readCollection>;
 export type ReadItem = ReturnType<typeof readItem>;
+
+/** Progress, results and the `data` of a failure are encoded with the default codec. */
+const sentJob = object({
+  state: text,
+  key: optional(text),
+  priority: optionalFinite,
+  attempts: number,
+  worker: optional(text),
+  addedAtMs: number,
+  dueAtMs: number,
+  startedAtMs: optional(number),
+  endedAtMs: optional(number),
+  /** `stack`, `data` and the fields below are sent only if the request names the job. */
+  failure: optional(object({ reason: text, message: text, stack: optional(text), data: optionalBase64 })),
+  progress: optionalBase64,
+  result: optionalBase64,
+});
 
 const sentItem = object({
   key: optional(text),
@@ -17,6 +35,8 @@ const sentItem = object({
   /** Of a collection in the list of all collections. */
   kind: optional(text),
   size: optional(number),
+  /** Of a job, whose id is the `key`. */
+  job: optional(sentJob),
 });
 
 function readItem(sent: unknown) {
@@ -43,7 +63,9 @@ export const readCollection = object({
   size: number,
   items: list(readItem),
   /** How the member has defined the collection. Without `kind` if it has not opened it. Undefined if the member runs 0.2.0. */
-  opened: optional(object({ kind: optional(text), hasCodec: optional(boolean) })),
+  opened: optional(object({ kind: optional(text), hasCodec: optional(boolean), keepDoneMs: optional(number) })),
+  /** Set for a queue, and in the answer to any request for a page of jobs. */
+  queue: optional(queueReport),
 });
 
 /** Decodes a value with the default codec. Undefined if the collection has a custom codec. */

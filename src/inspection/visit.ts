@@ -256,7 +256,8 @@ export class Visit {
     onPiece?: () => void,
   ): Promise<ReadCollection> {
     const proof = secret?.prove(this.#selfId, exportedFor(this.#link, request.group)) ?? new Uint8Array(0);
-    return readCollection(await this.ask(TOPIC.content, 0, { ...request, proof }, onPiece));
+    const topic = request.page === undefined ? TOPIC.content : TOPIC.jobs;
+    return readCollection(await this.ask(topic, 0, { ...request, proof }, onPiece));
   }
 
   /**

@@ -116,6 +116,24 @@ export const METRICS = {
     "Calls waiting for these locks on all nodes. Reported by nodes that have used the locks.",
   ),
 
+  queueJobs: gauge(
+    "queue_jobs",
+    "group, queue, state",
+    "Jobs in the queue. Every member of the group reports the same jobs.",
+  ),
+  queueOldestWaiting: gauge(
+    "queue_oldest_waiting_seconds",
+    "group, queue",
+    "Time since the oldest waiting job first became due. 0 if no job is waiting.",
+  ),
+  queueWorkers: gauge("queue_workers", "group, queue", "Workers of the queue on all nodes."),
+  queuePaused: gauge("queue_paused", "group, queue", "1 while the queue is paused."),
+  queueAttempts: counter(
+    "queue_attempts_total",
+    "group, queue, result",
+    "Attempts that ended on this node. The result is `done` or `failed`.",
+  ),
+
   streamConsumers: gauge("stream_consumers", "stream", "Consumers that this node's producer serves."),
   streamValuesSent: counter("stream_values_sent_total", "stream", "Values sent, once for each consumer."),
   streamSentBytes: counter("stream_sent_bytes_total", "stream", "Bytes of values sent, once for each consumer."),

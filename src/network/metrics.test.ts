@@ -46,3 +46,28 @@ test("calls that wait for locks are counted once for each text, and left out whi
   doesNotMatch(text, /lock_waiters\{.*gates/);
   equal(counts, 1);
 });
+
+test("the queues of a hidden group are left out, and queues are read once per scrape", () => {
+  let reads = 0;
+  const counts = { waiting: 1, delayed: 0, blocked: 0, running: 0, done: 0, failed: 0, cancelled: 0 };
+  const mail = {
+    name: "mail",
+    counts,
+    workers: 0,
+    isPaused: false,
+    oldestWaitingMs: 5,
+    attempts: { done: 0, failed: 0 },
+  };
+  const metrics = metricsWith({ figures, figuresOfEach: new Map() });
+  metrics.addCollections("carts", { bytes: 1, bytesMax: 2 }, { lockFigures: [] }, () => {
+    reads++;
+    return [mail];
+  });
+  equal(reads, 0);
+  match(metrics.text(), /queue="mail"/);
+  equal(reads, 1);
+  doesNotMatch(
+    metrics.text(() => "3fa9c01b2e"),
+    /mail/,
+  );
+});

@@ -1,3 +1,4 @@
+import type { QueueFigures } from "../collections/index.ts";
 import type { DiscoveryService } from "../discovery/index.ts";
 import { VERSION } from "../env/index.ts";
 import { type JoinedMember, startOf } from "../groups/index.ts";
@@ -66,13 +67,15 @@ export class NetworkMetrics {
    * The text for Prometheus.
    *
    * @param groupLabel - returns the label to write for the name of a group. Default: the name. With any other label the
-   *   group's locks are omitted, because their names would be exposed
+   *   group's locks and queues are omitted, because their names would be exposed
    */
   text(groupLabel: (name: string) => string = (name) => name): string {
     const relabel = ({ group, ...others }: Labels): Labels | undefined => {
       if (group === undefined) return others;
       const label = groupLabel(group);
-      return label !== group && others["locks"] !== undefined ? undefined : { ...others, group: label };
+      return label !== group && (others["locks"] ?? others["queue"]) !== undefined
+        ? undefined
+        : { ...others, group: label };
     };
     // The released metrics have the first digits of a group's id as its label.
     return this.#registry.text(relabel) + this.#released.text();
@@ -128,7 +131,7 @@ export class NetworkMetrics {
     };
   }
 
-  /** Adds how full a group of collections is, and its locks. Returns a function that removes the metrics. */
+  /** Adds how full a group of collections is, its locks and its queues. Returns a function that removes the metrics. */
   addCollections(
     group: string,
     sizes: { readonly bytes: number; readonly bytesMax: number },
@@ -139,6 +142,7 @@ export class NetworkMetrics {
         readonly waiting: number | undefined;
       }[];
     },
+    readQueues: () => readonly QueueFigures[] = () => [],
   ): () => void {
     const eachLocks = (metric: Metric, field: "lost" | "waiting"): (() => void) =>
       this.#registry.registerEach(
@@ -149,6 +153,7 @@ export class NetworkMetrics {
     const removals = [
       eachLocks(METRICS.leasesLost, "lost"),
       eachLocks(METRICS.lockWaiters, "waiting"),
+      ...this.#addQueues(group, readQueues),
       ...addAll(this.#registry, { group }, [
         [METRICS.groupCollections, () => sizes.bytes],
         [METRICS.groupCollectionsMax, () => sizes.bytesMax],
@@ -157,6 +162,24 @@ export class NetworkMetrics {
     return () => {
       for (const remove of removals) remove();
     };
+  }
+
+  #addQueues(group: string, read: () => readonly QueueFigures[]): readonly (() => void)[] {
+    const queues = this.#registry.readOnce(read);
+    const add = (metric: Metric, of: (figures: QueueFigures) => number): (() => void) =>
+      this.#registry.registerEach(metric, () => queues().map((one) => [{ queue: one.name }, of(one)]), { group });
+    const addBy = (metric: Metric, label: string, field: "counts" | "attempts"): (() => void) => {
+      const seriesOf = (one: QueueFigures) =>
+        Object.entries(one[field]).map(([value, count]) => [{ queue: one.name, [label]: value }, count] as const);
+      return this.#registry.registerEach(metric, () => queues().flatMap(seriesOf), { group });
+    };
+    return [
+      addBy(METRICS.queueJobs, "state", "counts"),
+      addBy(METRICS.queueAttempts, "result", "attempts"),
+      add(METRICS.queueOldestWaiting, ({ oldestWaitingMs = 0 }) => oldestWaitingMs / 1_000),
+      add(METRICS.queueWorkers, ({ workers }) => workers),
+      add(METRICS.queuePaused, ({ isPaused }) => Number(isPaused)),
+    ];
   }
 
   #addNode({ name, peerId, endpoint, discovery, relay, disk }: NodeParts): void {

@@ -337,7 +337,10 @@ export class Node {
     const { slot, dataDir } = this.#options;
     if (slot !== undefined && dataDir !== undefined) await markInUse(this.#scope, dataDir, this.clock.nowMs);
     this.#discovery.start();
-    this.#scope.everyAligned(1_000, () => this.#problems.tick());
+    this.#scope.everyAligned(1_000, () => {
+      this.#collections.checkQueues();
+      this.#problems.tick();
+    });
     this.#rememberedVoters.start(this.#scope, this.#discovery.discovery);
     this.#operatorDesk?.open();
   }

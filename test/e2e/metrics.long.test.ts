@@ -9,6 +9,7 @@ import {
   defineLocks,
   defineMachine,
   defineMap,
+  defineQueue,
   defineService,
   defineStream,
   Network,
@@ -81,6 +82,8 @@ describe("the metrics of a live node", () => {
     await orders.execute({ add: 1 }, within());
     await carts.set("ada", 1);
     await shelf.collection(defineLocks("doors")).acquire("front", within());
+    const mail = shelf.collection(defineQueue<string>("mail"));
+    await mail.add("hello", within());
     ada.services.serve(Half, (even) => (even % 2 === 0 ? even / 2 : Promise.reject(new Error("odd"))));
     const half = ada.services.connect(Half);
     equal(await half.call(4), 2);
@@ -126,6 +129,7 @@ describe("the metrics of a live node", () => {
       'mosaik_stream_values_sent_total{network="shop",stream="prices"} 1',
       'mosaik_stream_consumers{network="shop",stream="prices"} 1',
       'mosaik_peers{network="shop"} 2',
+      'mosaik_queue_jobs{group="carts",network="shop",queue="mail",state="waiting"} 1',
       'mosaik_lock_waiters{group="carts",locks="doors",network="shop"} 0',
       'mosaik_leases_lost_total{group="carts",locks="doors",network="shop"} 0',
     ])

@@ -1,4 +1,11 @@
-import type { Picture, PictureAdmission, PictureGroup, PictureNode, PictureService } from "../../inspection/index.ts";
+import type {
+  Picture,
+  PictureAdmission,
+  PictureGroup,
+  PictureNode,
+  PictureService,
+  QueueReport,
+} from "../../inspection/index.ts";
 import { oneLine } from "../output.ts";
 import { admittedText, objectionTexts } from "./admission-text.ts";
 
@@ -11,6 +18,8 @@ const SERVERS_MAX = 3;
 /** `--json` has all relayed links. */
 const RELAYED_LINKS_MAX = 10;
 const SERVICE_COLUMNS = ["SERVICE", "SERVERS", "CALLS", "FAILED", "UNANSWERED", "IN FLIGHT", "QUEUED"];
+/** All states of a job. */
+export const JOB_COLUMNS = ["waiting", "delayed", "blocked", "running", "done", "failed", "cancelled"] as const;
 const MARK: Readonly<Record<"down" | "degraded", string>> = { down: "✗", degraded: "!" };
 
 /** Formats the output of `mosaik status`. Line breaks in text from nodes are escaped. */
@@ -24,6 +33,8 @@ export function statusText(network: string, picture: Picture, atMs: number): str
   if (lines.length > 0) parts.push(lines.join("\n"));
   if (notes.length > 0) parts.push(notes.map((note) => wrapped(`· ${note}`)).join("\n"));
   if (groups.length > 0) parts.push(table([["GROUP", "LEADER", "VOTERS", "LAG", "WRITES/S"], ...groups.map(groupRow)]));
+  const { queues, unlisted } = queuesOf(groups);
+  if (queues.length > 0) parts.push(queueTable(queues) + (unlisted > 0 ? `\nand ${unlisted} smaller queues` : ""));
   if (services.length > 0) parts.push(table([SERVICE_COLUMNS, ...services.map(serviceRow)]));
   if (nodes.length > 0) {
     parts.push(table([["NODE", "ADDRESS", "UP", "MEMORY", "DISK FREE"], ...nodes.map((node) => nodeRow(node, atMs))]));
@@ -55,6 +66,28 @@ function groupRow({
     `${lag ?? ""}`,
     rate,
   ];
+}
+
+/** The queues of all groups, named GROUP/QUEUE, and how many more the nodes have left out. */
+export function queuesOf(groups: readonly PictureGroup[]): {
+  readonly queues: readonly QueueReport[];
+  readonly unlisted: number;
+} {
+  const queues = groups.flatMap(({ name, collections }) =>
+    (collections?.queues ?? []).map((queue) => ({ ...queue, name: `${name}/${queue.name}` })),
+  );
+  const count = groups.reduce((sum, { collections }) => sum + (collections?.queueCount ?? 0), 0);
+  return { queues, unlisted: count - queues.length };
+}
+
+export function queueTable(queues: readonly QueueReport[]): string {
+  const rows = queues.map(({ name, counts, workers, isPaused, oldestWaitingMs }) => [
+    name,
+    `${workers === 0 ? "none" : workers}${isPaused ? ", paused" : ""}`,
+    oldestWaitingMs === undefined ? "" : lengthOf(oldestWaitingMs),
+    ...JOB_COLUMNS.map((state) => String(counts[state])),
+  ]);
+  return table([["QUEUE", "WORKERS", "OLDEST", ...JOB_COLUMNS.map((state) => state.toUpperCase())], ...rows]);
 }
 
 function serviceRow({ name, servers, calls, failed, unanswered, inFlight, queued }: PictureService): readonly string[] {

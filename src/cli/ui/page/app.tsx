@@ -10,6 +10,7 @@ import { History } from "./history.tsx";
 import { Locks } from "./locks.tsx";
 import { Nodes } from "./nodes.tsx";
 import { Problems } from "./problems.tsx";
+import { Queues } from "./queues.tsx";
 import { RelayedLinks } from "./relayed-links.tsx";
 import { Services } from "./services.tsx";
 import { Streams } from "./streams.tsx";
@@ -48,6 +49,7 @@ function App() {
             <Admissions {...picture} />
             <History {...picture} />
             <Events {...picture} />
+            <Queues {...picture} />
             <Services {...picture} />
             <Streams {...picture} />
             <Locks {...picture} />

@@ -1,0 +1,67 @@
+import { lengthOf, queuesOf } from "../../commands/status-text.ts";
+import type { PagePicture } from "../page-picture.ts";
+import { byName, countOf, useFirst } from "./parts.tsx";
+
+const SHOWN = 12;
+const COUNTS = [
+  ["Waiting", "waiting"],
+  ["Delayed", "delayed"],
+  ["Blocked", "blocked"],
+  ["Running", "running"],
+  ["Done", "done"],
+  ["Failed", "failed"],
+  ["Cancelled", "cancelled"],
+] as const;
+
+/** The table of job queues. Those whose jobs have no worker come first. */
+export function Queues({ groups }: PagePicture) {
+  const { queues, unlisted } = queuesOf(groups);
+  const rows = queues.map((queue) => ({
+    ...queue,
+    isStuck: queue.workers === 0 && queue.counts.waiting > 0 && !queue.isPaused,
+  }));
+  const [shown, more] = useFirst(
+    rows.sort((a, b) => Number(b.isStuck) - Number(a.isStuck) || byName(a, b)),
+    SHOWN,
+  );
+  if (rows.length === 0) return null;
+  return (
+    <section aria-labelledby="queues">
+      <h2 id="queues">Queues</h2>
+      <table>
+        <thead>
+          <tr>
+            <th scope="col">Queue</th>
+            {["Workers", "Oldest waiting", ...COUNTS.map(([title]) => title)].map((title) => (
+              <th key={title} scope="col" class="number">
+                {title}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {shown.map(({ name, counts, workers, isPaused, isStuck, oldestWaitingMs }) => (
+            <tr key={name}>
+              <th scope="row">
+                {name} {isPaused && <span class="soft">paused</span>}
+              </th>
+              <td data-label="Workers" class={isStuck ? "number degraded" : "number"}>
+                {workers === 0 ? "none" : countOf(workers)}
+              </td>
+              <td data-label="Oldest waiting" class="number">
+                {oldestWaitingMs === undefined ? "–" : lengthOf(oldestWaitingMs)}
+              </td>
+              {COUNTS.map(([title, state]) => (
+                <td key={title} data-label={title} class="number">
+                  {countOf(counts[state])}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {more}
+      {unlisted > 0 && <p class="soft">{countOf(unlisted)} smaller queues are not listed.</p>}
+    </section>
+  );
+}
