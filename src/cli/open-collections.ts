@@ -1,5 +1,5 @@
 import { realEnv, tryWithin } from "../env/index.ts";
-import type { CollectionGroup, Network } from "../index.ts";
+import type { Codec, CollectionGroup, Network } from "../index.ts";
 import { refuseWholeIssuer, ticketValidators } from "../settings/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import { CliFailure } from "./failure.ts";
@@ -7,6 +7,13 @@ import { visitNetwork } from "./visit-network.ts";
 
 /** The timeout for the remaining nodes once one has answered. */
 const PATIENCE_MS = 500;
+
+/** Passes the stored bytes through. */
+export const AS_IS: Codec<unknown> = {
+  name: "bytes",
+  encode: (bytes) => bytes as Uint8Array,
+  decode: (bytes) => bytes,
+};
 
 /**
  * Joins a service's group of collections as an observer, which gets a copy of the whole group. The first argument names
@@ -25,7 +32,9 @@ export async function openCollections(
   refuseWholeIssuer(settings, "MOSAIK_GROUP_REQUIRE");
   const ticket = await ticketValidators(settings, "MOSAIK_GROUP_REQUIRE");
   const require = ticket.length === 0 ? undefined : { ticket };
-  const group = network.collections.join(groupName, { leadership: "observer", timeoutMs, secret, require });
+  // The voters' limit applies. With the default, this process would stop in a group that holds more.
+  const maxBytes = Number.MAX_SAFE_INTEGER;
+  const group = network.collections.join(groupName, { leadership: "observer", timeoutMs, secret, require, maxBytes });
   const limit = { timeoutMs, signal: signals.asked };
   const isOnline = await tryWithin(realEnv(), limit, (signal) => group.when.online({ signal }).then(() => true));
   if (!isOnline) {
@@ -41,6 +50,8 @@ export interface CollectionUse {
   /** False only if the members could be queried, and none has opened it. */
   readonly mayBeUsed: boolean;
   readonly hasCodec: boolean;
+  /** Of a queue: the longest that any member has defined. Undefined if none has opened it. */
+  readonly keepDoneMs?: number | undefined;
 }
 
 /**
@@ -61,11 +72,15 @@ export async function checkUse(
     const other = definitions.find((one) => (one?.kind ?? kind) !== kind)?.kind;
     if (other !== undefined) {
       const text = `the service has opened \`${collection}\` as kind \`${other}\`, but this command needs kind \`${kind}\``;
-      throw new CliFailure(EXIT.usage, "definition-conflict", `${text}: use a different name, or write it from code`);
+      const fix =
+        other === "queue" ? "use `mosaik jobs`, or add jobs from code" : "use a different name, or write it from code";
+      throw new CliFailure(EXIT.usage, "definition-conflict", `${text}: ${fix}`);
     }
+    const retentions = definitions.flatMap((one) => one?.keepDoneMs ?? []);
     return {
       mayBeUsed: definitions.length === 0 || definitions.some((one) => one === undefined || one.kind !== undefined),
       hasCodec: definitions.some((one) => one?.hasCodec === true),
+      keepDoneMs: retentions.length === 0 ? undefined : Math.max(...retentions),
     };
   } catch (error) {
     // Nodes with `inspection: false` still accept writes.

@@ -8,7 +8,7 @@ import { delimiter, join } from "node:path";
 import { after, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { COMMANDS } from "../../src/cli/commands/index.ts";
-import { defineService, defineStream, Network } from "../../src/index.ts";
+import { defineQueue, defineService, defineStream, Network } from "../../src/index.ts";
 import { program } from "../program.ts";
 import { loopbackDht } from "../rendezvous/loopback-dht.ts";
 import { TestPlatform } from "../tdx/platform.ts";
@@ -35,6 +35,7 @@ const service = await Network.create("shop", {
   dataDir: join(folder, "data"),
 });
 for (const name of ["shop", "orders"]) await service.collections.join(name, { expect: 1 }).when.online();
+await service.collections.join("shop", { expect: 1 }).collection(defineQueue<string>("mail")).add("hello");
 const prices = service.streams.produce(defineStream<unknown>("prices"));
 const heard = service.streams.consume(defineStream<unknown>("prices"), {
   require: { where: ({ id }) => id !== service.peerId },
@@ -61,6 +62,7 @@ const PRINTED: Readonly<Record<string, RegExp>> = {
   set: /^\d+\n$/,
   get: /^\{"on":true\}\n$/,
   delete: /^\d+\n$/,
+  jobs: /^shop\/mail +none +\d+ \w+ +1 +0 /m,
   backup: /^orders at position \d+, \d+ bytes\n$/,
   restore: /^orders at position \d+, \d+ bytes: it will be restored when the service next starts\n$/,
   lead: /^orders-0\n$/,

@@ -62,7 +62,7 @@ could answer.`,
       return EXIT.done;
     } catch (error) {
       if (call.values.watch && call.signals.asked.aborted) return EXIT.done;
-      throw failureOf(error, group, weak, survey.adviceIfRefused);
+      throw readFailureOf(error, group, weak, survey.adviceIfRefused);
     } finally {
       await survey.close();
     }
@@ -181,7 +181,9 @@ class Printer {
     const rest = this.#hasKey
       ? "the value is too large"
       : `${size - items.length} more entries do not fit in the response`;
-    this.#output.note(`${rest}: pass a KEY, or read the data from an application that joins the group`);
+    const other =
+      kind === "queue" ? "use `mosaik jobs list`" : "read the data from an application that joins the group";
+    this.#output.note(`${rest}: pass a KEY, or ${other}`);
     return false;
   }
 
@@ -224,9 +226,10 @@ class Printer {
     if (this.#hasKey && isWithout) throw wrongUsage(`a ${kind} has no keys: omit KEY`);
   }
 
-  #documentOf({ key, position, value, priority, holders, waiting }: ReadItem): object {
+  #documentOf({ key, position, value, priority, holders, waiting, job }: ReadItem): object {
     return {
       ...keyFields(key),
+      state: job?.state,
       value: this.#valueOf(value),
       priority,
       holders: holders?.map(this.#nameOf),
@@ -235,8 +238,9 @@ class Printer {
     };
   }
 
-  #lineOf({ key, value, priority, holders, waiting }: ReadItem): string {
+  #lineOf({ key, value, priority, holders, waiting, job }: ReadItem): string {
     const texts = this.#hasKey || key === undefined ? [] : [this.#keyText(key)];
+    if (job !== undefined) texts.push(oneLine(job.state));
     if (priority !== undefined) texts.push(String(priority));
     if (value !== undefined) texts.push(jsonText(this.#valueOf(value)));
     if (holders !== undefined) texts.push(jsonText({ holders: holders.map(this.#nameOf), waiting }));
@@ -269,7 +273,7 @@ function idOf({ key }: ReadItem): string {
 }
 
 /** Translates the reader's errors. They are recognized by their fields, because this file does not load the library. */
-function failureOf(error: unknown, group: string, isWeak: boolean, adviceIfRefused: string): unknown {
+export function readFailureOf(error: unknown, group: string, isWeak: boolean, adviceIfRefused: string): unknown {
   const { failure, message } = error as ReadError;
   switch (failure) {
     case "no-group":

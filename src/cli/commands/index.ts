@@ -6,6 +6,7 @@ import { completionFor } from "./completion.ts";
 import { dht } from "./dht.ts";
 import { doctor } from "./doctor.ts";
 import { get } from "./get.ts";
+import { jobs } from "./jobs.ts";
 import { lead } from "./lead.ts";
 import { leader } from "./leader.ts";
 import { listen } from "./listen.ts";
@@ -35,6 +36,7 @@ export const COMMANDS: readonly CliCommand[] = [
   set,
   get,
   deleteKey,
+  jobs,
   backup,
   restore,
   lead,

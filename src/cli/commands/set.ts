@@ -1,8 +1,8 @@
-import type { Codec, Key, ReplicatedMap } from "../../index.ts";
+import type { Key, ReplicatedMap } from "../../index.ts";
 import { type CliCall, defineCommand, EXIT } from "../cli-command.ts";
 import { CliFailure, wrongUsage } from "../failure.ts";
 import { asPeer } from "../join-network.ts";
-import { type CollectionUse, checkUse, openCollections } from "../open-collections.ts";
+import { AS_IS, type CollectionUse, checkUse, openCollections } from "../open-collections.ts";
 import { durationMs } from "../settings.ts";
 import { bytesOf, needsTags, parseValue, TYPED_OPTION } from "../typed-json.ts";
 import { KEY_TYPE_OPTION, keyIn, knownKey, possibleKeys } from "../typed-keys.ts";
@@ -98,7 +98,6 @@ async function write(
   });
 }
 
-const AS_IS: Codec<unknown> = { name: "bytes", encode: (bytes) => bytes as Uint8Array, decode: (bytes) => bytes };
 const CUSTOM_CODEC =
   "the map has a custom codec, so JSON would be misread: pass `--bytes` and the encoded value in base64";
 

@@ -1,0 +1,177 @@
+import type { QueueReport, ReadCollection, ReadItem, storedValue } from "../../inspection/index.ts";
+import { type CliCall, EXIT } from "../cli-command.ts";
+import { CliFailure, wrongUsage } from "../failure.ts";
+import { jsonText, oneLine } from "../output.ts";
+import { tagged } from "../typed-json.ts";
+import { visitNetwork } from "../visit-network.ts";
+import { readFailureOf } from "./get.ts";
+import type { JobsOptions } from "./jobs.ts";
+import { JOB_COLUMNS, lengthOf, queueTable, table } from "./status-text.ts";
+
+/** The timeout for the remaining nodes once one has answered. */
+const PATIENCE_MS = 500;
+/** All states together must fit in one response. */
+const LIMIT_MAX = 500;
+/** Longer values and messages are cut in a table. */
+const CELL_LENGTH_MAX = 48;
+
+type JobsCall = CliCall<JobsOptions>;
+type ShownJob = ReturnType<typeof shownJob>;
+
+interface Reading {
+  readonly hasCodec: boolean;
+  readonly isTyped: boolean;
+  readonly decode: typeof storedValue;
+  readonly nameOf: (id: string) => string;
+}
+
+export async function listJobs(call: JobsCall, group: string, name: string): Promise<number> {
+  const { values, output } = call;
+  const { state } = values;
+  if (state !== undefined && !(JOB_COLUMNS as readonly string[]).includes(state))
+    throw wrongUsage(`\`--state\` must be one of ${JOB_COLUMNS.join(", ")}`);
+  if (state === undefined && values.offset !== undefined) throw wrongUsage("`--offset` requires `--state`");
+  const offset = integerOf("offset", values.offset, 0, 0, 2 ** 32);
+  const limit = integerOf("limit", values.limit, state === undefined ? 5 : 20, 1, LIMIT_MAX);
+  const request = { key: undefined, page: { state: state ?? "", offset, limit } };
+  const { queue, size, jobs } = await readQueue(call, group, name, request);
+  const total = state === undefined ? size : queue.counts[state as keyof QueueReport["counts"]];
+  const left = Math.max(0, total - offset - jobs.length);
+  const nextOffset = state === undefined || left === 0 ? undefined : offset + jobs.length;
+  const tables = [queueTable([{ ...queue, name: `${group}/${name}` }])];
+  const nowMs = Date.now();
+  const rows = jobs.map((job) => rowOf(job, nowMs));
+  if (rows.length > 0) tables.push(table([["ID", "STATE", "WHEN", "ATTEMPTS", "VALUE", "FAILURE"], ...rows]));
+  output.print({ ...queue, jobs, nextOffset }, tables.join("\n\n"));
+  const next = nextOffset === undefined ? "`--state` to page through one state" : `\`--offset ${nextOffset}\``;
+  if (left > 0 && !output.isJson) output.note(`${left} more ${left === 1 ? "job" : "jobs"}: pass ${next}`);
+  return EXIT.done;
+}
+
+export async function showJob(call: JobsCall, group: string, name: string, id: string): Promise<number> {
+  const [job] = (await readQueue(call, group, name, { key: id })).jobs;
+  if (job === undefined) {
+    const text = `job not found in \`${group}/${name}\`: check the ID. Ended jobs are only kept for a while`;
+    throw new CliFailure(EXIT.no, "not-there", text);
+  }
+  const { failure } = job;
+  const timeOf = (ms: number | undefined): string | undefined => (ms === undefined ? ms : new Date(ms).toJSON());
+  const jsonOf = (value: unknown): string | undefined => (value === undefined ? value : jsonText(value));
+  const fields = {
+    id: job.id,
+    state: job.state,
+    value: valueText(job),
+    key: job.key,
+    priority: job.priority,
+    attempts: job.attempts,
+    worker: job.worker,
+    added: timeOf(job.addedAtMs),
+    due: timeOf(job.dueAtMs),
+    started: timeOf(job.startedAtMs),
+    ended: timeOf(job.endedAtMs),
+    progress: jsonOf(job.progress),
+    result: jsonOf(job.result),
+    failure: failure && `${failure.reason}: ${failure.message}`,
+    data: jsonOf(failure?.data),
+  };
+  const lines = Object.entries(fields).flatMap(([label, text]) =>
+    text === undefined ? [] : [`${label.padEnd(10)}${oneLine(String(text))}`],
+  );
+  // Every line of the stack is indented, so that none can pose as a field.
+  const stack = failure?.stack?.split("\n").map((line, at) => `${(at === 0 ? "stack" : "").padEnd(10)}${line}`) ?? [];
+  call.output.print(job, [...lines, ...stack].join("\n"));
+  return EXIT.done;
+}
+
+/** @throws `CliFailure` if there is no such queue, or no member can answer */
+async function readQueue(
+  call: JobsCall,
+  group: string,
+  collection: string,
+  request: { readonly key: string | undefined; readonly page?: { state: string; offset: number; limit: number } },
+): Promise<{ readonly queue: QueueReport; readonly size: number; readonly jobs: readonly ShownJob[] }> {
+  const { weak, typed } = call.values;
+  const { storedValue } = await import("../../inspection/index.ts");
+  const survey = await visitNetwork(call, PATIENCE_MS);
+  try {
+    const reader = survey.reader(group, call.settings.groupSecret);
+    // Any member can serve the read, but only those that have opened the queue know its codec.
+    const definitions = await reader.definitions(collection, call.signals.asked);
+    const content = await reader.read(
+      { ...request, collection, isCurrent: !weak, known: undefined },
+      call.signals.asked,
+    );
+    const kind = content.kind ?? definitions.find((one) => one?.kind !== undefined)?.kind;
+    const queue = queueOf(content, kind, `${group}/${collection}`);
+    const hasCodec = [content.opened, ...definitions].some((one) => one?.hasCodec === true);
+    const reading = { hasCodec, isTyped: typed, decode: storedValue, nameOf: (id: string) => reader.nameOf(id) };
+    const jobs = content.items.flatMap((item) => (item.job === undefined ? [] : [shownJob(item, item.job, reading)]));
+    return { queue, size: content.size, jobs };
+  } catch (error) {
+    throw readFailureOf(error, group, weak, survey.adviceIfRefused);
+  } finally {
+    await survey.close();
+  }
+}
+
+function queueOf({ queue }: ReadCollection, kind: string | undefined, name: string): QueueReport {
+  if (kind === "queue" && queue !== undefined) return queue;
+  if (kind === undefined || kind === "queue")
+    throw new CliFailure(EXIT.no, "not-there", `\`${name}\` is empty or does not exist`);
+  throw new CliFailure(
+    EXIT.usage,
+    "definition-conflict",
+    `\`${name}\` is of kind \`${kind}\`, not a job queue: use \`mosaik get\``,
+  );
+}
+
+/** A job as `--json` prints it. A value that the CLI cannot decode is in `valueBase64`. */
+function shownJob({ key, value }: ReadItem, job: NonNullable<ReadItem["job"]>, reading: Reading) {
+  const { hasCodec, isTyped, decode, nameOf } = reading;
+  const decoded = (bytes: Uint8Array | undefined): unknown => {
+    const stored = bytes && decode(bytes);
+    return stored && (isTyped ? tagged(stored.value) : stored.value);
+  };
+  const plain = (base64: string | undefined): unknown =>
+    base64 === undefined ? undefined : decoded(Buffer.from(base64, "base64"));
+  const known = hasCodec ? undefined : decoded(value);
+  return {
+    id: String(key),
+    ...job,
+    value: known,
+    valueBase64: known === undefined ? Buffer.from(value ?? []).toString("base64") : undefined,
+    worker: job.worker && nameOf(job.worker),
+    progress: plain(job.progress),
+    result: plain(job.result),
+    failure: job.failure && { ...job.failure, data: plain(job.failure.data) },
+  };
+}
+
+function valueText({ value, valueBase64 }: ShownJob): string {
+  return valueBase64 === undefined ? jsonText(value) : `base64:${valueBase64}`;
+}
+
+function rowOf(job: ShownJob, nowMs: number): readonly string[] {
+  const { id, state, attempts, failure } = job;
+  const agoText = (ms: number): string => `${lengthOf(nowMs - ms)} ago`;
+  const when =
+    job.endedAtMs !== undefined
+      ? `ended ${agoText(job.endedAtMs)}`
+      : state === "running"
+        ? `started ${agoText(job.startedAtMs ?? nowMs)}`
+        : state === "delayed"
+          ? `due in ${lengthOf(job.dueAtMs - nowMs)}`
+          : `added ${agoText(job.addedAtMs)}`;
+  const failureText = failure === undefined ? "" : `${failure.reason}: ${failure.message}`;
+  return [id, state, when, String(attempts), shortened(valueText(job)), shortened(failureText)];
+}
+
+function shortened(text: string): string {
+  return text.length <= CELL_LENGTH_MAX ? text : `${text.slice(0, CELL_LENGTH_MAX - 1).toWellFormed()}…`;
+}
+
+function integerOf(option: string, text: string | undefined, fallback: number, min: number, max: number): number {
+  if (text === undefined) return fallback;
+  if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
+  throw wrongUsage(`\`--${option}\` must be an integer from ${min} to ${max}`);
+}
