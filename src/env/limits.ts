@@ -330,6 +330,8 @@ export const LIMITS = {
   /** Entries that the Keyv stores of one process have queued for a group, and their bytes. Beyond this, further calls are rejected. */
   cacheQueuedMax: 65_536,
   cacheQueuedBytesMax: 64 * MiB,
+  /** The jobs of one state on one page of Bull Board, whose own settings offer at most 300. */
+  boardPageJobsMax: 1_000,
   /** Lock waiters per group. This can never change either. */
   lockWaitersMax: 10_000,
   /** Concurrent holders of one lock. */

@@ -1,0 +1,169 @@
+import type { JobOptions, JobState, Queue } from "../collections/index.ts";
+import { badOption, checkFields, kindOf, LIMITS, type Options, wrongCall } from "../env/index.ts";
+import { BoardJob, type BoardQueue, type BoardRow, jobsOrErrors, placeholderRow, TABS } from "./board-jobs.ts";
+import { fromBoardValue } from "./board-values.ts";
+import { readIfReady } from "./options.ts";
+
+/** Options of `bullBoardAdapter`. */
+export type BullBoardOptions<V> = Options<{
+  /** Hides the buttons, and rejects the requests that would change the queue. */
+  readOnly: boolean;
+  /** Returns the title of a job. Default: the name of the queue. */
+  nameOf: (value: V) => string;
+}>;
+
+/** How many jobs "Retry all" and "Promote all" have in flight. */
+const BATCH_JOBS = 100;
+const NOT_READY = "This node has no copy of the queue yet, so its jobs are missing here.";
+
+/**
+ * Shows a queue in Bull Board: `createBullBoard({ queues: [bullBoardAdapter(BaseAdapter, emails)], serverAdapter })`.
+ *
+ * @param Base - `BaseAdapter` of `@bull-board/api`
+ * @throws `bad-option`
+ */
+export function bullBoardAdapter<Adapter extends object, V>(
+  Base: { readonly prototype: Adapter },
+  // biome-ignore lint/suspicious/noExplicitAny: these types are invariant, and the board accepts every queue
+  queue: Queue<V, any, any, any>,
+  options: BullBoardOptions<V> = {},
+): Adapter {
+  if (typeof (Base?.prototype as { format?: unknown } | undefined)?.format !== "function")
+    throw badOption("Base", `must be the class \`BaseAdapter\` of @bull-board/api, got ${kindOf(Base)}`);
+  if (typeof queue?.jobs !== "function")
+    throw badOption("queue", `must be a queue from \`group.collection(defineQueue(name))\`, got ${kindOf(queue)}`);
+  checkFields(options, "options", ["readOnly", "nameOf"], { readOnlyMode: "use `readOnly`" });
+  const { readOnly = false, nameOf } = options;
+  if (typeof readOnly !== "boolean") throw badOption("readOnly", `must be a boolean, got ${kindOf(readOnly)}`);
+  if (nameOf !== undefined && typeof nameOf !== "function")
+    throw badOption("nameOf", `must be a function, got ${kindOf(nameOf)}`);
+  const Constructor = Base as unknown as new (type: string, options: object) => Adapter;
+  // With the type "bullmq", the board would look for flows in Redis.
+  const base = new Constructor("bull", { readOnlyMode: readOnly, allowCompletedRetries: false });
+  const view = queue as BoardQueue;
+  return Object.assign(base, queueReads(view), jobReads(view, nameOf), actions(view, nameOf), MISSING_FEATURES);
+}
+
+/** The board lists all its queues in one response, so these do not fail while this member is not ready. */
+function queueReads(queue: BoardQueue): object {
+  const isReady = (): boolean => readIfReady(() => queue.isPaused) !== undefined;
+  return {
+    getName: () => queue.name,
+    getDisplayName: () => (isReady() ? "" : `${queue.name} (not ready)`),
+    getDescription: () => (isReady() ? "" : NOT_READY),
+    getStatuses: () => ["latest", ...TABS.keys()],
+    getJobStatuses: () => [...TABS.keys()],
+    isPaused: async () => readIfReady(() => queue.isPaused) ?? false,
+    async getJobCounts() {
+      const counts = readIfReady(() => queue.counts);
+      const sumOf = (states: readonly JobState[]) => states.reduce((sum, state) => sum + (counts?.[state] ?? 0), 0);
+      return { paused: 0, prioritized: 0, ...Object.fromEntries([...TABS].map(([tab, all]) => [tab, sumOf(all)])) };
+    },
+    getWorkers: async () =>
+      readIfReady(() => queue.workers)?.map(({ peer, running, concurrency }, at) => ({
+        id: String(at),
+        name: peer,
+        addr: `${running} of ${concurrency} running`,
+        age: 0,
+      })) ?? null,
+  };
+}
+
+function jobReads(queue: BoardQueue, nameOf: BullBoardOptions<never>["nameOf"]): object {
+  const pageOf = (tab: string, start: number, count: number): BoardRow[] => {
+    const rows: BoardRow[] = [];
+    let offset = start;
+    for (const state of TABS.get(tab) ?? []) {
+      for (const job of jobsOrErrors(queue, state, offset)) {
+        rows.push(
+          job instanceof Error ? placeholderRow("(unreadable)", job.message) : new BoardJob(queue, job, nameOf),
+        );
+        if (rows.length >= count) return rows;
+      }
+      offset = Math.max(0, offset - queue.counts[state]);
+    }
+    return rows;
+  };
+  return {
+    async getJob(id: string) {
+      const job = queue.get(id);
+      return job && new BoardJob(queue, job, nameOf);
+    },
+    async getJobs(tabs: readonly string[], start?: number, end?: number) {
+      // For "Retry all", Bull Board 5 and 6 ask for all jobs and retry them concurrently. They get one row that does the work in batches.
+      if (start === undefined || end === undefined) return tabs.map((tab) => ({ retry: () => retryTab(queue, tab) }));
+      const [count, max] = [end - start + 1, LIMITS.boardPageJobsMax];
+      if (!Number.isSafeInteger(count) || count < 1 || count > max)
+        throw badOption("jobsPerPage", `must be an integer from 1 to ${max}, got ${count}`);
+      if (!Number.isSafeInteger(start) || start < 0) throw badOption("page", "must be a positive integer");
+      return readIfReady(() => tabs.flatMap((tab) => pageOf(tab, start, count))) ?? [];
+    },
+  };
+}
+
+function actions(queue: BoardQueue, nameOf: BullBoardOptions<never>["nameOf"]): object {
+  const clear = async (states: readonly JobState[]): Promise<void> => {
+    for (const state of states) await queue.clear({ state });
+  };
+  return {
+    pause: async () => void (await queue.pause()),
+    resume: async () => void (await queue.resume()),
+    promoteAll: () => retryAll(queue, "delayed"),
+    async clean(tab: string) {
+      const states = TABS.get(tab);
+      if (states === undefined)
+        throw badOption("status", `must be one of ${[...TABS.keys()].join(", ")}, got ${kindOf(tab)}`);
+      await clear(states);
+    },
+    // Blocked jobs go first, because deleting the jobs that they wait for would start them.
+    empty: () => clear(["blocked", "waiting"]),
+    async obliterate({ force = false } = {}) {
+      // Bull Board recognizes this text, and then offers `force`.
+      if (!force && queue.counts.running > 0) throw new Error("Cannot obliterate queue with active jobs");
+      // `clear()` without a state would also make `follow` add all items of its list again.
+      await clear(["blocked", "delayed", "waiting", "running", "failed", "cancelled", "done"]);
+    },
+    async addJob(_name: string, data: unknown, options: Record<string, unknown> = {}) {
+      checkFields(options, "options", ["jobId", "delay", "priority", "key"]);
+      const { jobId, delay, priority, key } = options;
+      const settings = { id: typeof jobId === "number" ? String(jobId) : jobId, delayMs: delay, priority, key };
+      const { id, isNew } = (await queue.add(fromBoardValue(data), settings as JobOptions)).result;
+      if (!isNew) throw badOption("jobId", `must be unused, but job \`${id}\` has not ended yet`);
+      const job = queue.get(id);
+      // It may have ended and been dropped already.
+      return job === undefined ? placeholderRow(queue.name) : new BoardJob(queue, job, nameOf);
+    },
+  };
+}
+
+async function retryTab(queue: BoardQueue, tab: string): Promise<void> {
+  if (tab !== "failed") throw wrongCall("retry", `the jobs must be failed, but are ${tab}`);
+  await retryAll(queue, "failed");
+}
+
+async function retryAll(queue: BoardQueue, state: "failed" | "delayed"): Promise<void> {
+  // `retry` would also restart a job that was cancelled after the loop began.
+  const retry = async (id: string) => queue.get(id)?.state === state && queue.retry(id);
+  let ids: string[] = [];
+  for (const job of jobsOrErrors(queue, state)) {
+    if (job instanceof Error || ids.push(job.id) < BATCH_JOBS) continue;
+    await Promise.all(ids.map(retry));
+    ids = [];
+  }
+  await Promise.all(ids.map(retry));
+}
+
+const unsupported = (method: string, fix: string) => async (): Promise<never> => {
+  throw wrongCall(method, fix);
+};
+
+const MISSING_FEATURES = {
+  getJobLogs: async () => [],
+  getGlobalConcurrency: async () => null,
+  getJobSchedulers: async () => [],
+  getJobSchedulersCount: async () => 0,
+  removeJobScheduler: async () => false,
+  getMetrics: unsupported("getMetrics", "mosaik reports its metrics to Prometheus"),
+  getRedisInfo: unsupported("getRedisInfo", "this queue does not use Redis: set `hideRedisDetails` in `uiConfig`"),
+  setGlobalConcurrency: unsupported("setGlobalConcurrency", "limits are set in code: pass `limit` to `defineQueue`"),
+};
