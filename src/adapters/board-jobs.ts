@@ -1,4 +1,4 @@
-import type { JobInfo, JobState, Queue } from "../collections/index.ts";
+import type { JobFailure, JobInfo, JobState, Queue } from "../collections/index.ts";
 import { wrongCall } from "../env/index.ts";
 import { toBoardValue } from "./board-values.ts";
 
@@ -71,8 +71,6 @@ export class BoardJob implements BoardRow {
     const delay = state === "delayed" ? job.dueAtMs - job.addedAtMs : undefined;
     // The board marks every job with a failure as failed, even if a later attempt has succeeded.
     const shown = state === "done" ? undefined : failure;
-    const data = shown?.data === undefined ? "" : `\ndata: ${JSON.stringify(toBoardValue(shown.data))}`;
-    const failedReason = shown && (shown.reason === "error" ? shown.message : `${shown.reason}: ${shown.message}`);
     return {
       id,
       name: state === "cancelled" ? `${this.#name()} (cancelled)` : this.#name(),
@@ -80,12 +78,11 @@ export class BoardJob implements BoardRow {
       returnvalue: job.state === "done" ? toBoardValue(job.result) : null,
       progress: toBoardValue(job.progress) ?? 0,
       attemptsMade: job.attempts,
-      failedReason,
-      // The error tab shows only the stack trace.
-      stacktrace: shown === undefined ? [] : [withReason(shown.stack, failedReason as string) + data],
+      failedReason: shown && (shown.message || shown.reason),
+      stacktrace: shown === undefined ? [] : [traceOf(shown)],
       timestamp: job.addedAtMs,
       processedOn: job.startedAtMs,
-      processedBy: job.worker,
+      processedBy: job.worker?.slice(0, 8),
       finishedOn: job.endedAtMs,
       delay,
       priority,
@@ -130,7 +127,9 @@ export class BoardJob implements BoardRow {
   }
 }
 
-function withReason(stack: string | undefined, reason: string): string {
-  if (stack === undefined) return reason;
-  return stack.includes(reason) ? stack : `${reason}\n${stack}`;
+/** The error tab shows only the stack trace, so that must include the message and the data of a rejection. */
+function traceOf({ message, data, stack = "" }: JobFailure): string {
+  const lines = stack.includes(message) ? [] : [message];
+  if (data !== undefined) lines.push(`data: ${JSON.stringify(toBoardValue(data))}`);
+  return [...lines, stack].join("\n").trim();
 }

@@ -59,9 +59,3 @@ export async function jobInEachState(shop: LocalCollections): Promise<Mails> {
   await mails.cancel("cancelled");
   return mails;
 }
-
-/** Closes the collections without waiting for the running job. */
-export async function closeShop(shop: LocalCollections): Promise<void> {
-  await shop.collection(defineQueue("mails")).clear();
-  await shop.close();
-}

@@ -5,14 +5,14 @@ import { BaseAdapter } from "@bull-board/api/dist/queueAdapters/base.js";
 import { bullBoardAdapter } from "../../src/adapters/index.ts";
 import { defineQueue, Network, Rejection } from "../../src/index.ts";
 import { type LocalCollections, localCollections } from "../../src/testing/index.ts";
-import { type Board, closeShop, jobInEachState, type Mails, openBoard } from "./board.ts";
+import { type Board, jobInEachState, type Mails, openBoard } from "./board.ts";
 
 const MAILS = defineQueue<unknown, unknown>("mails");
 
 function local(title: string, play: (shop: LocalCollections) => Promise<void>): void {
   test(title, async () => {
     const shop = localCollections();
-    await play(shop).finally(() => closeShop(shop));
+    await play(shop).finally(() => shop.close());
   });
 }
 
@@ -49,7 +49,7 @@ local("each state has a tab, and a job shows its details", async (shop) => {
   deepEqual(waiting.opts, { key: "ada", priority: 2 });
   deepEqual([done.returnValue, done.isFailed], [{ bytes: { $bigint: "5" } }, false]);
   equal(cancelled.name, "eve@example.com (cancelled)");
-  match(failed.stacktrace[0], /^no-mailbox: .*\ndata: {"code":550}$/s);
+  match(failed.stacktrace[0], /no-mailbox\ndata: {"code":550}\n.* at /s);
   deepEqual([delayed.attempts, delayed.failedReason, delayed.delay], [1, "the mail server is down", 60_000]);
   match(delayed.stacktrace[0], /^Error: the mail server is down\n {4}at /);
   equal((await board.ask("GET", "queues/mails/blocked")).body.status, "waiting-children");

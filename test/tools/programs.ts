@@ -27,6 +27,7 @@ export const TOOLS: readonly Tool[] = [
     find: () => debianProgram("prometheus", ["bin", "prometheus"], /version (\S+)/),
   },
   { name: "chromium", tests: "test/tools/chromium.tools.ts", find: findBrowser },
+  { name: "chromium", tests: "test/tools/bull-board.tools.ts", find: findBrowser },
   { name: "strace", tests: "test/tools/own-store.tools.ts", find: findTracer },
   {
     name: "script",
