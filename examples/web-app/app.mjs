@@ -1,11 +1,11 @@
-// A web application with sessions, a rate limit, a cache and socket.io, shared by all its pm2 workers. See README.md in this folder.
+// A web application with sessions, a rate limit, a cache, a mail queue and socket.io, shared by all its pm2 workers. See README.md in this folder.
 import { once } from "node:events";
 import { createServer } from "node:http";
 import express from "express";
 import { rateLimit } from "express-rate-limit";
 import session from "express-session";
 import { Keyv } from "keyv";
-import { defineMap, Network } from "mosaik";
+import { defineMap, defineQueue, Network } from "mosaik";
 import { keyvStore, rateLimitStore, sessionStore, socketAdapter } from "mosaik/adapters";
 import { handler } from "mosaik/http";
 import { Server } from "socket.io";
@@ -22,6 +22,16 @@ const web = network.collections.join("web", { expect: Number(process.env.MOSAIK_
 const notes = web.collection(defineMap("notes"));
 const cache = new Keyv({ store: keyvStore(web, { evictAboveBytes: 16 * 1024 * 1024 }) });
 cache.on("error", (error) => console.error(error));
+
+// Any worker may send a mail. If the handler throws, the job is retried after 1 s, 2 s, 4 s and so on.
+const mails = web.collection(defineQueue("mails"));
+mails.work(sendMail, { concurrency: 10, attempts: 8 });
+
+/** Replace this with your mail client. It fails every first attempt, to show the retry. */
+async function sendMail({ value: { to, text }, attempt }) {
+  if (attempt === 1) throw new Error("the mail server is busy");
+  console.log(`mail to ${to}: ${text}`);
+}
 
 const app = express();
 const server = createServer(app);
@@ -61,6 +71,18 @@ app.get("/notes", async (_, response) => {
   response.json([...notes.values()]);
 });
 
+app.post("/invite/:to", async ({ params: { to }, session: { user } }, response) => {
+  const { result } = await mails.add({ to, text: `${user} invites you`, user });
+  response.json({ id: result.id }); // the job is stored, and outlives this worker
+});
+
+app.get("/mails/:id", async ({ params, session }, response) => {
+  await web.sync();
+  const job = mails.get(params.id);
+  if (job?.value.user !== session.user) response.status(404).json({ error: "no such mail" });
+  else response.json({ state: job.state, attempts: job.attempts });
+});
+
 app.get("/stats", async ({ session: { user } }, response) => {
   let stats = await cache.get(user);
   if (stats === undefined) {
@@ -82,6 +104,6 @@ process.once("SIGINT", async () => {
   await once(server, "close", { signal: AbortSignal.timeout(4_000) }).catch(() => {});
   server.closeAllConnections();
   await io.close(); // only now, because the last requests may still emit events
-  await network.close();
+  await network.close(); // lets running jobs finish first
   process.exit();
 });

@@ -142,6 +142,7 @@ async function reloadsAndKills(host: Host, isOnDisk: boolean): Promise<void> {
   }
   await load.checkNotes();
   await load.checkSessions();
+  await load.checkMails();
   const logs = await host.pm2("logs", "--nostream", "--err", "--lines", "1000");
   ok(!logs.includes("did not reach the other servers"), "a worker that was shutting down dropped a socket.io event");
   console.log(`pm2, ${isOnDisk ? "on disk" : "in memory"}: ${load}`);

@@ -1,8 +1,9 @@
 // Sends 100 requests a second to examples/web-app, and remembers what it acknowledged.
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, ok } from "node:assert/strict";
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 
 const PER_SECOND = 100;
 
@@ -29,6 +30,7 @@ export class WebLoad {
   readonly #port: number;
   readonly #sessions: { readonly user: string; readonly cookie: string }[] = [];
   readonly #notes: string[] = [];
+  readonly #mails: { readonly id: string; readonly cookie: string | undefined }[] = [];
   #count = 0;
 
   constructor(port: number) {
@@ -61,8 +63,20 @@ export class WebLoad {
       equal((await ask<{ user: string }>(this.#port, "GET", "/me", cookie)).body.user, user);
   }
 
+  /** Every mail is sent, after a retry. The jobs of a killed worker first wait for its lease to expire. */
+  async checkMails(): Promise<void> {
+    ok(this.#mails.length > 0);
+    const signal = AbortSignal.timeout(60_000);
+    for (const { id, cookie } of this.#mails) {
+      const path = `/mails/${encodeURIComponent(id)}`;
+      const look = async () => (await ask<{ state: string; attempts: number }>(this.#port, "GET", path, cookie)).body;
+      while ((await look()).state !== "done") await sleep(100, undefined, { signal });
+      ok((await look()).attempts >= 2, `mail ${id} was not retried`);
+    }
+  }
+
   toString(): string {
-    return `${this.#count} requests, ${this.#sessions.length} sessions, ${this.#notes.length} notes, ${this.failures.length} failures`;
+    return `${this.#count} requests, ${this.#sessions.length} sessions, ${this.#notes.length} notes, ${this.#mails.length} mails, ${this.failures.length} failures`;
   }
 
   async #sendAndRecord(): Promise<void> {
@@ -77,6 +91,9 @@ export class WebLoad {
     if (number % 20 === 0) {
       const user = `user-${number}`;
       this.#sessions.push({ user, cookie: (await ask(this.#port, "POST", `/login/${user}`)).cookie });
+    } else if (number % 20 === 10) {
+      const { body } = await ask<{ id: string }>(this.#port, "POST", `/invite/guest-${number}`, cookie);
+      this.#mails.push({ id: body.id, cookie });
     } else if (number % 2 === 1) {
       await ask(this.#port, "PUT", `/notes/${number}`, cookie);
       this.#notes.push(`${number}`);
