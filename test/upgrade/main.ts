@@ -66,7 +66,8 @@ async function run(): Promise<number> {
   }
   const next = currentBuild(wanted.built);
   if (next === undefined) return 3;
-  const hasCollections = "defineMap" in (await import(pathToFileURL(wanted.former).href));
+  const former: object = await import(pathToFileURL(wanted.former).href);
+  const [hasCollections, hasQueues] = ["defineMap" in former, "defineQueue" in former];
   let isRight = true;
   for (const name of wanted.scenarios) {
     const tell = (what: string): void => console.log(`${name}: ${what}`);
@@ -75,6 +76,7 @@ async function run(): Promise<number> {
         ...wanted,
         next,
         hasCollections,
+        hasQueues,
         isDurable: name === "disk",
         tell,
       });

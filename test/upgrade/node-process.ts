@@ -119,6 +119,13 @@ const ORDERS = {
   },
   pages: async () => (await group.query("pages", { timeoutMs: TIMEOUT_MS })).result,
   counters: async () => (await counters?.read()) ?? {},
+  /** Opens a worker and a schedule, which stay open, and runs a job. Returns `done`, or the code of the error. */
+  job: async () => {
+    const jobs = shop?.collection(mosaik.defineQueue<null, string>("jobs"));
+    jobs?.work(() => "done");
+    jobs?.schedule("tick", 100, null);
+    return jobs?.run(null).catch((error: Mosaik.MosaikError) => error.code);
+  },
   agreed: async () => network.inspect().groups.map((joined) => (joined as { agreed?: unknown }).agreed),
   arrivals: async () => arrivals,
   require: async () => network.update({ require: access?.require }),

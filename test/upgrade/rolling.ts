@@ -14,6 +14,8 @@ export interface RollingOptions {
   readonly next: string;
   /** Both builds have collections, so the load also uses a map and a lock. */
   readonly hasCollections: boolean;
+  /** The former build has job queues. Otherwise the next one must reject jobs while such a member remains. */
+  readonly hasQueues: boolean;
   /** Each member has a data directory. Otherwise it is in memory, and its successor is another peer. */
   readonly isDurable: boolean;
   /** Each build serves alone for so long. */
@@ -85,6 +87,7 @@ class Rolling {
       await node.tell("start");
       await within(`${node.client} leads`, node.tell("lead"));
       this.#o.tell(`${node.client} took the place of ${former.client}, and leads`);
+      if (isNext && place < MEMBERS - 1) await this.#tryJobs(node);
     }
     await sleep(this.#o.serveMs);
     const agreed = await this.#members[0]?.tell("agreed");
@@ -123,6 +126,13 @@ class Rolling {
     const [node] = (await within(`${client} starts`, starting)) as [Node];
     this.#all.add(node);
     return node;
+  }
+
+  async #tryJobs(node: Node): Promise<void> {
+    if (!this.#o.hasCollections || this.#o.hasQueues) return;
+    const [outcome] = await within(`${node.client} tries a job`, node.tell("job"));
+    if (outcome !== "command-unsupported") throw new Error(`next to an old member, a job's outcome was: ${outcome}`);
+    this.#o.tell(`${node.client} rejects jobs, because an old member remains`);
   }
 
   /** Stops the traffic of a node. No command and no value may fail, so any error of theirs is thrown here. */
