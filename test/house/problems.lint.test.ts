@@ -52,6 +52,7 @@ test("every code of a problem has a test that reads its sentence, and one that s
     ...readSources("test/groups"),
     ...readSources("test/collections"),
     ...readSources("test/access"),
+    ...readSources("test/queues"),
   ]) {
     walk(tree, (node) => {
       if (!ts.isCallExpression(node) || !ts.isIdentifier(node.expression)) return;

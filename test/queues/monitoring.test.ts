@@ -1,9 +1,10 @@
 // What operators see of a queue: the problem `no-worker`, and metrics.
-import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
+import { deepEqual, doesNotMatch, equal, ok } from "node:assert/strict";
 import { defineQueue } from "../../src/collections/index.ts";
 import { LIMITS } from "../../src/env/index.ts";
 import { Rejection } from "../../src/index.ts";
 import { type Nodes, scenario } from "../groups/nodes.ts";
+import { over, told } from "../groups/problem-kit.ts";
 
 const SEEDS = [1];
 
@@ -37,7 +38,7 @@ scenario(
       stuck(),
       names.map((name) => `no-worker ${name}`),
     );
-    match(network.status().problems[0]?.message ?? "", /of group `shop`.*: start a process that calls `work` on it/);
+    await told(nodes, "ada", "no-worker", /of group `shop`.*: start a process that calls `work` on it/);
     ok(network.status().ready);
 
     queue("worked").work(() => {});
@@ -46,7 +47,7 @@ scenario(
     await nodes.sleep(2_000);
     deepEqual(stuck(), ["no-worker closed"]);
     await group.close();
-    deepEqual(stuck(), []);
+    await over(nodes, "ada", "no-worker", 1_000);
   },
   SEEDS,
 );
