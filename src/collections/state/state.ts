@@ -2,6 +2,7 @@ import { type ApplyContext, Rejection } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
 import { keptOutcome } from "./answers.ts";
+import { checkBacklog } from "./backlog.ts";
 import {
   type CachePut,
   cacheBytesMax,
@@ -25,7 +26,6 @@ import { Line, type Needs } from "./line.ts";
 import { LockCollection } from "./locks.ts";
 import { collectionBytes } from "./memory.ts";
 import type { OwnKeys } from "./own-keys.ts";
-import { checkBacklog } from "./queue/backlog.ts";
 import { QueueCollection } from "./queue/collection.ts";
 import { isStartFollowing } from "./queue/source-operations.ts";
 import { expireInQueue } from "./queue/upkeep.ts";

@@ -8,12 +8,11 @@ export {
   startsAllowed,
   WORKER_LOST,
 } from "./attempts.ts";
-export type { FullBacklog } from "./backlog.ts";
 export { QueueCollection, queueIn } from "./collection.ts";
 export { encodedSpecBytesMax } from "./encoding.ts";
 export * from "./job-operations.ts";
 export { CANCELLED } from "./lifecycle.ts";
-export { backlogBytesMax, newJobBytes, QUEUE_BYTES, recordBytes } from "./memory.ts";
+export { backlogBytesMax, type FullBacklog, newJobBytes, QUEUE_BYTES, recordBytes } from "./memory.ts";
 export { nextStartMs } from "./rate.ts";
 export * from "./records.ts";
 export * from "./source-operations.ts";

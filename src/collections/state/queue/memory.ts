@@ -69,3 +69,11 @@ function specBytes({ id, value, lane, after }: JobSpec): number {
   for (const name of after) bytes += EDGE_BYTES + textBytes(name.queue) + textBytes(name.id);
   return bytes;
 }
+
+/** The data of the refusal `backlog`. */
+export interface FullBacklog {
+  readonly name: string;
+  readonly bytesMax: number;
+  /** Whose limit it is. `list`: the group's, for a list that has outgrown its `maxLength` because a queue has not taken its items yet. */
+  readonly of: "queue" | "group" | "list";
+}

@@ -1,21 +1,13 @@
-import type { Operation } from "../command.ts";
-import { fits } from "../growth.ts";
-import { KIND } from "../kind-codes.ts";
-import { outrunsFollower } from "../list-operations.ts";
-import { refuse, type Store } from "../store.ts";
-import type { OperationTypes } from "../write.ts";
-import { queueIn } from "./collection.ts";
-import { type AddJob, isAddJob } from "./job-operations.ts";
-import { backlogBytesLeft, backlogBytesMax } from "./memory.ts";
-import { isWriteAttempt } from "./worker-operations.ts";
-
-/** The data of the refusal `backlog`. */
-export interface FullBacklog {
-  readonly name: string;
-  readonly bytesMax: number;
-  /** Whose limit it is. `list`: the group's, for a list that has outgrown its `maxLength` because a queue has not taken its items yet. */
-  readonly of: "queue" | "group" | "list";
-}
+import type { Operation } from "./command.ts";
+import { fits } from "./growth.ts";
+import { KIND } from "./kind-codes.ts";
+import { outrunsFollower } from "./list-operations.ts";
+import { queueIn } from "./queue/collection.ts";
+import { type AddJob, isAddJob } from "./queue/job-operations.ts";
+import { backlogBytesLeft, backlogBytesMax, type FullBacklog } from "./queue/memory.ts";
+import { isWriteAttempt } from "./queue/worker-operations.ts";
+import { refuse, type Store } from "./store.ts";
+import type { OperationTypes } from "./write.ts";
 
 /** Rejects a command that would grow a backlog beyond its limits. What a job writes with `save` or `finish` may, or a full queue could not drain. */
 export function checkBacklog(store: Store, types: OperationTypes, operations: readonly Operation[]): void {
