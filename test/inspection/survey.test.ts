@@ -345,7 +345,8 @@ describe("a visitor", () => {
       await until("degraded");
       const ada = await visit("ada");
       const documents: unknown[] = [];
-      const { content: _, ...others } = TOPIC;
+      // These two need a request that names a group.
+      const { content: _content, jobs: _jobs, ...others } = TOPIC;
       for (const topic of Object.values(others)) documents.push(await ada.ask(topic));
       const { events } = documents[3] as {
         readonly events: readonly {
