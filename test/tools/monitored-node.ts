@@ -1,7 +1,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { handler } from "../../src/http/index.ts";
-import { defineMachine, defineMap, defineService, defineStream, Network } from "../../src/index.ts";
+import { defineMachine, defineMap, defineQueue, defineService, defineStream, Network } from "../../src/index.ts";
 
 // A node under the eyes of Prometheus, with some traffic. It tells its parent when it is ready, and closes on SIGTERM.
 
@@ -16,7 +16,10 @@ const Quote = defineService<number, number>("quote");
 const network = await Network.create("shop", { listen, bootstrap, dataDir, logger: false });
 const server = createServer(handler(network)).listen(port, "127.0.0.1");
 const orders = network.groups.join("orders", { machine: Counter, expect: 3 });
-const carts = network.collections.join("carts", { expect: 3 }).collection(defineMap<string, number>("carts"));
+const shelf = network.collections.join("carts", { expect: 3 });
+const carts = shelf.collection(defineMap<string, number>("carts"));
+const mail = shelf.collection(defineQueue<number>("mail"));
+mail.work(() => {});
 const prices = network.streams.produce(Prices);
 network.streams.consume(Prices);
 network.services.serve(Quote, (cents) => cents);
@@ -27,6 +30,7 @@ const traffic = setInterval(() => {
   // Without a majority these fail, as they should.
   orders.execute({ add: 1 }, { timeoutMs: 1_000 }).catch(() => {});
   carts.set("ada", 1, { timeoutMs: 1_000 }).catch(() => {});
+  mail.add(1, { timeoutMs: 1_000 }).catch(() => {});
   prices.send(1).catch(() => {});
   quotes.call(1).catch(() => {});
 }, 100);
