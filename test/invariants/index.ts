@@ -60,7 +60,23 @@ export type CollectionsInvariantName =
   | "watched-changes"
   | "unexplained-failure";
 
+/** Names of the invariants of job queues. */
+export type JobInvariantName =
+  | "job-runs"
+  | "job-ends-once"
+  | "job-finish-once"
+  | "job-holders"
+  | "job-limits"
+  | "job-rates"
+  | "job-key-order"
+  | "job-tokens"
+  | "job-results"
+  | "job-schedule"
+  | "job-follows"
+  | "job-after";
+
 type OwnInvariantName =
+  | JobInvariantName
   | StreamInvariantName
   | ServiceInvariantName
   | AccessInvariantName

@@ -18,6 +18,7 @@ export interface CollectionsEpisodeContext extends GroupEpisodeContext {
 }
 
 type CollectionsEpisode = Episode<CollectionsEpisodeContext>;
+export type CollectionsEpisodes = Readonly<Partial<Record<FaultKind, CollectionsEpisode>>>;
 
 const Rows = defineMap<number, number>("rows");
 
@@ -209,7 +210,7 @@ export const saturation: CollectionsEpisode = async (scene) => {
 };
 
 /** Faults that aim at locks, TTLs and limits. */
-export const COLLECTIONS_EPISODES: Readonly<Partial<Record<FaultKind, CollectionsEpisode>>> = {
+export const COLLECTIONS_EPISODES: CollectionsEpisodes = {
   "majority-restart": majorityRestart,
   flapping,
   "full-group": fullGroup,

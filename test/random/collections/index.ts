@@ -1,7 +1,7 @@
 /**
  * Collections runs: whole nodes with one group of collections, and clients that use all kinds of them.
  *
- * - `plan.ts` draws the plan of a seed, and `run.ts` plays it.
+ * - `plan.ts` draws the plan of a seed, and `run.ts` plays it. `members.ts` starts the nodes and injects the faults.
  * - `client.ts` is a program on one node. It does one operation after the other.
  * - Each of `registers.ts`, `counters.ts`, `accounts.ts`, `duties.ts`, `sessions.ts`, `locks.ts` and `stocks.ts` has one use of collections, and the
  *   rules that must hold for it.

@@ -5,6 +5,8 @@ import type { FaultKind } from "../../../src/sim/fault-counter.ts";
 /** The conditions of one run, drawn from its seed. */
 export interface CollectionsPlan {
   readonly founders: readonly string[];
+  /** Members that never vote. */
+  readonly observers: readonly string[];
   /** Nodes that join later. */
   readonly joiners: readonly string[];
   readonly tuning: GroupTuning;
@@ -59,6 +61,7 @@ export function drawCollectionsPlan(random: SeededRandom): CollectionsPlan {
   faults.sort((one, two) => Number(two === "flapping") - Number(one === "flapping"));
   return {
     founders: ["ada", "bob", "cyd"],
+    observers: [],
     joiners,
     // Logs are compacted often, so that a member that was away needs a snapshot.
     tuning: {
