@@ -17,6 +17,8 @@ export interface ClusterOptions {
   /** The data directory of each member. */
   readonly dataFolders: readonly string[];
   readonly secret: string;
+  /** Makes the members run jobs. See `MemberJobs`. */
+  readonly startsFile?: string;
 }
 
 /** The name of the file in the folder to which holders of a lock write. */
@@ -32,7 +34,7 @@ export class Cluster {
     this.net = net;
   }
 
-  static async start({ script, folder, dataFolders, secret }: ClusterOptions): Promise<Cluster> {
+  static async start({ script, folder, dataFolders, secret, startsFile }: ClusterOptions): Promise<Cluster> {
     const places: Place[] = [];
     const servePorts: number[] = [];
     const ports = freePorts();
@@ -52,6 +54,7 @@ export class Cluster {
         bootstrap: proxies.filter((_, other) => other !== number),
         dataDir: dataFolders[number] as string,
         stampFile: join(folder, STAMP_FILE),
+        startsFile,
         serve: { host, port: servePorts[number] as number },
       };
       return new NodeProcess(number, script, init, join(folder, `member-${number}.log`));

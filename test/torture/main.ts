@@ -2,18 +2,23 @@
  * Five real members under real faults: see docs/internals/torture.md.
  *
  *   npm run torture -- --minutes N [--seed S] [--history FILE] [--json]
+ *   npm run torture -- --jobs COUNT [--seed S] [--json]
  *
  * Exit codes: 0 all well; 1 the product is wrong; 2 wrong usage; 3 the harness failed, or the run shows too little.
  */
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
+import { tortureJobs } from "./jobs/run.ts";
 import { torture } from "./torture.ts";
 
-const USAGE = "usage: npm run torture -- --minutes N [--seed S] [--history FILE] [--json]";
+const USAGE = `usage: npm run torture -- --minutes N [--seed S] [--history FILE] [--json]
+       npm run torture -- --jobs COUNT [--seed S] [--json]`;
 const MINUTES_MAX = 24 * 60;
+/** The record of each finished job must fit into the group. */
+const JOBS_MAX = 200_000;
 
 interface Wanted {
-  readonly minutes: number;
+  readonly size: { readonly minutes: number } | { readonly jobs: number };
   readonly seed: number;
   readonly history: string | undefined;
   readonly isJson: boolean;
@@ -23,16 +28,27 @@ function options(): Wanted {
   const { values } = parseArgs({
     options: {
       minutes: { type: "string" },
+      jobs: { type: "string" },
       seed: { type: "string" },
       history: { type: "string" },
       json: { type: "boolean", default: false },
     },
   });
-  const minutes = Number(values.minutes ?? Number.NaN);
-  if (!(minutes > 0 && minutes <= MINUTES_MAX)) throw new TypeError(`--minutes is more than 0, at most ${MINUTES_MAX}`);
   const seed = values.seed === undefined ? randomInt(2 ** 32) : Number(values.seed);
   if (!Number.isSafeInteger(seed)) throw new TypeError("--seed is a whole number");
-  return { minutes, seed, history: values.history, isJson: values.json };
+  const common = { seed, history: values.history, isJson: values.json };
+  if (values.jobs === undefined) {
+    const minutes = Number(values.minutes ?? Number.NaN);
+    if (!(minutes > 0 && minutes <= MINUTES_MAX))
+      throw new TypeError(`--minutes is more than 0, at most ${MINUTES_MAX}`);
+    return { ...common, size: { minutes } };
+  }
+  const jobs = Number(values.jobs);
+  if (!(Number.isInteger(jobs) && jobs > 0 && jobs <= JOBS_MAX))
+    throw new TypeError(`--jobs must be an integer from 1 to ${JOBS_MAX}, got ${values.jobs}`);
+  if (values.minutes !== undefined || values.history !== undefined)
+    throw new TypeError("--jobs cannot be combined with --minutes or --history");
+  return { ...common, size: { jobs } };
 }
 
 async function run(): Promise<number> {
@@ -43,11 +59,14 @@ async function run(): Promise<number> {
     console.error(`${(error as Error).message}\n${USAGE}`);
     return 2;
   }
-  const { minutes, seed, history, isJson } = wanted;
+  const { size, seed, history, isJson } = wanted;
   const tell = (news: { readonly type: string }): void => console.log(isJson ? JSON.stringify(news) : textOf(news));
-  tell({ type: "begin", minutes, seed, clockMs: Number(process.hrtime.bigint() / 1_000_000n) } as { type: string });
+  tell({ type: "begin", ...size, seed, clockMs: Number(process.hrtime.bigint() / 1_000_000n) } as { type: string });
   try {
-    const { summary, problems, exitCode } = await torture({ minutes, seed, historyPath: history, tell });
+    const { summary, problems, exitCode } =
+      "jobs" in size
+        ? await tortureJobs({ count: size.jobs, seed, tell })
+        : await torture({ ...size, seed, historyPath: history, tell });
     for (const problem of problems) console.error(problem);
     tell(summary);
     return exitCode;

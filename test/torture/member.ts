@@ -3,6 +3,7 @@ import { createServer } from "node:net";
 import { inspect } from "node:util";
 import { type Group, type Logger, MosaikError, Network } from "../../src/index.ts";
 import { MemberBank } from "./bank/member-bank.ts";
+import { MemberJobs } from "./jobs/member-jobs.ts";
 import { onLines, writeLine } from "./lines.ts";
 import { TortureMachine } from "./machine.ts";
 import {
@@ -42,6 +43,7 @@ const options = {
 const group: Group<typeof TortureMachine> = network.groups.join(GROUP, { ...options, machine: TortureMachine });
 const collections = network.collections.join(BANK, options);
 const bank = new MemberBank(collections, init.stampFile);
+const jobs = init.startsFile === undefined ? undefined : new MemberJobs(collections, init.startsFile);
 for (const { closed } of [group, collections]) void closed.then((cause) => end(cause));
 process.on("message", (asked: Question & { readonly id: number }) => void answer(asked));
 await serve();
@@ -115,6 +117,10 @@ async function answerOf(asked: Question): Promise<Answers[Question["ask"]]> {
     case "close":
       await network.close();
       return null;
+    case "add-jobs":
+    case "job-progress":
+    case "job-finishes":
+      return jobs?.answer(asked) ?? null;
     default:
       return bank.answer(asked);
   }

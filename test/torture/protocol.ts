@@ -1,5 +1,6 @@
 import type { Operation, OperationName, OperationOutcome } from "../linearizability/history.ts";
 import type { BankAnswers, BankQuestion } from "./bank/protocol.ts";
+import type { JobsAnswers, JobsQuestion } from "./jobs/protocol.ts";
 
 export const GROUP = "torture";
 /** The group of collections, on the same members. */
@@ -16,6 +17,8 @@ export interface MemberInit {
   readonly dataDir: string;
   /** The file to which holders of a lock write. All members share it, and no fault affects it. */
   readonly stampFile: string;
+  /** Set in a job run: the file in which handlers record their starts. */
+  readonly startsFile?: string | undefined;
   /** The port for clients, which no fault affects. */
   readonly serve: { readonly host: string; readonly port: number };
 }
@@ -28,7 +31,8 @@ export type Question =
   /** Commands that change nothing, but fill the log. */
   | { readonly ask: "pad"; readonly count: number; readonly bytes: number }
   | { readonly ask: "close" }
-  | BankQuestion;
+  | BankQuestion
+  | JobsQuestion;
 
 /** A member's view of itself and of the others, in both groups. */
 export interface View {
@@ -43,7 +47,7 @@ export interface View {
   readonly isFull: boolean;
 }
 
-export interface Answers extends BankAnswers {
+export interface Answers extends BankAnswers, JobsAnswers {
   readonly view: View;
   readonly digest: string;
   readonly pad: { readonly done: number; readonly errors: Readonly<Record<string, number>> };

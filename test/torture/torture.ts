@@ -28,13 +28,15 @@ export interface TortureOptions {
   readonly tell: (news: { readonly type: string } & Readonly<Record<string, unknown>>) => void;
 }
 
+type ScriptPath = (name: "member" | "client") => string;
+
 /** The folder of a run, with the file systems mounted in it. */
 class Ground {
   readonly folder = mkdtempSync(join(tmpdir(), "mosaik-torture-"));
   readonly dataFolders: readonly string[];
   readonly small: readonly number[];
 
-  constructor({ canMount }: Tools) {
+  constructor(canMount: boolean) {
     this.dataFolders = Array.from({ length: MEMBERS }, (_, number) => join(this.folder, `data-${number}`));
     this.small = canMount ? SMALL.members : [];
     for (const [number, folder] of this.dataFolders.entries()) {
@@ -53,8 +55,17 @@ class Ground {
 /** Runs the faults, and then checks without faults that all members are equal and the history is linearizable. */
 export async function torture(options: TortureOptions): Promise<Verdict> {
   const tools = await findTools();
+  return onGround(options, tools.canMount, (ground, script) => runFaults(options, tools, ground, script));
+}
+
+/** Gives a run its folder and its programs. The folder is kept if the run fails. */
+export async function onGround<V extends { readonly exitCode: number }>(
+  options: Pick<TortureOptions, "tell">,
+  canMount: boolean,
+  run: (ground: Ground, script: ScriptPath) => Promise<V>,
+): Promise<V> {
   const scripts = await bundle();
-  const ground = new Ground(tools);
+  const ground = new Ground(canMount);
   let isGood = false;
   // The members end with this process, but mounted file systems would stay.
   const onSignal = (): void => {
@@ -64,7 +75,7 @@ export async function torture(options: TortureOptions): Promise<Verdict> {
   process.on("SIGINT", onSignal);
   process.on("SIGTERM", onSignal);
   try {
-    const verdict = await onGround(options, tools, ground, scripts);
+    const verdict = await run(ground, (name) => join(scripts, `${name}.mjs`));
     isGood = verdict.exitCode === 0;
     if (!isGood) options.tell({ type: "kept", folder: ground.folder });
     return verdict;
@@ -74,19 +85,19 @@ export async function torture(options: TortureOptions): Promise<Verdict> {
   }
 }
 
-async function onGround(
+async function runFaults(
   { minutes, seed, historyPath, tell }: TortureOptions,
   tools: Tools,
   { folder, dataFolders, small }: Ground,
-  scripts: string,
+  script: ScriptPath,
 ): Promise<Verdict> {
   const history = new HistoryFile(historyPath ?? join(folder, "history.jsonl"));
   const secret = `torture of seed ${seed}`;
-  const cluster = await Cluster.start({ script: join(scripts, "member.mjs"), folder, dataFolders, secret });
+  const cluster = await Cluster.start({ script: script("member"), folder, dataFolders, secret });
   let crowd: Crowd | undefined;
   try {
     if (!(await cluster.settled(SETTLE_MS))) throw new Error("the cluster does not form");
-    crowd = new Crowd(join(scripts, "client.mjs"), cluster.members, seed, history);
+    crowd = new Crowd(script("client"), cluster.members, seed, history);
     const bank = await BankClients.start(cluster, new SeededRandom(seed, "bank"));
     const { faults, leftOut } = available(tools);
     const arena = { cluster, random: new SeededRandom(seed, "torture"), small };
