@@ -12,6 +12,7 @@ import {
   runSeedGossip,
   runSeedHistories,
   runSeedHostile,
+  runSeedJobs,
   runSeedNodes,
   runSeedServices,
   runSeedStreams,
@@ -35,13 +36,25 @@ class UsageError extends Error {}
 const USAGE = `npm run sim -- [--seed BASE=1] [--seeds COUNT=1] [--story NAME] [--mutation NAME | --mutations] [--pin] [--trace FILE] [--json] [--help]
 
 Each seed is run five times: bare Raft members, and bare gossip, whose messages are lost, doubled and reordered, then whole nodes on byte
-streams under all other faults, then their collections, and last restores and recoveries. --story runs one of test/stories instead, or only
-a part: core, gossip, nodes, collections or histories; streams, which no seed has otherwise, or hostile, the same with hostile peers;
+streams under all other faults, then their collections, and then restores and recoveries. Every fifth seed also runs job queues.
+--story runs one of test/stories instead, or only a part: core, gossip, nodes, collections, histories or jobs;
+streams, which no seed has otherwise, or hostile, the same with hostile peers;
 services, with calls between nodes; access, with tickets and secrets that change; or node runs of one style: ${RUN_STYLES.join(", ")}.
 --mutations puts known bugs back, one at a time, and fails unless an invariant catches each.
 With --pin it also writes the seed that caught each into the mutation's file.`;
 
-const PARTS = ["core", "gossip", "nodes", "collections", "histories", "streams", "hostile", "services", "access"];
+const PARTS = [
+  "core",
+  "gossip",
+  "nodes",
+  "collections",
+  "histories",
+  "jobs",
+  "streams",
+  "hostile",
+  "services",
+  "access",
+];
 
 /** Returns the exit code: 0 if all runs succeeded, 1 if a run failed, 2 for wrong usage, 3 if the harness itself failed. */
 async function main(): Promise<0 | 1 | 2 | 3> {
@@ -128,6 +141,7 @@ function findRunner(name: string | undefined): SeedRunner {
   if (name === "gossip") return runSeedGossip;
   if (name === "collections") return runSeedCollections;
   if (name === "histories") return runSeedHistories;
+  if (name === "jobs") return runSeedJobs;
   if (name === "streams") return runSeedStreams;
   if (name === "hostile") return runSeedHostile;
   if (name === "services") return runSeedServices;

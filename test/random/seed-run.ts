@@ -6,11 +6,14 @@ import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";
 import { runGossip } from "./gossip/index.ts";
 import { runHistories } from "./histories/index.ts";
+import { runJobs } from "./jobs/index.ts";
 import type { RunStyle } from "./nodes/plan.ts";
 import { runNodes } from "./nodes/run.ts";
 import { runCore } from "./raft/index.ts";
 import { runServices } from "./services/index.ts";
 import { runStreams } from "./streams/index.ts";
+
+const SEEDS_PER_JOB_RUN = 5;
 
 /** The report of one seed. */
 export interface SeedReport extends RunReport {
@@ -29,7 +32,8 @@ export type SeedRunner = (seed: number, keepTrace: boolean) => Promise<SeedRepor
 
 /**
  * Runs one seed in five parts. The first two are core runs, of Raft and of gossip, where messages are lost, doubled and reordered. The third is a
- * node run, where whole nodes talk over byte streams. The last two are a collections run and a history run, on whole nodes as well.
+ * node run, where whole nodes talk over byte streams. The last two are a collections run and a history run, on whole nodes as well. Every
+ * fifth seed ends with a job run.
  *
  * The faults and operations of the report are those of the node run. The trace is that of all parts, one after the other.
  */
@@ -43,15 +47,18 @@ export const runSeed: SeedRunner = async (seed, keepTrace) => {
   const nodes = await runNodes(seed, { keepTrace, onTrace });
   const collections = nodes.verdict === "ok" ? await runCollections(seed, { keepTrace, onTrace }) : undefined;
   const histories = collections?.verdict === "ok" ? await runHistories(seed, { keepTrace, onTrace }) : undefined;
-  const { verdict, invariant, reason } = histories ?? collections ?? nodes;
+  const hasJobs = histories?.verdict === "ok" && seed % SEEDS_PER_JOB_RUN === 0;
+  const jobs = hasJobs ? await runJobs(seed, { keepTrace, onTrace }) : undefined;
+  const { verdict, invariant, reason } = jobs ?? histories ?? collections ?? nodes;
+  const parts = [raft, gossip, nodes, collections, histories, jobs].filter((part) => part !== undefined);
   return {
     ...nodes,
     verdict,
     invariant,
     reason,
-    events: raft.events + gossip.events + nodes.events + (collections?.events ?? 0) + (histories?.events ?? 0),
+    events: parts.reduce((sum, { events }) => sum + events, 0),
     traceHash: hash.digest("hex"),
-    trace: [...raft.trace, ...gossip.trace, ...nodes.trace, ...(collections?.trace ?? []), ...(histories?.trace ?? [])],
+    trace: parts.flatMap(({ trace }) => trace),
     core: { ...raft.core, gossip: gossip.core },
   };
 };
@@ -69,6 +76,10 @@ export const runSeedCollections: SeedRunner = async (seed, keepTrace) => {
 
 export const runSeedHistories: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runHistories(seed, { keepTrace })), core: undefined };
+};
+
+export const runSeedJobs: SeedRunner = async (seed, keepTrace) => {
+  return { ...(await runJobs(seed, { keepTrace })), core: undefined };
 };
 
 /** Runs streams alone. They are not a part of `runSeed`. */
