@@ -61,7 +61,8 @@ async function run(): Promise<number> {
   }
   const { size, seed, history, isJson } = wanted;
   const tell = (news: { readonly type: string }): void => console.log(isJson ? JSON.stringify(news) : textOf(news));
-  tell({ type: "begin", ...size, seed, clockMs: Number(process.hrtime.bigint() / 1_000_000n) } as { type: string });
+  const begin = { type: "begin", ...size, seed, clockMs: Number(process.hrtime.bigint() / 1_000_000n) };
+  tell(begin);
   try {
     const { summary, problems, exitCode } =
       "jobs" in size

@@ -41,7 +41,7 @@ export class MemberJobs {
     switch (asked.ask) {
       case "add-jobs":
         await group.transaction((on) => {
-          if (on(batches).has(asked.from)) return;
+          if (batches.has(asked.from)) return;
           on(batches).add(asked.from);
           for (let number = asked.from; number < asked.to; number++) on(jobs).add(number);
         });
