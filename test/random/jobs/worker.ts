@@ -107,6 +107,7 @@ export class Workers {
       throw random.chance(1, 2) ? FLAKY : job.postpone(random.between(0, 500));
     if (random.chance(1, 8)) await context.waits.watch(home.node, "save", job.save(job.token));
     if (queue !== "ticks" && random.chance(1, 3)) return ledger.offer(start, "returned");
+    if (random.chance(1, 16)) this.#cancel(start);
     const finishing = job.finish((on) => {
       on(home.group.collection(Finishes)).increment(name);
       return ledger.offer(start, "finished");
@@ -114,6 +115,15 @@ export class Workers {
     const result = await context.waits.watch(home.node, "finish", finishing);
     ledger.onFinished(start);
     return result;
+  }
+
+  /** Races with the handler's `finish`, which a producer's `cancel` rarely does. */
+  #cancel({ home, queue, name, job }: Start): void {
+    const sent = this.#stage.ledger.sent.get(name);
+    if (sent === undefined) return;
+    sent.mayBeCancelled = true;
+    const jobs = queueOf(home, this.#stage.plan, queue);
+    this.#client.call("cancel", (options) => jobs.cancel(job.id, options)).catch((error: unknown) => this.#fail(error));
   }
 
   /** Returns early if the signal aborts. The handler then continues, as a careless one would. */
