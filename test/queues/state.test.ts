@@ -20,6 +20,7 @@ import { restoreState } from "../../src/collections/state/snapshot.ts";
 import { writeCodec } from "../../src/collections/state/write.ts";
 import { Rejection } from "../../src/groups/index.ts";
 import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
+import { Replicas } from "../collections/replicas.ts";
 import { FuzzRandom } from "../fuzz/fuzz-random.ts";
 import { SEEDS } from "../seeds.ts";
 import { checkNothingIsDue, checkState, queuesOf } from "./state-invariants.ts";
@@ -27,11 +28,19 @@ import { PEER, RandomOperations } from "./state-operations.ts";
 
 const CODEC = writeCodec(OPERATION_TYPES);
 const ITEMS_PART = 1;
-/** These use whatever memory is left instead of being rejected, so a client sends each in a command of its own. */
+/** These use whatever memory is left instead of being rejected, so a client sends each in a separate command. */
 const SELF_LIMITING = [41, 51, 57];
 
 const bytesOf = (parts: Iterable<Uint8Array>): Buffer => Buffer.concat([...parts]);
 const itemsOf = (parts: readonly Uint8Array[]): Buffer => bytesOf(parts.filter((part) => part[0] === ITEMS_PART));
+
+/** A new worker without limits takes jobs. */
+function takeJobs(name: string): Operation[] {
+  const limit = { running: 0, rate: undefined };
+  const keep = { keepDoneMs: 1, keepFailedMs: 1, bytesMax: 0 };
+  const worker = { id: 9, peer: PEER, leaseMs: 1, concurrency: 9, attempts: 1, limit, limitPerKey: limit, ...keep };
+  return [q.enlistWorker(name, worker), q.workInQueue(name, { worker: 9, reports: [], step: "take", slotsMax: 9 })];
+}
 
 /** A state, and a copy that is restored from its snapshot now and then. Both get every command. */
 class Run {
@@ -66,17 +75,13 @@ class Run {
   runAllJobs(): void {
     this.#send([setBound(PEER, undefined)]);
     this.#pass(2 * LIFETIME_MS_MAX);
-    const limit = { running: 0, rate: undefined };
-    const keep = { keepDoneMs: 1, keepFailedMs: 1, bytesMax: 0 };
-    const own = { id: 9, peer: PEER, leaseMs: 1, concurrency: 9, attempts: 1, limit, limitPerKey: limit, ...keep };
     const open = () => queuesOf(this.state).filter((queue) => queue.openCount > 0);
     for (let round = 0; open().length > 0; round++) {
       ok(round < 50, "a job never ends");
       for (const { name, indexes } of open()) {
         // The delay of a job may reach beyond the end of the wall clock.
         for (const { id } of indexes.delayed.capture()) this.#send([q.retryInQueue(name, id)]);
-        const take = q.workInQueue(name, { worker: 9, reports: [], step: "take", slotsMax: 9 });
-        this.#send([q.pauseQueue(name, false), q.enlistWorker(name, own), take]);
+        this.#send([q.pauseQueue(name, false), ...takeJobs(name)]);
       }
       this.#pass(3_600_000);
     }
@@ -166,4 +171,35 @@ function play(seed: number): void {
 
 test("the state of queues stays consistent under random commands", () => {
   for (let seed = 0; seed < 10 * SEEDS.length ** 3; seed++) play(seed);
+});
+
+// Few seeds reach the following cases.
+
+function addJob(id: string, ...after: string[]): Operation {
+  const names = after.map((parent) => ({ queue: "q", id: parent }));
+  const job = { id, value: "v", lane: undefined, priority: 0, dueAtMs: 0, after: names };
+  return q.addToQueue("q", { job, replaces: true }, "", 0);
+}
+
+test("a command cannot use the name of a list that it starts to follow for a queue", () => {
+  equal(new Replicas().write([q.startFollowing("p", "q", 0, 1), addJob("a")]), "refused: kind");
+});
+
+test("a snapshot holds the replacement of a running job", () => {
+  const replicas = new Replicas();
+  replicas.write([addJob("a"), ...takeJobs("q"), addJob("a")]);
+  ok(q.queueIn(replicas.state, "q")?.entries.get("a")?.next);
+  replicas.check();
+});
+
+test("`clear` deletes the jobs that were in a state before it deleted the first one", () => {
+  for (const [state, left] of Object.entries({ waiting: ["b", "c"], blocked: ["a"] })) {
+    const replicas = new Replicas();
+    replicas.write([addJob("a"), addJob("b", "a"), addJob("c", "b")]);
+    deepEqual(replicas.write([q.clearQueue("q", state as q.JobState)]), [3 - left.length, 0]);
+    deepEqual(
+      Array.from(replicas.state.find("q")?.content() ?? [], ({ key }) => key),
+      left,
+    );
+  }
 });
