@@ -73,7 +73,7 @@ export class Producers implements Usage {
       this.#waiting.delete(sent);
       const failure = result.type !== "ok" && MosaikError.is(result.error, "job-failed") ? result.error : undefined;
       sent.outcome = failure === undefined ? result.type : "ok";
-      if (result.type === "ok") ledger.onAnswer(sent, result.value);
+      if (result.type === "ok") ledger.onAnswer(sent, String(result.value));
       else if (failure !== undefined) ledger.onAnswer(sent, failure.details.reason);
     };
     const rethrow = (error: unknown): never => {

@@ -1,5 +1,5 @@
 import { assert } from "../../../src/env/index.ts";
-import { startOf } from "../../../src/groups/entries/history-start.ts";
+import { startOf } from "../../../src/groups/index.ts";
 import { type RunReport, verdictOf } from "../../../src/sim/report.ts";
 import { Simulation } from "../../../src/sim/simulation.ts";
 import { type JobInvariantName, RunViolation } from "../../invariants/index.ts";
