@@ -197,6 +197,9 @@ export class Attempt {
       if (isFinish && job?.state === "done" && MosaikError.is(error, "outcome-unknown", "result-unavailable"))
         return resultOf(job.result);
       if (MosaikError.is(error, "group-full")) this.#noRoom = error;
+      // A member that ends fails its commands before it ends its workers.
+      const failure = access.queues.o.failure();
+      if (failure !== undefined) this.abort(failure, undefined);
       this.verify();
       throw signal.aborted ? signal.reason : error;
     }
