@@ -5,6 +5,7 @@ import {
   checkWait,
   type MosaikError,
   type Options,
+  orAborted,
   type Receipt,
   requireCalls,
   showAs,
@@ -161,8 +162,10 @@ class Handle implements CollectionGroup {
   }
   leave(options?: Wait): Promise<void> {
     // A `join` in the meantime keeps the member open, so this handle has to release its share.
+    const { queues } = this.#member;
+    const leave = (): Promise<void> => this.#group.leave(options);
     return allowUnhandled(
-      this.#group.leave(options).then(() => this.close()),
+      (queues.hasTasks ? orAborted(queues.drain(), options?.signal).then(leave) : leave()).then(() => this.close()),
       options?.signal,
     );
   }

@@ -113,8 +113,8 @@ scenario("6: a job goes back with no attempt spent when the signal of `close` ab
   await soon(nodes, () => summary(chores, "x") === "done 1");
 });
 
-for (const what of ["network", "group"]) {
-  scenario(`7: a handler can add and run jobs while its ${what} closes`, async (nodes) => {
+for (const what of ["its network closes", "its group closes", "its node leaves the group"]) {
+  scenario(`7: a handler can add and run jobs while ${what}`, async (nodes) => {
     const [ada, bob] = [await voter(nodes, "ada"), await observer(nodes, "bob")];
     const [chores, jobs] = [bob.collection(Chores), bob.collection(Jobs)];
     ada.collection(Jobs).work(({ value }) => value.toUpperCase());
@@ -126,7 +126,8 @@ for (const what of ["network", "group"]) {
     await chores.add("first", { id: "first" });
     const waiting = outcomeOf(jobs.run("late", { id: "late", delayMs: 3_600_000 }));
     await soon(nodes, () => chores.counts.running === 1);
-    await nodes.within(2_000, (what === "group" ? bob : nodes.network("bob")).close());
+    const closed = what.includes("network") ? nodes.network("bob") : bob;
+    await nodes.within(2_000, what.includes("leaves") ? bob.leave() : closed.close());
     const seen = ada.collection(Chores);
     deepEqual([summary(seen, "first"), seen.get("next")?.value, seen.workers], ["done 1", "NEXT", []]);
     deepEqual([await worker.closed, await schedule.closed, await waiting], [undefined, undefined, "closed"]);

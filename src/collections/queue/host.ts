@@ -153,7 +153,9 @@ export class QueueHost {
 
   /** Closes all handles. Jobs get five seconds to finish, and may still use the group. */
   drain(): Promise<void> {
-    this.#draining ??= this.#drain();
+    this.#draining ??= this.#drain().finally(() => {
+      this.#draining = undefined;
+    });
     return this.#draining;
   }
 

@@ -99,7 +99,8 @@ export type Synchronous<R> = [R] extends [void] ? void | undefined : R;
  * `signal` aborts when the lease is lost (`lease-lost`), the job is cancelled or times out (`job-failed`), or the worker stops waiting for it (`closed`).
  * The handler's result is then ignored. The job keeps its key and its place in `limit` until the handler returns, but for at most `leaseMs`.
  *
- * `token` increases with each attempt at a job, and with each job of a key, so an external resource can reject lower ones. As an idempotency key, use `id`.
+ * `token` increases with each attempt at a job, and with each job of a key, so an external resource can reject lower ones. Jobs that start together
+ * share a token. As an idempotency key, use `id`.
  */
 export interface Job<V, Result = void, Progress = unknown> extends Pick<Lease, "token" | "signal" | "isHeld"> {
   readonly id: string;
@@ -187,7 +188,7 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
    * Runs jobs on this node. If the handler throws, any worker retries the job. A `Rejection`, or a result that cannot be stored, fails it immediately.
    *
    * `close` stops taking jobs and waits for the running ones. If its signal aborts, it aborts them and hands them back, which uses no attempt.
-   * `network.close()` does the same after five seconds.
+   * Closing or leaving the group, or closing the network, does the same after five seconds.
    *
    * @throws `bad-option`
    */
