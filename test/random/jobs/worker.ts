@@ -108,6 +108,8 @@ export class Workers {
     if (random.chance(1, 8)) await context.waits.watch(home.node, "save", job.save(job.token));
     if (queue !== "ticks" && random.chance(1, 3)) return ledger.offer(start, "returned");
     if (random.chance(1, 16)) this.#cancel(start);
+    // Once `finish` has committed, the schedule's next job may start under the same id, before this node has the answer.
+    if (queue === "ticks") this.#stage.handlers.remove(start);
     const finishing = job.finish((on) => {
       on(home.group.collection(Finishes)).increment(name);
       return ledger.offer(start, "finished");
