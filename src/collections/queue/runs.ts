@@ -94,7 +94,11 @@ export class QueueRuns extends QueueTask {
     super.end(failure);
     const text = "the group was closed on this node while `run` was waiting. The job is not cancelled";
     for (const { reject } of this.#calls.values())
-      reject(failure ?? mosaikError("closed", text, { outcome: "unknown" }));
+      reject(
+        failure === undefined || failure.code === "closed"
+          ? mosaikError("closed", text, { outcome: "unknown" })
+          : failure,
+      );
   }
 
   protected step(): Promise<unknown> | undefined {
