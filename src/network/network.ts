@@ -22,7 +22,7 @@ import {
   warnOfOptions,
 } from "./options.ts";
 
-/** A node: this process as a peer in a network. `close` transfers leadership, notifies the other nodes, and finishes within 10 seconds, after up to 5 for running jobs and calls of services. */
+/** A node: this process as a peer in a network. `close` transfers leadership, notifies the other nodes, and finishes within 10 seconds, after up to 6 for running jobs and calls of services. */
 export interface Network extends Handle {
   /** The id of the network, derived from its name. */
   readonly id: UniqueId;
