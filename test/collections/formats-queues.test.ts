@@ -69,6 +69,7 @@ const COMMANDS: readonly (readonly Operation[])[] = [
       report(1, { type: "failed", failure: FAILURE, delayMs: 0, isFinal: true }),
       report(2, { type: "failed", failure: FAILURE, delayMs: 1_000, isFinal: false }, true),
       report(3, { type: "postponed", delayMs: 30_000 }),
+      report(99, { type: "returned" }),
     ),
   ],
   [q.finishJob("jobs", "finished", TOKEN, VALUE)],

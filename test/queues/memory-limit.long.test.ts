@@ -85,21 +85,24 @@ scenario(
   },
 );
 
-scenario("a job waits, with no attempt spent, while its awaited result or its `finish` does not fit", async (nodes) => {
-  const { group } = await small(nodes);
-  const [jobs, texts] = [group.collection(Jobs), group.collection(Texts)];
-  const result = jobs.run("returns", { id: "returns" });
-  await jobs.add("finishes", { id: "finishes" });
-  await fillCompletely(group);
-  jobs.work((job) => (job.value === "returns" ? VALUE : job.finish((on) => void on(texts).set("out", VALUE))), {
-    attempts: 1,
-  });
-  await nodes.sleep(2_500);
-  deepEqual([summary(jobs, "returns"), summary(jobs, "finishes")], ["delayed 0", "delayed 0"]);
-  await texts.clear();
-  equal(await nodes.within(2_000, result), VALUE);
-  await soon(nodes, () => texts.has("out"));
-});
+scenario(
+  "a job runs again if its awaited result does not fit, and without an attempt if its `finish` does not",
+  async (nodes) => {
+    const { group } = await small(nodes);
+    const [jobs, texts] = [group.collection(Jobs), group.collection(Texts)];
+    const result = jobs.run("returns", { id: "returns" });
+    await jobs.add("finishes", { id: "finishes" });
+    await fillCompletely(group);
+    jobs.work((job) => (job.value === "returns" ? VALUE : job.finish((on) => void on(texts).set("out", VALUE))), {
+      attempts: 2,
+    });
+    await nodes.sleep(400);
+    deepEqual([summary(jobs, "returns"), summary(jobs, "finishes")], ["delayed 1 group-full", "delayed 0"]);
+    await texts.clear();
+    equal(await nodes.within(2_000, result), VALUE);
+    await soon(nodes, () => texts.has("out"));
+  },
+);
 
 scenario("`addMany` waits for room, keeps its order, and can be aborted", async (nodes) => {
   const { group, bytes } = await small(nodes);

@@ -231,3 +231,15 @@ local("closing local collections aborts running jobs, because no time passes in 
   await shop.close();
   deepEqual([await outcome, held.at(0).job.signal.aborted], ["closed", true]);
 });
+
+local("a failure keeps its causes and its frames, whatever its message", async (shop) => {
+  const queue = shop.collection(defineQueue<string>("causes"));
+  const errors = {
+    empty: new AggregateError([new Error("refused on IPv6"), new Error("refused on IPv4")]),
+    long: new Error("x".repeat(9_000), { cause: new Error("outer", { cause: new Error("root cause") }) }),
+  };
+  queue.work(({ id }) => Promise.reject(errors[id as keyof typeof errors]), { attempts: 1 });
+  await Promise.all(Object.keys(errors).map((id) => outcomeOf(queue.run(id, { id }))));
+  equal(queue.get("empty")?.failure?.message, "refused on IPv6; refused on IPv4");
+  match(queue.get("long")?.failure?.stack ?? "", /\n {4}at [\s\S]*Caused by: Error: root cause/);
+});

@@ -91,9 +91,9 @@ local(
     const ticks = shop.collection(Ticks);
     const once = new Date(START_MS + 1_000);
     ticks.schedule("once", (after) => (after < once ? once : null), null);
-    const stuck = ticks.schedule("stuck", () => once, null);
+    const stuck = ticks.schedule("stuck", (after) => (after < once ? once : ("tomorrow" as never)), null);
     await shop.advance(5_000);
-    match((await stuck.closed)?.message ?? "", /`next` must return a time after its argument/);
+    match((await stuck.closed)?.message ?? "", /the result of next` must be a valid Date/);
     equal(ticks.get("once")?.dueAtMs, once.getTime());
   },
 );
@@ -145,4 +145,27 @@ scenario("a follower takes over from one that was killed, and each item becomes 
     Array.from(numbers.jobs("waiting"), ({ value }) => value),
     times(20, (value) => value),
   );
+});
+
+local("a schedule runs its last time, whether `next` then repeats it or throws", async (shop) => {
+  const queue = shop.collection(defineQueue<string>("once"));
+  const seen: string[] = [];
+  const date = new Date(START_MS + HOUR_MS);
+  const throwing = (after: Date): Date => {
+    ok(after < date);
+    return date;
+  };
+  queue.work(({ value }) => void seen.push(value));
+  queue.schedule("repeats", () => date, "repeats");
+  queue.schedule("throws", throwing, "throws");
+  await shop.advance(3 * HOUR_MS);
+  deepEqual(seen.sort(), ["repeats", "throws"]);
+});
+
+local("a schedule continues if `next` returns a past time for an hour, as when clocks go back", async (shop) => {
+  const queue = shop.collection(Ticks);
+  const next = (after: Date): Date => new Date(+after < START_MS + HOUR_MS ? START_MS - 1 : START_MS + 2 * HOUR_MS);
+  queue.schedule("tick", next, null);
+  await shop.advance(2 * HOUR_MS);
+  equal(queue.get("tick")?.dueAtMs, START_MS + 2 * HOUR_MS);
 });

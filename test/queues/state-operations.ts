@@ -111,6 +111,7 @@ export class RandomOperations {
       { type: "done", result: "" },
       { type: "done", result: this.#value() },
       { type: "postponed", delayMs },
+      { type: "returned" },
       { type: "failed", failure: this.#failure(), delayMs, isFinal: false },
       { type: "failed", failure: this.#failure(), delayMs, isFinal: chance.isOneIn(2) },
     ]);

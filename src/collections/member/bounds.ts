@@ -10,6 +10,7 @@ import {
   type Room,
   setBound,
 } from "../state/index.ts";
+import { backlogBytesMax } from "../state/queue/index.ts";
 
 /** A voter may be replaced briefly, as in a deploy, so its limit still applies for this long after it loses its vote. */
 const FORGET_AFTER_MS = 60_000;
@@ -125,7 +126,12 @@ export class Bounds {
   #tellFull(state: CollectionsState): void {
     const { bounds, bytes, bytesMax, hasRefusedCache } = state;
     const { problems, group, describe } = this.#o;
-    const limitBytes = hasRefusedCache ? cacheBytesMax(bytesMax) : bytesMax;
+    const hasQueues = state.queues.size > 0;
+    const limitBytes = hasQueues
+      ? backlogBytesMax(bytesMax) + state.finishedJobBytes
+      : hasRefusedCache
+        ? cacheBytesMax(bytesMax)
+        : bytesMax;
     const isFull = bytes >= limitBytes * (this.#isFull ? NEARLY_FULL.until : NEARLY_FULL.from);
     if (!isFull) state.hasRefusedCache = false;
     if (!isFull && !this.#isFull) return;
@@ -133,7 +139,8 @@ export class Bounds {
     if (!isFull) return problems.end("group-full", "");
     const [peer] = [...bounds].find(([, bound]) => bound === bytesMax) as [PeerId, number];
     const text = `the collections of group \`${group}\` use nearly all of the ${bytesMax} bytes that ${describe(peer)} allows`;
-    const quarter = hasRefusedCache ? ", of which Keyv stores leave a quarter free" : "";
+    const quarter =
+      hasQueues || hasRefusedCache ? `, of which ${hasQueues ? "job queues" : "Keyv stores"} leave a quarter free` : "";
     problems.begin("group-full", "", `${text}${quarter}: delete some data, or raise \`maxBytes\` on that node`);
   }
 

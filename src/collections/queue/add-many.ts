@@ -5,8 +5,8 @@ import type { SendBatch } from "../send-many.ts";
 import {
   type AddJob,
   addManyToQueue,
-  backlogBytesMax,
   backlogRoom,
+  bulkBytesMax,
   type FullBacklog,
   newJobBytes,
   QUEUE_BYTES,
@@ -29,7 +29,7 @@ export function jobBatchSender(access: Access, { name, bytesMax }: QueueParts, {
       () => {
         const state = access.queues.o.state();
         if (state === undefined) return undefined;
-        const groupMax = backlogBytesMax(state.bytesMax);
+        const groupMax = bulkBytesMax(state.bytesMax);
         const limit = Math.min(bytesMax || groupMax, groupMax - QUEUE_BYTES - 2 * name.length);
         if (firstBytes > limit) {
           const data: FullBacklog = { name, bytesMax: limit, of: limit === bytesMax ? "queue" : "group" };

@@ -18,7 +18,6 @@ import {
   type JobName,
   type JobRecord,
   lossOf,
-  NO_ROOM_DELAY_MS,
   queueIn,
   type SlotRecord,
   saveJob,
@@ -41,8 +40,10 @@ export interface AttemptOwner {
   isHeld(): boolean;
   /** The attempt no longer counts, but its handler is still running. @param outcome - undefined if the group knows it */
   onStopped(attempt: Attempt, outcome: AttemptOutcome | undefined): void;
-  /** The job runs again, because its writes did not fit into the group. */
-  onNoRoom(cause: MosaikError): void;
+  /** The job runs again, because its writes did not fit into the group. @returns how long it is to wait */
+  onNoRoom(cause: MosaikError): number;
+  /** Logs at most one warning in a while, and other lines for debugging. */
+  warn(fields: object, message: string): void;
   /** The handler has returned, or has ignored its signal for `leaseMs`. */
   onReleased(attempt: Attempt, outcome: AttemptOutcome | undefined): void;
 }
@@ -241,8 +242,7 @@ export class Attempt {
     try {
       if (isBranded(error, POSTPONED)) return { type: "postponed", delayMs: Reflect.get(error as object, "delayMs") };
       if (this.#noRoom !== undefined && error === this.#noRoom) {
-        this.#owner.onNoRoom(this.#noRoom);
-        return { type: "postponed", delayMs: NO_ROOM_DELAY_MS };
+        return { type: "postponed", delayMs: this.#owner.onNoRoom(this.#noRoom) };
       }
       return this.#failed(error, isRejection(error));
     } catch {
@@ -252,12 +252,11 @@ export class Attempt {
   }
 
   #failed(error: unknown, isFinal: boolean, prefix?: string): AttemptOutcome & { readonly type: "failed" } {
-    const { access, parts, settings } = this.#owner;
+    const { parts, settings } = this.#owner;
     const { id, attempts } = this.record;
     const isLast = isFinal || attempts >= settings.attempts;
     const fields = { queue: parts.name, id, attempt: attempts, cause: error };
-    if (isLast && !isRejection(error)) access.queues.o.logger.warn(fields, "a job has failed");
-    else access.queues.o.logger.debug(fields, "an attempt at a job has failed");
+    this.#owner.warn(fields, isLast ? "a job has failed" : "a job has failed, and will be retried");
     return {
       type: "failed",
       failure: storedFailure(error, prefix),

@@ -25,6 +25,8 @@ export interface FollowSettings {
 
 /** Turns the items of a list into jobs. The command holds only what `where` and `key` said, because every member has the items. */
 export class QueueFollower extends QueueTask {
+  /** Any collection may free the room that it waits for. */
+  readonly interest = "group";
   protected readonly role = "follower";
   readonly #parts: QueueParts;
   readonly #settings: FollowSettings;

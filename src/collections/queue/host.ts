@@ -10,6 +10,7 @@ import {
 import type { Deadline } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { type CollectionsState, type ItemChange, KIND, type Operation, type WriteAnswer } from "../state/index.ts";
+import type { QueueRecord } from "../state/queue/index.ts";
 
 /** How long a close waits for running jobs. */
 const DRAIN_MS = 5_000;
@@ -39,8 +40,10 @@ export interface QueueHostOptions {
 /** A worker, a schedule, a follower, or the waiting calls of `run`. */
 export interface HostedTask {
   readonly queue: string;
-  /** Called at the end of each turn in which something has changed. */
-  run(): void;
+  /** What it needs to know of: the changes of its queue, those of one schedule's mark, or any change of the group. */
+  readonly interest: "queue" | { readonly mark: string } | "group";
+  /** Called at the end of each turn in which it was woken. */
+  run(state: CollectionsState): void;
   onChange(change: ItemChange): void;
   /** The state was replaced, so changes may have been missed. */
   onReplaced(): void;
@@ -56,7 +59,11 @@ export class QueueHost {
   readonly o: QueueHostOptions;
   /** How this node's attempts have ended, by queue. Queues beyond the limit share the empty name. */
   readonly attempts = new Map<string, { done: number; failed: number }>();
-  readonly #tasks = new Map<string, Set<HostedTask>>();
+  readonly #tasks = new Set<HostedTask>();
+  /** By `topicOf`, so that a change costs nothing for the tasks that it does not concern. */
+  readonly #listeners = new Map<string, Set<HostedTask>>();
+  readonly #woken = new Set<HostedTask>();
+  #wasServing = false;
   #idPrefix: string | undefined;
   #ids = 0;
   #owner: number | undefined;
@@ -74,12 +81,15 @@ export class QueueHost {
   }
 
   /** The state, while tasks may act on it. */
-  get serving(): CollectionsState | undefined {
+  get #serving(): CollectionsState | undefined {
     if (!this.o.isCurrent()) return undefined;
     if (this.o.version() >= 2) return this.o.state();
     if (!this.#hasLoggedVersion && (this.o.state()?.position ?? 0) > 0) {
       this.#hasLoggedVersion = true;
-      this.o.logger.warn({ queues: [...this.#tasks.keys()] }, `job queues are waiting: ${NEEDS_VERSION_2}`);
+      this.o.logger.warn(
+        { queues: [...new Set(this.#all().map(({ queue }) => queue))] },
+        `job queues are waiting: ${NEEDS_VERSION_2}`,
+      );
     }
     return undefined;
   }
@@ -112,42 +122,59 @@ export class QueueHost {
   add(task: HostedTask, isHandle: boolean): void {
     if (this.#isClosed || (isHandle && this.#draining !== undefined))
       throw mosaikError("closed", "the group is closed");
-    this.#tasks.set(task.queue, (this.#tasks.get(task.queue) ?? new Set()).add(task));
+    const topic = topicOf(task.queue, task.interest);
+    this.#tasks.add(task);
+    this.#listeners.set(topic, (this.#listeners.get(topic) ?? new Set()).add(task));
     this.o.onWatch();
-    this.look();
+    this.wake(task);
   }
 
   remove(task: HostedTask): void {
-    const tasks = this.#tasks.get(task.queue);
-    if (tasks?.delete(task) === true && tasks.size === 0) this.#tasks.delete(task.queue);
+    const topic = topicOf(task.queue, task.interest);
+    const listeners = this.#listeners.get(topic);
+    this.#tasks.delete(task);
+    this.#woken.delete(task);
+    if (listeners?.delete(task) === true && listeners.size === 0) this.#listeners.delete(topic);
   }
 
+  /** The tasks that listen to all changes of a queue. */
   tasksOf(queue: string): Iterable<HostedTask> {
-    return this.#tasks.get(queue) ?? [];
+    return this.#listeners.get(queue) ?? [];
   }
 
-  /** Runs all tasks at the end of this turn, so that each sends one command for all that has happened. */
+  /** Runs a task at the end of this turn, so that it sends one command for all that has happened. */
+  wake(task: HostedTask): void {
+    if (this.#tasks.has(task)) this.#woken.add(task);
+    this.#plan();
+  }
+
+  /** Called after each change of the member or its state. */
   look(): void {
-    if (this.#isPlanned || this.#tasks.size === 0) return;
-    this.#isPlanned = true;
-    atEndOfTurn(() => {
-      this.#isPlanned = false;
-      for (const task of this.#all()) task.run();
-    });
+    if (this.#tasks.size === 0) return;
+    for (const task of this.#listeners.get(ANY_CHANGE) ?? []) this.#woken.add(task);
+    this.#plan();
   }
 
   tell(changes: readonly ItemChange[]): void {
     if (this.#tasks.size === 0) return;
     for (const change of changes) {
-      if (change.kind === KIND.queue) for (const task of this.tasksOf(change.collection)) task.onChange(change);
+      if (change.kind !== KIND.queue) continue;
+      const record = (change.after ?? change.before) as QueueRecord | undefined;
+      const topic = record?.type === "mark" ? topicOf(change.collection, { mark: record.name }) : change.collection;
+      for (const task of this.#listeners.get(topic) ?? []) {
+        task.onChange(change);
+        if (record === undefined || record.type === "mark") this.wake(task);
+      }
     }
   }
 
   onReplaced(): void {
+    this.#wasServing = false;
     for (const task of this.#all()) task.onReplaced();
   }
 
   onHistoryEnded(): void {
+    this.#wasServing = false;
     for (const task of this.#all()) task.onHistoryEnded();
   }
 
@@ -172,8 +199,32 @@ export class QueueHost {
   }
 
   #all(): readonly HostedTask[] {
-    return [...this.#tasks.values()].flatMap((tasks) => [...tasks]);
+    return [...this.#tasks];
   }
+
+  #plan(): void {
+    if (this.#isPlanned) return;
+    this.#isPlanned = true;
+    atEndOfTurn(() => {
+      this.#isPlanned = false;
+      const isServing = this.#serving !== undefined;
+      const due = isServing ? [...(this.#wasServing ? this.#woken : this.#tasks)] : [];
+      this.#wasServing = isServing;
+      this.#woken.clear();
+      for (const task of due) {
+        // A handler of an earlier task may have closed the group.
+        const state = this.#serving;
+        if (state !== undefined) task.run(state);
+      }
+    });
+  }
+}
+
+/** No collection has this name. */
+const ANY_CHANGE = "";
+
+function topicOf(queue: string, interest: HostedTask["interest"]): string {
+  return interest === "group" ? ANY_CHANGE : interest === "queue" ? queue : `${queue}\0${interest.mark}`;
 }
 
 export const NEEDS_VERSION_2 =

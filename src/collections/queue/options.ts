@@ -32,6 +32,7 @@ export const JOB_FIELDS = ["id", "replace", "key", "priority", "delayMs", "at", 
 
 /** Where the options of BullMQ, and of the other calls, are here. */
 export const ELSEWHERE = {
+  name: "jobs have no name, so put it into the value",
   jobId: "use `id`",
   delay: "use `delayMs`",
   attempts: "pass it to `work`",
@@ -152,7 +153,10 @@ export function textOf(option: string, text: unknown): string {
 
 export function stateOf(state: unknown): JobState {
   if ((JOB_STATES as readonly unknown[]).includes(state)) return state as JobState;
-  throw badOption("state", `must be one of ${JOB_STATES.join(", ")}, got ${kindOf(state)}`);
+  throw badOption(
+    "state",
+    `must be one of ${JOB_STATES.join(", ")}, got ${typeof state === "string" ? JSON.stringify(state.slice(0, 40)) : kindOf(state)}`,
+  );
 }
 
 /** `Infinity` becomes centuries. */

@@ -13,9 +13,12 @@ export const TIMED_OUT: StoredFailure = { reason: "timeout", detail: "" };
 /** The most that each part of a failure takes, in bytes. The stack gets what is left of `LIMITS.jobFailureBytesMax`. */
 const PART_BYTES = { reason: 256, message: 1_024, data: 2_048, fields: 64 } as const;
 
+const CAUSES_MAX = 4;
+
 const MESSAGES = new Map([
   ["cancelled", "the job was cancelled or deleted"],
   ["timeout", "the attempt took longer than `attemptTimeoutMs`"],
+  ["group-full", "the job's result was awaited, but did not fit into the group: delete some data, or raise `maxBytes`"],
   ["worker-lost", "the worker stopped renewing its lease: its process died, froze or was disconnected"],
 ]);
 
@@ -79,15 +82,35 @@ function describe(thrown: unknown): JobFailure {
       const message = typeof thrown === "string" ? thrown : inspect(thrown, { depth: 2, maxStringLength: 200 });
       return { reason: "error", data: undefined, message, stack: undefined };
     }
-    const { message, stack, cause } = thrown;
-    const causes = isError(cause) ? `\nCaused by: ${cause.stack ?? cause.message}` : "";
-    const trace = typeof stack === "string" ? stack + causes : undefined;
+    const causes = causesOf(thrown);
+    // A refused connection is an `AggregateError` without a message.
+    const message = thrown.message || causes.map((cause) => cause.message).join("; ");
+    const trace =
+      typeof thrown.stack === "string" ? [thrown, ...causes].map(briefStack).join("\nCaused by: ") : undefined;
     if (!isRejection(thrown)) return { reason: "error", data: undefined, message: String(message), stack: trace };
     const reason = String(thrown.reason);
     return { reason, data: thrown.data, message: `the handler rejected the job: ${reason}`, stack: trace };
   } catch {
     return { reason: "error", data: undefined, message: "the thrown value cannot be read", stack: undefined };
   }
+}
+
+function causesOf(error: Error): readonly Error[] {
+  const found = [error];
+  for (const one of found) {
+    const { cause, errors } = one as Partial<AggregateError>;
+    for (const inner of [cause, ...(Array.isArray(errors) ? errors.slice(0, CAUSES_MAX) : [])])
+      if (isError(inner) && found.length <= CAUSES_MAX && !found.includes(inner)) found.push(inner);
+  }
+  return found.slice(1);
+}
+
+/** A long message would leave no room for the frames, and the frames of one cause none for the next. */
+function briefStack({ stack, message }: Error, index: number): string {
+  const text = String(stack ?? message);
+  const at = text.indexOf("\n    at ");
+  const frames = at < 0 ? [] : text.slice(at + 1).split("\n", index === 0 ? 10 : 2);
+  return [cut(at < 0 ? text : text.slice(0, at), PART_BYTES.reason), ...frames].join("\n");
 }
 
 function encodedBytes(data: unknown): number {

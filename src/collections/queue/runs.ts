@@ -7,9 +7,6 @@ import type { QueueHost } from "./host.ts";
 import { jobFailed, resultOf } from "./outcomes.ts";
 import { QueueTask } from "./task.ts";
 
-/** Calls that have ended are confirmed once this many are together, or after a short wait. */
-const ENDS_AT_ONCE = LIMITS.jobsPerCommandMax / 4;
-
 interface WaitingCall {
   readonly id: string;
   readonly caller: string;
@@ -21,6 +18,7 @@ interface WaitingCall {
 
 /** This process's calls of `run` on one queue. The group keeps the outcome of each until this confirms it. */
 export class QueueRuns extends QueueTask {
+  readonly interest = "queue";
   protected readonly role = "caller";
   readonly #calls = new Map<string, WaitingCall>();
   readonly #ends: EndWait[] = [];
@@ -69,7 +67,7 @@ export class QueueRuns extends QueueTask {
       // The group drops an unconfirmed outcome by itself, so the list may stay short while it is unreachable.
       if (adding !== undefined && this.#ends.length < LIMITS.heldWritesMax)
         this.#ends.push(endWait(this.queue, id, caller));
-      this.host.look();
+      this.host.wake(this);
     }
   }
 
@@ -91,7 +89,15 @@ export class QueueRuns extends QueueTask {
   override async drain(): Promise<void> {}
 
   override end(failure?: MosaikError): void {
+    if (this.isEnded) return;
     super.end(failure);
+    // Otherwise the outcomes would take memory for ten minutes.
+    const ends = [
+      ...this.#ends,
+      ...Array.from(this.#calls.values(), ({ id, caller }) => endWait(this.queue, id, caller)),
+    ];
+    if (failure === undefined && this.host.o.version() >= 2)
+      for (const piece of piecesOf(ends)) this.send(piece).catch(() => {});
     const text = "the group was closed on this node while `run` was waiting. The job is not cancelled";
     for (const { reject } of this.#calls.values())
       reject(
@@ -103,7 +109,6 @@ export class QueueRuns extends QueueTask {
 
   protected step(): Promise<unknown> | undefined {
     if (this.#ends.length === 0) return this.#calls.size === 0 ? void this.end() : undefined;
-    if (this.#ends.length < ENDS_AT_ONCE && !this.hasWaitedFor(this.#ends[0])) return undefined;
     const piece = piecesOf(this.#ends).next().value ?? [];
     return this.send(piece).then(() => this.#ends.splice(0, piece.length));
   }

@@ -8,6 +8,8 @@ import { QueueTask } from "./task.ts";
 /** The first time after the given one. Infinity if there is none. */
 type NextTime = (afterMs: number) => number;
 
+/** In the hour that repeats in autumn, some cron libraries return a time in the past. They are asked again for later times. */
+const PROBE_MS = { step: 300_000, max: 7_200_000 } as const;
 /** A mark this far in the future was set by a node with a wrong clock. */
 const AHEAD_MS = 60_000;
 
@@ -25,16 +27,26 @@ export function nextTimeOf(next: unknown): NextTime {
     throw badOption("next", `must be a number of milliseconds or a function, got ${kindOf(next)}${fix}`);
   }
   return (afterMs) => {
-    const date: unknown = next(new Date(afterMs));
-    if (date === null || date === undefined) return Number.POSITIVE_INFINITY;
-    const timeMs = timeOf("the result of next", date);
-    if (timeMs > afterMs) return timeMs;
-    throw badOption("next", `must return a time after its argument, got ${timeMs} for ${afterMs}`);
+    for (let probeMs = afterMs; probeMs <= afterMs + PROBE_MS.max; probeMs += PROBE_MS.step) {
+      const date: unknown = next(new Date(probeMs));
+      if (date === null || date === undefined) break;
+      const timeMs = timeOf("the result of next", date);
+      if (timeMs > afterMs) return timeMs;
+    }
+    return Number.POSITIVE_INFINITY;
   };
 }
 
 /** The last time up to `nowMs`, given one that has passed. It bisects, because an outage may have missed millions. */
-export function latestTime(next: NextTime, passedMs: number, nowMs: number): number {
+export function latestTime(given: NextTime, passedMs: number, nowMs: number): number {
+  const next: NextTime = (afterMs) => {
+    try {
+      return given(afterMs);
+    } catch {
+      // Some libraries throw after their last time. That must not cost the run that is due.
+      return Number.POSITIVE_INFINITY;
+    }
+  };
   let [latestMs, belowMs] = [passedMs, nowMs];
   for (let followingMs = next(latestMs); followingMs <= nowMs; followingMs = next(latestMs)) {
     const middleMs = Math.floor((followingMs + Math.max(followingMs, belowMs)) / 2);
@@ -47,6 +59,7 @@ export function latestTime(next: NextTime, passedMs: number, nowMs: number): num
 
 /** Adds a job at each time of a schedule. Every node may run one, because the group takes each time once. */
 export class QueueSchedule extends QueueTask {
+  readonly interest: { readonly mark: string };
   protected readonly role = "schedule";
   readonly #job: JobSpec;
   readonly #next: NextTime;
@@ -57,6 +70,7 @@ export class QueueSchedule extends QueueTask {
   /** @throws what `next` throws */
   constructor(host: QueueHost, queue: string, job: JobSpec, next: NextTime) {
     super(host, queue);
+    this.interest = { mark: job.id };
     this.#job = job;
     this.#next = next;
     this.#openedMs = this.#wallMs;

@@ -28,6 +28,7 @@ const WAIT_MS_MAX = 60_000;
 /** A loop that reads the state, and sends one command at a time. Its commands are safe to repeat, so it retries after any temporary error. */
 export abstract class QueueTask implements HostedTask {
   readonly queue: string;
+  abstract readonly interest: HostedTask["interest"];
   readonly closed: Promise<MosaikError | undefined>;
   protected readonly host: QueueHost;
   /** Its name in logs. */
@@ -67,10 +68,8 @@ export abstract class QueueTask implements HostedTask {
     return handle;
   }
 
-  run(): void {
+  run(state: CollectionsState): void {
     if (this.#isBusy || this.#isEnded) return;
-    const state = this.host.serving;
-    if (state === undefined) return;
     if (this.#nowMs < this.#retryAtMs) return this.wakeIn(this.#retryAtMs - this.#nowMs);
     try {
       assertKind(state.find(this.queue), KIND.queue);
@@ -114,7 +113,7 @@ export abstract class QueueTask implements HostedTask {
     this.#timer?.timer.cancel();
     const timer = this.host.o.env.after(waitMs, () => {
       this.#timer = undefined;
-      this.host.look();
+      this.host.wake(this);
     });
     this.#timer = { timer, atMs };
   }
@@ -144,7 +143,7 @@ export abstract class QueueTask implements HostedTask {
       }
     } finally {
       this.#isBusy = false;
-      this.host.look();
+      this.host.wake(this);
     }
   }
 

@@ -10,17 +10,17 @@ import type { On } from "../transaction.ts";
 /** `running` is how many jobs may run at once. `rate` allows at most `count` starts in any span of `perMs`, in group time. */
 export type Limit = Options<{ running: number; rate: Readonly<{ count: number; perMs: number }> }>;
 
-/** Each process sends these settings with its commands, so a deploy changes them. */
+/** Each process sends these settings with its commands, so a deploy changes them. A job that has already ended keeps its retention. */
 export type QueueOptions = Options<{
   /** Applies to all workers together. Default: none. */
   limit: Limit;
   /** Applies to the jobs of each `key`. `running` defaults to 1. */
   limitPerKey: Limit;
-  /** The memory that this queue may use, plus a sixteenth for done and cancelled jobs. In any case, `add` leaves a quarter of the group's `maxBytes` free. */
+  /** The memory beyond which the queue takes no new jobs. Done and cancelled ones get a sixteenth on top. In any case, `add` leaves a quarter of the group's `maxBytes` free. */
   maxBytes: number;
   /** How long a done or cancelled job is kept. Default: an hour. The oldest are dropped early if such jobs use 1/16 of the memory limit. */
   keepDoneMs: number;
-  /** How long a failed job is kept. It is never dropped early. Default: 14 days. */
+  /** How long a failed job is kept. It is never dropped for room, but a new job with its id replaces it. Default: 14 days. */
   keepFailedMs: number;
 }>;
 
@@ -41,13 +41,13 @@ export type JobOptions = Options<{
   /** The job starts no earlier than this time. Cannot be combined with `delayMs`. */
   at: Date;
   /**
-   * The job waits until these jobs of the same group have ended, whether or not they succeeded. They are kept until this one has ended, so its
-   * handler can `get` their results. A job that does not exist counts as ended. Cannot be combined with `replace`.
+   * The job waits until these jobs of the same group have ended, whether or not they succeeded. Unless they are deleted or their ids reused, they
+   * are kept until this one has ended, so its handler can `get` their results. A job that does not exist counts as ended. Cannot be combined with `replace`.
    */
   after: readonly JobName[];
 }>;
 
-/** `reason` and `data` come from a `Rejection`. Otherwise `reason` is `error`, `timeout`, `worker-lost` or `cancelled`. */
+/** `reason` and `data` come from a `Rejection`. Otherwise `reason` is `error`, `timeout`, `worker-lost`, `group-full` or `cancelled`. */
 export type JobFailure = Readonly<{ reason: string; data: unknown; message: string; stack: string | undefined }>;
 
 /** A copy of a job, as this member knows it. Times are in milliseconds since 1970. */
@@ -100,7 +100,7 @@ export type Synchronous<R> = [R] extends [void] ? void | undefined : R;
  * The handler's result is then ignored. The job keeps its key and its place in `limit` until the handler returns, but for at most `leaseMs`.
  *
  * `token` increases with each attempt at a job, and with each job of a key, so an external resource can reject lower ones. Jobs that start together
- * share a token. As an idempotency key, use `id`.
+ * share a token. As an idempotency key, use `id`, with `dueAtMs` if ids are reused, as in a schedule.
  */
 export interface Job<V, Result = void, Progress = unknown> extends Pick<Lease, "token" | "signal" | "isHeld"> {
   readonly id: string;
@@ -198,7 +198,8 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
    * Adds a job at each time that `next` gives, while such a handle is open on any node. The group takes each time once. A number means its multiples
    * since 1970. A function is for a cron library: `(after) => cron.nextRun(after)`.
    *
-   * The job is added with this `id` and `replace`, so runs never overlap or pile up, and all missed times result in one job, for the latest.
+   * The job is added with this `id` and `replace`, so attempts never overlap or pile up, and all missed times result in one job, for the latest.
+   * The schedule ends when `next` gives no later time.
    *
    * @throws `bad-option`, `schema-rejected`, `not-encodable`
    */

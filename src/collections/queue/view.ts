@@ -9,6 +9,7 @@ import {
   type Subscription,
   showAs,
   type Wait,
+  wrongCall,
 } from "../../env/index.ts";
 import type { Deadline } from "../../groups/index.ts";
 import { type CollectionDefinition, defineCollection, followedListOf } from "../definition.ts";
@@ -169,8 +170,13 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     return this.#access.watch(this.name, changes, { signal });
   }
 
-  add(value: In, options: Deadline & JobOptions = NO_OPTIONS): Written<JobName & { readonly isNew: boolean }> {
+  add(
+    value: In,
+    options: Deadline & JobOptions = NO_OPTIONS,
+    ...more: unknown[]
+  ): Written<JobName & { readonly isNew: boolean }> {
     const request = (): Request<JobName & { readonly isNew: boolean }> => {
+      if (more.length > 0) throw wrongCall("add", "jobs have no name: write `add(value, options)`");
       checkOptions(options, FIELDS.add);
       const operation = this.#addition(this.#newJob(value, options), "");
       const { collection: queue, job } = operation;

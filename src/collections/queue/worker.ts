@@ -26,7 +26,8 @@ import { QueueTask } from "./task.ts";
 
 /** How long a close that has run out of time still waits for the group, which may have lost its quorum. */
 const HAND_BACK_MS = 1_000;
-const WARN_EVERY_MS = 60_000;
+const WARN_EVERY_MS = 10_000;
+const NO_ROOM_MS = { min: 1_000, max: 60_000 } as const;
 
 /**
  * Runs a queue's jobs on this node. One command reports the attempts that have ended, and takes jobs for the free slots. The worker learns which
@@ -37,6 +38,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   readonly parts: QueueParts;
   readonly settings: WorkSettings;
   readonly handler: AttemptOwner["handler"];
+  readonly interest = "queue";
   protected readonly role = "worker";
   readonly #heartbeat: Heartbeat;
   #enlistment: Enlistment;
@@ -51,6 +53,9 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   #seenToken = 0;
   #slotsMax: number;
   #isClosing = false;
+  /** When a job first had no room, since the last one that finished. */
+  #fullSinceMs: number | undefined;
+  #unlogged = 0;
   #quietUntilUs = Number.NEGATIVE_INFINITY;
   #closeTimer: { readonly timer: Timer; readonly ms: number } | undefined;
   readonly #drained: Promise<void>;
@@ -82,19 +87,33 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
 
   onStopped(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
     this.#stopCounting(attempt);
+    if (!attempt.isAborted) this.#fullSinceMs = undefined;
     if (outcome !== undefined) this.#report(attempt.slot, outcome, true);
   }
 
-  onNoRoom(cause: MosaikError): void {
+  /** Waits half as long as the group has been full, because each try repeats the handler's side effects. */
+  onNoRoom(cause: MosaikError): number {
+    const nowMs = this.access.env.clock.monotonicUs() / 1_000;
+    this.#fullSinceMs ??= nowMs;
+    this.warn({ queue: this.queue, cause }, "a job was postponed, because its writes do not fit");
+    return Math.ceil(Math.min(Math.max(NO_ROOM_MS.min, (nowMs - this.#fullSinceMs) / 2), NO_ROOM_MS.max));
+  }
+
+  warn(fields: object, message: string): void {
     const nowUs = this.access.env.clock.monotonicUs();
-    if (nowUs < this.#quietUntilUs) return;
+    if (nowUs < this.#quietUntilUs) {
+      this.#unlogged++;
+      return this.host.o.logger.debug(fields, message);
+    }
+    this.host.o.logger.warn(this.#unlogged === 0 ? fields : { ...fields, notLogged: this.#unlogged }, message);
     this.#quietUntilUs = nowUs + WARN_EVERY_MS * 1_000;
-    this.host.o.logger.warn({ queue: this.queue, cause }, "jobs are postponed, because their writes do not fit");
+    this.#unlogged = 0;
   }
 
   onReleased(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
     if (attempt.isOpen) this.#stopCounting(attempt);
     this.#attempts.delete(attempt);
+    if (outcome?.type === "done") this.#fullSinceMs = undefined;
     this.#report(attempt.slot, outcome, false);
     if (this.#isClosing && this.#attempts.size === 0) this.#giveUpIn(this.settings.leaseMs);
   }
@@ -124,7 +143,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     this.#isClosing = true;
     if (!this.#hasEnlisted && this.#attempts.size === 0) return this.end();
     if (this.#attempts.size === 0) this.#giveUpIn(this.settings.leaseMs);
-    this.host.look();
+    this.host.wake(this);
     const handBack = (): void => {
       this.#abortAll(mosaikError("closed", "the worker was closed, and has handed the job back"), HANDED_BACK);
       this.#giveUpIn(HAND_BACK_MS);
@@ -154,7 +173,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
       if (!this.isHeld()) return this.#work(record, "renew");
       for (const slot of taken) this.#start(queue, slot);
       // Handlers that end in this turn get into the next command.
-      return void this.host.look();
+      return void this.host.wake(this);
     }
     if (this.#isClosing) return this.#stepToClose(record);
     if (this.#reports.length > 0 || this.#shouldTake(queue)) return this.#work(record, "take");
@@ -242,9 +261,9 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   }
 
   #report({ worker, token, index }: SlotRecord, outcome: AttemptOutcome | undefined, keepsSlot: boolean): void {
-    if (outcome !== undefined && outcome.type !== "postponed") this.host.countAttempt(this.queue, outcome.type);
+    if (outcome?.type === "done" || outcome?.type === "failed") this.host.countAttempt(this.queue, outcome.type);
     if (worker === this.#enlistment.id) this.#reports.push({ token, index, outcome, keepsSlot });
-    this.host.look();
+    this.host.wake(this);
   }
 
   #loseAll(): void {
@@ -265,7 +284,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
       else this.#onDrained();
     };
     this.#closeTimer = { timer: this.access.env.after(ms, giveUp), ms };
-    this.host.look();
+    this.host.wake(this);
   }
 
   #newEnlistment(): Enlistment {

@@ -235,7 +235,7 @@ class Run {
     worker.isClosing = true;
     void worker.handle.close(handsBack ? { signal: AbortSignal.abort() } : {}).catch(() => {});
     for (const { slot } of handsBack ? this.#handlersOf(worker) : []) {
-      model.postpone(slot, 0);
+      model.postpone(slot, undefined);
       model.abort(slot, "closed");
     }
   }

@@ -49,7 +49,7 @@ export type Outcome = { readonly result: number | undefined } | { readonly reaso
 
 const hasEnded = (job: ModelJob): boolean => job.endedAtMs !== undefined;
 const holdsPlace = (job: ModelJob): boolean =>
-  job.state === "waiting" || (job.state === "delayed" && job.startedAtMs !== undefined);
+  job.state === "waiting" || (job.state === "delayed" && job.startedAtMs !== undefined && job.key !== undefined);
 
 export class QueueModel {
   jobs: ModelJob[] = [];
@@ -97,8 +97,10 @@ export class QueueModel {
     const job = this.get(id);
     if (job === undefined || hasEnded(job)) return false;
     for (const slot of this.slots) if (slot.job === job && slot.counts) this.abort(slot, "job-failed");
+    const [value, options] = job.replacement ?? [];
     job.replacement = undefined;
     this.#end(job, "cancelled", { reason: "cancelled" });
+    if (options !== undefined) Object.assign(job, { value, key: options.key, priority: options.priority ?? 0 });
     return true;
   }
 
@@ -193,7 +195,8 @@ export class QueueModel {
     else this.#putBack(job, this.settings.backoffMs);
   }
 
-  postpone(slot: Slot, delayMs: number): void {
+  /** @param delayMs - undefined if the job is handed back */
+  postpone(slot: Slot, delayMs: number | undefined): void {
     if (!this.#decides(slot)) return;
     slot.job.attempts--;
     this.#putBack(slot.job, delayMs);
@@ -262,9 +265,10 @@ export class QueueModel {
     job.state = "waiting";
   }
 
-  #putBack(job: ModelJob, delayMs: number): void {
-    if (job.replacement !== undefined) this.#replace(job, ...job.replacement);
-    else Object.assign(job, { state: delayMs > 0 ? "delayed" : "waiting", wakeAtMs: this.nowMs + delayMs });
+  #putBack(job: ModelJob, delayMs: number | undefined): void {
+    if (job.replacement !== undefined) return this.#replace(job, ...job.replacement);
+    Object.assign(job, { state: delayMs ? "delayed" : "waiting", wakeAtMs: this.nowMs + (delayMs ?? 0) });
+    if (delayMs === 0 && job.key === undefined) job.tick = ++this.#tick;
   }
 
   #end(job: ModelJob, state: JobState, outcome: Outcome): void {

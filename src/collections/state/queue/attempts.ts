@@ -19,8 +19,8 @@ import {
 
 /** The wait before the next attempt, unless the worker has its own. Members must agree on it, so it changes only with the state machine's version. */
 export const JOB_BACKOFF = { firstMs: 1_000, maxMs: 3_600_000 } as const;
-/** A job whose result is awaited, but does not fit into the group, runs again after this time. */
-export const NO_ROOM_DELAY_MS = 1_000;
+/** The result was awaited, but did not fit into the group. */
+const NO_ROOM: StoredFailure = { reason: "group-full", detail: "" };
 export const WORKER_LOST: StoredFailure = { reason: "worker-lost", detail: "" };
 
 export type AttemptOutcome =
@@ -28,7 +28,9 @@ export type AttemptOutcome =
   /** It is tried again after `delayMs` if it has attempts left, unless it `isFinal`. */
   | { readonly type: "failed"; readonly failure: StoredFailure; readonly delayMs: number; readonly isFinal: boolean }
   /** The attempt does not count. */
-  | { readonly type: "postponed"; readonly delayMs: number };
+  | { readonly type: "postponed"; readonly delayMs: number }
+  /** It does not count either, and the job keeps its place. */
+  | { readonly type: "returned" };
 
 /** How many jobs the queue's own limits let a worker start now. */
 export function startsAllowed(queue: QueueCollection, { limit }: Enlistment, timeMs: number): number {
@@ -97,12 +99,13 @@ export function releaseSlot(edit: QueueEdit, slot: SlotRecord): void {
 export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutcome, enlistment: Enlistment): void {
   const { store, queue } = edit;
   const copies = 1 + queue.waitersOf(job.id).length;
+  if (outcome.type === "returned") return putBack(edit, job, undefined, undefined);
   if (outcome.type === "postponed") return putBack(edit, job, outcome.delayMs, undefined);
   if (outcome.type === "done") {
     const { result } = outcome;
     const fits = result === "" || store.bytes + copies * result.length <= store.bytesMax;
     const isAwaited = copies > 1 || queue.edgesOf(job.id, 1).length > 0;
-    if (!fits && isAwaited) return putBack(edit, job, NO_ROOM_DELAY_MS, undefined);
+    if (!fits && isAwaited) return endAttempt(edit, job, lossOf(job, NO_ROOM), enlistment);
     const ended = endJob(edit, job, { state: "done", result }, enlistment);
     if (!fits && ended !== undefined) deleteJob(edit, ended);
     return;
@@ -115,12 +118,21 @@ export function endAttempt(edit: QueueEdit, job: JobRecord, outcome: AttemptOutc
   else putBack(edit, job, outcome.delayMs, failure);
 }
 
-/** @param failure - undefined if the attempt does not count */
-function putBack(edit: QueueEdit, known: JobRecord, delayMs: number, failure: StoredFailure | undefined): void {
+/**
+ * @param delayMs - undefined if the job was handed back. Otherwise a job without a key goes behind the others, or a few could starve the rest
+ * @param failure - undefined if the attempt does not count
+ */
+function putBack(
+  edit: QueueEdit,
+  known: JobRecord,
+  delayMs: number | undefined,
+  failure: StoredFailure | undefined,
+): void {
   if (known.next !== undefined) return replaceJob(edit, known, known.next);
   const job = new JobDraft(known);
-  job.state = delayMs > 0 ? "delayed" : "waiting";
-  job.wakeAtMs = delayMs > 0 ? edit.store.nowMs + delayMs : 0;
+  job.state = delayMs ? "delayed" : "waiting";
+  job.wakeAtMs = delayMs ? edit.store.nowMs + delayMs : 0;
+  if (delayMs === 0 && job.lane === undefined) job.order = edit.nextOrder();
   if (failure === undefined) job.attempts--;
   else job.failure = failure;
   edit.putJob(known, job);
@@ -138,10 +150,13 @@ export function removeWorker(edit: QueueEdit, worker: WorkerRecord, isLost: bool
   edit.store.onUntimed(edit.queue.name, enlistment);
 }
 
-export const HANDED_BACK: AttemptOutcome = { type: "postponed", delayMs: 0 };
+export const HANDED_BACK: AttemptOutcome = { type: "returned" };
 
 /** The jitter must be the same on all members, so it comes from the job's order. */
-export function lossOf({ attempts, order }: Pick<JobRecord, "attempts" | "order">): AttemptOutcome {
+export function lossOf(
+  { attempts, order }: Pick<JobRecord, "attempts" | "order">,
+  failure = WORKER_LOST,
+): AttemptOutcome {
   const below = (bound: number): number => (Math.imul(order, 0x9e3779b1) >>> 0) % bound;
-  return { type: "failed", failure: WORKER_LOST, delayMs: backoffMs(attempts, JOB_BACKOFF, { below }), isFinal: false };
+  return { type: "failed", failure, delayMs: backoffMs(attempts, JOB_BACKOFF, { below }), isFinal: false };
 }

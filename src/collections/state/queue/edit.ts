@@ -59,7 +59,7 @@ export class QueueEdit {
     store.bytes += queue.bytes - bytes;
     store.finishedJobBytes += queue.finishedBytes - finishedBytes;
     const { type } = (after ?? before) as R;
-    if (type === "job" || type === "waiter") store.onChange(queue, { before, after });
+    if (type === "job" || type === "waiter" || type === "mark") store.onChange(queue, { before, after });
   }
 
   putJob(before: JobRecord | undefined, after: JobDraft | undefined): void {
@@ -88,6 +88,8 @@ export class QueueEdit {
   #close(): void {
     const { store, queue } = this;
     queue.setAlarms(store);
+    // Workers also need to know of changes to lanes, slots and other workers.
+    if (queue.changedAt === store.position) store.onChange(queue, {});
     if (queue.isEmpty) store.drop(queue.name);
   }
 }

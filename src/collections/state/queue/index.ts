@@ -4,7 +4,6 @@ export {
   HANDED_BACK,
   JOB_BACKOFF,
   lossOf,
-  NO_ROOM_DELAY_MS,
   startsAllowed,
   WORKER_LOST,
 } from "./attempts.ts";
@@ -12,7 +11,7 @@ export { QueueCollection, queueIn } from "./collection.ts";
 export { encodedSpecBytesMax } from "./encoding.ts";
 export * from "./job-operations.ts";
 export { CANCELLED } from "./lifecycle.ts";
-export { backlogBytesMax, type FullBacklog, newJobBytes, QUEUE_BYTES, recordBytes } from "./memory.ts";
+export { backlogBytesMax, bulkBytesMax, type FullBacklog, newJobBytes, QUEUE_BYTES, recordBytes } from "./memory.ts";
 export { nextStartMs } from "./rate.ts";
 export * from "./records.ts";
 export * from "./source-operations.ts";

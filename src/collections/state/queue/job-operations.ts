@@ -8,7 +8,7 @@ import { queueIn } from "./collection.ts";
 import { QueueEdit } from "./edit.ts";
 import { readId, readMany, readRetention, readSpec, writeRetention, writeSpec } from "./encoding.ts";
 import { addJob, CANCELLED, deleteJob, endJob, makeDue, restartJob } from "./lifecycle.ts";
-import { backlogBytesLeft, laneBytes, newJobBytes, QUEUE_BYTES, waiterBytes } from "./memory.ts";
+import { backlogBytesLeft, bulkBytesMax, laneBytes, newJobBytes, QUEUE_BYTES, waiterBytes } from "./memory.ts";
 import { JOB_STATES, type JobRecord, type JobSpec, type JobState, type Retention } from "./records.ts";
 import { removeMark } from "./source-operations.ts";
 import { dropFinished } from "./upkeep.ts";
@@ -89,10 +89,10 @@ export function endWait(collection: string, key: string, caller: string): EndWai
 }
 export const clearMarks = (collection: string): ClearMarks => ({ code: 48, kind, collection });
 
-/** The memory that producers may still add to a queue. @param bytesMax - the queue's limit, or 0 */
+/** The memory that `addMany` may still add to a queue. @param bytesMax - the queue's limit, or 0 */
 export function backlogRoom(store: Store, name: string, bytesMax: number): number {
   const queue = queueIn(store, name);
-  const inGroup = backlogBytesLeft(store) - (queue === undefined ? QUEUE_BYTES + 2 * name.length : 0);
+  const inGroup = backlogBytesLeft(store, bulkBytesMax) - (queue === undefined ? QUEUE_BYTES + 2 * name.length : 0);
   return bytesMax === 0 ? inGroup : Math.min(inGroup, bytesMax - (queue?.backlogBytes ?? 0));
 }
 

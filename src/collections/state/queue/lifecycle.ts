@@ -69,6 +69,10 @@ export function endJob(edit: QueueEdit, known: JobRecord, ending: Ending, keep: 
   job.wakeAtMs = store.nowMs + (ending.state === "failed" ? keep.keepFailedMs : keep.keepDoneMs);
   job.blockers = 0;
   job.next = undefined;
+  if (ending.state === "cancelled" && known.next !== undefined) {
+    // A later `retry` must run the latest value.
+    ({ value: job.value, lane: job.lane, priority: job.priority } = known.next);
+  }
   edit.putJob(known, job);
   for (const waiter of queue.waitersOf(job.id)) {
     const { id, caller } = waiter;

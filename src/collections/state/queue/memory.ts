@@ -17,9 +17,19 @@ export function backlogBytesMax(groupBytesMax: number): number {
   return Math.floor(groupBytesMax * 0.75);
 }
 
-/** What is left of that. Done jobs do not count, because they have their own share, and an idle queue could not get rid of them. */
-export function backlogBytesLeft({ bytesMax, bytes, finishedJobBytes }: Store): number {
-  return Math.min(backlogBytesMax(bytesMax) + finishedJobBytes, bytesMax) - bytes;
+/** What is left of such a limit. Done jobs do not count, because they have their own share, and an idle queue could not get rid of them. */
+export function backlogBytesLeft({ bytesMax, bytes, finishedJobBytes }: Store, limitOf = backlogBytesMax): number {
+  return Math.min(limitOf(bytesMax) + finishedJobBytes, bytesMax) - bytes;
+}
+
+/** `addMany` and followers stop earlier. Otherwise they would keep the backlog so full that no handler could `add` a job for its next stage. */
+export function bulkBytesMax(groupBytesMax: number): number {
+  return Math.floor(groupBytesMax * (11 / 16));
+}
+
+/** What a job adds with `save` or `finish` may go further, so that a full backlog can drain. Other collections still keep some room. */
+export function overdraftBytesMax(groupBytesMax: number): number {
+  return Math.floor(groupBytesMax * (7 / 8));
 }
 
 /** Jobs that are done or cancelled are dropped early beyond this share of the group's or the queue's memory. */
@@ -65,8 +75,20 @@ function jobBytes(job: JobRecord): number {
 
 /** A job pays for its edges, even though they are in the queues of the jobs that it waits for. */
 function specBytes({ id, value, lane, after }: JobSpec): number {
-  let bytes = JOB_BYTES + textBytes(id) + value.length + (lane === undefined ? 0 : textBytes(lane));
+  const ofEdges = after.length === 0 ? 0 : edgeBytes(after);
+  return JOB_BYTES + textBytes(id) + value.length + (lane === undefined ? 0 : textBytes(lane)) + ofEdges;
+}
+
+/** A job is counted again whenever one of the jobs in its `after` ends. */
+const longLists = new WeakMap<object, number>();
+const LONG_LIST_MIN = 16;
+
+function edgeBytes(after: JobSpec["after"]): number {
+  let bytes = longLists.get(after);
+  if (bytes !== undefined) return bytes;
+  bytes = 0;
   for (const name of after) bytes += EDGE_BYTES + textBytes(name.queue) + textBytes(name.id);
+  if (after.length >= LONG_LIST_MIN) longLists.set(after, bytes);
   return bytes;
 }
 

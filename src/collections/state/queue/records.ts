@@ -50,7 +50,7 @@ export class JobDraft implements JobSpec {
   dueAtMs: number;
   after: readonly JobName[];
   state: JobState;
-  /** Unique in the queue. It is assigned when the job is added, becomes due, or ends. A job that is tried again keeps it. */
+  /** Unique in the queue. It is assigned when the job is added, becomes due, or ends. A job with a key keeps it while it is retried. */
   order: number;
   position: number;
   addedAtMs: number;
@@ -101,6 +101,7 @@ export class JobDraft implements JobSpec {
   }
   /** Later jobs with its key must wait for it. */
   get holdsPlace(): boolean {
+    if (this.lane === undefined) return this.state === "waiting";
     return this.state === "waiting" || (this.state === "delayed" && this.attempt !== undefined);
   }
 

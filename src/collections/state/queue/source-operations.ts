@@ -21,7 +21,7 @@ import {
   writeSpec,
 } from "./encoding.ts";
 import { addJob, endJob } from "./lifecycle.ts";
-import { backlogBytesLeft, markBytes, newJobBytes } from "./memory.ts";
+import { backlogBytesLeft, bulkBytesMax, markBytes, newJobBytes } from "./memory.ts";
 import {
   type JobRecord,
   type JobSpec,
@@ -85,10 +85,11 @@ export function followedJob(prefix: string, number: number, { value }: ListItem,
 
 /** The memory that a follower may add to a queue now. @param bytesMax - the queue's limit, or 0 */
 export function followerRoom(store: Store, queue: QueueCollection, bytesMax: number): number {
-  const inGroup = queue.openCount < OPEN_JOBS_MIN ? store.bytesMax - store.bytes : backlogBytesLeft(store);
-  // An empty queue takes one item of any size. Otherwise an item above its limit would block the list forever.
-  const isEmpty = queue.openCount + queue.indexes.failed.size === 0;
-  return bytesMax === 0 || isEmpty ? inGroup : Math.min(inGroup, bytesMax - queue.backlogBytes);
+  const inGroup =
+    queue.openCount < OPEN_JOBS_MIN ? store.bytesMax - store.bytes : backlogBytesLeft(store, bulkBytesMax);
+  // An idle queue below its limit takes one item of any size. Otherwise a large item would block the list forever.
+  const isIdle = queue.openCount === 0 && queue.backlogBytes < bytesMax;
+  return bytesMax === 0 || isIdle ? inGroup : Math.min(inGroup, bytesMax - queue.backlogBytes);
 }
 
 export function removeMark(edit: QueueEdit, mark: MarkRecord): void {

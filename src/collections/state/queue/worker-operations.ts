@@ -182,12 +182,13 @@ export function isWriteAttempt({ code }: Operation): boolean {
   return code === save.code || code === finish.code;
 }
 
-const OUTCOME = { none: 0, done: 1, failed: 2, final: 3, postponed: 4 } as const;
+const OUTCOME = { none: 0, done: 1, failed: 2, final: 3, postponed: 4, returned: 5 } as const;
 
 function writeReport(writer: ByteWriter, { token, index, outcome, keepsSlot }: SlotReport): void {
   writer.varint(token).varint(index).bool(keepsSlot);
   if (outcome === undefined) writer.u8(OUTCOME.none);
   else if (outcome.type === "done") writer.u8(OUTCOME.done).latin1(outcome.result);
+  else if (outcome.type === "returned") writer.u8(OUTCOME.returned);
   else if (outcome.type === "postponed") writer.u8(OUTCOME.postponed).varint(outcome.delayMs);
   else
     writeFailure(writer.u8(outcome.isFinal ? OUTCOME.final : OUTCOME.failed).varint(outcome.delayMs), outcome.failure);
@@ -201,7 +202,8 @@ function readOutcome(reader: ByteReader): AttemptOutcome | undefined {
   const tag = reader.u8();
   if (tag === OUTCOME.none) return undefined;
   if (tag === OUTCOME.done) return { type: "done", result: readResult(reader) };
-  if (tag > OUTCOME.postponed) throw new DecodeError("unknown attempt outcome");
+  if (tag === OUTCOME.returned) return HANDED_BACK;
+  if (tag > OUTCOME.returned) throw new DecodeError("unknown attempt outcome");
   const delayMs = readMs(reader);
   if (tag === OUTCOME.postponed) return { type: "postponed", delayMs };
   const failure = readFailure(reader);

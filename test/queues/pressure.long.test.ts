@@ -1,0 +1,82 @@
+// Jobs that compete for memory or for their turn.
+import { deepEqual, equal, match, ok } from "node:assert/strict";
+import { defineList, defineMap, defineQueue } from "../../src/index.ts";
+import { scenario } from "../groups/nodes.ts";
+import { countsOf, observer, outcomeOf, soon, summary, times, voter } from "./setup.ts";
+
+const KiB = 1_024;
+const text = (kib: number): string => "x".repeat(kib * KiB);
+
+scenario("handlers can add the next stage of a pipeline while `addMany` keeps the backlog full", async (nodes) => {
+  const group = await voter(nodes, "ada", { maxBytes: 256 * KiB });
+  const [first, second] = [group.collection(defineQueue<string>("1")), group.collection(defineQueue<string>("2"))];
+  let count = 0;
+  second.work(() => void count++, { concurrency: 10 });
+  const adding = first.addMany(times(200, () => ({ value: text(1) })));
+  await nodes.sleep(500);
+  match(nodes.network("ada").status().problems[0]?.message ?? "", /job queues leave a quarter free/);
+  first.work(async ({ value }) => void (await second.add(value)), { concurrency: 5, attempts: 1 });
+  await nodes.within(5_000, adding);
+  await soon(nodes, () => count === 200);
+});
+
+scenario("a job whose awaited result can never fit fails after its attempts", async (nodes) => {
+  const jobs = (await voter(nodes, "ada", { maxBytes: 128 * KiB })).collection(defineQueue<null, string>("jobs"));
+  const runs = times(3, () => outcomeOf(jobs.run(null, { id: "page" })));
+  await soon(nodes, () => jobs.counts.waiting === 1);
+  jobs.work(() => text(50), { attempts: 2 });
+  deepEqual(new Set(await nodes.within(5_000, Promise.all(runs))), new Set(["job-failed group-full"]));
+  equal(summary(jobs, "page"), "failed 2 group-full");
+});
+
+scenario("jobs that add more jobs leave room for other collections, and are retried less and less", async (nodes) => {
+  const group = await voter(nodes, "ada", { maxBytes: 128 * KiB });
+  const crawl = group.collection(defineQueue<string>("crawl"));
+  let runs = 0;
+  await crawl.add(text(10));
+  crawl.work((job) => {
+    runs++;
+    return job.finish((on) => void times(2, () => on(crawl).add(job.value)));
+  });
+  await nodes.sleep(30_000);
+  await group.collection(defineMap<string, string>("sessions")).set("ada", text(8));
+  ok(runs < 150, `${runs} runs`);
+});
+
+scenario("the outcomes of `run` do not fill a queue, even if their callers close", async (nodes) => {
+  const Pages = defineQueue<null, string>("pages", { maxBytes: 128 * KiB });
+  const pages = (await voter(nodes, "ada")).collection(Pages);
+  pages.work(() => text(50));
+  for (let at = 0; at < 10; at++) await pages.run(null);
+  for (const name of ["bob", "cyd", "dan"]) {
+    const caller = await observer(nodes, name);
+    await caller.collection(Pages).run(null);
+    await caller.close();
+  }
+  equal(await pages.run(null), text(50));
+});
+
+scenario("a failed job does not keep a follower from taking an item above the queue's limit", async (nodes) => {
+  const group = await voter(nodes, "ada");
+  const list = group.collection(defineList<string>("list"));
+  const jobs = group.collection(defineQueue<string>("jobs", { maxBytes: 16 * KiB }));
+  jobs.follow(list);
+  jobs.work(({ value }) => ok(value !== "bad"), { attempts: 1 });
+  await list.pushMany(["bad", text(20), "last"]);
+  await soon(nodes, () => [...jobs.jobs("done")].some(({ value }) => value === "last"));
+  equal(countsOf(jobs)["failed"], 1);
+});
+
+for (const delayMs of [0, 100]) {
+  scenario(`jobs that poll with postpone(${delayMs}) do not starve the job that they wait for`, async (nodes) => {
+    const jobs = (await voter(nodes, "ada")).collection(defineQueue<string>("jobs"));
+    await jobs.addMany([...times(4, () => ({ value: "poll" })), { value: "make" }]);
+    let isMade = false;
+    jobs.work(async (job) => {
+      isMade ||= job.value === "make";
+      await nodes.sleep(50);
+      if (!isMade) throw job.postpone(delayMs);
+    });
+    await soon(nodes, () => jobs.counts.done === 5);
+  });
+}
