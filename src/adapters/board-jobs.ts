@@ -35,9 +35,29 @@ export function* jobsOrErrors(queue: BoardQueue, state: JobState, offset = 0): G
       }
       return;
     } catch (cause) {
-      yield new Error(`this node cannot read the job: ${String(cause)}`);
+      yield unreadable(cause);
     }
   }
+}
+
+/** Like `jobsOrErrors`, but in the order in which the jobs failed. It reads `step` jobs at a time, so the loop must not await. */
+export function* oldestFailures(queue: BoardQueue, offset: number, step: number): Generator<BoardJobInfo | Error> {
+  for (let end = queue.counts.failed - offset; end > 0; end -= step) {
+    const start = Math.max(0, end - step);
+    const jobs: (BoardJobInfo | Error)[] = [];
+    for (const job of jobsOrErrors(queue, "failed", start)) if (jobs.push(job) === end - start) break;
+    yield* jobs.reverse();
+  }
+}
+
+function unreadable(cause: unknown): Error {
+  return new Error(`this node cannot read the job: ${String(cause)}`);
+}
+
+/** A job that exists, but whose value the codec rejects. It can still be removed. */
+export function unreadableJob(queue: BoardQueue, id: string, cause: unknown): BoardRow & { remove(): Promise<void> } {
+  const row = placeholderRow("(unreadable)", unreadable(cause).message);
+  return { ...row, toJSON: () => ({ ...row.toJSON(), id }), remove: async () => void (await queue.delete(id)) };
 }
 
 /** A row for a job that cannot be shown. */

@@ -1,6 +1,15 @@
 import type { JobOptions, JobState, Queue } from "../collections/index.ts";
-import { badOption, checkFields, kindOf, LIMITS, type Options, wrongCall } from "../env/index.ts";
-import { BoardJob, type BoardQueue, type BoardRow, jobsOrErrors, placeholderRow, TABS } from "./board-jobs.ts";
+import { badOption, checkFields, kindOf, LIMITS, MosaikError, type Options, wrongCall } from "../env/index.ts";
+import {
+  BoardJob,
+  type BoardQueue,
+  type BoardRow,
+  jobsOrErrors,
+  oldestFailures,
+  placeholderRow,
+  TABS,
+  unreadableJob,
+} from "./board-jobs.ts";
 import { fromBoardValue } from "./board-values.ts";
 import { readIfReady } from "./options.ts";
 
@@ -14,6 +23,8 @@ export type BullBoardOptions<V> = Options<{
 
 /** How many jobs "Retry all" and "Promote all" have in flight. */
 const BATCH_JOBS = 100;
+/** For "Retry all", Bull Board 9 retries the first page of this size until it holds nothing new. */
+const RETRY_PAGE_JOBS = 100;
 const NOT_READY = "This node has no copy of the queue yet, so its jobs are missing here.";
 
 /**
@@ -72,9 +83,14 @@ function queueReads(queue: BoardQueue): object {
 function jobReads(queue: BoardQueue, nameOf: BullBoardOptions<never>["nameOf"]): object {
   const pageOf = (tab: string, start: number, count: number): BoardRow[] => {
     const rows: BoardRow[] = [];
+    // Unreadable jobs would count as retried, and a page full of them would hide the others.
+    const skipsUnreadable = tab === "failed" && start === 0 && count === RETRY_PAGE_JOBS;
     let offset = start;
     for (const state of TABS.get(tab) ?? []) {
-      for (const job of jobsOrErrors(queue, state, offset)) {
+      // "Retry all" follows this order, which must not reverse the jobs of a key.
+      const jobs = state === "failed" ? oldestFailures(queue, offset, count) : jobsOrErrors(queue, state, offset);
+      for (const job of jobs) {
+        if (skipsUnreadable && job instanceof Error) continue;
         rows.push(
           job instanceof Error ? placeholderRow("(unreadable)", job.message) : new BoardJob(queue, job, nameOf),
         );
@@ -86,8 +102,14 @@ function jobReads(queue: BoardQueue, nameOf: BullBoardOptions<never>["nameOf"]):
   };
   return {
     async getJob(id: string) {
-      const job = queue.get(id);
-      return job && new BoardJob(queue, job, nameOf);
+      try {
+        const job = queue.get(id);
+        return job && new BoardJob(queue, job, nameOf);
+      } catch (cause) {
+        // These errors are about the id or this member, and not about the job.
+        if (MosaikError.is(cause, "bad-option") || readIfReady(() => queue.isPaused) === undefined) throw cause;
+        return unreadableJob(queue, id, cause);
+      }
     },
     async getJobs(tabs: readonly string[], start?: number, end?: number) {
       // For "Retry all", Bull Board 5 and 6 ask for all jobs and retry them concurrently. They get one row that does the work in batches.
@@ -144,13 +166,11 @@ async function retryTab(queue: BoardQueue, tab: string): Promise<void> {
 async function retryAll(queue: BoardQueue, state: "failed" | "delayed"): Promise<void> {
   // `retry` would also restart a job that was cancelled after the loop began.
   const retry = async (id: string) => queue.get(id)?.state === state && queue.retry(id);
-  let ids: string[] = [];
-  for (const job of jobsOrErrors(queue, state)) {
-    if (job instanceof Error || ids.push(job.id) < BATCH_JOBS) continue;
-    await Promise.all(ids.map(retry));
-    ids = [];
-  }
-  await Promise.all(ids.map(retry));
+  const ids: string[] = [];
+  for (const job of jobsOrErrors(queue, state)) if (!(job instanceof Error)) ids.push(job.id);
+  // Failed jobs are listed latest first.
+  if (state === "failed") ids.reverse();
+  for (let at = 0; at < ids.length; at += BATCH_JOBS) await Promise.all(ids.slice(at, at + BATCH_JOBS).map(retry));
 }
 
 const unsupported = (method: string, fix: string) => async (): Promise<never> => {

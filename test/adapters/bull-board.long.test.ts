@@ -126,12 +126,50 @@ local("a duplicate keeps the values that JSON cannot hold", async (shop) => {
     set: new Set([1]),
     bytes: Uint8Array.of(0, 255),
     nan: Number.NaN,
+    lookalikes: [{ $date: "2020-01-01" }, { $set: { at: new Date(5) } }, { $$map: 1 }, { $set: 1, $inc: 2 }],
   };
   await mails.add(value, { id: "first", key: "ada", delayMs: 500 });
   await using board = await openBoard(mails);
   const { data, opts } = await jobOf(board, "first");
   const { body } = await board.ask("POST", "queues/mails/add", { name: "", data, options: opts });
   deepEqual(mails.get(body.job.id), { ...mails.get("first"), id: body.job.id });
+  for (const data of [
+    { $date: "tomorrow" },
+    { $set: {} },
+    { $map: [1] },
+    { $bigint: "" },
+    { $number: "x" },
+    { $bytes: "?" },
+  ])
+    match((await board.ask("POST", "queues/mails/add", { data })).body.message, /must be .*, got .*write `\$\$/);
+});
+
+local('"Retry all" keeps the order of a key, and skips unreadable jobs, which can be removed', async (shop) => {
+  let isBroken = false;
+  const decode = (bytes: Uint8Array): unknown => JSON.parse(isBroken && bytes[0] === 0 ? "{" : "1");
+  const codec = { name: "test", encode: (value: unknown) => Uint8Array.of(value as number), decode };
+  const mails = shop.collection(defineQueue<unknown, unknown>("mails", { codec }));
+  const ids = Array.from({ length: 110 }, (_, at) => `${at}`);
+  await mails.addMany(ids.map((id) => ({ value: 0, id: `bad${id}`, key: "ada" })));
+  await mails.addMany(ids.map((id) => ({ value: 1, id, key: "ada" })));
+  const failAll = async (): Promise<string[]> => {
+    const started: string[] = [];
+    const worker = mails.work(({ id }) => Promise.reject(new Rejection("no", started.push(id))));
+    await shop.when.matches(() => mails.counts.failed === 220);
+    await worker.close();
+    return started;
+  };
+  await failAll();
+  isBroken = true;
+  await using board = await openBoard(mails);
+  deepEqual(idsOf(await listed(board, "failed", 38, 3)), ["1", "2", "3"]);
+  deepEqual((await board.ask("PUT", "queues/mails/retry/failed")).body, { retried: 110, skipped: 110 });
+  deepEqual(await failAll(), ids);
+  // Bull Board 5 and 6 ask for all jobs at once.
+  for (const job of await bullBoardAdapter(BaseAdapter, mails).getJobs(["failed"])) await job.retry();
+  deepEqual(await failAll(), ids);
+  await press(board, "bad0/clean");
+  equal(mails.get("bad0"), undefined);
 });
 
 local("a job that the codec or `nameOf` cannot read does not hide the others", async (shop) => {
