@@ -70,8 +70,8 @@ export interface TextWriter {
   off?(event: string, listener: () => void): unknown;
 }
 
-/** Characters that change what a terminal shows: all control characters but the line end, and marks of direction. */
-const CONTROL = /[^\P{Cc}\n]|[\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu;
+/** Characters that change what a terminal shows: all control characters but the line end, marks of direction, and the invisible byte order mark. */
+const CONTROL = /[^\P{Cc}\n]|[\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/gu;
 
 /** Shows control characters as `\u001b`, so that texts of peers and users cannot steer a terminal. */
 export function plainText(text: string): string {

@@ -167,6 +167,20 @@ describe("mosaik jobs", () => {
     equal(mail.counts.cancelled, 2);
   });
 
+  it("deletes jobs by id, or all failed ones", async () => {
+    const old = group.collection(defineQueue<number>("old"));
+    await fail(old, 1, ["a", "b", "c"], new Error("down"));
+    for (const id of ["x", "y"]) await old.add(1, { id });
+    equal((await mosaik("jobs", "delete", "shop/old", "a", "x")).stdout, "deleted 2 jobs\n");
+    equal((await mosaik("jobs", "delete", "shop/old", "--failed")).stdout, "deleted 2 jobs\n");
+    deepEqual([old.counts.failed, old.get("x"), old.get("y")?.state], [0, undefined, "waiting"]);
+  });
+
+  it("says what is wrong with an id", async () => {
+    match((await mosaik("jobs", "retry", "shop/mail", "\ufeffb")).stderr, /`\\ufeffb` was not found/);
+    match((await mosaik("jobs", "show", "shop/mail", "x".repeat(1_100))).stderr, /an ID must .* got 1100/);
+  });
+
   it("exits with 1 for what does not exist, and with 2 for wrong usage", async () => {
     await group.collection(defineMap<string, number>("flags")).set("a", 1);
     const rows = {
@@ -182,6 +196,9 @@ describe("mosaik jobs", () => {
       "retry shop/mail": 2,
       "retry shop/mail b --failed": 2,
       "cancel shop/mail --failed": 2,
+      "delete shop/mail none": 1,
+      "delete shop/mail": 2,
+      "delete shop/mail b --failed": 2,
       "drop shop/mail": 2,
     };
     for (const [line, exitCode] of Object.entries(rows))

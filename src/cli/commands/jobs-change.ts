@@ -6,7 +6,7 @@ import { AS_IS, checkUse, openCollections } from "../open-collections.ts";
 
 /** The changes that are in flight together. */
 const BATCH_SIZE = 256;
-const PAST = { retry: "retried", cancel: "cancelled" } as const;
+const PAST = { retry: "retried", cancel: "cancelled", delete: "deleted" } as const;
 
 type AnyQueue = Queue<unknown, unknown>;
 
@@ -27,12 +27,19 @@ export function changeJobs(
     const queue = group.collection(defineQueue<unknown, unknown>(collection, { codec: AS_IS, keepDoneMs }));
     if (!mayBeUsed && Object.values(queue.counts).every((count) => count === 0))
       throw new CliFailure(EXIT.no, "not-there", `\`${name}\` is empty or does not exist`);
+    const summaryOf = (count: number): string => `${PAST[action]} ${count} ${count === 1 ? "job" : "jobs"}`;
+    if (action === "delete" && given === undefined) {
+      // Deleting by id would also delete a job that another process has retried meanwhile.
+      const count = await queue.clear({ state: "failed", signal: signals.asked });
+      output.print({ changed: count }, summaryOf(count));
+      return EXIT.done;
+    }
     // Failed jobs are listed latest first, and restart in the order in which they failed.
     const ids = given === undefined ? Array.from(queue.jobs("failed"), ({ id }) => id).reverse() : [...new Set(given)];
     const changed = await changeEach(queue, action, ids, signals.asked);
     // With `--failed`, a job that another process has retried or deleted meanwhile is no error.
     const unchanged = given === undefined ? [] : ids.filter((id) => !changed.has(id));
-    const summary = `${PAST[action]} ${changed.size} ${changed.size === 1 ? "job" : "jobs"}`;
+    const summary = summaryOf(changed.size);
     if (unchanged.length === 0) {
       output.print({ changed: changed.size }, summary);
       return EXIT.done;

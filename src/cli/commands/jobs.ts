@@ -1,3 +1,4 @@
+import { LIMITS } from "../../env/index.ts";
 import { defineCommand } from "../cli-command.ts";
 import { wrongUsage } from "../failure.ts";
 import { TYPED_OPTION } from "../typed-json.ts";
@@ -8,7 +9,7 @@ const OPTIONS = {
   state: { type: "string", value: "NAME", help: "list: only jobs in this state, such as failed" },
   limit: { type: "string", value: "20", help: "list: jobs per state (default without --state: 5)" },
   offset: { type: "string", value: "N", help: "list: skip this many jobs of the state" },
-  failed: { type: "boolean", help: "retry: all failed jobs, instead of IDs" },
+  failed: { type: "boolean", help: "retry, delete: all failed jobs, instead of IDs" },
   weak: { type: "boolean", help: "list, show: read even without a quorum" },
   typed: TYPED_OPTION,
 } as const;
@@ -19,17 +20,18 @@ const ACTIONS: Readonly<Record<string, readonly (keyof JobsOptions)[]>> = {
   show: ["weak", "typed"],
   retry: ["failed"],
   cancel: [],
+  delete: ["failed"],
 };
 
 export const jobs = defineCommand({
   name: "jobs",
   parameters: "ACTION GROUP/QUEUE [ID]...",
   choices: Object.keys(ACTIONS),
-  summary: "lists, shows, retries or cancels the jobs of a queue",
+  summary: "lists, shows, retries, cancels or deletes jobs",
   details: `
 \`list\` prints a queue's counts and jobs, and \`show\` one job with its failure. \`retry\`
 restarts failed or cancelled jobs, and makes delayed ones due. \`cancel\` ends jobs, even
-running ones. These two replicate the group while they run.
+running ones, and \`delete\` also removes them. These three replicate the group.
 
 Exit codes: 1 a job was not found or not changed, 3 no member could answer, 4 a
 change was sent but its outcome is unknown.`,
@@ -39,7 +41,7 @@ change was sent but its outcome is unknown.`,
   async run(call) {
     const [action = "", name = "", ...ids] = call.arguments;
     const allowed = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
-    if (allowed === undefined) throw wrongUsage("ACTION must be `list`, `show`, `retry` or `cancel`");
+    if (allowed === undefined) throw wrongUsage("ACTION must be `list`, `show`, `retry`, `cancel` or `delete`");
     const given = (Object.keys(OPTIONS) as (keyof JobsOptions)[]).filter(
       (one) => (call.values[one] ?? false) !== false,
     );
@@ -49,6 +51,9 @@ change was sent but its outcome is unknown.`,
     if (group === undefined || queue === undefined)
       throw wrongUsage("expected GROUP/QUEUE, such as `shop/mail`: `mosaik status` lists the queues");
     if (ids.includes("")) throw wrongUsage("an ID is empty");
+    const max = LIMITS.collectionKeyBytesMax;
+    const tooLong = ids.map((one) => Buffer.byteLength(one)).find((bytes) => bytes > max);
+    if (tooLong !== undefined) throw wrongUsage(`an ID must be at most ${max} bytes, got ${tooLong}`);
     const [id] = ids;
     if (action === "list") {
       if (id !== undefined) throw wrongUsage("`list` takes no ID: use `mosaik jobs show` for one job");
@@ -58,9 +63,9 @@ change was sent but its outcome is unknown.`,
       if (id === undefined || ids.length > 1) throw wrongUsage("`show` takes exactly one ID");
       return showJob(call, group, queue, id);
     }
-    if (action === "retry" && call.values.failed === (id !== undefined))
-      throw wrongUsage("`retry` takes either IDs or `--failed`");
+    if (allowed.includes("failed") && call.values.failed === (id !== undefined))
+      throw wrongUsage(`\`${action}\` takes either IDs or \`--failed\``);
     if (action === "cancel" && id === undefined) throw wrongUsage("`cancel` takes at least one ID");
-    return changeJobs(call, action as "retry" | "cancel", name, id === undefined ? undefined : ids);
+    return changeJobs(call, action as "retry" | "cancel" | "delete", name, id === undefined ? undefined : ids);
   },
 });
