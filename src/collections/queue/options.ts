@@ -33,6 +33,7 @@ export const JOB_FIELDS = ["id", "replace", "key", "priority", "delayMs", "at", 
 /** Where the options of BullMQ, and of the other calls, are here. */
 export const ELSEWHERE = {
   name: "jobs have no name, so put it into the value",
+  data: "use `value`",
   jobId: "use `id`",
   delay: "use `delayMs`",
   attempts: "pass it to `work`",

@@ -193,7 +193,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     const prepare = () => {
       checkOptions(options, ["signal"]);
       return (item: { readonly value: In } & JobOptions): AddJob => {
-        checkFields(item, "each of `jobs`", FIELDS.item, { ...ELSEWHERE, data: "use `value`" });
+        checkFields(item, "each of `jobs`", FIELDS.item, ELSEWHERE);
         return this.#addition(this.#newJob(item.value, item), "");
       };
     };

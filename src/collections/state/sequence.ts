@@ -34,6 +34,15 @@ export class Sequence<T> implements Iterable<T> {
     return this.#length;
   }
 
+  get first(): T | undefined {
+    return this.#length === 0 ? undefined : (this.#chunks[0] as Chunk<T>).items[0];
+  }
+  get last(): T | undefined {
+    if (this.#length === 0) return undefined;
+    const { items } = this.#chunks[this.#chunks.length - 1] as Chunk<T>;
+    return items[items.length - 1];
+  }
+
   /** @returns undefined if there is no such index */
   at(index: number): T | undefined {
     if (index < 0 || index >= this.#length) return undefined;
@@ -50,7 +59,22 @@ export class Sequence<T> implements Iterable<T> {
   }
 
   push(item: T): void {
-    this.#insert({ chunk: this.#chunks.length, at: 0 }, [item]);
+    const last = this.#chunks.length - 1;
+    if (last < 0 || (this.#chunks[last] as Chunk<T>).items.length === CHUNK_MAX)
+      return this.#insert({ chunk: last + 1, at: 0 }, [item]);
+    this.#own(last).push(item);
+    this.#length++;
+  }
+
+  /** Removes the first item, which must exist. Unlike `splice`, this moves no other item. */
+  shift(): void {
+    const items = this.#own(0);
+    items.shift();
+    this.#length--;
+    this.#moveStarts(0, -1);
+    if (items.length > 0) return;
+    this.#chunks.shift();
+    this.#starts?.shift();
   }
 
   /** As `splice` of an array, with indexes that exist. */
@@ -177,7 +201,7 @@ export class Sequence<T> implements Iterable<T> {
       this.#starts?.splice(chunk, 1);
     } else if (items.length < CHUNK_MAX / 4) {
       this.#join(chunk);
-      this.#join(chunk - 1);
+      if (chunk > 0) this.#join(chunk - 1);
     }
     return removed;
   }

@@ -14,7 +14,7 @@ export class SortedIndex<T> {
     return this.#sequence.length;
   }
   get first(): T | undefined {
-    return this.#sequence.at(0);
+    return this.#sequence.first;
   }
 
   at(index: number): T | undefined {
@@ -22,13 +22,13 @@ export class SortedIndex<T> {
   }
 
   add(item: T): void {
-    const last = this.#sequence.at(this.size - 1);
+    const { last } = this.#sequence;
     if (last === undefined || this.#isBefore(last, item)) this.#sequence.push(item);
     else this.#sequence.insertAfter((other) => this.#isBefore(other, item), item);
   }
 
   delete(item: T): void {
-    if (item === this.first) this.#sequence.splice(0, 1);
+    if (item === this.first) this.#sequence.shift();
     else this.#sequence.removeAfter((other) => this.#isBefore(other, item), item);
   }
 

@@ -109,7 +109,8 @@ export class QueueCollection implements Collection {
 
   /** The calls of `run` that still wait for a job. */
   waitersOf(id: string): readonly WaiterRecord[] {
-    return withId(this.indexes.waiters, id).filter(({ dueMs }) => dueMs === 0);
+    const waiters = withId(this.indexes.waiters, id);
+    return waiters.length === 0 ? waiters : waiters.filter(({ dueMs }) => dueMs === 0);
   }
 
   edge(id: string, child: JobName): EdgeRecord | undefined {
@@ -274,6 +275,8 @@ function find<Name, T extends Name>(
   isBefore: (one: Name, other: Name) => boolean,
   name: NoInfer<Name>,
 ): T | undefined {
+  const { first } = index;
+  if (first === undefined || !isBefore(first, name)) return first && !isBefore(name, first) ? first : undefined;
   return index.range(
     (record) => isBefore(record, name),
     (record) => !isBefore(name, record),

@@ -73,7 +73,7 @@ export function readSpec(reader: ByteReader): JobSpec {
 
 /** An upper bound of what `writeSpec` writes. */
 export function encodedSpecBytesMax({ id, value, lane = "", after }: JobSpec): number {
-  let bytes = 32 + Buffer.byteLength(id) + value.length + Buffer.byteLength(lane);
+  let bytes = 32 + 3 * (id.length + lane.length) + value.length;
   for (const name of after) bytes += 4 + Buffer.byteLength(name.queue) + Buffer.byteLength(name.id);
   return bytes;
 }
