@@ -1,4 +1,4 @@
-import { MosaikError, orAborted, type Timer } from "../env/index.ts";
+import { atEndOfTurn, MosaikError, orAborted, type Timer } from "../env/index.ts";
 import { checkTimeout, type Positioned } from "../groups/index.ts";
 import type { Access } from "./member/access.ts";
 import type { LeaseOptions, Written } from "./options.ts";
@@ -10,6 +10,8 @@ const OPERATIONS_MAX = 4_096;
 export const BATCH_BYTES_MAX = 262_144;
 /** How long an item of a slow source waits for more items. */
 const FLUSH_MS = 20;
+/** The proposer, the link and the connection each send at the end of a turn. Encoding the next batch before that would delay the command. */
+const TURNS_TO_SEND = 4;
 
 /** Sends one batch, in any number of commands. @param onApplied - called with the number of items that each has written */
 export type SendBatch = (
@@ -23,7 +25,7 @@ export type SendBatch = (
  *
  * @param prepare - runs once the options are checked, and returns the function that encodes an item
  * @param resultOf - gets the answer to the last item, or `true` if there was none
- * @param send - default: one command for each batch
+ * @param send - default: one command for each batch. With it, the next batch of a synchronous source is encoded while one is in flight
  */
 export function sendMany<T, R>(
   access: Access,
@@ -76,12 +78,14 @@ async function drain<T>(
       if (done === true) break;
       const operation = operationOf(value);
       const bytes = encodedBytesMax(operation);
-      if (!batch.hasRoomFor(bytes)) await batch.send();
+      if (!batch.hasRoomFor(bytes)) await (isAsync ? batch.send() : batch.sendAndContinue());
       batch.add(operation, value, bytes);
     }
   } catch (error) {
     // Not awaited, because a source that is blocked would block the caller too.
     void Promise.resolve(source.return?.()).catch(() => {});
+    // The error must say how many items were applied.
+    if (batch.inFlight !== undefined) await batch.inFlight;
     throw error;
   } finally {
     batch.stopTimer();
@@ -94,6 +98,8 @@ async function drain<T>(
 class Batch {
   /** How many items earlier batches have written. */
   applied = 0;
+  inFlight: Written<WriteAnswer> | undefined;
+  readonly #overlaps: boolean;
   readonly #access: Access;
   readonly #send: SendBatch;
   #operations: Operation[] = [];
@@ -109,6 +115,7 @@ class Batch {
     if (timeoutMs !== undefined) checkTimeout(timeoutMs);
     const notes = leaseNotesOf(access, options);
     this.#access = access;
+    this.#overlaps = send !== undefined;
     this.#send =
       send ??
       (async (operations, values, onApplied) => {
@@ -152,7 +159,18 @@ class Batch {
     return this.#written;
   }
 
+  /** Sends the batch once the previous one is applied. */
+  async sendAndContinue(): Promise<unknown> {
+    if (!this.#overlaps) return this.send();
+    if (this.inFlight !== undefined) await this.inFlight;
+    this.inFlight = this.send();
+    this.inFlight.catch(() => {});
+    for (let turn = 0; turn < TURNS_TO_SEND; turn++) await new Promise<void>(atEndOfTurn);
+    return undefined;
+  }
+
   async finish(): Written<WriteAnswer> {
+    if (this.inFlight !== undefined) await this.inFlight;
     return this.#operations.length > 0 || this.#written === undefined ? this.send() : this.#written;
   }
 

@@ -256,3 +256,10 @@ local("writes accept `timeoutMs` and `signal`", async (shop) => {
     equal((await chores[method]("x", deadline)).result, true);
   for (const method of ["pause", "resume"] as const) equal((await chores[method](deadline)).result, true);
 });
+
+local("an `addMany` that fails in a later batch says how many jobs it has added", async (shop) => {
+  const queue = shop.collection(defineQueue<string | undefined>("many"));
+  const jobs = Array.from({ length: 8 }, (_, at) => ({ value: at === 7 ? undefined : "x".repeat(100_000) }));
+  await rejects(queue.addMany(jobs), { outcome: "unknown", message: /after the first 6 items were applied/ });
+  equal(queue.counts.waiting, 6);
+});

@@ -89,7 +89,8 @@ function describe(thrown: unknown): JobFailure {
       typeof thrown.stack === "string" ? [thrown, ...causes].map(briefStack).join("\nCaused by: ") : undefined;
     if (!isRejection(thrown)) return { reason: "error", data: undefined, message: String(message), stack: trace };
     const reason = String(thrown.reason);
-    return { reason, data: thrown.data, message: `the handler rejected the job: ${reason}`, stack: trace };
+    const text = `the handler rejected the job: ${reason}`;
+    return { reason, data: thrown.data, message: text, stack: trace?.replace(message, () => text) };
   } catch {
     return { reason: "error", data: undefined, message: "the thrown value cannot be read", stack: undefined };
   }
