@@ -354,3 +354,26 @@ tests:
               summary: "Queue mail of orders has 7 waiting jobs and no worker"
               description: "The jobs are kept, but none will run. Start a process that calls `work` on this queue, or pause the queue."
       - { eval_time: 5m, alertname: MosaikQueueHasNoWorker, exp_alerts: [] }
+
+  - name: a backlog that fills its group
+    interval: 1m
+    input_series:
+      - series: 'mosaik_group_collections_bytes{network="shop",group="orders",instance="a"}'
+        values: "72x7"
+      - series: 'mosaik_group_collections_max_bytes{network="shop",group="orders",instance="a"}'
+        values: "100x7"
+      - series: 'mosaik_queue_jobs{network="shop",group="orders",queue="mail",instance="a",state="failed"}'
+        values: "7x7"
+      - series: 'mosaik_group_collections_bytes{network="shop",group="carts",instance="a"}'
+        values: "72x7"
+      - series: 'mosaik_group_collections_max_bytes{network="shop",group="carts",instance="a"}'
+        values: "100x7"
+    alert_rule_test:
+      - { eval_time: 4m, alertname: MosaikBacklogFull, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: MosaikBacklogFull
+        exp_alerts:
+          - exp_labels: { network: shop, group: orders, severity: warning }
+            exp_annotations:
+              summary: "The collections of orders, which has job queues, use 72% of their memory limit"
+              description: "At 75%, `add` fails. Add workers, delete failed jobs, or raise `maxBytes` on all voters."

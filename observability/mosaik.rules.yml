@@ -68,6 +68,15 @@ groups:
         annotations:
           summary: "The collections of {{ $labels.group }} use {{ $value | humanizePercentage }} of their memory limit"
           description: "At 100%, the group rejects writes that add data. Delete entries, or raise `maxBytes` on all voters."
+      - alert: MosaikBacklogFull
+        expr: |
+          max by (cluster, namespace, job, network, group) (mosaik_group_collections_bytes / mosaik_group_collections_max_bytes) > 0.7
+            and on (cluster, namespace, job, network, group) mosaik_queue_jobs
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The collections of {{ $labels.group }}, which has job queues, use {{ $value | humanizePercentage }} of their memory limit"
+          description: "At 75%, `add` fails. Add workers, delete failed jobs, or raise `maxBytes` on all voters."
       - alert: MosaikQueueHasNoWorker
         # A worker that any member knows of counts, so a member that lags raises no alert.
         expr: max by (cluster, namespace, job, network, group, queue) (mosaik_queue_jobs{state="waiting"}) > 0 and max by (cluster, namespace, job, network, group, queue) (mosaik_queue_workers + mosaik_queue_paused) == 0

@@ -5,7 +5,6 @@ import {
   checkWait,
   type MosaikError,
   type Options,
-  orAborted,
   type Receipt,
   requireCalls,
   showAs,
@@ -164,8 +163,9 @@ class Handle implements CollectionGroup {
     // A `join` in the meantime keeps the member open, so this handle has to release its share.
     const { queues } = this.#member;
     const leave = (): Promise<void> => this.#group.leave(options);
+    const hasWorkers = queues.hasTasks && this.#closing === undefined;
     return allowUnhandled(
-      (queues.hasTasks ? orAborted(queues.drain(), options?.signal).then(leave) : leave()).then(() => this.close()),
+      (hasWorkers ? queues.withoutWorkers(leave, options?.signal) : leave()).then(() => this.close()),
       options?.signal,
     );
   }

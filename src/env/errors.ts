@@ -91,7 +91,8 @@ export interface ErrorDetails {
   /**
    * The group's collections are limited to `bytesMax` bytes of memory, and the write would exceed that. Deletes, and
    * writes that add no data, still work. Delete something, or raise `maxBytes` on all members. A member stops with this
-   * error if its limit is lower than what the group already holds. A Keyv store gets it at three quarters of the limit.
+   * error if its limit is lower than what the group already holds. Keyv stores and job queues get it at three quarters
+   * of the limit, and a queue also at the `maxBytes` of its definition.
    *
    * @outcome `not-applied`
    */

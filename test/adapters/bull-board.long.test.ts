@@ -49,7 +49,7 @@ local("each state has a tab, and a job shows its details", async (shop) => {
   deepEqual(waiting.opts, { key: "ada", priority: 2 });
   deepEqual([done.returnValue, done.isFailed], [{ bytes: { $bigint: "5" } }, false]);
   equal(cancelled.name, "eve@example.com (cancelled)");
-  match(failed.stacktrace[0], /no-mailbox\ndata: {"code":550}\n.* at /s);
+  match(failed.stacktrace[0], /^data: {"code":550}\nRejection: the handler rejected the job: no-mailbox\n +at /);
   deepEqual([delayed.attempts, delayed.failedReason, delayed.delay], [1, "the mail server is down", 60_000]);
   match(delayed.stacktrace[0], /^Error: the mail server is down\n {4}at /);
   equal((await board.ask("GET", "queues/mails/blocked")).body.status, "waiting-children");

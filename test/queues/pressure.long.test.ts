@@ -2,7 +2,7 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { defineList, defineMap, defineQueue } from "../../src/index.ts";
 import { scenario } from "../groups/nodes.ts";
-import { countsOf, observer, outcomeOf, soon, summary, times, voter } from "./setup.ts";
+import { countsOf, local, observer, outcomeOf, soon, summary, times, voter } from "./setup.ts";
 
 const KiB = 1_024;
 const text = (kib: number): string => "x".repeat(kib * KiB);
@@ -80,3 +80,32 @@ for (const delayMs of [0, 100]) {
     await soon(nodes, () => jobs.counts.done === 5);
   });
 }
+
+scenario("a `leave` that fails leaves the workers running", async (nodes) => {
+  const group = await voter(nodes, "ada");
+  const jobs = group.collection(defineQueue<string, string>("jobs"));
+  jobs.work(({ value }) => value);
+  equal(await jobs.run("before"), "before");
+  equal(await outcomeOf(group.leave()), "last-voter");
+  equal(await nodes.within(1_000, jobs.run("after")), "after");
+});
+
+local("a job whose `finish` can never fit fails in the end", async (shop) => {
+  const jobs = shop.collection(defineQueue<string>("jobs", { maxBytes: 4 * KiB }));
+  jobs.work((job) => job.finish((on) => on(jobs).add(text(10))), { attempts: 1 });
+  await jobs.add("x", { id: "x" });
+  await shop.advance(590_000);
+  equal(summary(jobs, "x"), "delayed 0");
+  await shop.advance(80_000);
+  equal(summary(jobs, "x"), "failed 1 error");
+});
+
+local("handlers can add to their own queue while `addMany` keeps it at its limit", async (shop) => {
+  const jobs = shop.collection(defineQueue<string>("jobs", { maxBytes: 64 * KiB }));
+  const adding = jobs.addMany(times(100, () => ({ value: text(1) })));
+  await shop.advance(0);
+  jobs.work(async ({ value }) => void (value.startsWith("x") && (await jobs.add(`y${value}`))), { attempts: 1 });
+  await adding;
+  await shop.when.matches(() => jobs.counts.waiting + jobs.counts.running === 0);
+  equal(jobs.counts.failed, 0);
+});

@@ -169,3 +169,12 @@ local("a schedule continues if `next` returns a past time for an hour, as when c
   await shop.advance(2 * HOUR_MS);
   equal(queue.get("tick")?.dueAtMs, START_MS + 2 * HOUR_MS);
 });
+
+local("a schedule keeps its times if `next` returns its own argument on a boundary", async (shop) => {
+  const queue = shop.collection(Ticks);
+  const seen: number[] = [];
+  queue.work(({ dueAtMs }) => void seen.push((dueAtMs - START_MS) / 60_000));
+  queue.schedule("tick", (after) => new Date(Math.ceil(+after / 60_000) * 60_000), null);
+  await shop.advance(180_000);
+  deepEqual(seen, [1, 2, 3]);
+});

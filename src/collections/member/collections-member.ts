@@ -349,7 +349,7 @@ export class CollectionsMember {
 
   async #close(): Promise<void> {
     if (this.queues.hasTasks) await this.queues.drain();
-    this.queues.close();
+    this.queues.close(this.#o.member.failure);
     await this.leases.close();
     this.#gate.close();
     this.#isClosed = true;

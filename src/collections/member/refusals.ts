@@ -53,7 +53,7 @@ export function refusalError({ reason, data }: Refused, name: string, rejected: 
 
 function backlogText({ name, bytesMax, of }: FullBacklog): string {
   const fix = "wait for the workers, delete failed jobs, or raise";
-  if (of === "queue") return `the job would exceed the \`maxBytes\` of \`${name}\`, which is ${bytesMax}: ${fix} it`;
+  if (of === "queue") return `the job would fill \`${name}\` beyond ${bytesMax} bytes: ${fix} the queue's \`maxBytes\``;
   const limit = `would fill the group beyond ${bytesMax} bytes, and backlogs leave the rest of \`maxBytes\` free`;
   if (of === "group") return `a job for \`${name}\` ${limit}: ${fix} \`maxBytes\` on all members`;
   return `\`${name}\` keeps its items until every queue that follows it has taken them. Another item ${limit}: start that queue's \`follow\` and \`work\`, or \`clear()\` the queue if it is no longer used`;

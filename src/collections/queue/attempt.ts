@@ -26,6 +26,7 @@ import {
 import { type On, transact } from "../transaction.ts";
 import { durationOf, type QueueParts, type WorkSettings } from "./options.ts";
 import { jobFailed, resultOf, storedFailure, storedResult, TIMED_OUT } from "./outcomes.ts";
+import type { WorkerTroubles } from "./troubles.ts";
 import type { Job } from "./types.ts";
 
 const POSTPONED = Symbol.for("mosaik.postponed");
@@ -35,15 +36,12 @@ export interface AttemptOwner {
   readonly access: Access;
   readonly parts: QueueParts;
   readonly settings: WorkSettings;
+  readonly troubles: WorkerTroubles;
   readonly handler: (job: Job<unknown, unknown>) => unknown;
   /** The worker's lease is certain to last. */
   isHeld(): boolean;
   /** The attempt no longer counts, but its handler is still running. @param outcome - undefined if the group knows it */
   onStopped(attempt: Attempt, outcome: AttemptOutcome | undefined): void;
-  /** The job runs again, because its writes did not fit into the group. @returns how long it is to wait */
-  onNoRoom(cause: MosaikError): number;
-  /** Logs at most one warning in a while, and other lines for debugging. */
-  warn(fields: object, message: string): void;
   /** The handler has returned, or has ignored its signal for `leaseMs`. */
   onReleased(attempt: Attempt, outcome: AttemptOutcome | undefined): void;
 }
@@ -241,10 +239,12 @@ export class Attempt {
   #thrown(error: unknown): AttemptOutcome {
     try {
       if (isBranded(error, POSTPONED)) return { type: "postponed", delayMs: Reflect.get(error as object, "delayMs") };
-      if (this.#noRoom !== undefined && error === this.#noRoom) {
-        return { type: "postponed", delayMs: this.#owner.onNoRoom(this.#noRoom) };
-      }
-      return this.#failed(error, isRejection(error));
+      const { troubles, parts } = this.#owner;
+      const hasNoRoom = this.#noRoom !== undefined && error === this.#noRoom;
+      const delayMs = hasNoRoom ? troubles.noRoomDelayMs(this.record) : undefined;
+      if (delayMs === undefined) return this.#failed(error, isRejection(error));
+      troubles.warn({ queue: parts.name, cause: error }, "a job was postponed, because its writes do not fit");
+      return { type: "postponed", delayMs };
     } catch {
       // A revoked proxy, for example, cannot be examined.
       return this.#failed(undefined, false);
@@ -256,7 +256,7 @@ export class Attempt {
     const { id, attempts } = this.record;
     const isLast = isFinal || attempts >= settings.attempts;
     const fields = { queue: parts.name, id, attempt: attempts, cause: error };
-    this.#owner.warn(fields, isLast ? "a job has failed" : "a job has failed, and will be retried");
+    this.#owner.troubles.warn(fields, isLast ? "a job has failed" : "a job has failed, and will be retried");
     return {
       type: "failed",
       failure: storedFailure(error, prefix),

@@ -1,5 +1,6 @@
 import {
   atEndOfTurn,
+  ConditionWaits,
   type Env,
   LIMITS,
   type Logger,
@@ -50,6 +51,8 @@ export interface HostedTask {
   onHistoryEnded(): void;
   /** Stops taking on work, and finishes what it has. @param signal - aborts when the time is up */
   drain(signal: AbortSignal): Promise<void>;
+  /** It has no job, and the group does not expect it to take one. */
+  readonly isIdle: boolean;
   /** Stops immediately. */
   end(failure?: MosaikError): void;
 }
@@ -66,6 +69,9 @@ export class QueueHost {
   #wasServing = false;
   #idPrefix: string | undefined;
   #ids = 0;
+  #suspensions = 0;
+  /** Notified after the tasks have run. */
+  readonly #passes = new ConditionWaits("the group");
   #owner: number | undefined;
   #isPlanned = false;
   #hasLoggedVersion = false;
@@ -74,6 +80,10 @@ export class QueueHost {
 
   constructor(options: QueueHostOptions) {
     this.o = options;
+  }
+
+  get isSuspended(): boolean {
+    return this.#suspensions > 0;
   }
 
   get hasTasks(): boolean {
@@ -180,15 +190,32 @@ export class QueueHost {
 
   /** Closes all handles. Jobs get five seconds to finish, and may still use the group. */
   drain(): Promise<void> {
-    this.#draining ??= this.#drain().finally(() => {
-      this.#draining = undefined;
-    });
+    this.#draining ??= this.#drain();
     return this.#draining;
   }
 
-  close(): void {
+  /** Runs `work` once the workers have finished their jobs, or after five seconds. They take none until it has ended. */
+  async withoutWorkers(work: () => Promise<void>, signal: AbortSignal | undefined): Promise<void> {
+    signal?.throwIfAborted();
+    this.#suspend(1);
+    try {
+      const isIdle = (): true | undefined => this.#all().every((task) => task.isIdle) || undefined;
+      await tryWithin(this.o.env, { timeoutMs: DRAIN_MS, signal }, (either) => this.#passes.until(isIdle, either));
+      await work();
+    } finally {
+      this.#suspend(-1);
+    }
+  }
+
+  #suspend(change: 1 | -1): void {
+    this.#suspensions += change;
+    for (const task of this.#tasks) this.wake(task);
+  }
+
+  close(failure?: MosaikError): void {
+    this.#passes.close();
     this.#isClosed = true;
-    for (const task of this.#all()) task.end(this.o.failure());
+    for (const task of this.#all()) task.end(failure);
   }
 
   async #drain(): Promise<void> {
@@ -216,6 +243,7 @@ export class QueueHost {
         const state = this.#serving;
         if (state !== undefined) task.run(state);
       }
+      if (this.#passes.isAwaited) this.#passes.notify();
     });
   }
 }

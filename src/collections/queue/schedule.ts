@@ -27,7 +27,8 @@ export function nextTimeOf(next: unknown): NextTime {
     throw badOption("next", `must be a number of milliseconds or a function, got ${kindOf(next)}${fix}`);
   }
   return (afterMs) => {
-    for (let probeMs = afterMs; probeMs <= afterMs + PROBE_MS.max; probeMs += PROBE_MS.step) {
+    // The second probe is for a function that returns its argument if that is one of its times.
+    for (let probeMs = afterMs; probeMs <= afterMs + PROBE_MS.max; probeMs += probeMs === afterMs ? 1 : PROBE_MS.step) {
       const date: unknown = next(new Date(probeMs));
       if (date === null || date === undefined) break;
       const timeMs = timeOf("the result of next", date);

@@ -52,6 +52,10 @@ export abstract class QueueTask implements HostedTask {
     });
   }
 
+  get isIdle(): boolean {
+    return true;
+  }
+
   get isEnded(): boolean {
     return this.#isEnded;
   }

@@ -125,7 +125,7 @@ export interface Job<V, Result = void, Progress = unknown> extends Pick<Lease, "
    * Ends the job with the result of `write`, in one transaction with its writes, so they take effect exactly once. It waits through elections. Once it
    * has resolved, what the handler returns or throws is ignored.
    *
-   * @throws what `write` throws; `group-full`, which uses no attempt if the handler rethrows it
+   * @throws what `write` throws; `group-full`, which for ten minutes uses no attempt if the handler rethrows it
    * @throws the reason of `signal`. The transaction may still have committed, and then the job does not run again
    */
   finish(write: (on: On) => Synchronous<Result>): Promise<Result>;
@@ -188,7 +188,7 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
    * Runs jobs on this node. If the handler throws, any worker retries the job. A `Rejection`, or a result that cannot be stored, fails it immediately.
    *
    * `close` stops taking jobs and waits for the running ones. If its signal aborts, it aborts them and hands them back, which uses no attempt.
-   * Closing or leaving the group, or closing the network, does the same after five seconds.
+   * Closing the group or the network does the same after five seconds. `leave` also waits that long for running jobs.
    *
    * @throws `bad-option`
    */

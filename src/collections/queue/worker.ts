@@ -23,11 +23,10 @@ import {
 import { Attempt, type AttemptOwner } from "./attempt.ts";
 import { type QueueParts, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
 import { QueueTask } from "./task.ts";
+import { WorkerTroubles } from "./troubles.ts";
 
 /** How long a close that has run out of time still waits for the group, which may have lost its quorum. */
 const HAND_BACK_MS = 1_000;
-const WARN_EVERY_MS = 10_000;
-const NO_ROOM_MS = { min: 1_000, max: 60_000 } as const;
 
 /**
  * Runs a queue's jobs on this node. One command reports the attempts that have ended, and takes jobs for the free slots. The worker learns which
@@ -38,6 +37,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   readonly parts: QueueParts;
   readonly settings: WorkSettings;
   readonly handler: AttemptOwner["handler"];
+  readonly troubles: WorkerTroubles;
   readonly interest = "queue";
   protected readonly role = "worker";
   readonly #heartbeat: Heartbeat;
@@ -53,10 +53,6 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   #seenToken = 0;
   #slotsMax: number;
   #isClosing = false;
-  /** When a job first had no room, since the last one that finished. */
-  #fullSinceMs: number | undefined;
-  #unlogged = 0;
-  #quietUntilUs = Number.NEGATIVE_INFINITY;
   #closeTimer: { readonly timer: Timer; readonly ms: number } | undefined;
   readonly #drained: Promise<void>;
   #onDrained: () => void = () => {};
@@ -66,6 +62,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     this.access = access;
     this.parts = parts;
     this.settings = settings;
+    this.troubles = new WorkerTroubles(access.env.clock, access.queues.o.logger);
     // Otherwise a handler would run in the context of whichever call happened to wake the worker.
     const context = new CapturedContext();
     this.handler = (job) => context.run(handler, job);
@@ -81,39 +78,29 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     });
   }
 
+  override get isIdle(): boolean {
+    const state = this.host.o.state();
+    return (
+      this.#attempts.size === 0 && (state && queueIn(state, this.queue)?.worker(this.#enlistment.id)) === undefined
+    );
+  }
+
+  get #isStopping(): boolean {
+    return this.#isClosing || this.host.isSuspended;
+  }
+
   isHeld(): boolean {
     return !this.#heartbeat.isOver(this.#enlistment.leaseMs);
   }
 
   onStopped(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
     this.#stopCounting(attempt);
-    if (!attempt.isAborted) this.#fullSinceMs = undefined;
     if (outcome !== undefined) this.#report(attempt.slot, outcome, true);
-  }
-
-  /** Waits half as long as the group has been full, because each try repeats the handler's side effects. */
-  onNoRoom(cause: MosaikError): number {
-    const nowMs = this.access.env.clock.monotonicUs() / 1_000;
-    this.#fullSinceMs ??= nowMs;
-    this.warn({ queue: this.queue, cause }, "a job was postponed, because its writes do not fit");
-    return Math.ceil(Math.min(Math.max(NO_ROOM_MS.min, (nowMs - this.#fullSinceMs) / 2), NO_ROOM_MS.max));
-  }
-
-  warn(fields: object, message: string): void {
-    const nowUs = this.access.env.clock.monotonicUs();
-    if (nowUs < this.#quietUntilUs) {
-      this.#unlogged++;
-      return this.host.o.logger.debug(fields, message);
-    }
-    this.host.o.logger.warn(this.#unlogged === 0 ? fields : { ...fields, notLogged: this.#unlogged }, message);
-    this.#quietUntilUs = nowUs + WARN_EVERY_MS * 1_000;
-    this.#unlogged = 0;
   }
 
   onReleased(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
     if (attempt.isOpen) this.#stopCounting(attempt);
     this.#attempts.delete(attempt);
-    if (outcome?.type === "done") this.#fullSinceMs = undefined;
     this.#report(attempt.slot, outcome, false);
     if (this.#isClosing && this.#attempts.size === 0) this.#giveUpIn(this.settings.leaseMs);
   }
@@ -175,8 +162,10 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
       // Handlers that end in this turn get into the next command.
       return void this.host.wake(this);
     }
-    if (this.#isClosing) return this.#stepToClose(record);
-    if (this.#reports.length > 0 || this.#shouldTake(queue)) return this.#work(record, "take");
+    if (this.#isStopping) return this.#stepToClose(record);
+    // After a suspension, the others must learn that this worker has free slots again.
+    const isResuming = record.slotsMax === 0 && this.#attempts.size < this.settings.concurrency;
+    if (this.#reports.length > 0 || isResuming || this.#shouldTake(queue)) return this.#work(record, "take");
     return undefined;
   }
 
@@ -192,6 +181,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     // The group has no slots left to report on.
     this.#reports = [];
     if (this.#isClosing) return this.#attempts.size === 0 ? void this.end() : undefined;
+    if (this.host.isSuspended) return undefined;
     if (!this.#hasEnlisted) this.#heartbeat.renewed.add(this.#enlistment.leaseMs);
     this.#hasEnlisted = true;
     return this.send([enlistWorker(this.queue, this.#enlistment)]).then((isEnlisted) => {
@@ -208,10 +198,10 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     const step = wanted === "leave" && reports.length < pending.length ? "renew" : wanted;
     const keptSlots = record.running - reports.filter(({ keepsSlot }) => !keepsSlot).length;
     const freeSlots = concurrency - this.#attempts.size;
-    this.#slotsMax = this.#isClosing ? 0 : Math.max(0, Math.min(concurrency, keptSlots + freeSlots));
+    this.#slotsMax = this.#isStopping ? 0 : Math.max(0, Math.min(concurrency, keptSlots + freeSlots));
     await this.#send(workInQueue(this.queue, { worker: this.#enlistment.id, reports, step, slotsMax: this.#slotsMax }));
     pending.splice(0, reports.length);
-    if (step === "leave") this.end();
+    if (step === "leave" && this.#isClosing) this.end();
   }
 
   /** A separate command, because the loop may be waiting for one that is lost. */
@@ -247,7 +237,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     const job = queue.entries.get(slot.id);
     if (job?.isRunningAs(slot.token) !== true) return this.#report(slot, undefined, false);
     // An earlier handler may have closed the worker, or blocked the event loop for longer than the lease.
-    if (this.#isClosing || this.isEnded || !this.isHeld()) return this.#report(slot, HANDED_BACK, false);
+    if (this.#isStopping || this.isEnded || !this.isHeld()) return this.#report(slot, HANDED_BACK, false);
     const attempt = new Attempt(this, slot, job);
     this.#attempts.add(attempt);
     this.#open.set(slot.id, attempt);

@@ -100,7 +100,8 @@ export class QueueModel {
     const [value, options] = job.replacement ?? [];
     job.replacement = undefined;
     this.#end(job, "cancelled", { reason: "cancelled" });
-    if (options !== undefined) Object.assign(job, { value, key: options.key, priority: options.priority ?? 0 });
+    if (options !== undefined)
+      Object.assign(job, { value, key: options.key, priority: options.priority ?? 0, progress: undefined });
     return true;
   }
 

@@ -11,7 +11,15 @@ export { QueueCollection, queueIn } from "./collection.ts";
 export { encodedSpecBytesMax } from "./encoding.ts";
 export * from "./job-operations.ts";
 export { CANCELLED } from "./lifecycle.ts";
-export { backlogBytesMax, bulkBytesMax, type FullBacklog, newJobBytes, QUEUE_BYTES, recordBytes } from "./memory.ts";
+export {
+  backlogBytesMax,
+  bulkBytesMax,
+  bulkQueueBytesMax,
+  type FullBacklog,
+  newJobBytes,
+  QUEUE_BYTES,
+  recordBytes,
+} from "./memory.ts";
 export { nextStartMs } from "./rate.ts";
 export * from "./records.ts";
 export * from "./source-operations.ts";

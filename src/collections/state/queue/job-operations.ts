@@ -8,7 +8,15 @@ import { queueIn } from "./collection.ts";
 import { QueueEdit } from "./edit.ts";
 import { readId, readMany, readRetention, readSpec, writeRetention, writeSpec } from "./encoding.ts";
 import { addJob, CANCELLED, deleteJob, endJob, makeDue, restartJob } from "./lifecycle.ts";
-import { backlogBytesLeft, bulkBytesMax, laneBytes, newJobBytes, QUEUE_BYTES, waiterBytes } from "./memory.ts";
+import {
+  backlogBytesLeft,
+  bulkBytesMax,
+  bulkQueueBytesMax,
+  laneBytes,
+  newJobBytes,
+  QUEUE_BYTES,
+  waiterBytes,
+} from "./memory.ts";
 import { JOB_STATES, type JobRecord, type JobSpec, type JobState, type Retention } from "./records.ts";
 import { removeMark } from "./source-operations.ts";
 import { dropFinished } from "./upkeep.ts";
@@ -93,7 +101,7 @@ export const clearMarks = (collection: string): ClearMarks => ({ code: 48, kind,
 export function backlogRoom(store: Store, name: string, bytesMax: number): number {
   const queue = queueIn(store, name);
   const inGroup = backlogBytesLeft(store, bulkBytesMax) - (queue === undefined ? QUEUE_BYTES + 2 * name.length : 0);
-  return bytesMax === 0 ? inGroup : Math.min(inGroup, bytesMax - (queue?.backlogBytes ?? 0));
+  return bytesMax === 0 ? inGroup : Math.min(inGroup, bulkQueueBytesMax(bytesMax) - (queue?.backlogBytes ?? 0));
 }
 
 const add = operationType<AddJob>({

@@ -72,6 +72,7 @@ export function endJob(edit: QueueEdit, known: JobRecord, ending: Ending, keep: 
   if (ending.state === "cancelled" && known.next !== undefined) {
     // A later `retry` must run the latest value.
     ({ value: job.value, lane: job.lane, priority: job.priority } = known.next);
+    job.progress = "";
   }
   edit.putJob(known, job);
   for (const waiter of queue.waitersOf(job.id)) {

@@ -6,7 +6,7 @@ import type { JobRecord, JobSpec, QueueRecord } from "./records.ts";
 // Workers and their slots have limits instead, so that they can start in a full group.
 
 const JOB_BYTES = 290;
-const LANE_BYTES = 300;
+const LANE_BYTES = 220;
 const WAITER_BYTES = 200;
 const EDGE_BYTES = 200;
 const MARK_BYTES = 300;
@@ -25,6 +25,11 @@ export function backlogBytesLeft({ bytesMax, bytes, finishedJobBytes }: Store, l
 /** `addMany` and followers stop earlier. Otherwise they would keep the backlog so full that no handler could `add` a job for its next stage. */
 export function bulkBytesMax(groupBytesMax: number): number {
   return Math.floor(groupBytesMax * (11 / 16));
+}
+
+/** The same for a queue's own limit. */
+export function bulkQueueBytesMax(queueBytesMax: number): number {
+  return Math.floor(queueBytesMax * (7 / 8));
 }
 
 /** What a job adds with `save` or `finish` may go further, so that a full backlog can drain. Other collections still keep some room. */

@@ -21,7 +21,7 @@ import {
   writeSpec,
 } from "./encoding.ts";
 import { addJob, endJob } from "./lifecycle.ts";
-import { backlogBytesLeft, bulkBytesMax, markBytes, newJobBytes } from "./memory.ts";
+import { backlogBytesLeft, bulkBytesMax, bulkQueueBytesMax, markBytes, newJobBytes } from "./memory.ts";
 import {
   type JobRecord,
   type JobSpec,
@@ -89,7 +89,7 @@ export function followerRoom(store: Store, queue: QueueCollection, bytesMax: num
     queue.openCount < OPEN_JOBS_MIN ? store.bytesMax - store.bytes : backlogBytesLeft(store, bulkBytesMax);
   // An idle queue below its limit takes one item of any size. Otherwise a large item would block the list forever.
   const isIdle = queue.openCount === 0 && queue.backlogBytes < bytesMax;
-  return bytesMax === 0 || isIdle ? inGroup : Math.min(inGroup, bytesMax - queue.backlogBytes);
+  return bytesMax === 0 || isIdle ? inGroup : Math.min(inGroup, bulkQueueBytesMax(bytesMax) - queue.backlogBytes);
 }
 
 export function removeMark(edit: QueueEdit, mark: MarkRecord): void {

@@ -1,0 +1,48 @@
+import { type Clock, LIMITS, type Logger } from "../../env/index.ts";
+import type { JobRecord } from "../state/queue/index.ts";
+
+const WARN_EVERY_MS = 10_000;
+/** A job waits half as long as it has had no room, within these bounds, because each try repeats its side effects. */
+const NO_ROOM_MS = { min: 1_000, max: 60_000 } as const;
+/** After this time, room is unlikely to come by itself: the backlog may consist of jobs that all wait for it. */
+const NO_ROOM_PATIENCE_MS = 600_000;
+
+/** What a worker remembers about attempts that went wrong. */
+export class WorkerTroubles {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  /** By message. */
+  readonly #warnings = new Map<string, { readonly atMs: number; skipped: number }>();
+  /** When each of the latest jobs first had no room. */
+  readonly #noRoomSinceMs = new Map<string, number>();
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /** Logs each message as a warning at most once in a while, and otherwise for debugging. */
+  warn(fields: object, message: string): void {
+    const last = this.#warnings.get(message);
+    if (last !== undefined && this.#nowMs - last.atMs < WARN_EVERY_MS) {
+      last.skipped++;
+      return this.#logger.debug(fields, message);
+    }
+    this.#warnings.set(message, { atMs: this.#nowMs, skipped: 0 });
+    this.#logger.warn(last?.skipped ? { ...fields, notLogged: last.skipped } : fields, message);
+  }
+
+  /** How long to postpone a job whose writes do not fit. Undefined once its attempts are to count. */
+  noRoomDelayMs({ id, addedAtMs }: JobRecord): number | undefined {
+    const [jobs, name] = [this.#noRoomSinceMs, `${addedAtMs} ${id}`];
+    if (!jobs.has(name)) jobs.set(name, this.#nowMs);
+    const waitedMs = this.#nowMs - (jobs.get(name) as number);
+    if (jobs.size > 10 * LIMITS.jobConcurrencyMax) jobs.clear();
+    if (waitedMs >= NO_ROOM_PATIENCE_MS) return undefined;
+    return Math.ceil(Math.min(Math.max(NO_ROOM_MS.min, waitedMs / 2), NO_ROOM_MS.max));
+  }
+
+  get #nowMs(): number {
+    return this.#clock.monotonicUs() / 1_000;
+  }
+}
