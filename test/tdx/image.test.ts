@@ -157,6 +157,7 @@ describe("buildImage", () => {
       [{ files: { "/sbin": folder.path("tools") } }, /\/sbin\/init, which is reserved/],
       [{ env: { MOSAIK_SECRET: "x" } }, /through `hostEnv`/],
       [{ env: { MOSAIK_TOKEN_FILE: "x" } }, /through `hostEnv`/],
+      [{ env: { MOSAIK_ISSUER_KEY_FILE: "x" } }, /through `hostEnv`/],
       [{ args: ["x".repeat(140_000)] }, /must be at most 122880 bytes/],
       [{ out: folder.root }, /which the build would overwrite/],
       [{ files: { "/a/../init": "x" } }, /normalized absolute paths/],

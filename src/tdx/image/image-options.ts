@@ -44,7 +44,7 @@ const FIELDS = [...PATHS, "args", "env", "hostEnv", "files", "memoryMiB", "cpus"
 /** Linux starts no program that has an argument or a variable of 128 KiB. */
 const TEXT_BYTES_MAX = 120 * 1_024;
 
-const SECRET_NAME = /^MOSAIK_(.*SECRET|TOKEN|CERTIFICATE_KEY)(_FILE)?$/;
+const SECRET_NAME = /^MOSAIK_(.*SECRET|TOKEN|CERTIFICATE_KEY|ISSUER_KEY)(_FILE)?$/;
 
 /** Variables with which the host could load code, redirect files, weaken TLS or replace the rules for admission. */
 const UNSAFE_FROM_HOST = [
