@@ -109,3 +109,18 @@ local("handlers can add to their own queue while `addMany` keeps it at its limit
   await shop.when.matches(() => jobs.counts.waiting + jobs.counts.running === 0);
   equal(jobs.counts.failed, 0);
 });
+
+scenario("a node that leaves hands back a job that takes too long, with no attempt spent", async (nodes) => {
+  const Slow = defineQueue<null>("slow");
+  const [jobs, bob] = [(await voter(nodes, "ada")).collection(Slow), await observer(nodes, "bob")];
+  bob.collection(Slow).work(() => new Promise<void>(() => {}), { attempts: 1 });
+  await jobs.add(null, { id: "x" });
+  await soon(nodes, () => jobs.counts.running === 1);
+  await nodes.within(8_000, bob.leave());
+  equal(summary(jobs, "x"), "waiting 0");
+});
+
+local("`addMany` takes a job that fills a whole queue, as `add` does", async (shop) => {
+  const jobs = shop.collection(defineQueue<string>("jobs", { maxBytes: 64 * KiB }));
+  equal((await jobs.addMany([{ value: text(60) }])).result, 1);
+});

@@ -7,7 +7,6 @@ import {
   addManyToQueue,
   backlogRoom,
   bulkBytesMax,
-  bulkQueueBytesMax,
   type FullBacklog,
   newJobBytes,
   QUEUE_BYTES,
@@ -31,12 +30,12 @@ export function jobBatchSender(access: Access, { name, bytesMax }: QueueParts, {
         const state = access.queues.o.state();
         if (state === undefined) return undefined;
         const groupMax = bulkBytesMax(state.bytesMax);
-        const limit = Math.min(bulkQueueBytesMax(bytesMax) || groupMax, groupMax - QUEUE_BYTES - 2 * name.length);
+        const limit = Math.min(bytesMax || groupMax, groupMax - QUEUE_BYTES - 2 * name.length);
         if (firstBytes > limit) {
           const data: FullBacklog = {
             name,
             bytesMax: limit,
-            of: limit === bulkQueueBytesMax(bytesMax) ? "queue" : "group",
+            of: limit === bytesMax ? "queue" : "group",
           };
           throw refusalError({ reason: "backlog", data }, name, values);
         }

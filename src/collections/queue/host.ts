@@ -15,6 +15,8 @@ import type { QueueRecord } from "../state/queue/index.ts";
 
 /** How long a close waits for running jobs. */
 const DRAIN_MS = 5_000;
+/** How long it then still waits for the group, which may have lost its quorum. */
+export const HAND_BACK_MS = 1_000;
 
 export interface QueueHostOptions {
   readonly env: Env;
@@ -53,6 +55,8 @@ export interface HostedTask {
   drain(signal: AbortSignal): Promise<void>;
   /** It has no job, and the group does not expect it to take one. */
   readonly isIdle: boolean;
+  /** Aborts its running jobs, without using an attempt. */
+  handBack(): void;
   /** Stops immediately. */
   end(failure?: MosaikError): void;
 }
@@ -194,13 +198,17 @@ export class QueueHost {
     return this.#draining;
   }
 
-  /** Runs `work` once the workers have finished their jobs, or after five seconds. They take none until it has ended. */
+  /** Runs `work` once the workers have finished their jobs, or have handed them back after five seconds. They take none until it has ended. */
   async withoutWorkers(work: () => Promise<void>, signal: AbortSignal | undefined): Promise<void> {
     signal?.throwIfAborted();
     this.#suspend(1);
     try {
       const isIdle = (): true | undefined => this.#all().every((task) => task.isIdle) || undefined;
-      await tryWithin(this.o.env, { timeoutMs: DRAIN_MS, signal }, (either) => this.#passes.until(isIdle, either));
+      const wait = (timeoutMs: number): Promise<unknown> =>
+        tryWithin(this.o.env, { timeoutMs, signal }, (either) => this.#passes.until(isIdle, either));
+      await wait(DRAIN_MS);
+      for (const task of this.#all()) task.handBack();
+      await wait(HAND_BACK_MS);
       await work();
     } finally {
       this.#suspend(-1);

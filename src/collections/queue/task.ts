@@ -86,6 +86,7 @@ export abstract class QueueTask implements HostedTask {
 
   onChange(_change: ItemChange): void {}
   onReplaced(): void {}
+  handBack(): void {}
 
   onHistoryEnded(): void {
     this.#history.abort(mosaikError("not-ready", "the group has restarted"));

@@ -13,8 +13,9 @@ export class WorkerTroubles {
   readonly #logger: Logger;
   /** By message. */
   readonly #warnings = new Map<string, { readonly atMs: number; skipped: number }>();
-  /** When each of the latest jobs first had no room. */
+  /** When each job first had no room. It is forgotten once there has been room for a while. */
   readonly #noRoomSinceMs = new Map<string, number>();
+  #lastNoRoomMs = 0;
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
@@ -35,9 +36,11 @@ export class WorkerTroubles {
   /** How long to postpone a job whose writes do not fit. Undefined once its attempts are to count. */
   noRoomDelayMs({ id, addedAtMs }: JobRecord): number | undefined {
     const [jobs, name] = [this.#noRoomSinceMs, `${addedAtMs} ${id}`];
-    if (!jobs.has(name)) jobs.set(name, this.#nowMs);
-    const waitedMs = this.#nowMs - (jobs.get(name) as number);
-    if (jobs.size > 10 * LIMITS.jobConcurrencyMax) jobs.clear();
+    if (this.#nowMs - this.#lastNoRoomMs > NO_ROOM_PATIENCE_MS / 2) jobs.clear();
+    this.#lastNoRoomMs = this.#nowMs;
+    if (!jobs.has(name) && jobs.size < LIMITS.jobConcurrencyMax) jobs.set(name, this.#nowMs);
+    // Beyond that limit, a job counts from the start of the shortage.
+    const waitedMs = this.#nowMs - (jobs.get(name) ?? (jobs.values().next().value as number));
     if (waitedMs >= NO_ROOM_PATIENCE_MS) return undefined;
     return Math.ceil(Math.min(Math.max(NO_ROOM_MS.min, waitedMs / 2), NO_ROOM_MS.max));
   }

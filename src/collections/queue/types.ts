@@ -188,7 +188,7 @@ export interface Queue<V, Result = void, Progress = unknown, In = V> {
    * Runs jobs on this node. If the handler throws, any worker retries the job. A `Rejection`, or a result that cannot be stored, fails it immediately.
    *
    * `close` stops taking jobs and waits for the running ones. If its signal aborts, it aborts them and hands them back, which uses no attempt.
-   * Closing the group or the network does the same after five seconds. `leave` also waits that long for running jobs.
+   * Closing the group or the network does the same after five seconds. So does `leave`, but if it fails, the worker continues.
    *
    * @throws `bad-option`
    */

@@ -21,12 +21,10 @@ import {
   workInQueue,
 } from "../state/queue/index.ts";
 import { Attempt, type AttemptOwner } from "./attempt.ts";
+import { HAND_BACK_MS } from "./host.ts";
 import { type QueueParts, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
 import { QueueTask } from "./task.ts";
 import { WorkerTroubles } from "./troubles.ts";
-
-/** How long a close that has run out of time still waits for the group, which may have lost its quorum. */
-const HAND_BACK_MS = 1_000;
 
 /**
  * Runs a queue's jobs on this node. One command reports the attempts that have ended, and takes jobs for the free slots. The worker learns which
@@ -132,13 +130,17 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     if (this.#attempts.size === 0) this.#giveUpIn(this.settings.leaseMs);
     this.host.wake(this);
     const handBack = (): void => {
-      this.#abortAll(mosaikError("closed", "the worker was closed, and has handed the job back"), HANDED_BACK);
+      this.handBack();
       this.#giveUpIn(HAND_BACK_MS);
     };
     if (signal?.aborted === true) handBack();
     const stopListening = signal?.aborted === false ? whenAborted(signal, handBack) : undefined;
     await this.#drained;
     stopListening?.();
+  }
+
+  override handBack(): void {
+    this.#abortAll(mosaikError("closed", "the worker is stopping, and has handed the job back"), HANDED_BACK);
   }
 
   override end(failure?: MosaikError): void {
