@@ -178,3 +178,14 @@ local("a schedule keeps its times if `next` returns its own argument on a bounda
   await shop.advance(180_000);
   deepEqual(seen, [1, 2, 3]);
 });
+
+local("a scheduled job keeps its time when it is retried by hand", async (shop) => {
+  const queue = shop.collection(Ticks);
+  const seen: number[] = [];
+  queue.work(({ dueAtMs }) => ok(seen.push(dueAtMs) > 1), { attempts: 1 });
+  queue.schedule("tick", HOUR_MS, null);
+  await shop.advance(1.5 * HOUR_MS);
+  await queue.retry("tick");
+  await shop.advance(0);
+  deepEqual(seen, [START_MS + HOUR_MS, START_MS + HOUR_MS]);
+});

@@ -61,6 +61,8 @@ export class Attempt {
   #controller: AbortController | undefined;
   #timer: Timer | undefined;
   #isFinished = false;
+  /** The handler was told that the job is not held, so it may have returned without doing it. */
+  #wasDenied = false;
   #isReleased = false;
   /** Calls of `save` and `finish` in flight. */
   #writes: Set<Promise<unknown>> | undefined;
@@ -81,7 +83,9 @@ export class Attempt {
     return this.#controller.signal;
   }
   get isHeld(): boolean {
-    return this.isOpen && this.#owner.isHeld();
+    const isHeld = this.isOpen && this.#owner.isHeld();
+    this.#wasDenied ||= !isHeld;
+    return isHeld;
   }
 
   async run(): Promise<void> {
@@ -98,9 +102,11 @@ export class Attempt {
       const result = await handler(new RunningJob(this, value));
       // A `finish` that the handler did not await still decides the outcome.
       if (this.#writes !== undefined) await Promise.all(this.#writes);
+      if (this.#wasDenied && this.isOpen) this.lose();
       this.#release(this.isOpen ? this.#done(result) : undefined);
     } catch (error) {
       if (this.#writes !== undefined) await Promise.allSettled(this.#writes);
+      if (this.#wasDenied && this.isOpen) this.lose();
       this.#release(this.isOpen ? this.#thrown(error) : undefined);
     }
   }

@@ -97,7 +97,7 @@ export type Synchronous<R> = [R] extends [void] ? void | undefined : R;
  * One attempt at a job.
  *
  * `signal` aborts when the lease is lost (`lease-lost`), the job is cancelled or times out (`job-failed`), or the worker stops waiting for it (`closed`).
- * The handler's result is then ignored. The job keeps its key and its place in `limit` until the handler returns, but for at most `leaseMs`.
+ * The handler's result is then ignored, as it is once `isHeld` was false. The job keeps its key and its place in `limit` until the handler returns, but for at most `leaseMs`.
  *
  * `token` increases with each attempt at a job, and with each job of a key, so an external resource can reject lower ones. Jobs that start together
  * share a token. As an idempotency key, use `id`, with `dueAtMs` if ids are reused, as in a schedule.

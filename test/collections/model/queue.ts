@@ -112,7 +112,8 @@ export class QueueModel {
       this.#makeDue(job);
     } else if (job?.state === "failed" || job?.state === "cancelled") {
       const after = job.after.map((one) => ({ queue: "", id: one }));
-      this.#enter(id, job.value, { key: job.key, priority: job.priority, after }).progress = job.progress;
+      const at = job.startedAtMs === undefined ? undefined : new Date(job.dueAtMs);
+      this.#enter(id, job.value, { key: job.key, priority: job.priority, after, at }).progress = job.progress;
     } else return false;
     return true;
   }

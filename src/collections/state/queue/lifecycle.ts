@@ -39,7 +39,9 @@ export function replaceJob(edit: QueueEdit, known: JobRecord, spec: JobSpec): vo
 /** Restarts a job that failed or was cancelled, with its progress. */
 export function restartJob(edit: QueueEdit, known: JobRecord): void {
   const { id, value, lane, priority, after, progress } = known;
-  enter(edit, known, new JobDraft({ id, value, lane, priority, after, progress, dueAtMs: 0 }));
+  // A scheduled job still stands for its time.
+  const dueAtMs = known.attempt === undefined ? 0 : known.dueAtMs;
+  enter(edit, known, new JobDraft({ id, value, lane, priority, after, progress, dueAtMs }));
 }
 
 /** Ends the delay of a job. */
@@ -47,11 +49,9 @@ export function makeDue(edit: QueueEdit, known: JobRecord): void {
   const job = new JobDraft(known);
   job.state = "waiting";
   job.wakeAtMs = 0;
-  if (!known.holdsPlace) {
-    job.order = edit.nextOrder();
-    // `retry` ends a delay early.
-    job.dueAtMs = Math.min(job.dueAtMs, edit.store.nowMs);
-  }
+  if (!known.holdsPlace) job.order = edit.nextOrder();
+  // `retry` ends a delay early. Once a handler has seen the time, it stays, because it may be part of an idempotency key.
+  if (known.attempt === undefined) job.dueAtMs = Math.min(job.dueAtMs, edit.store.nowMs);
   edit.putJob(known, job);
 }
 
