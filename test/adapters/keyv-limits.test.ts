@@ -82,6 +82,9 @@ scenario("at version 1, a burst from several processes leaves room for other wri
   const first = await join(nodes, 1, 100_000);
   const groups = [first, (await nodes.start("cyd")).collections.join("web", { expect: 2 })];
   await Promise.all(groups.map((group) => group.when.online()));
+  // Only the first member has a limit, and a new group is online before its voters have reported theirs.
+  await first.collection(defineMap("sessions")).set("ada", "");
+  await groups[1].sync();
   const caches = groups.map((group, at) => open(group, `c${at}`).cache);
   await Promise.all(caches.flatMap((cache) => range(70).map((key) => cache.set(key, PAGE))));
   await first.collection(defineMap("sessions")).set("ada", "s".repeat(20_000));
