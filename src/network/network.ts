@@ -69,7 +69,7 @@ export interface Network extends Handle {
   metrics(): string;
   /**
    * Changes options at run time. Update nodes one at a time, in any order. Omitted options keep their values. All rules
-   * of the network, its groups and its streams are then evaluated again, and peers that no longer match are
+   * of the network, its groups, streams and services are then evaluated again, and peers that no longer match are
    * disconnected. Call `update({})` after changing a list that a `where` or a validator reads.
    *
    * @throws `bad-option`, `insecure-listen`, `too-large`, `closed`. Nothing changes in that case

@@ -2,7 +2,7 @@ import { type CliCall, defineCommand } from "../cli-command.ts";
 import { wrongUsage } from "../failure.ts";
 
 const OPTIONS = {
-  collateral: { type: "string", value: "URL|FILE", help: "inspect: verify with this PCCS, or this JSON file" },
+  collateral: { type: "string", value: "SOURCE", help: "inspect: verify with this PCCS URL or JSON file" },
   date: { type: "string", value: "DATE", help: "inspect: verify as of this date (default: now)" },
   root: { type: "string", value: "FILE", help: "inspect: trust this root instead of Intel's" },
 } as const;
