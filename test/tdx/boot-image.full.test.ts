@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { build } from "esbuild";
+import { COMMAND_LINE } from "../../src/tdx/image/guest-scripts.ts";
 import { buildImage } from "../../src/tdx/index.ts";
 import { endOf, linesOf, spawnProgram } from "../children.ts";
 import { type Host, Namespaces } from "../namespaces/namespaces.ts";
@@ -113,7 +114,9 @@ test("a guest whose host gives it too little memory to unpack stops, and offers 
   writeFileSync(join(app, "main.js"), Buffer.alloc(100 * 2 ** 20));
   const files = debianFiles();
   await buildImage({ ...files, node: files.busybox, app, entry: "main.js", out, cpus: 1 });
-  const guest = host.spawn(join(out, "launch.sh"), ["--no-tdx", "--", "-m", "400M"], { timeout: 120_000 });
+  // A kernel at a random address sometimes splits the free memory, so that the image cannot even be loaded.
+  const qemu = ["-m", "400M", "-append", `${COMMAND_LINE} nokaslr`];
+  const guest = host.spawn(join(out, "launch.sh"), ["--no-tdx", "--", ...qemu], { timeout: 120_000 });
   const { stdout } = await endOf(guest);
   match(stdout, /unpacking failed.*Kernel panic/s);
   doesNotMatch(stdout, /mosaik:|RSP:/);
