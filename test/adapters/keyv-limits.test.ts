@@ -84,7 +84,7 @@ scenario("at version 1, a burst from several processes leaves room for other wri
   await Promise.all(groups.map((group) => group.when.online()));
   // Only the first member has a limit, and a new group is online before its voters have reported theirs.
   await first.collection(defineMap("sessions")).set("ada", "");
-  await groups[1].sync();
+  await Promise.all(groups.map((group) => group.sync()));
   const caches = groups.map((group, at) => open(group, `c${at}`).cache);
   await Promise.all(caches.flatMap((cache) => range(70).map((key) => cache.set(key, PAGE))));
   await first.collection(defineMap("sessions")).set("ada", "s".repeat(20_000));

@@ -3,6 +3,7 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { defineMap, defineQueue } from "../../src/collections/index.ts";
 import { three } from "../collections/members.ts";
 import { scenario } from "../groups/nodes.ts";
+import { soon } from "./setup.ts";
 
 const NAMES = ["ada", "bob", "cyd"];
 const Jobs = defineQueue<number, number>("jobs");
@@ -45,8 +46,10 @@ scenario("a closing network lets its jobs finish for five seconds, and hands bac
   const [ada, bob] = await three(nodes);
   const jobs = bob.collection(Jobs);
   const own = ada.collection(Jobs);
+  let started = 0;
   own.work(
     async ({ value, signal }) => {
+      started++;
       await nodes.sleep(1_000);
       if (value === 1) return (await own.add(3, { id: "next" })).position;
       return new Promise<number>((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
@@ -54,7 +57,7 @@ scenario("a closing network lets its jobs finish for five seconds, and hands bac
     { concurrency: 2 },
   );
   await jobs.addMany([1, 2].map((value) => ({ value, id: `${value}` })));
-  await bob.when.matches(() => jobs.counts.running === 2);
+  await soon(nodes, () => started === 2);
   await nodes.within(7_000, nodes.network("ada").close());
   await bob.sync();
   const states = ["1", "2", "next"].map((id) => [jobs.get(id)?.state, jobs.get(id)?.attempts]);
