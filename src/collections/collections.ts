@@ -193,6 +193,7 @@ export class CollectionsRegistry implements Collections {
       end: (cause) => member.shutdown.stop(cause),
     });
     const own = new CollectionsMember({ env, member, group, selfId, maxBytes, mayWrite, logger: this.#o.logger });
+    member.shutdown.aroundLeave = (leave, signal) => own.queues.withoutWorkers(leave, signal);
     const meter = new QueueMeter();
     const readQueues = (): readonly QueueFigures[] => {
       // A member that is still replaying its log would report old counts.

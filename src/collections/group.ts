@@ -161,11 +161,8 @@ class Handle implements CollectionGroup {
   }
   leave(options?: Wait): Promise<void> {
     // A `join` in the meantime keeps the member open, so this handle has to release its share.
-    const { queues } = this.#member;
-    const leave = (): Promise<void> => this.#group.leave(options);
-    const hasWorkers = queues.hasTasks && this.#closing === undefined;
     return allowUnhandled(
-      (hasWorkers ? queues.withoutWorkers(leave, options?.signal) : leave()).then(() => this.close()),
+      this.#group.leave(options).then(() => this.close()),
       options?.signal,
     );
   }

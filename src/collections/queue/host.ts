@@ -200,19 +200,22 @@ export class QueueHost {
 
   /** Runs `work` once the workers have finished their jobs, or have handed them back after five seconds. They take none until it has ended. */
   async withoutWorkers(work: () => Promise<void>, signal: AbortSignal | undefined): Promise<void> {
-    signal?.throwIfAborted();
     this.#suspend(1);
     try {
-      const isIdle = (): true | undefined => this.#all().every((task) => task.isIdle) || undefined;
-      const wait = (timeoutMs: number): Promise<unknown> =>
-        tryWithin(this.o.env, { timeoutMs, signal }, (either) => this.#passes.until(isIdle, either));
-      await wait(DRAIN_MS);
-      for (const task of this.#all()) task.handBack();
-      await wait(HAND_BACK_MS);
+      if (this.hasTasks) await this.#untilIdle(signal);
       await work();
     } finally {
       this.#suspend(-1);
     }
+  }
+
+  async #untilIdle(signal: AbortSignal | undefined): Promise<void> {
+    const isIdle = (): true | undefined => this.#all().every((task) => task.isIdle) || undefined;
+    const wait = (timeoutMs: number): Promise<unknown> =>
+      tryWithin(this.o.env, { timeoutMs, signal }, (either) => this.#passes.until(isIdle, either));
+    await wait(DRAIN_MS);
+    for (const task of this.#all()) task.handBack();
+    await wait(HAND_BACK_MS);
   }
 
   #suspend(change: 1 | -1): void {

@@ -36,6 +36,8 @@ export class Shutdown {
   readonly closed = new Promise<MosaikError | undefined>((resolve) => {
     this.#resolveClosed = resolve;
   });
+  /** Collections replace this, to stop their workers while the member leaves. */
+  aroundLeave = (leave: () => Promise<void>, _signal: AbortSignal | undefined): Promise<void> => leave();
 
   constructor(options: ShutdownOptions) {
     this.#o = options;
@@ -68,8 +70,12 @@ export class Shutdown {
   }
 
   /** Gives up membership and this node's copy, then closes. @throws `last-voter`, `group-offline`: the member stays */
-  async leave(timeoutMs: number, signal?: AbortSignal): Promise<void> {
+  leave(timeoutMs: number, signal?: AbortSignal): Promise<void> {
     this.#rejoined.clear();
+    return this.aroundLeave(() => this.#leave(timeoutMs, signal), signal);
+  }
+
+  async #leave(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
     await this.#o.leaveProtocol.leave(timeoutMs, signal);
     if (this.#rejoined.size > 0 && this.#closing === undefined) return this.#o.leaveProtocol.stay();
     this.#closing ??= this.#shutDown(undefined, async () => this.#o.storage()?.setAside("the member left"));
