@@ -2,7 +2,7 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { defineList, defineMap, defineQueue } from "../../src/index.ts";
 import { scenario } from "../groups/nodes.ts";
-import { countsOf, local, observer, outcomeOf, soon, summary, times, voter } from "./setup.ts";
+import { countsOf, Held, local, observer, outcomeOf, soon, summary, times, voter } from "./setup.ts";
 
 const KiB = 1_024;
 const text = (kib: number): string => "x".repeat(kib * KiB);
@@ -100,6 +100,19 @@ local("a job whose `finish` can never fit fails in the end", async (shop) => {
   equal(summary(jobs, "x"), "failed 1 error");
 });
 
+local("a slow job whose `finish` can never fit fails too", async (shop) => {
+  const [jobs, held] = [shop.collection(defineQueue<string>("jobs", { maxBytes: 4 * KiB })), new Held()];
+  jobs.work(held.handler, { attempts: 1 });
+  await jobs.add("x", { id: "x" });
+  for (let run = 0; run < 3; run++) {
+    await shop.advance(360_000);
+    const { job, reject } = held.at(run);
+    await job.finish((on) => void on(jobs).add(text(10))).catch(reject);
+  }
+  await shop.advance(0);
+  equal(summary(jobs, "x"), "failed 1 error");
+});
+
 local("handlers can add to their own queue while `addMany` keeps it at its limit", async (shop) => {
   const jobs = shop.collection(defineQueue<string>("jobs", { maxBytes: 64 * KiB }));
   const adding = jobs.addMany(times(100, () => ({ value: text(1) })));
@@ -120,7 +133,60 @@ scenario("a node that leaves hands back a job that takes too long, with no attem
   equal(summary(jobs, "x"), "waiting 0");
 });
 
-local("`addMany` takes a job that fills a whole queue, as `add` does", async (shop) => {
-  const jobs = shop.collection(defineQueue<string>("jobs", { maxBytes: 64 * KiB }));
-  equal((await jobs.addMany([{ value: text(60) }])).result, 1);
+scenario("`addMany` takes a job that fills a whole queue, as `add` does", async (nodes) => {
+  const jobs = (await voter(nodes, "ada")).collection(defineQueue<string>("jobs", { maxBytes: 64 * KiB }));
+  jobs.schedule("yearly", 365 * 86_400_000, "tick");
+  await nodes.sleep(100);
+  equal((await nodes.within(1_000, jobs.addMany([{ value: text(60) }]))).result, 1);
 });
+
+scenario("`addMany` logs a warning if only failed jobs are in its way", async (nodes) => {
+  const jobs = (await voter(nodes, "ada")).collection(defineQueue<string>("jobs", { maxBytes: 64 * KiB }));
+  const warnings = () => nodes.log.filter(({ message }) => message.startsWith("`addMany` is waiting")).length;
+  const adding = jobs.addMany(times(2, () => ({ value: text(40) })));
+  await nodes.sleep(100);
+  equal(warnings(), 0);
+  jobs.work(() => ok(false), { attempts: 1 });
+  await soon(nodes, () => jobs.counts.failed === 1);
+  await jobs.add("small");
+  await soon(nodes, () => jobs.counts.failed === 2);
+  equal(warnings(), 1);
+  await jobs.clear({ state: "failed" });
+  equal((await nodes.within(1_000, adding)).result, 2);
+});
+
+scenario("a `join` while a node waits for its workers to leave keeps it a member", async (nodes) => {
+  const [ada, bob] = [await voter(nodes, "ada"), await observer(nodes, "bob")];
+  const Slow = defineQueue<null>("slow");
+  bob.collection(Slow).work(() => nodes.sleep(1_000));
+  await ada.collection(Slow).add(null);
+  await nodes.sleep(100);
+  const leaving = bob.leave();
+  const again = nodes.network("bob").collections.join("shop", { leadership: "observer" });
+  await nodes.within(8_000, leaving);
+  await nodes.within(8_000, again.collection(Slow).add(null));
+});
+
+scenario(
+  "a `leave` with a bad option disturbs no job, and a worker that starts during one takes none",
+  async (nodes) => {
+    const [ada, bob] = [await voter(nodes, "ada"), await observer(nodes, "bob")];
+    const [Slow, held] = [defineQueue<string>("slow"), new Held()];
+    const worker = bob.collection(Slow).work(held.handler);
+    await ada.collection(Slow).add("first");
+    await soon(nodes, () => held.all.length === 1);
+    for (const options of [{ timeoutMs: 5 }, { signal: "abort" }])
+      equal(await nodes.within(1, outcomeOf(bob.leave(options as never))), "bad-option");
+    held.at(0).resolve();
+    await worker.close();
+
+    const cyd = (await nodes.start("cyd")).collections.join("shop", { expect: 1 });
+    const dan = (await nodes.start("dan")).collections.join("shop", { expect: 1 });
+    await soon(nodes, () => [cyd, dan].every((group) => group.state === "online" && group.voters === 3), 30_000);
+    await ada.collection(Slow).add("second");
+    const leaving = cyd.leave();
+    cyd.collection(Slow).work(held.handler);
+    await nodes.within(8_000, leaving);
+    deepEqual(held.values, ["first"]);
+  },
+);

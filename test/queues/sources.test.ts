@@ -182,10 +182,32 @@ local("a schedule keeps its times if `next` returns its own argument on a bounda
 local("a scheduled job keeps its time when it is retried by hand", async (shop) => {
   const queue = shop.collection(Ticks);
   const seen: number[] = [];
-  queue.work(({ dueAtMs }) => ok(seen.push(dueAtMs) > 1), { attempts: 1 });
   queue.schedule("tick", HOUR_MS, null);
-  await shop.advance(1.5 * HOUR_MS);
+  await shop.advance(1.25 * HOUR_MS);
+  await queue.cancel("tick");
+  await queue.retry("tick");
+  queue.work(({ dueAtMs }) => ok(seen.push(dueAtMs) > 1), { attempts: 1 });
+  await shop.advance(0.25 * HOUR_MS);
   await queue.retry("tick");
   await shop.advance(0);
   deepEqual(seen, [START_MS + HOUR_MS, START_MS + HOUR_MS]);
+});
+
+local("a replacement that is cancelled and retried does not get the time of the job before it", async (shop) => {
+  const [queue, held] = [shop.collection(defineQueue<string>("saves")), new Held()];
+  queue.work(held.handler);
+  await queue.add("first", { id: "doc" });
+  await shop.advance(1_000);
+  await queue.add("second", { id: "doc", replace: true, delayMs: HOUR_MS });
+  await queue.cancel("doc");
+  held.at(0).resolve();
+  await queue.retry("doc");
+  await shop.advance(0);
+  deepEqual(
+    held.all.map(({ job }) => [job.value, job.dueAtMs - START_MS]),
+    [
+      ["first", 0],
+      ["second", 1_000],
+    ],
+  );
 });

@@ -37,20 +37,24 @@ scenario("1: the result and the writes of a frozen worker are rejected once it h
   await soon(nodes, () => jobs.workers.length === 2, 5_000);
 });
 
-scenario("a job is not done if its handler returns because `isHeld` is false", async (nodes) => {
-  const [ada, bob] = [await voter(nodes, "ada"), await observer(nodes, "bob")];
-  const [chores, held] = [ada.collection(Chores), new Held()];
-  bob.collection(Chores).work(held.handler, { ...LEASE, attempts: 1 });
-  await chores.add("x", { id: "x" });
-  await soon(nodes, () => held.all.length === 1);
-  // Long enough for the worker to doubt its lease, but not for the group to end it.
-  nodes.world.env("bob").after(1, () => held.at(0).job.isHeld || held.at(0).resolve());
-  nodes.world.node("bob").pause();
-  await nodes.sleep(0.93 * LEASE.leaseMs);
-  nodes.world.node("bob").resume();
-  await soon(nodes, () => chores.counts.running === 0);
-  equal(summary(chores, "x"), "failed 1 worker-lost");
-});
+for (const end of ["returns", "calls `finish`"]) {
+  scenario(`a job is not done if its handler ${end} after \`isHeld\` was false`, async (nodes) => {
+    const [ada, bob] = [await voter(nodes, "ada"), await observer(nodes, "bob")];
+    const [chores, held] = [ada.collection(Chores), new Held()];
+    bob.collection(Chores).work(held.handler, { ...LEASE, attempts: 1 });
+    await chores.add("x", { id: "x" });
+    await soon(nodes, () => held.all.length === 1);
+    const { job, resolve, reject } = held.at(0);
+    const stop = end === "returns" ? resolve : () => job.finish(() => {}).then(resolve, reject);
+    // Long enough for the worker to doubt its lease, but not for the group to end it.
+    nodes.world.env("bob").after(1, () => job.isHeld || stop());
+    nodes.world.node("bob").pause();
+    await nodes.sleep(0.93 * LEASE.leaseMs);
+    nodes.world.node("bob").resume();
+    await soon(nodes, () => chores.counts.running === 0);
+    equal(summary(chores, "x"), "failed 1 worker-lost");
+  });
+}
 
 scenario("2: the writes of `finish` count once if the worker is killed before, during or after it", async (nodes) => {
   const [ada, bob] = [await voter(nodes, "ada"), await observer(nodes, "bob")];

@@ -16,10 +16,12 @@ import type { QueueParts } from "./options.ts";
 
 /** A full queue is filled again in steps of this share of its limit, and not job by job. */
 const REFILL_SHARE = 1 / 32;
+const STUCK =
+  "`addMany` is waiting for room, but its queue has no jobs left to run: delete failed jobs or other data, or raise `maxBytes`";
 
 /** Returns the function that sends each batch of an `addMany`. Its answer is the number of new jobs so far. */
 export function jobBatchSender(access: Access, { name, bytesMax }: QueueParts, { signal }: Wait): SendBatch {
-  let added = 0;
+  let [added, hasWarned] = [0, false];
 
   /** Waits until some of the jobs fit, and returns those. */
   async function whenRoom(jobs: readonly AddJob[], values: readonly unknown[]): Promise<readonly AddJob[]> {
@@ -40,8 +42,13 @@ export function jobBatchSender(access: Access, { name, bytesMax }: QueueParts, {
           throw refusalError({ reason: "backlog", data }, name, values);
         }
         const free = backlogRoom(state, name, bytesMax);
+        const queue = queueIn(state, name);
+        if (free < firstBytes && !hasWarned && (queue?.openCount ?? 0) === 0) {
+          hasWarned = true;
+          access.queues.o.logger.warn({ queue: name }, STUCK);
+        }
         // An idle queue frees no more room.
-        const isIdle = (queueIn(state, name)?.indexes.ready.size ?? 0) === 0;
+        const isIdle = (queue?.indexes.ready.size ?? 0) === 0;
         return free >= Math.max(firstBytes, isIdle ? 0 : Math.min(allBytes, limit * REFILL_SHARE)) ? free : undefined;
       },
       { signal },

@@ -18,6 +18,7 @@ import {
   type JobName,
   type JobRecord,
   lossOf,
+  type QueueCollection,
   queueIn,
   type SlotRecord,
   saveJob,
@@ -61,7 +62,7 @@ export class Attempt {
   #controller: AbortController | undefined;
   #timer: Timer | undefined;
   #isFinished = false;
-  /** The handler was told that the job is not held, so it may have returned without doing it. */
+  /** The handler was told that the job is not held, so it may have stopped halfway. */
   #wasDenied = false;
   #isReleased = false;
   /** Calls of `save` and `finish` in flight. */
@@ -85,7 +86,7 @@ export class Attempt {
   get isHeld(): boolean {
     const isHeld = this.isOpen && this.#owner.isHeld();
     this.#wasDenied ||= !isHeld;
-    return isHeld;
+    return !this.#wasDenied;
   }
 
   async run(): Promise<void> {
@@ -102,11 +103,11 @@ export class Attempt {
       const result = await handler(new RunningJob(this, value));
       // A `finish` that the handler did not await still decides the outcome.
       if (this.#writes !== undefined) await Promise.all(this.#writes);
-      if (this.#wasDenied && this.isOpen) this.lose();
+      this.#loseIfDenied();
       this.#release(this.isOpen ? this.#done(result) : undefined);
     } catch (error) {
       if (this.#writes !== undefined) await Promise.allSettled(this.#writes);
-      if (this.#wasDenied && this.isOpen) this.lose();
+      this.#loseIfDenied();
       this.#release(this.isOpen ? this.#thrown(error) : undefined);
     }
   }
@@ -114,13 +115,11 @@ export class Attempt {
   /** Aborts the attempt if the group has ended it. While a `finish` is in flight, its answer decides. */
   verify(): void {
     if (!this.isOpen || this.#finishing > 0) return;
-    const { access, parts } = this.#owner;
     const { id, worker, token, index } = this.slot;
-    const state = access.queues.o.state();
-    const queue = state && queueIn(state, parts.name);
+    const queue = this.#queue();
     if (queue?.entries.get(id)?.isRunningAs(token) === true) return;
     const hasSlot = queue?.slot(worker, token, index) !== undefined;
-    this.abort(hasSlot ? jobFailed(parts.name, id, CANCELLED) : this.#leaseLost(), undefined);
+    this.abort(hasSlot ? jobFailed(this.#owner.parts.name, id, CANCELLED) : this.#leaseLost(), undefined);
   }
 
   lose(): void {
@@ -186,6 +185,7 @@ export class Attempt {
     access.assertAlone(method);
     if (this.#isFinished || (this.#isReleased && !signal.aborted))
       throw wrongCall(method, "this attempt has already ended");
+    this.#loseIfDenied();
     signal.throwIfAborted();
     const { id, token } = this.slot;
     const note = { type: "lease", collection: parts.name, key: id, position: this.token, number: token } as const;
@@ -210,9 +210,17 @@ export class Attempt {
     }
   }
 
-  #ownJob(): JobRecord | undefined {
+  #loseIfDenied(): void {
+    if (this.#wasDenied && this.isOpen) this.lose();
+  }
+
+  #queue(): QueueCollection | undefined {
     const state = this.#owner.access.queues.o.state();
-    const job = state && queueIn(state, this.#owner.parts.name)?.entries.get(this.slot.id);
+    return state && queueIn(state, this.#owner.parts.name);
+  }
+
+  #ownJob(): JobRecord | undefined {
+    const job = this.#queue()?.entries.get(this.slot.id);
     return job?.attempt?.token === this.slot.token ? job : undefined;
   }
 
@@ -247,7 +255,7 @@ export class Attempt {
       if (isBranded(error, POSTPONED)) return { type: "postponed", delayMs: Reflect.get(error as object, "delayMs") };
       const { troubles, parts } = this.#owner;
       const hasNoRoom = this.#noRoom !== undefined && error === this.#noRoom;
-      const delayMs = hasNoRoom ? troubles.noRoomDelayMs(this.record) : undefined;
+      const delayMs = hasNoRoom ? troubles.noRoomDelayMs(this.record, this.#queue()) : undefined;
       if (delayMs === undefined) return this.#failed(error, isRejection(error));
       troubles.warn({ queue: parts.name, cause: error }, "a job was postponed, because its writes do not fit");
       return { type: "postponed", delayMs };

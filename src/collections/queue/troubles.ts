@@ -1,5 +1,5 @@
 import { type Clock, LIMITS, type Logger } from "../../env/index.ts";
-import type { JobRecord } from "../state/queue/index.ts";
+import type { JobRecord, QueueCollection } from "../state/queue/index.ts";
 
 const WARN_EVERY_MS = 10_000;
 /** A job waits half as long as it has had no room, within these bounds, because each try repeats its side effects. */
@@ -13,9 +13,8 @@ export class WorkerTroubles {
   readonly #logger: Logger;
   /** By message. */
   readonly #warnings = new Map<string, { readonly atMs: number; skipped: number }>();
-  /** When each job first had no room. It is forgotten once there has been room for a while. */
-  readonly #noRoomSinceMs = new Map<string, number>();
-  #lastNoRoomMs = 0;
+  /** When each job first had no room, oldest first. */
+  readonly #noRoom = new Map<string, { readonly id: string; readonly addedAtMs: number; readonly sinceMs: number }>();
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
@@ -34,15 +33,23 @@ export class WorkerTroubles {
   }
 
   /** How long to postpone a job whose writes do not fit. Undefined once its attempts are to count. */
-  noRoomDelayMs({ id, addedAtMs }: JobRecord): number | undefined {
-    const [jobs, name] = [this.#noRoomSinceMs, `${addedAtMs} ${id}`];
-    if (this.#nowMs - this.#lastNoRoomMs > NO_ROOM_PATIENCE_MS / 2) jobs.clear();
-    this.#lastNoRoomMs = this.#nowMs;
-    if (!jobs.has(name) && jobs.size < LIMITS.jobConcurrencyMax) jobs.set(name, this.#nowMs);
+  noRoomDelayMs({ id, addedAtMs }: JobRecord, queue: QueueCollection | undefined): number | undefined {
+    this.#forgetEnded(queue);
+    const [jobs, name, nowMs] = [this.#noRoom, `${addedAtMs} ${id}`, this.#nowMs];
+    if (!jobs.has(name) && jobs.size < LIMITS.jobConcurrencyMax) jobs.set(name, { id, addedAtMs, sinceMs: nowMs });
     // Beyond that limit, a job counts from the start of the shortage.
-    const waitedMs = this.#nowMs - (jobs.get(name) ?? (jobs.values().next().value as number));
+    const waitedMs = nowMs - ((jobs.get(name) ?? jobs.values().next().value)?.sinceMs ?? nowMs);
     if (waitedMs >= NO_ROOM_PATIENCE_MS) return undefined;
     return Math.ceil(Math.min(Math.max(NO_ROOM_MS.min, waitedMs / 2), NO_ROOM_MS.max));
+  }
+
+  /** Stops at the first job that is still open, so that no call scans them all. */
+  #forgetEnded(queue: QueueCollection | undefined): void {
+    for (const [name, { id, addedAtMs }] of this.#noRoom) {
+      const job = queue?.entries.get(id);
+      if (job?.addedAtMs === addedAtMs && !job.hasEnded) return;
+      this.#noRoom.delete(name);
+    }
   }
 
   get #nowMs(): number {

@@ -100,8 +100,9 @@ export class QueueModel {
     const [value, options] = job.replacement ?? [];
     job.replacement = undefined;
     this.#end(job, "cancelled", { reason: "cancelled" });
-    if (options !== undefined)
-      Object.assign(job, { value, key: options.key, priority: options.priority ?? 0, progress: undefined });
+    if (options === undefined) return true;
+    const dueAtMs = Math.min(options.at?.getTime() ?? this.nowMs, this.nowMs);
+    Object.assign(job, { value, key: options.key, priority: options.priority ?? 0, dueAtMs, progress: undefined });
     return true;
   }
 
@@ -112,7 +113,7 @@ export class QueueModel {
       this.#makeDue(job);
     } else if (job?.state === "failed" || job?.state === "cancelled") {
       const after = job.after.map((one) => ({ queue: "", id: one }));
-      const at = job.startedAtMs === undefined ? undefined : new Date(job.dueAtMs);
+      const at = new Date(job.startedAtMs === undefined ? Math.min(job.dueAtMs, this.nowMs) : job.dueAtMs);
       this.#enter(id, job.value, { key: job.key, priority: job.priority, after, at }).progress = job.progress;
     } else return false;
     return true;

@@ -101,11 +101,10 @@ export const clearMarks = (collection: string): ClearMarks => ({ code: 48, kind,
 export function backlogRoom(store: Store, name: string, bytesMax: number): number {
   const queue = queueIn(store, name);
   const inGroup = backlogBytesLeft(store, bulkBytesMax) - (queue === undefined ? QUEUE_BYTES + 2 * name.length : 0);
-  const usedBytes = queue?.backlogBytes ?? 0;
-  // An empty queue takes any job that `add` would.
-  return bytesMax === 0
-    ? inGroup
-    : Math.min(inGroup, usedBytes === 0 ? bytesMax : bulkQueueBytesMax(bytesMax) - usedBytes);
+  if (bytesMax === 0) return inGroup;
+  // A queue with nothing to run takes any job that `add` would.
+  const limit = (queue?.openCount ?? 0) === 0 ? bytesMax : bulkQueueBytesMax(bytesMax);
+  return Math.min(inGroup, limit - (queue?.backlogBytes ?? 0));
 }
 
 const add = operationType<AddJob>({

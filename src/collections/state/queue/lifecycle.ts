@@ -39,8 +39,7 @@ export function replaceJob(edit: QueueEdit, known: JobRecord, spec: JobSpec): vo
 /** Restarts a job that failed or was cancelled, with its progress. */
 export function restartJob(edit: QueueEdit, known: JobRecord): void {
   const { id, value, lane, priority, after, progress } = known;
-  // A scheduled job still stands for its time.
-  const dueAtMs = known.attempt === undefined ? 0 : known.dueAtMs;
+  const dueAtMs = dueAtOnRetry(edit, known);
   enter(edit, known, new JobDraft({ id, value, lane, priority, after, progress, dueAtMs }));
 }
 
@@ -50,9 +49,13 @@ export function makeDue(edit: QueueEdit, known: JobRecord): void {
   job.state = "waiting";
   job.wakeAtMs = 0;
   if (!known.holdsPlace) job.order = edit.nextOrder();
-  // `retry` ends a delay early. Once a handler has seen the time, it stays, because it may be part of an idempotency key.
-  if (known.attempt === undefined) job.dueAtMs = Math.min(job.dueAtMs, edit.store.nowMs);
+  job.dueAtMs = dueAtOnRetry(edit, known);
   edit.putJob(known, job);
+}
+
+/** `retry` ends a delay early. A time that has passed, or that a handler has seen, stays, because it may be part of an idempotency key. */
+function dueAtOnRetry({ store }: QueueEdit, { attempt, dueAtMs }: JobRecord): number {
+  return attempt === undefined ? Math.min(dueAtMs, store.nowMs) : dueAtMs;
 }
 
 /** @returns the ended job, unless its replacement has taken its place */
@@ -70,8 +73,9 @@ export function endJob(edit: QueueEdit, known: JobRecord, ending: Ending, keep: 
   job.blockers = 0;
   job.next = undefined;
   if (ending.state === "cancelled" && known.next !== undefined) {
-    // A later `retry` must run the latest value.
+    // A later `retry` must run the latest value, with its own idempotency key.
     ({ value: job.value, lane: job.lane, priority: job.priority } = known.next);
+    job.dueAtMs = Math.min(known.next.dueAtMs || store.nowMs, store.nowMs);
     job.progress = "";
   }
   edit.putJob(known, job);
