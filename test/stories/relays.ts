@@ -8,8 +8,8 @@ import type { StorySim } from "./story-sim.ts";
 
 /** The address of the node that starts first. */
 const FIRST = "10.0.0.1:7000";
-/** With so many groups, some share a connection. */
-const GROUPS = LIMITS.ownConnectionsMax + 2;
+/** With so many groups, some share a connection, even though the first few links are dialed before the catalog lists all groups. */
+const GROUPS = LIMITS.ownConnectionsMax + 4;
 const Ticks = defineStream<number>("ticks");
 const Double = defineService<number, number>("double");
 
