@@ -104,12 +104,14 @@ local("a slow job whose `finish` can never fit fails too", async (shop) => {
   const [jobs, held] = [shop.collection(defineQueue<string>("jobs", { maxBytes: 4 * KiB })), new Held()];
   jobs.work(held.handler, { attempts: 1 });
   await jobs.add("x", { id: "x" });
-  for (let run = 0; run < 3; run++) {
-    await shop.advance(360_000);
+  for (let run = 0; run < 25 && jobs.counts.failed === 0; run++) {
+    await shop.advance(3_600_000);
     const { job, reject } = held.at(run);
     await job.finish((on) => void on(jobs).add(text(10))).catch(reject);
+    await shop.advance(0);
+    // The time that the handler runs does not count as waiting.
+    if (run < 10) equal(summary(jobs, "x"), "delayed 0");
   }
-  await shop.advance(0);
   equal(summary(jobs, "x"), "failed 1 error");
 });
 

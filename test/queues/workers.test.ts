@@ -2,7 +2,20 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { defineMap, defineQueue } from "../../src/index.ts";
 import { scenario } from "../groups/nodes.ts";
-import { codeOf, countsOf, Held, LEASE, local, observer, outcomeOf, soon, summary, times, voter } from "./setup.ts";
+import {
+  codeOf,
+  countsOf,
+  Held,
+  type HeldJob,
+  LEASE,
+  local,
+  observer,
+  outcomeOf,
+  soon,
+  summary,
+  times,
+  voter,
+} from "./setup.ts";
 
 const Jobs = defineQueue<string, string>("jobs");
 const Chores = defineQueue<string>("chores");
@@ -37,17 +50,21 @@ scenario("1: the result and the writes of a frozen worker are rejected once it h
   await soon(nodes, () => jobs.workers.length === 2, 5_000);
 });
 
-for (const end of ["returns", "calls `finish`"]) {
-  scenario(`a job is not done if its handler ${end} after \`isHeld\` was false`, async (nodes) => {
+const STOPS = {
+  "returns after": ({ job, resolve }) => job.isHeld || resolve(),
+  "calls `finish` after": ({ job, resolve, reject }) => job.isHeld || job.finish(() => {}).then(resolve, reject),
+  "sees in `finish` that": ({ job, resolve, reject }) => job.finish(() => void job.isHeld).then(resolve, reject),
+} satisfies Record<string, (held: HeldJob<string, void>) => unknown>;
+
+for (const [how, stop] of Object.entries(STOPS)) {
+  scenario(`a job is not done if its handler ${how} \`isHeld\` was false`, async (nodes) => {
     const [ada, bob] = [await voter(nodes, "ada"), await observer(nodes, "bob")];
     const [chores, held] = [ada.collection(Chores), new Held()];
     bob.collection(Chores).work(held.handler, { ...LEASE, attempts: 1 });
     await chores.add("x", { id: "x" });
     await soon(nodes, () => held.all.length === 1);
-    const { job, resolve, reject } = held.at(0);
-    const stop = end === "returns" ? resolve : () => job.finish(() => {}).then(resolve, reject);
     // Long enough for the worker to doubt its lease, but not for the group to end it.
-    nodes.world.env("bob").after(1, () => job.isHeld || stop());
+    nodes.world.env("bob").after(1, () => stop(held.at(0)));
     nodes.world.node("bob").pause();
     await nodes.sleep(0.93 * LEASE.leaseMs);
     nodes.world.node("bob").resume();

@@ -193,7 +193,12 @@ export class Attempt {
     this.#finishing += isFinish;
     try {
       const options = { signal, timeoutMs: Number.POSITIVE_INFINITY };
-      const { result } = await transact(access, write as (on: On) => undefined, options, { note, operationOf });
+      const ifHeld = (result: unknown): WriteAttempt => {
+        // `write` may have read `isHeld` too.
+        if (this.#wasDenied) throw this.#leaseLost();
+        return operationOf(result);
+      };
+      const { result } = await transact(access, write as (on: On) => undefined, options, { note, operationOf: ifHeld });
       this.#finishing -= isFinish;
       return result;
     } catch (error) {

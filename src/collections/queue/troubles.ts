@@ -7,14 +7,21 @@ const NO_ROOM_MS = { min: 1_000, max: 60_000 } as const;
 /** After this time, room is unlikely to come by itself: the backlog may consist of jobs that all wait for it. */
 const NO_ROOM_PATIENCE_MS = 600_000;
 
+/** A job whose writes did not fit. */
+interface Postponed {
+  readonly id: string;
+  readonly addedAtMs: number;
+  /** The sum of its delays. The time that it has run does not count, because there may have been room then. */
+  waitedMs: number;
+}
+
 /** What a worker remembers about attempts that went wrong. */
 export class WorkerTroubles {
   readonly #clock: Clock;
   readonly #logger: Logger;
   /** By message. */
   readonly #warnings = new Map<string, { readonly atMs: number; skipped: number }>();
-  /** When each job first had no room, oldest first. */
-  readonly #noRoom = new Map<string, { readonly id: string; readonly addedAtMs: number; readonly sinceMs: number }>();
+  readonly #noRoom = new Map<string, Postponed>();
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
@@ -35,20 +42,23 @@ export class WorkerTroubles {
   /** How long to postpone a job whose writes do not fit. Undefined once its attempts are to count. */
   noRoomDelayMs({ id, addedAtMs }: JobRecord, queue: QueueCollection | undefined): number | undefined {
     this.#forgetEnded(queue);
-    const [jobs, name, nowMs] = [this.#noRoom, `${addedAtMs} ${id}`, this.#nowMs];
-    if (!jobs.has(name) && jobs.size < LIMITS.jobConcurrencyMax) jobs.set(name, { id, addedAtMs, sinceMs: nowMs });
-    // Beyond that limit, a job counts from the start of the shortage.
-    const waitedMs = nowMs - ((jobs.get(name) ?? jobs.values().next().value)?.sinceMs ?? nowMs);
+    const [jobs, name] = [this.#noRoom, `${addedAtMs} ${id}`];
+    if (!jobs.has(name) && jobs.size < LIMITS.jobConcurrencyMax) jobs.set(name, { id, addedAtMs, waitedMs: 0 });
+    const own = jobs.get(name);
+    // Beyond that limit, a job is taken to have waited as long as another one.
+    const { waitedMs } = own ?? (jobs.values().next().value as Postponed);
     if (waitedMs >= NO_ROOM_PATIENCE_MS) return undefined;
-    return Math.ceil(Math.min(Math.max(NO_ROOM_MS.min, waitedMs / 2), NO_ROOM_MS.max));
+    const delayMs = Math.ceil(Math.min(Math.max(NO_ROOM_MS.min, waitedMs / 2), NO_ROOM_MS.max));
+    if (own !== undefined) own.waitedMs += delayMs;
+    return delayMs;
   }
 
-  /** Stops at the first job that is still open, so that no call scans them all. */
+  /** Stops at the first job that is still open, and moves it to the back, so that no call scans them all. */
   #forgetEnded(queue: QueueCollection | undefined): void {
-    for (const [name, { id, addedAtMs }] of this.#noRoom) {
-      const job = queue?.entries.get(id);
-      if (job?.addedAtMs === addedAtMs && !job.hasEnded) return;
+    for (const [name, postponed] of this.#noRoom) {
+      const job = queue?.entries.get(postponed.id);
       this.#noRoom.delete(name);
+      if (job?.addedAtMs === postponed.addedAtMs && !job.hasEnded) return void this.#noRoom.set(name, postponed);
     }
   }
 
