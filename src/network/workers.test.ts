@@ -12,10 +12,11 @@ import { Network } from "./network.ts";
 import type { NetworkOptions } from "./options.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "mosaik-workers-"));
-const variables = { ...process.env };
+const variables = process.env;
 after(() => rmSync(folder, { recursive: true }));
 afterEach(() => {
-  process.env = { ...variables };
+  // The original object, because later tests need `TZ` to take effect.
+  process.env = variables;
 });
 const create = (options: NetworkOptions) => Network.create("workers", { logger: false, ...options });
 const listenOn = async (ports: number) => `127.0.0.1:${await freePortRange(ports)}`;
