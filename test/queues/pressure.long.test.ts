@@ -90,15 +90,17 @@ scenario("a `leave` that fails leaves the workers running", async (nodes) => {
   equal(await nodes.within(1_000, jobs.run("after")), "after");
 });
 
-local("a job whose `finish` can never fit fails in the end", async (shop) => {
-  const jobs = shop.collection(defineQueue<string>("jobs", { maxBytes: 4 * KiB }));
-  jobs.work((job) => job.finish((on) => on(jobs).add(text(10))), { attempts: 1 });
-  await jobs.add("x", { id: "x" });
-  await shop.advance(590_000);
-  equal(summary(jobs, "x"), "delayed 0");
-  await shop.advance(80_000);
-  equal(summary(jobs, "x"), "failed 1 error");
-});
+for (const workers of [1, 10]) {
+  local(`a job whose \`finish\` can never fit fails after ten minutes (workers: ${workers})`, async (shop) => {
+    const jobs = shop.collection(defineQueue<string>("jobs", { maxBytes: 4 * KiB }));
+    times(workers, () => jobs.work((job) => job.finish((on) => on(jobs).add(text(10))), { attempts: 1 }));
+    await jobs.add("x", { id: "x" });
+    await shop.advance(590_000);
+    equal(summary(jobs, "x"), "delayed 0");
+    await shop.advance(80_000);
+    equal(summary(jobs, "x"), "failed 1 error");
+  });
+}
 
 local("a slow job whose `finish` can never fit fails too", async (shop) => {
   const [jobs, held] = [shop.collection(defineQueue<string>("jobs", { maxBytes: 4 * KiB })), new Held()];

@@ -50,6 +50,20 @@ scenario("1: the result and the writes of a frozen worker are rejected once it h
   await soon(nodes, () => jobs.workers.length === 2, 5_000);
 });
 
+scenario("a `save` whose function sees a false `isHeld` fails with the reason of the signal", async (nodes) => {
+  const [ada, bob] = [await voter(nodes, "ada"), await observer(nodes, "bob")];
+  const held = new Held();
+  bob.collection(Chores).work(held.handler, LEASE);
+  await ada.collection(Chores).add("x");
+  await soon(nodes, () => held.all.length === 1);
+  const { job } = held.at(0);
+  nodes.world.node("bob").jumpWallClock(10_000);
+  await rejects(
+    job.save(1, () => void job.isHeld),
+    (error) => codeOf(error) === "lease-lost" && error === job.signal.reason,
+  );
+});
+
 const STOPS = {
   "returns after": ({ job, resolve }) => job.isHeld || resolve(),
   "calls `finish` after": ({ job, resolve, reject }) => job.isHeld || job.finish(() => {}).then(resolve, reject),

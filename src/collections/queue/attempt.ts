@@ -58,6 +58,7 @@ export class Attempt {
   isOpen = true;
   isAborted = false;
   readonly #owner: AttemptOwner;
+  readonly #startedUs: number;
   /** Created on first use, because it costs more than the rest of an attempt. */
   #controller: AbortController | undefined;
   #timer: Timer | undefined;
@@ -73,6 +74,7 @@ export class Attempt {
 
   constructor(owner: AttemptOwner, slot: SlotRecord, record: JobRecord) {
     this.#owner = owner;
+    this.#startedUs = owner.access.env.clock.monotonicUs();
     this.slot = slot;
     this.record = record;
     this.progress = record.progress;
@@ -211,6 +213,7 @@ export class Attempt {
       const failure = access.queues.o.failure();
       if (failure !== undefined) this.abort(failure, undefined);
       this.verify();
+      this.#loseIfDenied();
       throw signal.aborted ? signal.reason : error;
     }
   }
@@ -258,9 +261,10 @@ export class Attempt {
   #thrown(error: unknown): AttemptOutcome {
     try {
       if (isBranded(error, POSTPONED)) return { type: "postponed", delayMs: Reflect.get(error as object, "delayMs") };
-      const { troubles, parts } = this.#owner;
+      const { access, troubles, parts } = this.#owner;
       const hasNoRoom = this.#noRoom !== undefined && error === this.#noRoom;
-      const delayMs = hasNoRoom ? troubles.noRoomDelayMs(this.record, this.#queue()) : undefined;
+      const ranMs = (access.env.clock.monotonicUs() - this.#startedUs) / 1_000;
+      const delayMs = hasNoRoom ? troubles.noRoomDelayMs(this.record, ranMs, this.#queue()) : undefined;
       if (delayMs === undefined) return this.#failed(error, isRejection(error));
       troubles.warn({ queue: parts.name, cause: error }, "a job was postponed, because its writes do not fit");
       return { type: "postponed", delayMs };

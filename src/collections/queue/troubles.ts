@@ -11,8 +11,8 @@ const NO_ROOM_PATIENCE_MS = 600_000;
 interface Postponed {
   readonly id: string;
   readonly addedAtMs: number;
-  /** The sum of its delays. The time that it has run does not count, because there may have been room then. */
-  waitedMs: number;
+  /** Its first shortage, plus the time that it has run here since then, because there may have been room meanwhile. */
+  sinceMs: number;
 }
 
 /** What a worker remembers about attempts that went wrong. */
@@ -40,17 +40,16 @@ export class WorkerTroubles {
   }
 
   /** How long to postpone a job whose writes do not fit. Undefined once its attempts are to count. */
-  noRoomDelayMs({ id, addedAtMs }: JobRecord, queue: QueueCollection | undefined): number | undefined {
+  noRoomDelayMs({ id, addedAtMs }: JobRecord, ranMs: number, queue: QueueCollection | undefined): number | undefined {
     this.#forgetEnded(queue);
-    const [jobs, name] = [this.#noRoom, `${addedAtMs} ${id}`];
-    if (!jobs.has(name) && jobs.size < LIMITS.jobConcurrencyMax) jobs.set(name, { id, addedAtMs, waitedMs: 0 });
-    const own = jobs.get(name);
+    const [jobs, name, nowMs] = [this.#noRoom, `${addedAtMs} ${id}`, this.#nowMs];
+    const known = jobs.get(name);
+    if (known !== undefined) known.sinceMs += ranMs;
+    else if (jobs.size < LIMITS.jobConcurrencyMax) jobs.set(name, { id, addedAtMs, sinceMs: nowMs });
     // Beyond that limit, a job is taken to have waited as long as another one.
-    const { waitedMs } = own ?? (jobs.values().next().value as Postponed);
+    const waitedMs = nowMs - (jobs.get(name) ?? (jobs.values().next().value as Postponed)).sinceMs;
     if (waitedMs >= NO_ROOM_PATIENCE_MS) return undefined;
-    const delayMs = Math.ceil(Math.min(Math.max(NO_ROOM_MS.min, waitedMs / 2), NO_ROOM_MS.max));
-    if (own !== undefined) own.waitedMs += delayMs;
-    return delayMs;
+    return Math.ceil(Math.min(Math.max(NO_ROOM_MS.min, waitedMs / 2), NO_ROOM_MS.max));
   }
 
   /** Stops at the first job that is still open, and moves it to the back, so that no call scans them all. */
