@@ -2,7 +2,7 @@
 import { deepEqual, equal, match, ok } from "node:assert/strict";
 import { defineList, defineMap, defineQueue } from "../../src/index.ts";
 import { scenario } from "../groups/nodes.ts";
-import { countsOf, Held, local, observer, outcomeOf, soon, summary, times, voter } from "./setup.ts";
+import { countsOf, Held, type HeldJob, local, observer, outcomeOf, soon, summary, times, voter } from "./setup.ts";
 
 const KiB = 1_024;
 const text = (kib: number): string => "x".repeat(kib * KiB);
@@ -99,6 +99,27 @@ for (const workers of [1, 10]) {
     equal(summary(jobs, "x"), "delayed 0");
     await shop.advance(80_000);
     equal(summary(jobs, "x"), "failed 1 error");
+  });
+}
+
+for (const { runMs, delayMs } of [
+  { runMs: 660_000, delayMs: 0 },
+  { runMs: 0, delayMs: 660_000 },
+]) {
+  local(`a run of ${runMs} ms and a \`postpone\` of ${delayMs} ms do not count as waiting for room`, async (shop) => {
+    const [jobs, held] = [shop.collection(defineQueue<string>("jobs", { maxBytes: 4 * KiB })), new Held()];
+    const lackRoom = ({ job, reject }: HeldJob<string, void>) =>
+      job.finish((on) => void on(jobs).add(text(10))).catch(reject);
+    jobs.work(held.handler, { attempts: 1 });
+    await jobs.add("x", { id: "x" });
+    await shop.advance(0);
+    await lackRoom(held.at(0));
+    await shop.advance(2_000 + runMs);
+    held.at(1).reject(held.at(1).job.postpone(delayMs));
+    await shop.advance(2_000 + delayMs);
+    await lackRoom(held.at(2));
+    await shop.advance(0);
+    equal(summary(jobs, "x"), "delayed 0");
   });
 }
 

@@ -58,7 +58,6 @@ export class Attempt {
   isOpen = true;
   isAborted = false;
   readonly #owner: AttemptOwner;
-  readonly #startedUs: number;
   /** Created on first use, because it costs more than the rest of an attempt. */
   #controller: AbortController | undefined;
   #timer: Timer | undefined;
@@ -74,7 +73,6 @@ export class Attempt {
 
   constructor(owner: AttemptOwner, slot: SlotRecord, record: JobRecord) {
     this.#owner = owner;
-    this.#startedUs = owner.access.env.clock.monotonicUs();
     this.slot = slot;
     this.record = record;
     this.progress = record.progress;
@@ -92,7 +90,8 @@ export class Attempt {
   }
 
   async run(): Promise<void> {
-    const { access, parts, settings, handler } = this.#owner;
+    const { access, parts, settings, handler, troubles } = this.#owner;
+    troubles.onStart(this.record);
     let value: unknown;
     try {
       value = parts.values.decode(this.record.value);
@@ -261,10 +260,9 @@ export class Attempt {
   #thrown(error: unknown): AttemptOutcome {
     try {
       if (isBranded(error, POSTPONED)) return { type: "postponed", delayMs: Reflect.get(error as object, "delayMs") };
-      const { access, troubles, parts } = this.#owner;
+      const { troubles, parts } = this.#owner;
       const hasNoRoom = this.#noRoom !== undefined && error === this.#noRoom;
-      const ranMs = (access.env.clock.monotonicUs() - this.#startedUs) / 1_000;
-      const delayMs = hasNoRoom ? troubles.noRoomDelayMs(this.record, ranMs, this.#queue()) : undefined;
+      const delayMs = hasNoRoom ? troubles.noRoomDelayMs(this.record, this.#queue()) : undefined;
       if (delayMs === undefined) return this.#failed(error, isRejection(error));
       troubles.warn({ queue: parts.name, cause: error }, "a job was postponed, because its writes do not fit");
       return { type: "postponed", delayMs };

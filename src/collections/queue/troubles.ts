@@ -11,8 +11,10 @@ const NO_ROOM_PATIENCE_MS = 600_000;
 interface Postponed {
   readonly id: string;
   readonly addedAtMs: number;
-  /** Its first shortage, plus the time that it has run here since then, because there may have been room meanwhile. */
-  sinceMs: number;
+  /** The time from each shortage to its next start here. Other time does not count, because there may have been room then. */
+  waitedMs: number;
+  /** Set while it waits. */
+  sinceMs: number | undefined;
 }
 
 /** What a worker remembers about attempts that went wrong. */
@@ -22,6 +24,8 @@ export class WorkerTroubles {
   /** By message. */
   readonly #warnings = new Map<string, { readonly atMs: number; skipped: number }>();
   readonly #noRoom = new Map<string, Postponed>();
+  /** When `#noRoom` became full. The jobs that it cannot hold are taken to have waited since then. */
+  #fullSinceMs: number | undefined;
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
@@ -39,17 +43,31 @@ export class WorkerTroubles {
     this.#logger.warn(last?.skipped ? { ...fields, notLogged: last.skipped } : fields, message);
   }
 
+  /** Ends a job's wait for room. */
+  onStart(job: JobRecord): void {
+    const postponed = this.#noRoom.size === 0 ? undefined : this.#noRoom.get(nameOf(job));
+    if (postponed?.sinceMs === undefined) return;
+    postponed.waitedMs += this.#nowMs - postponed.sinceMs;
+    postponed.sinceMs = undefined;
+  }
+
   /** How long to postpone a job whose writes do not fit. Undefined once its attempts are to count. */
-  noRoomDelayMs({ id, addedAtMs }: JobRecord, ranMs: number, queue: QueueCollection | undefined): number | undefined {
+  noRoomDelayMs(job: JobRecord, queue: QueueCollection | undefined): number | undefined {
     this.#forgetEnded(queue);
-    const [jobs, name, nowMs] = [this.#noRoom, `${addedAtMs} ${id}`, this.#nowMs];
-    const known = jobs.get(name);
-    if (known !== undefined) known.sinceMs += ranMs;
-    else if (jobs.size < LIMITS.jobConcurrencyMax) jobs.set(name, { id, addedAtMs, sinceMs: nowMs });
-    // Beyond that limit, a job is taken to have waited as long as another one.
-    const waitedMs = nowMs - (jobs.get(name) ?? (jobs.values().next().value as Postponed)).sinceMs;
+    const waitedMs = this.#startWait(job);
     if (waitedMs >= NO_ROOM_PATIENCE_MS) return undefined;
     return Math.ceil(Math.min(Math.max(NO_ROOM_MS.min, waitedMs / 2), NO_ROOM_MS.max));
+  }
+
+  /** @returns how long the job has waited so far */
+  #startWait(job: JobRecord): number {
+    const [jobs, name, nowMs] = [this.#noRoom, nameOf(job), this.#nowMs];
+    const isFull = jobs.size >= LIMITS.jobConcurrencyMax;
+    if (!isFull) this.#fullSinceMs = undefined;
+    else if (!jobs.has(name)) return nowMs - (this.#fullSinceMs ??= nowMs);
+    const waitedMs = jobs.get(name)?.waitedMs ?? 0;
+    jobs.set(name, { id: job.id, addedAtMs: job.addedAtMs, waitedMs, sinceMs: nowMs });
+    return waitedMs;
   }
 
   /** Stops at the first job that is still open, and moves it to the back, so that no call scans them all. */
@@ -64,4 +82,9 @@ export class WorkerTroubles {
   get #nowMs(): number {
     return this.#clock.monotonicUs() / 1_000;
   }
+}
+
+/** Tells a job from an earlier one with the same id. */
+function nameOf({ id, addedAtMs }: JobRecord): string {
+  return `${addedAtMs} ${id}`;
 }
