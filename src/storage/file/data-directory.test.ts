@@ -240,3 +240,12 @@ test("a directory where the lock's file finds no room at all is not taken: other
     await rejects(lockDirectory(realEnv(), path, listen), { code: "ENOSPC" });
     await (await lockDirectory(realEnv(), path)).release();
   }));
+
+test("nodes that start together can create the same missing folders", () =>
+  withFolder(async (root) => {
+    const paths = ["worker-0", "worker-0", "worker-1"].map((name) => join(root, "var", "data", name));
+    const results = await Promise.allSettled(paths.map((path) => openDataDirectory(realEnv(), path)));
+    for (const result of results) if (result.status === "fulfilled") await result.value.close();
+    const codes = results.map((result) => (result.status === "fulfilled" ? "open" : result.reason.code));
+    deepEqual(codes.toSorted(), ["data-dir-locked", "open", "open"]);
+  }));

@@ -1,4 +1,4 @@
-import { mkdirSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { dirname, resolve as resolvePath } from "node:path";
 import { type Env, MosaikError, mosaikError, type Timer } from "../../env/index.ts";
 import type { UniqueId } from "../../identity/index.ts";
@@ -312,12 +312,12 @@ function unlockedHold(files: FileSystem, directory: string): DirectoryGuard {
   };
 }
 
-/** Creates the directory and its missing parents. Each new name is made durable in the folder above it. */
+/** Creates the directory and its missing parents, which other workers may be creating too. Each new name is made durable in the folder above it. */
 async function makeDirectories(files: FileSystem, directory: string): Promise<void> {
   const missing: string[] = [];
   for (let at = directory; statSync(at, { throwIfNoEntry: false }) === undefined; at = dirname(at)) missing.unshift(at);
   for (const folder of missing) {
-    mkdirSync(folder, { mode: 0o700 });
+    await files.makeDirectory(folder);
     await files.syncDirectory(dirname(folder));
   }
 }
