@@ -193,8 +193,10 @@ describe("the page of a group that loses its nodes", () => {
     equal(await rowsOf(HOSTILE).count(), 1);
     match((await rowsOf(HOSTILE).textContent()) ?? "", /voter/);
     const events = page.locator("section[aria-labelledby=events] tr");
+    // The predecessor's name has a suffix for as long as a node knows both.
     await events
-      .filter({ hasText: `${HOSTILE} became unreachable` })
+      .filter({ hasText: HOSTILE })
+      .filter({ hasText: />(#[0-9a-f]+)? became unreachable/ })
       .first()
       .waitFor();
   });
