@@ -225,11 +225,12 @@ export class QueueCollection implements Collection {
 
   #index(record: QueueRecord, sign: 1 | -1): void {
     const { indexes } = this;
-    this.bytes += sign * recordBytes(record);
+    const bytes = recordBytes(record);
+    this.bytes += sign * bytes;
     switch (record.type) {
       case "job":
         change(indexes[record.state], record, sign);
-        if (record.hasEnded) this.#indexEnded(record, sign);
+        if (record.hasEnded) this.#indexEnded(record, sign, bytes);
         else if (record.lane !== undefined && record.holdsPlace) change(indexes.laned, record, sign);
         else if (record.state === "waiting") change(indexes.ready, record, sign);
         return;
@@ -251,11 +252,11 @@ export class QueueCollection implements Collection {
     }
   }
 
-  #indexEnded(job: JobRecord, sign: 1 | -1): void {
+  #indexEnded(job: JobRecord, sign: 1 | -1, bytes = recordBytes(job)): void {
     if (this.edgesOf(job.id, 1).length > 0) return;
     if (job.state === "failed") return change(this.indexes.failures, job, sign);
     change(this.indexes.finished, job, sign);
-    this.finishedBytes += sign * recordBytes(job);
+    this.finishedBytes += sign * bytes;
   }
 }
 

@@ -79,7 +79,9 @@ export function encodedSpecBytesMax({ id, value, lane = "", after }: JobSpec): n
 }
 
 export function readMany<T>(reader: ByteReader, max: number, read: (reader: ByteReader) => T): T[] {
-  return Array.from({ length: reader.count(max) }, () => read(reader));
+  const items: T[] = [];
+  for (let left = reader.count(max); left > 0; left--) items.push(read(reader));
+  return items;
 }
 
 /** An encoded result or progress. Empty for `undefined`. */
