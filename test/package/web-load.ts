@@ -32,6 +32,11 @@ export class WebLoad {
   readonly #notes: string[] = [];
   readonly #mails: { readonly id: string; readonly cookie: string | undefined }[] = [];
   #count = 0;
+  /**
+   * Seconds mean that the machine cannot keep up, and connections queue in pm2. One that pm2 passes to a closing worker goes to the back of that
+   * queue, so it is the first to time out.
+   */
+  #slowestMs = 0;
 
   constructor(port: number) {
     this.#port = port;
@@ -76,14 +81,17 @@ export class WebLoad {
   }
 
   toString(): string {
-    return `${this.#count} requests, ${this.#sessions.length} sessions, ${this.#notes.length} notes, ${this.#mails.length} mails, ${this.failures.length} failures`;
+    return `${this.#count} requests, ${this.#sessions.length} sessions, ${this.#notes.length} notes, ${this.#mails.length} mails, ${this.failures.length} failures, slowest success ${Math.round(this.#slowestMs)} ms`;
   }
 
   async #sendAndRecord(): Promise<void> {
     const startMs = performance.now();
-    await this.#send(this.#count++).catch(({ status, message }) => {
-      this.failures.push({ startMs, endMs: performance.now(), status, message });
-    });
+    await this.#send(this.#count++).then(
+      () => {
+        this.#slowestMs = Math.max(this.#slowestMs, performance.now() - startMs);
+      },
+      ({ status, message }) => this.failures.push({ startMs, endMs: performance.now(), status, message }),
+    );
   }
 
   async #send(number: number): Promise<void> {
