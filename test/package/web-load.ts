@@ -33,8 +33,8 @@ export class WebLoad {
   readonly #mails: { readonly id: string; readonly cookie: string | undefined }[] = [];
   #count = 0;
   /**
-   * Seconds mean that the machine cannot keep up, and connections queue in pm2. One that pm2 passes to a closing worker goes to the back of that
-   * queue, so it is the first to time out.
+   * The duration of the slowest successful request. If it is several seconds, the machine is overloaded and connections are queuing in pm2.
+   * A connection that a closing worker hands back waits in that queue twice, so it times out first.
    */
   #slowestMs = 0;
 

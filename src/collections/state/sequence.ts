@@ -183,6 +183,7 @@ export class Sequence<T> implements Iterable<T> {
   /** Makes chunks of equal length. */
   #cut(items: readonly T[]): readonly Chunk<T>[] {
     const count = Math.ceil(items.length / CHUNK_MAX);
+    // A fast path, because a queue's indexes often become empty and fill again.
     if (count === 1) return [{ items: items.slice(), owner: this.#owner }];
     const length = Math.ceil(items.length / count);
     return Array.from({ length: count }, (_, at) => ({

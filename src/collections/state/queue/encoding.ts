@@ -79,6 +79,7 @@ export function encodedSpecBytesMax({ id, value, lane = "", after }: JobSpec): n
 }
 
 export function readMany<T>(reader: ByteReader, max: number, read: (reader: ByteReader) => T): T[] {
+  // `Array.from` is slower, and every member runs this for every job.
   const items: T[] = [];
   for (let left = reader.count(max); left > 0; left--) items.push(read(reader));
   return items;
