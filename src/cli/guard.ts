@@ -16,7 +16,10 @@ import { END_SIGNALS, exitCodeOfSignal, PASSED_SIGNALS } from "./signals.ts";
 
 /** A message from the lease holder to its guard, or from a guard to its backup. */
 export interface GuardOrder {
-  /** How much longer the program may run. The first such order starts it. */
+  /**
+   * How much longer the program may run. The first such order starts it. Send it only to a guard that is ready, because the time counts from when the guard
+   * reads it.
+   */
   readonly allowedMs?: number;
   /** The guard sends this signal to the program. */
   readonly signal?: NodeJS.Signals;
@@ -26,8 +29,8 @@ export interface GuardOrder {
   readonly family?: Family;
 }
 
-/** A message from the guard: first the program's processes, then its exit status. */
-export type GuardReport = { readonly family: Family } | ProgramEnd;
+/** A message from the guard: first that it is ready, then the program's processes, and finally its exit status. */
+export type GuardReport = { readonly isReady: true } | { readonly family: Family } | ProgramEnd;
 
 export interface ProgramEnd {
   /** The program's exit code, or 128 plus the number of the signal that killed it. */
@@ -64,6 +67,8 @@ export function sendOrder(guard: ChildProcess | undefined, order: GuardOrder): v
  * regularly sends how much longer the program may run, and the guard enforces that deadline.
  */
 export function runGuard(program: readonly string[]): void {
+  // The parent died while this process was loading, so no program has started.
+  if (!process.connected) return;
   // The guard must outlast the program, whatever signal they both get.
   for (const name of [...PASSED_SIGNALS, ...STOP_SIGNALS]) process.on(name, () => {});
   const guard = new Guard(program);
@@ -92,16 +97,20 @@ class Guard {
     this.#program = program;
     this.#mayStart = program.length > 0;
     setInterval(() => this.#checkDeadline(), SUSPENDED_LOOK_MS);
-    if (!this.#mayStart) return;
-    const isInJob = sharesTerminal();
-    this.#witness = new SignalWitness(isInJob, (name) => {
-      this.#hasFamilyGotSigterm ||= name === "SIGTERM";
-    });
-    if (!isInJob) return;
+    const isInJob = this.#mayStart && sharesTerminal();
+    if (this.#mayStart) {
+      this.#witness = new SignalWitness(isInJob, (name) => {
+        this.#hasFamilyGotSigterm ||= name === "SIGTERM";
+      });
+    }
+    if (!isInJob) {
+      report({ isReady: true });
+      return;
+    }
     this.#jobWitness = new SignalWitness(false, (name) => {
       this.#hasGroupGotSigterm ||= name === "SIGTERM";
     });
-    this.#backup = spawnGuard([], { stdio: ["ignore", "ignore", "ignore", "ipc"], detached: true });
+    this.#backup = this.#startBackup();
   }
 
   obey({ allowedMs, signal, isForwarded, family }: GuardOrder): void {
@@ -117,6 +126,16 @@ class Guard {
   abandon(): void {
     this.#mayStart = false;
     void killFamily(this.#family).then(() => process.exit());
+  }
+
+  /** This guard is ready only once its backup is, because a backup that is still loading cannot kill anything. */
+  #startBackup(): ChildProcess {
+    const backup = spawnGuard([], { stdio: ["ignore", "ignore", "ignore", "ipc"], detached: true });
+    const onGone = (): void => {
+      if (this.#mayStart) this.#cannotRun("its backup guard did not start", 126);
+    };
+    backup.once("message", () => report({ isReady: true }));
+    return backup.on("error", onGone).on("exit", onGone);
   }
 
   /** Passes a signal on to the processes in the program's group that have not received it. */
@@ -162,8 +181,7 @@ class Guard {
     const child = spawn(file, args, { stdio: "inherit", ...placement });
     child.on("error", (error: NodeJS.ErrnoException) => {
       // As shells do: 127 for a program that is not there, 126 for one that cannot run.
-      process.stderr.write(`mosaik: cannot run the command: ${error.code}\n`);
-      this.#finish(error.code === "ENOENT" ? 127 : 126);
+      this.#cannotRun(`${error.code}`, error.code === "ENOENT" ? 127 : 126);
     });
     child.on("exit", async (code, signal) => {
       // The backup may have killed the program while this guard was suspended.
@@ -187,6 +205,11 @@ class Guard {
       else this.#signal("SIGTERM");
     }
     if (!(await isGoneWithin(this.#family, CHILDREN_MS))) await killFamily(this.#family);
+  }
+
+  #cannotRun(reason: string, exitCode: number): void {
+    process.stderr.write(`mosaik: cannot run the command: ${reason}\n`);
+    this.#finish(exitCode);
   }
 
   #finish(exitCode: number): void {

@@ -44,10 +44,15 @@ export async function runGuarded(
   };
   const env = realEnv();
   let beat: NodeJS.Timeout | undefined;
-  const start = env.after(startAfterMs, () => {
-    allow();
+  // The program may start once the delay has passed and the guard is ready, in either order.
+  let conditionsLeft = 2;
+  const onCondition = (): void => {
+    if (--conditionsLeft > 0) return;
+    // If this process was just suspended, a new timer runs after the overdue one that ends the permission.
+    setTimeout(allow, 0);
     beat = setInterval(allow, BEAT_MS);
-  });
+  };
+  const start = env.after(startAfterMs, onCondition);
   let kill: Timer | undefined;
   const onLost = (): void => {
     order({ signal: "SIGTERM" });
@@ -61,7 +66,7 @@ export async function runGuarded(
     order({ signal, isForwarded: true });
   });
   try {
-    const { exitCode, isCutShort } = await endOf(guard);
+    const { exitCode, isCutShort } = await endOf(guard, onCondition);
     return { exitCode, isCutShort: isCutShort || lost.aborted, wasAskedToStop };
   } finally {
     endPassing();
@@ -73,12 +78,13 @@ export async function runGuarded(
 }
 
 /** Resolves once the program and its children are gone. */
-function endOf(guard: ChildProcess): Promise<ProgramEnd> {
+function endOf(guard: ChildProcess, onReady: () => void): Promise<ProgramEnd> {
   return new Promise((resolve, reject) => {
     let family: Family | undefined;
     let end: ProgramEnd | undefined;
     guard.on("message", (report: GuardReport) => {
-      if ("family" in report) family = report.family;
+      if ("isReady" in report) onReady();
+      else if ("family" in report) family = report.family;
       else end = report;
     });
     guard.on("error", reject);

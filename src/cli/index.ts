@@ -12,7 +12,7 @@ import { EndSignals } from "./signals.ts";
 const FLUSH_MS = 1_000;
 
 const [first, ...rest] = process.argv.slice(2);
-if (first === GUARD && process.connected) runGuard(rest);
+if (first === GUARD && process.send !== undefined) runGuard(rest);
 else runCommand();
 
 function runCommand(): void {

@@ -3,12 +3,12 @@
 import { deepEqual, doesNotMatch, equal, match, ok, throws } from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { after, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineLocks, Network } from "../../src/index.ts";
 import { Children, endOf } from "../children.ts";
-import { mosaik, startMosaik } from "./mosaik.ts";
+import { beforeGuardLoads, mosaik, startMosaik } from "./mosaik.ts";
 
 const SECRET = "a secret of this test only";
 const children = new Children();
@@ -37,6 +37,37 @@ function start(args: readonly string[], env: Record<string, string>): ChildProce
 function treeOf(pid: number, depth: number): readonly number[] {
   const below = depth === 0 ? [] : (readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? []);
   return [pid, ...below.flatMap((one) => treeOf(Number(one), depth - 1))];
+}
+
+/** Every attempt to start this reports `ENOENT`, whereas a real command could be killed before it prints anything. */
+const MISSING = "no-such-command";
+/** A guard prints its process id, and loads only after SIGCONT. */
+const HELD_GUARD = beforeGuardLoads(
+  "guard",
+  `const held = new AbortController(); process.once("SIGCONT", () => held.abort()); console.log(process.pid);
+  await sleep(120_000, undefined, held).catch(() => {})`,
+);
+
+/** Suspends `holder` before its command starts, and resumes it and its guard after `takeOver`. Returns their standard error. */
+async function outputAfterSuspension(
+  holder: ChildProcess,
+  guard: number,
+  takeOver: () => Promise<unknown>,
+): Promise<string> {
+  let output = "";
+  holder.stderr?.on("data", (text) => (output += text));
+  // Longer than the default `--grace`, after which the holder may allow the command to start.
+  await sleep(500);
+  holder.kill("SIGSTOP");
+  await takeOver();
+  process.kill(guard, "SIGCONT");
+  // The guard has loaded once it has a child, which is its signal witness. If it has exited, it remains as a zombie.
+  while (readFileSync(`/proc/${guard}/stat`, "utf8").split(" ")[2] !== "Z" && treeOf(guard, 1).length < 2)
+    await sleep(20);
+  await sleep(500);
+  holder.kill("SIGCONT");
+  while (existsSync(`/proc/${guard}`)) await sleep(20);
+  return output;
 }
 
 /** Prints its process id, and goes on whatever signal it gets. */
@@ -158,6 +189,25 @@ describe("mosaik lock", () => {
     throws(() => process.kill(command, 0), { code: "ESRCH" });
   });
 
+  it("does not start the command if the lock moved on while its guard was loading", async () => {
+    const args = ["lock", "shop", "late", "--lease", "5s", "--", MISSING];
+    const holder = start(args, { ...env, NODE_OPTIONS: HELD_GUARD });
+    const guard = Number(await once(holder.stdout!, "data"));
+    const takeOver = () => group.collection(defineLocks("locks")).acquire("late");
+    doesNotMatch(await outputAfterSuspension(holder, guard, takeOver), /ENOENT/);
+  });
+
+  it("leaves no guard and no message behind if it is killed while its guard is loading", async () => {
+    const holder = start(["lock", "shop", "early", "--", "echo", "ran"], { ...env, NODE_OPTIONS: HELD_GUARD });
+    const guard = Number(await once(holder.stdout!, "data"));
+    const ended = endOf(holder);
+    holder.kill("SIGKILL");
+    await once(holder, "exit");
+    process.kill(guard, "SIGCONT");
+    const { stdout, stderr } = await ended;
+    deepEqual([stdout, stderr], ["", ""]);
+  });
+
   it("ends a command that ignores SIGTERM when it is cut off from the group", async () => {
     const service = await startService();
     await service.network.collections.join("shop", { expect: 1 }).when.online();
@@ -209,6 +259,18 @@ describe("mosaik leader", () => {
     equal(exitCode, 137);
     match(stderr, /lost leadership/);
     doesNotMatch(stderr, /Debugger|inspector/);
+  });
+
+  it("does not start the command if another node took over while its guard was loading", async () => {
+    const args = ["leader", "late", "--expect", "3", "--", MISSING];
+    const nodes = [0, 1, 2].map(() => start(args, { ...env, NODE_OPTIONS: HELD_GUARD }));
+    const guards = nodes.map(async (node) => ({ node, guard: Number(await once(node.stdout!, "data")) }));
+    const { node, guard } = await Promise.race(guards);
+    const takeOver = () => Promise.race(guards.filter((_, at) => nodes[at] !== node));
+    const output = await outputAfterSuspension(node, guard, takeOver);
+    for (const one of nodes) one.kill("SIGKILL");
+    process.kill((await takeOver()).guard, "SIGKILL");
+    doesNotMatch(output, /ENOENT/);
   });
 
   it("waits out a long `--grace`, and ignores signals meant for the command until then", async () => {

@@ -19,6 +19,17 @@ export async function mosaik(args: readonly string[], env: Readonly<Record<strin
   return endOf(startMosaik(args, { env }));
 }
 
+/**
+ * A value for `NODE_OPTIONS` that runs `code` in a guard process before it loads. The code may `await sleep(ms)`.
+ *
+ * @param role - a backup guard has no program in its arguments
+ */
+export function beforeGuardLoads(role: "guard" | "backup", code: string): string {
+  const isMeant = `process.argv[2] === "--guard" && process.argv.length ${role === "backup" ? "===" : ">"} 3`;
+  const source = `import { setTimeout as sleep } from "node:timers/promises"; if (${isMeant}) { ${code} }`;
+  return `--import=data:text/javascript,${encodeURIComponent(source)}`;
+}
+
 /** Writes the page that `mosaik ui` serves. A build does the same. */
 export function buildPage(): void {
   spawnSync(process.execPath, [join(import.meta.dirname, "../../scripts/build-page.mjs")], { stdio: "inherit" });

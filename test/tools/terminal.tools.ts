@@ -4,6 +4,7 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { describe, it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { beforeGuardLoads } from "../cli/mosaik.ts";
 import { program } from "../program.ts";
 import { tool } from "./programs.ts";
 
@@ -20,8 +21,8 @@ async function until(isDone: () => boolean, explain: () => string): Promise<void
   for (const endMs = Date.now() + DEADLINE_MS; !isDone(); await sleep(20)) ok(Date.now() < endMs, explain());
 }
 
-function atTerminal(t: TestContext, line: string) {
-  const env = { PATH: process.env["PATH"], SHELL: "/bin/sh" };
+function atTerminal(t: TestContext, line: string, nodeOptions = "") {
+  const env = { PATH: process.env["PATH"], SHELL: "/bin/sh", NODE_OPTIONS: nodeOptions };
   const script = spawn(tool("script").path, ["-qec", line, "/dev/null"], { env });
   t.after(() => script.kill("SIGKILL"));
   let screen = "";
@@ -65,9 +66,9 @@ const BLOWS = [
   "Ctrl-Z",
 ];
 
-async function diesAfter(t: TestContext, blow: string): Promise<void> {
+async function diesAfter(t: TestContext, blow: string, nodeOptions = ""): Promise<void> {
   const command = underLeader(...(blow.startsWith("setsid") ? IN_NEW_SESSION : []), "sh", "-c", `${SCATTER}; wait`);
-  const terminal = atTerminal(t, `set -m; ${command}; read line; echo "shell is" "alive"`);
+  const terminal = atTerminal(t, `set -m; ${command}; read line; echo "shell is" "alive"`, nodeOptions);
   const [guard = "", family = ""] = await terminal.shows(/guard (\d+) family ([\d ]+) \./);
   const mosaik = Number(statOf(guard)[1]);
   const isSuspension = !blow.includes("-9");
@@ -140,8 +141,20 @@ describe("a command at a terminal", { concurrency: 5 }, () => {
     ok(isAlive(other));
     process.kill(Number(other));
   });
+});
 
+describe("a guarded command at a terminal", { concurrency: 5 }, () => {
   for (const blow of BLOWS) it(`dies with all its descendants after ${blow}`, (t) => diesAfter(t, blow));
+
+  it("dies with all its descendants after kill -9 of the job, even if the backup guard loads slowly", (t) =>
+    diesAfter(t, "kill -9 of the job", beforeGuardLoads("backup", "await sleep(2_000)")));
+
+  it("does not run if the backup guard fails to start", async (t) => {
+    const line = `${underLeader("echo", "ran")}; echo "exit $?"`;
+    const terminal = atTerminal(t, line, beforeGuardLoads("backup", "process.exit(9)"));
+    deepEqual(await terminal.shows(/exit (\d+)/), ["126"]);
+    equal(terminal.screen(), "mosaik: cannot run the command: its backup guard did not start\r\nexit 126\r\n");
+  });
 });
 
 describe("the processes that belong to a command", { concurrency: 2 }, () => {
