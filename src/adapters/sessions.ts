@@ -6,7 +6,7 @@ import {
   type MapEntry,
   type ReplicatedMap,
 } from "../collections/index.ts";
-import type { Options } from "../env/index.ts";
+import { badOption, type Options } from "../env/index.ts";
 import { type ExpiringWrite, ttlUntil, writeUntil } from "./expiry.ts";
 import { storedKey } from "./keys.ts";
 import { checkStoreOptions, readFrom, readIfReady, type StoreOptions } from "./options.ts";
@@ -17,6 +17,12 @@ export type SessionOptions = StoreOptions &
   Options<{
     /** How long an idle session lives if its cookie has no expiry. Default: one day. */
     ttlMs: number;
+    /**
+     * Skips the write that renews a session if the last renewal was less than this long ago, so a session may expire up
+     * to this much earlier. Capped at a tenth of the session's lifetime. Only for express-session with `resave: false`.
+     * Default: 0, so every request renews its session.
+     */
+    touchAfterMs: number;
   }>;
 
 type Cookie = Readonly<{ expires?: Date | string | null | undefined; originalMaxAge?: number | null | undefined }>;
@@ -97,7 +103,11 @@ export function sessionStore<Store extends object>(
   group: CollectionGroup,
   options: SessionOptions = {},
 ): Store {
-  checkStoreOptions(options, ["ttlMs"]);
+  checkStoreOptions(options, ["ttlMs", "touchAfterMs"]);
+  const { touchAfterMs = 0 } = options;
+  if (typeof touchAfterMs !== "number" || !(touchAfterMs >= 0)) {
+    throw badOption("touchAfterMs", "must be a number of milliseconds, 0 or more");
+  }
   const sessions = new Sessions(group, options);
   /** Has the sessions that were loaded from the store, or already saved by their request. */
   const seen = new WeakMap<Session, SeenCookie>();
@@ -242,6 +252,7 @@ class Sessions {
     if (endMs <= Date.now()) return keepsCookie ? undefined : this.delete(id);
     const key = storedKey(id);
     const stored = this.#local(id);
+    if (keepsCookie && this.#isFresh(stored, endMs)) return;
     if (keepsCookie || (stored !== undefined && hasSameAge(stored.value.cookie, session.cookie))) {
       await this.#write(id, endMs, (lifetime) => this.#sessions.touch(key, lifetime));
       return;
@@ -300,6 +311,15 @@ class Sessions {
     if (entry?.expiresInMs === undefined) return this.#endOf(session);
     const storedEndMs = Date.now() + entry.expiresInMs;
     return hasSameAge(entry.value.cookie, session.cookie) ? Math.max(storedEndMs, this.#endOf(session)) : storedEndMs;
+  }
+
+  /** Whether renewing the entry until `endMs` would gain too little to be worth a write. */
+  #isFresh(entry: MapEntry<Session> | undefined, endMs: number): boolean {
+    if (entry?.expiresInMs === undefined) return false;
+    const lifetimeMs = endMs - Date.now();
+    const gainMs = Math.max(0, lifetimeMs - entry.expiresInMs);
+    // Without the second bound, a session shorter than `touchAfterMs` would expire while it is in use.
+    return gainMs < Math.min(this.#options.touchAfterMs ?? 0, lifetimeMs / 10);
   }
 
   #local(id: string): MapEntry<Session> | undefined {

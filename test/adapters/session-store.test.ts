@@ -1,5 +1,5 @@
 // What express-session and @fastify/session expect from a store.
-import { deepEqual, equal, ok } from "node:assert/strict";
+import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { after, before, describe, it, type TestContext } from "node:test";
@@ -165,6 +165,54 @@ describe("a session store", () => {
     });
     equal((await fetch(url, { redirect: "manual" })).status, 302);
     equal(sessions.size, 1);
+  });
+});
+
+describe("touchAfterMs", () => {
+  /** Makes one request with a one-hour session that has `minutesLeft`, and returns how many minutes it has left then. */
+  async function visit(
+    t: TestContext,
+    options: SessionOptions,
+    minutesLeft: number,
+    change = (_: express.Request) => {},
+  ) {
+    const { calls, map, store } = open(options);
+    const url = await serve(t, store, (request, response) => {
+      if (request.path === "/login") Object.assign(request.session, { user: "ada" });
+      else change(request);
+      response.end(request.sessionID);
+    });
+    const login = await fetch(`${url}/login`);
+    const id = await login.text();
+    await calls.set(id, lasting(minutesLeft * 60_000));
+    const headers = { cookie: login.headers.getSetCookie()[0]?.split(";")[0] ?? "" };
+    equal(await (await fetch(url, { headers })).text(), id);
+    return Math.round(Number(map.entry(id)?.expiresInMs) / 60_000);
+  }
+  const fourMinutes = { touchAfterMs: 240_000 };
+
+  it("renews a session only after that time, and on every request by default", async (t) => {
+    deepEqual([await visit(t, fourMinutes, 57), await visit(t, fourMinutes, 55), await visit(t, {}, 59)], [57, 60, 60]);
+  });
+
+  it("renews a session after a tenth of its lifetime at the latest", async (t) => {
+    const longer = { touchAfterMs: 24 * HOUR_MS };
+    deepEqual([await visit(t, longer, 55), await visit(t, longer, 53)], [55, 60]);
+  });
+
+  it("stores a request's changes to the data or to `maxAge` immediately", async (t) => {
+    equal(await visit(t, fourMinutes, 57, ({ session }) => void Object.assign(session, { user: "bob" })), 60);
+    for (const minutes of [5, 58]) {
+      const setMaxAge = ({ session }: express.Request) =>
+        void Object.assign(session.cookie, { maxAge: minutes * 60_000 });
+      equal(await visit(t, fourMinutes, 57, setMaxAge), minutes);
+    }
+  });
+
+  it("must be a number that is not negative", () => {
+    for (const touchAfterMs of [-1, Number.NaN, "1m", null] as number[]) {
+      throws(() => open({ touchAfterMs }), { code: "bad-option", message: /touchAfterMs/ });
+    }
   });
 });
 

@@ -175,6 +175,7 @@ async function twoHosts(first: Host, second: Host): Promise<void> {
   await load.during(async () => {
     for (const host of [first, second]) await host.pm2("reload", "web-app");
   });
+  console.log(`pm2 on two hosts: ${load}`);
   equal(load.failures.length, 0, `${load}\n${JSON.stringify(load.failures.slice(0, 10))}`);
   await serving(second);
   await load.checkNotes(second.port);
