@@ -14,13 +14,18 @@ import {
 import { BROADCAST_MS, SignalWitness } from "./signal-witness.ts";
 import { END_SIGNALS, exitCodeOfSignal, PASSED_SIGNALS } from "./signals.ts";
 
+/** Readings of two clocks that all processes of a host share. The monotonic one may pause while the host is suspended, and the other may jump. */
+interface Moment {
+  readonly monotonicMs: number;
+  readonly wallMs: number;
+}
+
 /** A message from the lease holder to its guard, or from a guard to its backup. */
 export interface GuardOrder {
-  /**
-   * How much longer the program may run. The first such order starts it. Send it only to a guard that is ready, because the time counts from when the guard
-   * reads it.
-   */
+  /** How much longer the program may run. The first such order that arrives in time starts it. */
   readonly allowedMs?: number;
+  /** When `allowedMs` began. A lease holder that was started before the package was upgraded may leave it out. */
+  readonly since?: Moment;
   /** The guard sends this signal to the program. */
   readonly signal?: NodeJS.Signals;
   /** The lease holder received `signal`, so the program may have received it too. */
@@ -42,6 +47,10 @@ export interface ProgramEnd {
 /** The first argument of a process that is a guard. The other ones are the program and its arguments; a backup guard has none. */
 export const GUARD = "--guard";
 
+/** The exit codes that shells use for a program that does not run. */
+export const EXIT_CANNOT_START = 126;
+const EXIT_NOT_FOUND = 127;
+
 /** When the host resumes from suspension, the program is killed within this time. */
 const SUSPENDED_LOOK_MS = 500;
 /** The longest delay that Node's timers support. */
@@ -50,6 +59,10 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 const CHILDREN_MS = 2_000;
 /** The signals with which a terminal suspends a job. */
 const STOP_SIGNALS: readonly NodeJS.Signals[] = ["SIGTSTP", "SIGTTIN", "SIGTTOU"];
+
+export function thisMoment(): Moment {
+  return { monotonicMs: Number(process.hrtime.bigint() / 1_000_000n), wallMs: Date.now() };
+}
 
 export function spawnGuard(program: readonly string[], options: SpawnOptions): ChildProcess {
   return spawn(process.execPath, [...process.execArgv, process.argv[1] ?? "", GUARD, ...program], options);
@@ -68,7 +81,7 @@ export function sendOrder(guard: ChildProcess | undefined, order: GuardOrder): v
  */
 export function runGuard(program: readonly string[]): void {
   // The parent died while this process was loading, so no program has started.
-  if (!process.connected) return;
+  if (!process.connected) process.exit();
   // The guard must outlast the program, whatever signal they both get.
   for (const name of [...PASSED_SIGNALS, ...STOP_SIGNALS]) process.on(name, () => {});
   const guard = new Guard(program);
@@ -113,9 +126,9 @@ class Guard {
     this.#backup = this.#startBackup();
   }
 
-  obey({ allowedMs, signal, isForwarded, family }: GuardOrder): void {
+  obey({ allowedMs, since = thisMoment(), signal, isForwarded, family }: GuardOrder): void {
     this.#family ??= family;
-    if (allowedMs !== undefined) this.#allow(allowedMs);
+    if (allowedMs !== undefined) this.#allow(allowedMs, since);
     if (signal === undefined) return;
     if (this.#family === undefined) {
       if (this.#mayStart && END_SIGNALS.includes(signal)) this.#finish(exitCodeOfSignal(signal));
@@ -131,11 +144,19 @@ class Guard {
   /** This guard is ready only once its backup is, because a backup that is still loading cannot kill anything. */
   #startBackup(): ChildProcess {
     const backup = spawnGuard([], { stdio: ["ignore", "ignore", "ignore", "ipc"], detached: true });
-    const onGone = (): void => {
-      if (this.#mayStart) this.#cannotRun("its backup guard did not start", 126);
+    let isReady = false;
+    const onGone = (signal: NodeJS.Signals | null): void => {
+      if (isReady || !this.#mayStart) return;
+      // A signal for all processes may reach the backup first.
+      if (signal !== null && END_SIGNALS.includes(signal)) this.#finish(exitCodeOfSignal(signal));
+      else this.#cannotRun("its backup guard did not start", EXIT_CANNOT_START);
     };
-    backup.once("message", () => report({ isReady: true }));
-    return backup.on("error", onGone).on("exit", onGone);
+    backup.on("message", (given: { isReady?: true }) => {
+      if (isReady || !given.isReady) return;
+      isReady = true;
+      report({ isReady });
+    });
+    return backup.on("error", () => onGone(null)).on("exit", (_, signal) => onGone(signal));
   }
 
   /** Passes a signal on to the processes in the program's group that have not received it. */
@@ -148,14 +169,18 @@ class Guard {
     signalProgram(this.#family, signal, wasForJob);
   }
 
-  #allow(allowedMs: number): void {
+  #allow(allowedMs: number, since: Moment): void {
+    const now = thisMoment();
+    const leftMs = allowedMs - Math.max(now.monotonicMs - since.monotonicMs, now.wallMs - since.wallMs);
+    // The order has waited while one of the processes was suspended, so only a newer one may start the program.
+    if (leftMs <= 0 && this.#mayStart) return;
     // After a suspension, the lease holder may not know yet that the lease has moved on.
     this.#checkDeadline();
     clearTimeout(this.#limit);
-    this.#limit = setTimeout(() => this.#cutShort(), Math.min(allowedMs, TIMER_MS_MAX));
-    this.#limitWallMs = Date.now() + allowedMs;
+    this.#limit = setTimeout(() => this.#cutShort(), Math.min(leftMs, TIMER_MS_MAX));
+    this.#limitWallMs = now.wallMs + leftMs;
     if (this.#mayStart) this.#start();
-    sendOrder(this.#backup, { allowedMs });
+    sendOrder(this.#backup, { allowedMs, since });
   }
 
   #checkDeadline(): void {
@@ -180,8 +205,7 @@ class Guard {
     const placement = mark === undefined ? { detached: true } : { env: markedEnvironment(mark) };
     const child = spawn(file, args, { stdio: "inherit", ...placement });
     child.on("error", (error: NodeJS.ErrnoException) => {
-      // As shells do: 127 for a program that is not there, 126 for one that cannot run.
-      this.#cannotRun(`${error.code}`, error.code === "ENOENT" ? 127 : 126);
+      this.#cannotRun(`${error.code}`, error.code === "ENOENT" ? EXIT_NOT_FOUND : EXIT_CANNOT_START);
     });
     child.on("exit", async (code, signal) => {
       // The backup may have killed the program while this guard was suspended.

@@ -1,7 +1,15 @@
 import type { ChildProcess } from "node:child_process";
 import { realEnv, type Timer } from "../env/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
-import { type GuardOrder, type GuardReport, type ProgramEnd, sendOrder, spawnGuard } from "./guard.ts";
+import {
+  EXIT_CANNOT_START,
+  type GuardOrder,
+  type GuardReport,
+  type ProgramEnd,
+  sendOrder,
+  spawnGuard,
+  thisMoment,
+} from "./guard.ts";
 import { canShareTerminal, type Family, killFamily } from "./process-family.ts";
 import { exitCodeOfSignal } from "./signals.ts";
 
@@ -21,6 +29,8 @@ export interface Permission {
 
 /** How often the guard's deadline is renewed. */
 const BEAT_MS = 300;
+/** How long the guard may take to become ready. */
+const READY_SECONDS = 30;
 
 /**
  * Runs a program with its children for as long as the permission lasts. Signals for this process go to the program.
@@ -39,8 +49,10 @@ export async function runGuarded(
   });
   const order = (given: GuardOrder): void => sendOrder(guard, given);
   const allow = (): void => {
+    // Read the clocks first, so that a suspension right here shortens the allowance.
+    const since = thisMoment();
     const ms = leftMs();
-    if (ms > 0) order({ allowedMs: ms + killAfterMs });
+    if (ms > 0) order({ allowedMs: ms + killAfterMs, since });
   };
   const env = realEnv();
   let beat: NodeJS.Timeout | undefined;
@@ -48,7 +60,7 @@ export async function runGuarded(
   let conditionsLeft = 2;
   const onCondition = (): void => {
     if (--conditionsLeft > 0) return;
-    // If this process was just suspended, a new timer runs after the overdue one that ends the permission.
+    // Deferred, so that after a suspension the overdue timer that ends the permission runs first.
     setTimeout(allow, 0);
     beat = setInterval(allow, BEAT_MS);
   };
@@ -82,14 +94,26 @@ function endOf(guard: ChildProcess, onReady: () => void): Promise<ProgramEnd> {
   return new Promise((resolve, reject) => {
     let family: Family | undefined;
     let end: ProgramEnd | undefined;
+    let seconds = 0;
+    // Counts ticks, so that the time for which this process is suspended does not count.
+    const loading = setInterval(() => {
+      if (++seconds !== READY_SECONDS) return;
+      process.stderr.write(`mosaik: cannot run the command: its guard was not ready after ${READY_SECONDS} s\n`);
+      end = { exitCode: EXIT_CANNOT_START, isCutShort: false };
+      guard.kill("SIGKILL");
+    }, 1_000).unref();
     guard.on("message", (report: GuardReport) => {
-      if ("isReady" in report) onReady();
-      else if ("family" in report) family = report.family;
-      else end = report;
+      if ("family" in report) family = report.family;
+      else if ("exitCode" in report) end = report;
+      else if (report.isReady && end === undefined) {
+        clearInterval(loading);
+        onReady();
+      }
     });
     guard.on("error", reject);
     // The channel still delivers messages after `exit`.
     guard.on("close", async (code, signal) => {
+      clearInterval(loading);
       // The guard was killed. The program must not continue without it.
       if (end === undefined) await killFamily(family);
       resolve(end ?? { exitCode: code || exitCodeOfSignal(signal ?? "SIGKILL"), isCutShort: false });

@@ -197,8 +197,19 @@ describe("mosaik lock", () => {
     doesNotMatch(await outputAfterSuspension(holder, guard, takeOver), /ENOENT/);
   });
 
+  it("does not start the command if the lock moved on while its guard was suspended", async () => {
+    const suspendWhenReady = `const send = process.send; process.send = (...all) => {
+      process.send = send; process.send(...all); console.log(process.pid); process.kill(process.pid, "SIGSTOP"); }`;
+    const args = ["lock", "shop", "stale", "--lease", "5s", "--", MISSING];
+    const holder = start(args, { ...env, NODE_OPTIONS: beforeGuardLoads("guard", suspendWhenReady) });
+    const guard = Number(await once(holder.stdout!, "data"));
+    const takeOver = () => group.collection(defineLocks("locks")).acquire("stale");
+    doesNotMatch(await outputAfterSuspension(holder, guard, takeOver), /ENOENT/);
+  });
+
   it("leaves no guard and no message behind if it is killed while its guard is loading", async () => {
-    const holder = start(["lock", "shop", "early", "--", "echo", "ran"], { ...env, NODE_OPTIONS: HELD_GUARD });
+    const NODE_OPTIONS = `${beforeGuardLoads("guard", "setInterval(() => {}, 1_000)")} ${HELD_GUARD}`;
+    const holder = start(["lock", "shop", "early", "--", "echo", "ran"], { ...env, NODE_OPTIONS });
     const guard = Number(await once(holder.stdout!, "data"));
     const ended = endOf(holder);
     holder.kill("SIGKILL");

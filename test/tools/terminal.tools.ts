@@ -155,6 +155,13 @@ describe("a guarded command at a terminal", { concurrency: 5 }, () => {
     deepEqual(await terminal.shows(/exit (\d+)/), ["126"]);
     equal(terminal.screen(), "mosaik: cannot run the command: its backup guard did not start\r\nexit 126\r\n");
   });
+
+  it("stops quietly if SIGTERM reaches the backup guard first", async (t) => {
+    const line = `${underLeader("echo", "ran")}; echo "exit $?"`;
+    const terminal = atTerminal(t, line, beforeGuardLoads("backup", "process.kill(process.pid); await sleep(5_000)"));
+    await terminal.shows(/exit (\d+)/);
+    equal(terminal.screen(), "exit 143\r\n");
+  });
 });
 
 describe("the processes that belong to a command", { concurrency: 2 }, () => {
