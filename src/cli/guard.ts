@@ -144,17 +144,14 @@ class Guard {
   /** This guard is ready only once its backup is, because a backup that is still loading cannot kill anything. */
   #startBackup(): ChildProcess {
     const backup = spawnGuard([], { stdio: ["ignore", "ignore", "ignore", "ipc"], detached: true });
-    let isReady = false;
     const onGone = (signal: NodeJS.Signals | null): void => {
-      if (isReady || !this.#mayStart) return;
+      if (!this.#mayStart) return;
       // A signal for all processes may reach the backup first.
       if (signal !== null && END_SIGNALS.includes(signal)) this.#finish(exitCodeOfSignal(signal));
-      else this.#cannotRun("its backup guard did not start", EXIT_CANNOT_START);
+      else this.#cannotRun("its backup guard failed", EXIT_CANNOT_START);
     };
     backup.on("message", (given: { isReady?: true }) => {
-      if (isReady || !given.isReady) return;
-      isReady = true;
-      report({ isReady });
+      if (given.isReady) report({ isReady: true });
     });
     return backup.on("error", () => onGone(null)).on("exit", (_, signal) => onGone(signal));
   }
@@ -172,12 +169,12 @@ class Guard {
   #allow(allowedMs: number, since: Moment): void {
     const now = thisMoment();
     const leftMs = allowedMs - Math.max(now.monotonicMs - since.monotonicMs, now.wallMs - since.wallMs);
-    // The order has waited while one of the processes was suspended, so only a newer one may start the program.
-    if (leftMs <= 0 && this.#mayStart) return;
+    // The order has waited while one of the processes was suspended. It may be void, or expire before the next one is read.
+    if (this.#mayStart && leftMs < allowedMs / 2) return;
     // After a suspension, the lease holder may not know yet that the lease has moved on.
     this.#checkDeadline();
     clearTimeout(this.#limit);
-    this.#limit = setTimeout(() => this.#cutShort(), Math.min(leftMs, TIMER_MS_MAX));
+    this.#limit = setTimeout(() => this.#cutShort(), Math.max(0, Math.min(leftMs, TIMER_MS_MAX)));
     this.#limitWallMs = now.wallMs + leftMs;
     if (this.#mayStart) this.#start();
     sendOrder(this.#backup, { allowedMs, since });

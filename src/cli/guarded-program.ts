@@ -97,14 +97,16 @@ function endOf(guard: ChildProcess, onReady: () => void): Promise<ProgramEnd> {
     let seconds = 0;
     // Counts ticks, so that the time for which this process is suspended does not count.
     const loading = setInterval(() => {
-      if (++seconds !== READY_SECONDS) return;
+      if (++seconds > READY_SECONDS) guard.kill("SIGKILL");
+      if (seconds !== READY_SECONDS) return;
       process.stderr.write(`mosaik: cannot run the command: its guard was not ready after ${READY_SECONDS} s\n`);
       end = { exitCode: EXIT_CANNOT_START, isCutShort: false };
-      guard.kill("SIGKILL");
+      // A guard that is only waiting for its backup kills the backup before it exits.
+      sendOrder(guard, { signal: "SIGTERM" });
     }, 1_000).unref();
     guard.on("message", (report: GuardReport) => {
       if ("family" in report) family = report.family;
-      else if ("exitCode" in report) end = report;
+      else if ("exitCode" in report) end ??= report;
       else if (report.isReady && end === undefined) {
         clearInterval(loading);
         onReady();

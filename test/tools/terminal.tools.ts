@@ -153,7 +153,7 @@ describe("a guarded command at a terminal", { concurrency: 5 }, () => {
     const line = `${underLeader("echo", "ran")}; echo "exit $?"`;
     const terminal = atTerminal(t, line, beforeGuardLoads("backup", "process.exit(9)"));
     deepEqual(await terminal.shows(/exit (\d+)/), ["126"]);
-    equal(terminal.screen(), "mosaik: cannot run the command: its backup guard did not start\r\nexit 126\r\n");
+    equal(terminal.screen(), "mosaik: cannot run the command: its backup guard failed\r\nexit 126\r\n");
   });
 
   it("stops quietly if SIGTERM reaches the backup guard first", async (t) => {
