@@ -51,6 +51,8 @@ export const GUARD = "--guard";
 export const EXIT_CANNOT_START = 126;
 const EXIT_NOT_FOUND = 127;
 
+/** How often the lease holder renews the guard's deadline. */
+export const BEAT_MS = 300;
 /** When the host resumes from suspension, the program is killed within this time. */
 const SUSPENDED_LOOK_MS = 500;
 /** The longest delay that Node's timers support. */
@@ -169,8 +171,8 @@ class Guard {
   #allow(allowedMs: number, since: Moment): void {
     const now = thisMoment();
     const leftMs = allowedMs - Math.max(now.monotonicMs - since.monotonicMs, now.wallMs - since.wallMs);
-    // The order has waited while one of the processes was suspended. It may be void, or expire before the next one is read.
-    if (this.#mayStart && leftMs < allowedMs / 2) return;
+    // After a suspension of either process, the order may be void, or expire before the next one is read.
+    if (this.#mayStart && leftMs < Math.max(allowedMs / 2, 2 * BEAT_MS)) return;
     // After a suspension, the lease holder may not know yet that the lease has moved on.
     this.#checkDeadline();
     clearTimeout(this.#limit);

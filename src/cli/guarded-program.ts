@@ -2,6 +2,7 @@ import type { ChildProcess } from "node:child_process";
 import { realEnv, type Timer } from "../env/index.ts";
 import { type CliCall, EXIT } from "./cli-command.ts";
 import {
+  BEAT_MS,
   EXIT_CANNOT_START,
   type GuardOrder,
   type GuardReport,
@@ -27,8 +28,6 @@ export interface Permission {
   readonly variables: Readonly<Record<string, string>>;
 }
 
-/** How often the guard's deadline is renewed. */
-const BEAT_MS = 300;
 /** How long the guard may take to become ready. */
 const READY_SECONDS = 30;
 

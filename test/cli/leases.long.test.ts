@@ -207,20 +207,25 @@ describe("mosaik lock", () => {
     doesNotMatch(await outputAfterSuspension(holder, guard, takeOver), /ENOENT/);
   });
 
-  it("does not start the command on an allowance that is about to expire", async () => {
-    // The first order arrives as if it had waited for nearly all of its time, and the next ones only after that time.
-    const delayOrders = `const emit = process.emit; let resumeMs;
-      process.emit = (name, order, ...rest) => {
-        if (name === "message" && order.since) {
-          if (Date.now() < resumeMs) return true;
-          if (!resumeMs) order.since = { monotonicMs: Infinity, wallMs: Date.now() - order.allowedMs + 200 };
-          resumeMs ??= Date.now() + 500;
-        }
-        return emit.call(process, name, order, ...rest);
-      }`;
-    const NODE_OPTIONS = beforeGuardLoads("guard", delayOrders);
-    equal((await mosaik(["lock", "shop", "nearly", "--", "sleep", "1"], { ...env, NODE_OPTIONS })).exitCode, 0);
-  });
+  for (const [kind, shorten] of [
+    ["an old", "order.since = { monotonicMs: Infinity, wallMs: Date.now() - order.allowedMs + 200 }"],
+    ["a new", "order.allowedMs = 200"],
+  ]) {
+    it(`does not start the command on ${kind} allowance that is about to expire`, async () => {
+      // The first order arrives with 200 ms left, and the next ones only after that time.
+      const delayOrders = `const emit = process.emit; let resumeMs;
+        process.emit = (name, order, ...rest) => {
+          if (name === "message" && order.since) {
+            if (Date.now() < resumeMs) return true;
+            if (!resumeMs) ${shorten};
+            resumeMs ??= Date.now() + 500;
+          }
+          return emit.call(process, name, order, ...rest);
+        }`;
+      const NODE_OPTIONS = beforeGuardLoads("guard", delayOrders);
+      equal((await mosaik(["lock", "shop", "nearly", "--", "sleep", "1"], { ...env, NODE_OPTIONS })).exitCode, 0);
+    });
+  }
 
   it("leaves no guard and no message behind if it is killed while its guard is loading", async () => {
     const NODE_OPTIONS = `${beforeGuardLoads("guard", "setInterval(() => {}, 1_000)")} ${HELD_GUARD}`;

@@ -112,6 +112,16 @@ describe("a guarded command at a terminal", { concurrency: 5 }, () => {
     equal(terminal.screen(), "mosaik: cannot run the command: its backup guard failed\r\nexit 126\r\n");
   });
 
+  it("gives up if the backup guard dies after it became ready, but before the command starts", async (t) => {
+    const ignoreOrders = `const emit = process.emit;
+      process.emit = (name, ...rest) => name === "message" || emit.call(process, name, ...rest)`;
+    const dieWhenReady = "process.send({ isReady: true }, () => process.exit(9)); await sleep(5_000)";
+    const preloads = `${beforeGuardLoads("guard", ignoreOrders)} ${beforeGuardLoads("backup", dieWhenReady)}`;
+    const terminal = atTerminal(t, `${underLeader("echo", "ran")}; echo "exit $?"`, preloads);
+    await terminal.shows(/exit \d+\s/);
+    equal(terminal.screen(), "mosaik: cannot run the command: its backup guard failed\r\nexit 126\r\n");
+  });
+
   it("stops quietly if SIGTERM reaches the backup guard first", async (t) => {
     const line = `${underLeader("echo", "ran")}; echo "exit $?"`;
     const terminal = atTerminal(t, line, beforeGuardLoads("backup", "process.kill(process.pid); await sleep(5_000)"));
