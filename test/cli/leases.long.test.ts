@@ -208,22 +208,22 @@ describe("mosaik lock", () => {
   });
 
   for (const [kind, shorten] of [
-    ["an old", "order.since = { monotonicMs: Infinity, wallMs: Date.now() - order.allowedMs + 200 }"],
+    ["an old", "order.since = { monotonicMs: Infinity, wallMs: Date.now() - order.allowedMs + 1_000 }"],
     ["a new", "order.allowedMs = 200"],
   ]) {
     it(`does not start the command on ${kind} allowance that is about to expire`, async () => {
-      // The first order arrives with 200 ms left, and the next ones only after that time.
+      // The first order arrives with little time left, and the next ones only after it has expired.
       const delayOrders = `const emit = process.emit; let resumeMs;
         process.emit = (name, order, ...rest) => {
           if (name === "message" && order.since) {
             if (Date.now() < resumeMs) return true;
             if (!resumeMs) ${shorten};
-            resumeMs ??= Date.now() + 500;
+            resumeMs ??= Date.now() + 1_300;
           }
           return emit.call(process, name, order, ...rest);
         }`;
       const NODE_OPTIONS = beforeGuardLoads("guard", delayOrders);
-      equal((await mosaik(["lock", "shop", "nearly", "--", "sleep", "1"], { ...env, NODE_OPTIONS })).exitCode, 0);
+      equal((await mosaik(["lock", "shop", "nearly", "--", "sleep", "2"], { ...env, NODE_OPTIONS })).exitCode, 0);
     });
   }
 
