@@ -3,8 +3,52 @@ import { deepEqual, doesNotMatch, equal, ok } from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { describe, it, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { beforeGuardLoads } from "../cli/mosaik.ts";
-import { atTerminal, isAlive, quoted, statOf, underLeader, until } from "./terminal.ts";
+import { program } from "../program.ts";
+import { tool } from "./programs.ts";
+
+const DEADLINE_MS = 60_000;
+const quoted = (word: string): string => `'${word.replaceAll("'", `'\\''`)}'`;
+
+function underLeader(...command: string[]): string {
+  const { options, path } = program("src/cli/index.ts");
+  const leader = "leader job --expect 1 --network terminal --listen 127.0.0.1:0 --".split(" ");
+  return [process.execPath, ...options, path, ...leader, ...command].map(quoted).join(" ");
+}
+
+async function until(isDone: () => boolean, explain: () => string): Promise<void> {
+  for (const endMs = Date.now() + DEADLINE_MS; !isDone(); await sleep(20)) ok(Date.now() < endMs, explain());
+}
+
+function atTerminal(t: TestContext, line: string, nodeOptions = "") {
+  const env = { PATH: process.env["PATH"], SHELL: "/bin/sh", NODE_OPTIONS: nodeOptions };
+  const script = spawn(tool("script").path, ["-qec", line, "/dev/null"], { env });
+  t.after(() => script.kill("SIGKILL"));
+  let screen = "";
+  script.stdout.on("data", (text) => (screen += text));
+  return {
+    type: (text: string) => script.stdin.write(text),
+    screen: () => screen,
+    async shows(pattern: RegExp): Promise<readonly string[]> {
+      await until(
+        () => pattern.test(screen),
+        () => `${pattern} is not in: ${screen}`,
+      );
+      return pattern.exec(screen)?.slice(1) ?? [];
+    },
+  };
+}
+
+/** The state and the parent of a process. */
+function statOf(pid: string): readonly string[] {
+  try {
+    return readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
+  } catch {
+    return ["X"];
+  }
+}
+const isAlive = (pid: string): boolean => !["X", "Z"].includes(statOf(pid)[0] ?? "");
 
 /** Starts an orphan without an environment, an orphan in a different process group, and a child. All ignore signals. */
 const SCATTER = `trap '' TERM HUP INT; a=$(env -i sleep 100 >/dev/null & echo $!); b=$(timeout 100 sleep 100 >/dev/null & echo $!)
@@ -100,6 +144,23 @@ describe("a command at a terminal", { concurrency: 5 }, () => {
 });
 
 describe("a guarded command at a terminal", { concurrency: 5 }, () => {
+  // This comes first, so that the other tests run while it waits out the 30 s limit.
+  it("does not run, and leaves no backup guard behind, if the backup never becomes ready", async (t) => {
+    // A backup guard's output is discarded, so it prints through its parent.
+    const stall = `(await import("node:fs")).writeFileSync("/proc/" + process.ppid + "/fd/1", "backup " + process.pid + "\\n");
+      await sleep(180_000)`;
+    const terminal = atTerminal(t, `${underLeader("echo", "ran")}; echo "exit $?"`, beforeGuardLoads("backup", stall));
+    const [backup = ""] = await terminal.shows(/backup (\d+)\s/);
+    t.after(() => isAlive(backup) && process.kill(Number(backup), "SIGKILL"));
+    await terminal.shows(/exit \d+\s/);
+    const message = "mosaik: cannot run the command: its guard was not ready after 30 s";
+    equal(terminal.screen(), `backup ${backup}\r\n${message}\r\nexit 126\r\n`);
+    await until(
+      () => !isAlive(backup),
+      () => "the backup guard is still running",
+    );
+  });
+
   for (const blow of BLOWS) it(`dies with all its descendants after ${blow}`, (t) => diesAfter(t, blow));
 
   it("dies with all its descendants after kill -9 of the job, even if the backup guard loads slowly", (t) =>
