@@ -20,6 +20,9 @@ const HEAR_CLIENTS_MS = 2_000;
 /** A timer this late means that this process was paused, and received no renewals meanwhile. */
 const STOOD_STILL_MS = 1_000;
 
+/** A round removes `EXPIRED_KEYS_MAX` keys for each `ms` that the previous one took, because a busy leader would otherwise fall ever further behind. */
+const ROUND = { ms: 50, factorMax: 16 } as const;
+
 /** Timers cannot wait for months. */
 const LOOK_EVERY_MS = 60_000;
 
@@ -41,6 +44,7 @@ export class Expiry {
   /** When the timer should run. */
   #timerMs = 0;
   #isSending = false;
+  #keysMax = EXPIRED_KEYS_MAX;
   /** Since when this member has been leading and receiving renewals, by the schedule's clock. */
   #hearsSinceMs: number | undefined;
 
@@ -77,7 +81,7 @@ export class Expiry {
     const isEarly = nowMs - (this.#hearsSinceMs ?? nowMs) < HEAR_CLIENTS_MS;
     const due = this.#o
       .scheduleOf(state)
-      .take(nowMs, nowMs + AGAIN_AFTER_MS, EXPIRED_KEYS_MAX)
+      .take(nowMs, nowMs + AGAIN_AFTER_MS, this.#keysMax)
       .filter(({ subject }) => !isEarly || !("leaseMs" in subject || "leaseMsMax" in subject));
     if (due.length === 0) return this.look();
     this.#isSending = true;
@@ -86,6 +90,8 @@ export class Expiry {
       return kind === undefined ? forgetClient(key as number) : expire(collection, kind, key);
     });
     const goOn = (): void => {
+      const factor = Math.floor((this.#o.timeMs() - nowMs) / ROUND.ms);
+      this.#keysMax = EXPIRED_KEYS_MAX * Math.max(1, Math.min(ROUND.factorMax, factor));
       this.#isSending = false;
       this.look();
     };

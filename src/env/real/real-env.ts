@@ -42,13 +42,16 @@ export function hashSeed(): readonly [number, number] {
   return [bytes.readInt32LE(0), bytes.readInt32LE(4)];
 }
 
+/** One object for all nodes of the process, because `Slices` identifies an event loop by its clock. */
+const clock: Env["clock"] = {
+  wallMs: () => wallMs(),
+  monotonicUs: () => Math.floor(system.monotonicMs() * 1000),
+};
+
 /** The environment of a real process: system clock, timers, randomness and thread pool. */
 export function realEnv(): Env {
   return {
-    clock: {
-      wallMs: () => wallMs(),
-      monotonicUs: () => Math.floor(system.monotonicMs() * 1000),
-    },
+    clock,
     random: {
       uint32: () => randomBytes(4).readUInt32LE(0),
       below: (bound) => randomInt(bound),

@@ -7,8 +7,8 @@ import { notAllowed } from "../access/index.ts";
 import type { MemberContext } from "../context/index.ts";
 import { type CommandPlace, memberId } from "../entries/index.ts";
 import type { RaftNode } from "../node/index.ts";
-import type { FormerIncarnation } from "../replica/index.ts";
-import { Pause, replayStore } from "../replica-runner/index.ts";
+import { type FormerIncarnation, Pause } from "../replica/index.ts";
+import { replayStore } from "../replica-runner/index.ts";
 import { drawIncarnation, writeNewIncarnation } from "../restoring/index.ts";
 import type { StoreContent } from "../snapshots/index.ts";
 import { isNewer, type Seen } from "./formation-rules.ts";
@@ -212,7 +212,7 @@ async function prepareRecovery(
   raftNode: RaftNode,
   signal: AbortSignal | undefined,
 ): Promise<NewIncarnation> {
-  const pause = new Pause(context, signal);
+  const pause = new Pause(context.env, signal, context.scope.signal);
   // A leader would append this entry later, which would count as a change.
   await raftNode.noteApplied();
   await raftNode.driver.written();

@@ -8,9 +8,8 @@ import {
   type FailedCommand,
   FailedCommands,
   machineFailed,
+  Pause,
   Replica,
-  runInSlices,
-  SLICE_US,
   SnapshotDecoder,
 } from "../replica/index.ts";
 import { loadSnapshot, loadStoreInUse, type StoreContent } from "../snapshots/index.ts";
@@ -19,29 +18,6 @@ import { loadSnapshot, loadStoreInUse, type StoreContent } from "../snapshots/in
 const LOADS_MAX = 3;
 
 type ReplayContext = Pick<MemberContext, "env" | "scope" | "runtime" | "groupId" | "networkId" | "compatibility">;
-
-/** Yields to the event loop during long work, and stops that work when it is aborted. */
-export class Pause {
-  readonly #context: Pick<MemberContext, "env" | "scope">;
-  readonly #signal: AbortSignal | undefined;
-  #sinceUs: number;
-
-  constructor(context: Pick<MemberContext, "env" | "scope">, signal: AbortSignal | undefined) {
-    this.#context = context;
-    this.#signal = signal;
-    this.#sinceUs = context.env.clock.monotonicUs();
-  }
-
-  get isDue(): boolean {
-    return this.#context.env.clock.monotonicUs() - this.#sinceUs >= SLICE_US;
-  }
-
-  /** Yields to the event loop. @throws the abort reason */
-  async take(): Promise<void> {
-    await this.#context.scope.sleep(0, this.#signal);
-    this.#sinceUs = this.#context.env.clock.monotonicUs();
-  }
-}
 
 /** Creates a separate replica, leaving the one in use unchanged. */
 export function emptyReplica(
@@ -123,7 +99,7 @@ export async function rebuild(
   damaged: Replica,
   failures: FailedCommands,
 ): Promise<Replica | undefined> {
-  const pause = new Pause(context, undefined);
+  const pause = new Pause(context.env, context.scope.signal);
   for (let load = 0; load < LOADS_MAX; load++) {
     const snapshot = await loadSnapshot(storage, context);
     const start = snapshot?.mark.index ?? 0;
@@ -162,17 +138,19 @@ export async function copyState(
 ): Promise<MachineInstance> {
   const { replica, raft } = parts;
   const copy = emptyReplica(context, { failures: parts.failures.copy() });
+  const pause = new Pause(context.env, signal);
   const pieces = replica.damage === undefined ? replica.encodeSnapshot()?.[Symbol.iterator]() : undefined;
   if (pieces !== undefined) {
     const place = { index: replica.index, term: replica.stamp.term, voters: replica.voters };
     const decoder = new SnapshotDecoder(context.runtime.intake());
     const resume = parts.hold();
-    await runInSlices(context.env, signal, () => {
-      if (decoder.decodeNext()) return false;
-      const { done, value } = pieces.next();
-      if (done !== true) decoder.feed(value);
-      return done === true;
-    })
+    await pause
+      .run(() => {
+        if (decoder.decodeNext()) return false;
+        const { done, value } = pieces.next();
+        if (done !== true) decoder.feed(value);
+        return done === true;
+      })
       // Runs the `finally` blocks of a `snapshot` generator that was not read to its end.
       .finally(() => pieces.return?.())
       .finally(resume);
@@ -180,7 +158,7 @@ export async function copyState(
   }
   const hasRest = raft.base.index <= copy.index;
   const rest = (hasRest ? raft.entriesFrom(copy.index + 1, raft.last.index, Number.MAX_SAFE_INTEGER) : []).values();
-  await runInSlices(context.env, signal, () => {
+  await pause.run(() => {
     const { done, value } = rest.next();
     if (done !== true) whileCommandsRun(() => copy.apply(value));
     return done === true || copy.damage !== undefined;

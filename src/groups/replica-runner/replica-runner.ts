@@ -97,6 +97,7 @@ export class ReplicaRunner {
       copyState: (signal) => this.#copyState(signal),
     });
     this.#applier = new Applier({
+      clock: context.env.clock,
       replica: this.replica,
       scope: context.scope,
       snapshotter: this.snapshots.snapshotter,

@@ -11,7 +11,8 @@ const entries = (count: number, bytes = 0): Entry[] =>
   Array.from({ length: count }, (_, i) => ({ index: i + 1, term: 1, kind: 0, data: new Uint8Array(bytes) }));
 
 /** An applier whose later slices wait in `later`. `told` has the applied index after each slice. */
-function setUp() {
+function setUp(entryUs = 0) {
+  const time = { nowUs: 0 };
   const later: (() => void)[] = [];
   const scope = { after: (_ms: number, callback: () => void) => later.push(callback) } as unknown as Scope;
   const replica = {
@@ -19,10 +20,12 @@ function setUp() {
     position: 0,
     apply(entry: Entry) {
       this.index = entry.index;
+      time.nowUs += entryUs;
     },
   };
   const told: number[] = [];
   const applier = new Applier({
+    clock: { monotonicUs: () => time.nowUs, wallMs: () => 0 },
     replica: replica as unknown as Replica,
     scope,
     snapshotter: { isDue: () => false } as unknown as Snapshotter,
@@ -31,7 +34,7 @@ function setUp() {
     onDamage: () => {},
     onProgress: () => told.push(replica.index),
   });
-  return { applier, replica, later, told };
+  return { applier, replica, later, told, time };
 }
 
 test("a few large entries are applied over several event-loop ticks", () => {
@@ -47,6 +50,16 @@ test("large entries that are committed one by one in the same event-loop tick ar
   equal(replica.index, 2);
   for (const callback of later) callback();
   equal(replica.index, 6);
+});
+
+test("slow entries yield after 4 ms, and get half of the time of an application whose ticks are long", () => {
+  const { applier, later, told, time } = setUp(1_000);
+  applier.push(entries(1_000));
+  for (const applicationMs of [0, 200, 200, 0]) {
+    time.nowUs += applicationMs * 1_000;
+    later.shift()?.();
+  }
+  deepEqual(told, [4, 8, 38, 138, 142]);
 });
 
 test("a stopped applier applies nothing more, and reports no progress", () => {

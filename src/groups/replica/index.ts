@@ -17,7 +17,7 @@ export {
   Replica,
   type ReplicaEvents,
 } from "./replica.ts";
-export { nextTurn, runInSlices, SLICE_US, workSlice } from "./slices.ts";
+export { nextTurn, Pause } from "./slices.ts";
 export {
   encodeSnapshot,
   endWithoutChunks,

@@ -79,6 +79,7 @@ function play(
     return rebuilt;
   };
   const applier = new Applier({
+    clock: { monotonicUs: () => 0, wallMs: () => 0 },
     replica,
     scope: { after: (_ms: number, callback: () => void) => later.push(callback) } as unknown as Scope,
     snapshotter: snapshotter as unknown as Snapshotter,

@@ -116,6 +116,7 @@ class Bench {
       onFailure: (cause) => this.failures.push(cause),
     });
     this.applier = new Applier({
+      clock: this.env.clock,
       replica: this.replica,
       scope: this.scope,
       snapshotter: this.snapshotter,

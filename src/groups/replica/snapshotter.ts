@@ -1,11 +1,11 @@
-import { type Env, LIMITS, type Logger, MosaikError, type Scope } from "../../env/index.ts";
+import { type Env, LIMITS, type Logger, MosaikError, type Scope, Slices } from "../../env/index.ts";
 import type { Entry, Index, LogPosition, Raft } from "../../raft/index.ts";
 import { MemoryStorage, type SnapshotPlace, type SnapshotWriter, type Storage } from "../../storage/index.ts";
 import { encodeConfiguration } from "../entries/index.ts";
 import { Chunker, inChunks } from "./chunker.ts";
 import { applyPins, ENTRY_OVERHEAD_BYTES, type LogPin } from "./log-pins.ts";
 import type { Replica } from "./replica.ts";
-import { nextTurn, workSlice } from "./slices.ts";
+import { nextTurn } from "./slices.ts";
 
 /** The default of `snapshotEveryEntries`. */
 const EVERY_ENTRIES = 16_384;
@@ -213,10 +213,11 @@ export class Snapshotter {
     const out = new ChunkWriter(opening);
     const iterator = pieces[Symbol.iterator]();
     const startUs = this.#nowUs();
+    const slices = new Slices(this.#o.env.clock);
     let workUs = 0;
     const readSlice = (): boolean => {
       const sliceUs = this.#nowUs();
-      const isLast = this.#readSlice(iterator, out);
+      const isLast = this.#readSlice(slices, iterator, out);
       workUs += this.#nowUs() - sliceUs;
       return isLast;
     };
@@ -245,8 +246,8 @@ export class Snapshotter {
   }
 
   /** Reads a slice of the state. @returns true after the last one */
-  #readSlice(iterator: Iterator<Uint8Array>, out: ChunkWriter): boolean {
-    return workSlice(this.#o.env, () => {
+  #readSlice(slices: Slices, iterator: Iterator<Uint8Array>, out: ChunkWriter): boolean {
+    return slices.run(() => {
       const { done, value } = iterator.next();
       if (done !== true) out.add(value);
       return done === true;

@@ -1,14 +1,14 @@
-import type { Env, Scope } from "../../env/index.ts";
+import { BACKGROUND_SLICES, type Env, type Scope, Slices } from "../../env/index.ts";
 import { digestOfChunk } from "./digest.ts";
 import type { Replica } from "./replica.ts";
-import { nextTurn, SLICE_US, workSlice } from "./slices.ts";
+import { nextTurn } from "./slices.ts";
 
 /** The longest that commands may be blocked. They are blocked on all members at the same time. */
 export const READING_MS_MAX = 200;
 /** A captured state is read at full speed for this long, because 0.2.0 gives up after that, and its leader expects all digests at about the same time. */
 const FULL_SPEED_MS = 1_000;
 /** After that, slices are this far apart, so that the digest takes about a tenth of the time. */
-const PAUSE_MS = Math.round((9 * SLICE_US) / 1_000);
+const PAUSE_MS = Math.round((9 * BACKGROUND_SLICES.us) / 1_000);
 
 /**
  * Computes a 32-bit digest of the state, reading it in slices. Chunk order is ignored, because a restored state machine may yield a different order. See
@@ -32,11 +32,13 @@ export async function stateDigest(
     if (done !== true) sum = (sum + digestOfChunk(value)) >>> 0;
     return done === true;
   };
+  const slices = new Slices(env.clock);
   try {
-    while (!workSlice(env, addNext)) {
+    for (let pauseMs = 0; !slices.run(addNext, pauseMs); ) {
       const isLate = env.clock.monotonicUs() > endUs;
       if (isLate && !replica.capturesState) return "too-slow";
-      if (!(await nextTurn(scope, isLate ? PAUSE_MS : 0)) || !isWanted()) return undefined;
+      if (!(await nextTurn(scope, pauseMs)) || !isWanted()) return undefined;
+      if (isLate) pauseMs = PAUSE_MS;
     }
   } finally {
     // Runs the `finally` blocks of a `snapshot` generator that was not read to its end.

@@ -10,11 +10,12 @@ import {
   Chunker,
   type FormerIncarnation,
   machineFailed,
+  Pause,
   type Replica,
   type ReplicaState,
   SnapshotDecoder,
 } from "../replica/index.ts";
-import { emptyReplica, Pause, replayStore } from "../replica-runner/index.ts";
+import { emptyReplica, replayStore } from "../replica-runner/index.ts";
 import { firstTerm, writeNewIncarnation } from "./new-incarnation.ts";
 
 // An export consists of a magic number, a version, the data of a snapshot as members send it to each other, and the SHA-256 of all that.
@@ -89,7 +90,7 @@ export async function* exportState(
 ): AsyncGenerator<Uint8Array, ExportSummary, void> {
   if (raftNode === undefined) throw snapshotRefused("no-state");
   const { upTo, entriesLeftOut } = exportRange(raftNode);
-  const pause = new Pause(context, signal);
+  const pause = new Pause(context.env, signal, context.scope.signal);
   await raftNode.driver.written();
   const replayed = await replayStore(context, raftNode.storage, pause, { from: upTo, upTo }, raftNode.failures);
   if (replayed === undefined) throw snapshotRefused("changed");
@@ -239,7 +240,7 @@ export async function readState(
 ): Promise<ReplicaState> {
   const { scope, runtime } = context;
   const reader = new ExportReader(runtime.intake());
-  const pause = new Pause(context, undefined);
+  const pause = new Pause(context.env, context.scope.signal);
   try {
     for await (const bytes of untilAborted(source, scope.signal)) {
       if (!(bytes instanceof Uint8Array)) throw new DecodeError("not bytes");
@@ -292,6 +293,6 @@ export async function writeImport(
   replica.beginIncarnation(incarnation);
   const pieces = replica.encodeSnapshot();
   assert(pieces !== undefined, "a restored state machine can take a snapshot");
-  const pause = new Pause(context, undefined);
+  const pause = new Pause(context.env, context.scope.signal);
   return writeNewIncarnation({ context, storage, incarnation, pieces, last: BEGIN, term: BEGIN.term, pause, mayBegin });
 }

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { incarnation, memoryStore, peer } from "../../../test/groups/kit.ts";
 import { Scope, VirtualWorld } from "../../env/index.ts";
 import type { MemberContext } from "../context/context.ts";
-import { Pause } from "../replica-runner/index.ts";
+import { Pause } from "../replica/index.ts";
 import { writeNewIncarnation } from "./new-incarnation.ts";
 
 it("a beginning whose state cannot be given leaves the store free, and its snapshot is given up", async () => {
@@ -23,7 +23,7 @@ it("a beginning whose state cannot be given leaves the store free, and its snaps
     throw new Error("the state has a hole");
   };
   await world.run(async () => {
-    const pause = new Pause(context, undefined);
+    const pause = new Pause(context.env, context.scope.signal);
     const place = { last: { index: 1, term: 1 }, term: 1 };
     await rejects(
       writeNewIncarnation({ context, storage, incarnation: incarnation("ada"), pieces: pieces(), ...place, pause }),

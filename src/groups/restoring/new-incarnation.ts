@@ -4,8 +4,8 @@ import type { IncarnationId, Storage, StoreOwner } from "../../storage/index.ts"
 import { GROUP_FEATURE } from "../bonds/index.ts";
 import type { MemberContext } from "../context/index.ts";
 import { encodeConfiguration, encodeIncarnation, memberId, START_MAX } from "../entries/index.ts";
+import type { Pause } from "../replica/index.ts";
 import { Chunker, type Replica, type ReplicaState } from "../replica/index.ts";
-import type { Pause } from "../replica-runner/index.ts";
 
 /** Terms that lost members may have used. Applications use terms for fencing, so the new incarnation skips them. */
 const TERMS_LEFT_OUT = 1_000;

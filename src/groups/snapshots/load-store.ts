@@ -1,10 +1,10 @@
-import { type Env, LIMITS, mosaikError } from "../../env/index.ts";
+import { type Env, mosaikError } from "../../env/index.ts";
 import type { Entry, LogPosition, SnapshotMark } from "../../raft/index.ts";
 import type { SnapshotReader, Storage } from "../../storage/index.ts";
-import { chunksOf } from "../bonds/index.ts";
 import { decodeConfiguration } from "../entries/index.ts";
 import type { MachineRuntime } from "../machine/index.ts";
-import { type ReplicaState, runInSlices, SnapshotDecoder } from "../replica/index.ts";
+import { Pause, type ReplicaState, SnapshotDecoder } from "../replica/index.ts";
+import { readChunks } from "./read-chunks.ts";
 
 /** The content of a store, with which a member starts. */
 export interface StoreContent {
@@ -78,9 +78,10 @@ export async function readSnapshot(
   signal?: AbortSignal,
 ): Promise<ReplicaState> {
   const decoder = new SnapshotDecoder(runtime.intake());
-  for (let chunk = 0; chunk < chunksOf(reader.head.bytes); chunk++) {
-    decoder.feed(await reader.read(chunk * LIMITS.snapshotChunkBytes, LIMITS.snapshotChunkBytes));
-    await runInSlices(env, signal, () => !decoder.decodeNext());
+  const pause = new Pause(env, signal);
+  for await (const chunk of readChunks(reader)) {
+    decoder.feed(chunk);
+    await pause.run(() => !decoder.decodeNext());
   }
   return decoder.end();
 }

@@ -1,4 +1,4 @@
-import { type Env, MosaikError, type Scope, type Timer, whenAborted } from "../../env/index.ts";
+import { type Env, MosaikError, type Scope, Slices, type Timer, whenAborted } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Index, SnapshotMark } from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
@@ -6,7 +6,7 @@ import { DecodeError } from "../../wire/index.ts";
 import { awaitAnswer, type Bond, chunksOf, type SnapshotFrame, type SnapshotOffer } from "../bonds/index.ts";
 import { decodeConfiguration } from "../entries/index.ts";
 import type { MachineRuntime } from "../machine/index.ts";
-import { type ReplicaState, SnapshotDecoder, workSlice } from "../replica/index.ts";
+import { type ReplicaState, SnapshotDecoder } from "../replica/index.ts";
 import { type FetchedSnapshot, isValidChunk, type SnapshotTransfer, snapshotKeyOf } from "./snapshot-transfer.ts";
 import type { StateSyncer } from "./state-syncer.ts";
 
@@ -319,6 +319,8 @@ export class SnapshotFetcher {
       asked: new Map(),
       arrived: new Map(),
       next: 0,
+      slices: new Slices(this.#o.env.clock),
+      decoding: undefined,
       isPausing: false,
       written: Promise.resolve(),
       writing: 0,
@@ -377,39 +379,37 @@ export class SnapshotFetcher {
     this.#pump(transfer);
   }
 
-  /** Decodes and writes the next chunk if it has arrived. It works in slices, yielding to the event loop between them. */
+  /** Decodes and writes the chunks that have arrived in order. It works in slices, yielding to the event loop between them. */
   #advance(transfer: SnapshotTransfer): void {
-    const data = transfer.arrived.get(transfer.next);
-    if (data === undefined || transfer.isPausing) return this.#pump(transfer);
-    transfer.arrived.delete(transfer.next);
-    transfer.decoder.feed(data);
-    this.#decode(transfer, data);
-  }
-
-  #decode(transfer: SnapshotTransfer, data: Uint8Array): void {
+    if (transfer.isPausing) return this.#pump(transfer);
     try {
-      const isDone = workSlice(this.#o.env, () => !transfer.decoder.decodeNext());
-      if (!isDone) {
-        this.#pause(transfer, () => this.#decode(transfer, data));
-        return this.#pump(transfer);
-      }
+      transfer.isPausing = !transfer.slices.run(() => this.#decodeNext(transfer));
     } catch (cause) {
       if (!(cause instanceof DecodeError)) throw cause;
       return this.#onInvalidSnapshot(transfer);
     }
-    transfer.next++;
-    this.#write(transfer, data);
     if (transfer.next === transfer.count) return this.#finish(transfer);
-    if (transfer.arrived.has(transfer.next)) this.#pause(transfer, () => this.#advance(transfer));
+    if (transfer.isPausing) {
+      this.#o.scope.after(0, () => {
+        transfer.isPausing = false;
+        if (this.#transfer === transfer) this.#advance(transfer);
+      });
+    }
     this.#pump(transfer);
   }
 
-  #pause(transfer: SnapshotTransfer, goOn: () => void): void {
-    transfer.isPausing = true;
-    this.#o.scope.after(0, () => {
-      transfer.isPausing = false;
-      if (this.#transfer === transfer) goOn();
-    });
+  /** Decodes one part. @returns true if the next chunk is needed, and has not arrived @throws DecodeError */
+  #decodeNext(transfer: SnapshotTransfer): boolean {
+    if (transfer.decoding !== undefined) {
+      if (transfer.decoder.decodeNext()) return false;
+      this.#write(transfer, transfer.decoding);
+      transfer.next++;
+    }
+    transfer.decoding = transfer.arrived.get(transfer.next);
+    if (transfer.decoding === undefined) return true;
+    transfer.arrived.delete(transfer.next);
+    transfer.decoder.feed(transfer.decoding);
+    return false;
   }
 
   #write(transfer: SnapshotTransfer, data: Uint8Array): void {

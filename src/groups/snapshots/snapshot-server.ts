@@ -4,7 +4,8 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Index } from "../../raft/index.ts";
 import type { IncarnationId, SnapshotReader, Storage } from "../../storage/index.ts";
 import { type Bond, chunksOf, HASH_BYTES, type SnapshotFrame } from "../bonds/index.ts";
-import type { LogPin } from "../replica/index.ts";
+import { type LogPin, Pause } from "../replica/index.ts";
+import { readChunk, readChunks } from "./read-chunks.ts";
 
 /** A snapshot is closed when no member has asked for it for this long. */
 const IDLE_US = 10_000_000;
@@ -151,14 +152,16 @@ export class SnapshotServer {
     for (const bond of asking) if (bond.isOpen) this.#offer(bond, shelved);
   }
 
-  /** Hashes all chunks, one per event-loop tick. Undefined if the snapshot has too many chunks, or if the server was stopped. */
+  /** Hashes all chunks, in slices. Undefined if the snapshot has too many chunks, or if the server was stopped. */
   async #hash(reader: SnapshotReader): Promise<Uint8Array | undefined> {
     const count = chunksOf(reader.head.bytes);
     if (count > LIMITS.snapshotChunksMax) return undefined;
     const hashes = new Uint8Array(count * HASH_BYTES);
-    for (let chunk = 0; chunk < count; chunk++) {
-      hashes.set(hashOf(await readChunk(reader, chunk)), chunk * HASH_BYTES);
-      await new Promise<void>((resolve) => this.#o.env.after(0, resolve));
+    const pause = new Pause(this.#o.env);
+    let at = 0;
+    for await (const chunk of readChunks(reader)) {
+      hashes.set(hashOf(chunk), HASH_BYTES * at++);
+      if (pause.isDue) await pause.take();
       if (this.#isStopped) return undefined;
     }
     return hashes;
@@ -200,8 +203,4 @@ export class SnapshotServer {
 
 export function hashOf(chunk: Uint8Array): Uint8Array {
   return createHash("sha256").update(chunk).digest();
-}
-
-function readChunk(reader: SnapshotReader, chunk: number): Promise<Uint8Array> {
-  return reader.read(chunk * LIMITS.snapshotChunkBytes, LIMITS.snapshotChunkBytes);
 }

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { LIMITS, type Timer } from "../../env/index.ts";
+import { LIMITS, type Slices, type Timer } from "../../env/index.ts";
 import type { SnapshotMark } from "../../raft/index.ts";
 import type { SnapshotWriter } from "../../storage/index.ts";
 import { type Bond, HASH_BYTES, type SnapshotOffer } from "../bonds/index.ts";
@@ -28,6 +28,9 @@ export interface SnapshotTransfer {
   readonly arrived: Map<number, Uint8Array>;
   /** The next chunk to decode and write. */
   next: number;
+  /** The bytes of that chunk, once the decoder has them. */
+  decoding: Uint8Array | undefined;
+  readonly slices: Slices;
   /** Decoding of the next chunk is waiting for the next event-loop tick. */
   isPausing: boolean;
   /** Resolves when all writes so far are done. `writing` counts those in flight. */

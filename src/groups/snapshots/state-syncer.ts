@@ -11,7 +11,7 @@ import {
   type SyncHandlers,
   type SyncSession,
 } from "../machine/index.ts";
-import { encodeSnapshot, endWithoutChunks, type ReplicaState, runInSlices, SnapshotDecoder } from "../replica/index.ts";
+import { encodeSnapshot, endWithoutChunks, Pause, type ReplicaState, SnapshotDecoder } from "../replica/index.ts";
 import { SyncChannel, SyncEnd } from "./sync-channel.ts";
 import { decodeSyncMessage, encodeSyncMessage } from "./sync-messages.ts";
 
@@ -187,7 +187,7 @@ export class StateSyncer {
     try {
       for (let part = await nextPart(); part.length > 0; part = await nextPart()) decoder.push(part);
       decoder.feed(endWithoutChunks());
-      await runInSlices(this.#o.env, channel.signal, () => !decoder.decodeNext());
+      await new Pause(this.#o.env, channel.signal).run(() => !decoder.decodeNext());
       return decoder.end();
     } catch (cause) {
       throw cause instanceof DecodeError ? new SyncEnd("provider", "the provider sent an invalid snapshot") : cause;
@@ -216,11 +216,12 @@ export class StateSyncer {
 
   /** Passes the encoded result to the fetcher in chunks of the offered lengths. */
   async #deliver({ offer, signal, accept }: SyncJob, pieces: Iterator<Uint8Array, void>): Promise<void> {
+    const pause = new Pause(this.#o.env, signal);
     let rest: Uint8Array = new Uint8Array(0);
     for (let from = 0; from < offer.bytes; from += LIMITS.snapshotChunkBytes) {
       const chunk = new Uint8Array(LIMITS.snapshotChunkBytes);
       let length = 0;
-      await runInSlices(this.#o.env, signal, () => {
+      await pause.run(() => {
         if (rest.length === 0) rest = pieces.next().value ?? rest;
         const taken = rest.subarray(0, chunk.length - length);
         chunk.set(taken, length);
