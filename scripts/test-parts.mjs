@@ -12,6 +12,7 @@ const seeds = (name, minutes, ...args) => part(`seeds-${name}`, minutes, "sim", 
 
 /** The part that runs a `*.full.test.ts` file. */
 function partOf(path) {
+  if (path.endsWith("/mixed.full.test.ts")) return "mixed-model";
   if (!/^(src|test)\/tdx\//.test(path)) return "models";
   if (/\/boot[^/]*$/.test(path)) return "tdx-boot";
   return /\/samples\.ts"|MOSAIK_TDX_SAMPLES/.test(readFileSync(join(ROOT, path), "utf8")) ? "tdx-samples" : "tdx";
@@ -40,6 +41,8 @@ export const PARTS = [
   seeds("hostile", 3, "--story=hostile", "--seeds=50"),
   seeds("services", 3, "--story=services", "--seeds=300"),
   seeds("jobs", 5, "--story=jobs", "--seeds=200"),
+  fullTests("mixed-model", 1),
+  part("mixed-seeds", 4, "sim", ["--story=mixed", "--seeds=100"]),
   part("package-nodes", 10, "test-package", ["Node"]),
   part("package-managers", 8, "test-package", ["from git", "from the pack"]),
   part("package-projects", 3, "test-package", ["TypeScript", "Jest", "Vitest"]),

@@ -83,6 +83,8 @@ export class Simulation {
   onEvent: () => void = () => {};
   /** The group code of nodes that start from now on. */
   groupCode: GroupCode = THIS_CODE;
+  /** Creates a node at each of its starts. A test may use the code of a release instead. */
+  creatorOf: (node: SimulatedNode) => typeof createNode = () => createNode;
   /** Returns the address of a host after a restart. Default: the same address. */
   addressAfterRestart: (node: SimulatedNode) => Address = ({ address }) => address;
   /** Returns options that may differ at each start of a node, as those of a configuration file do. They override those of `addNode`. */
@@ -383,7 +385,7 @@ export class SimulatedNode {
     const others = this.#simulation.nodes.filter((node) => node !== this).map(({ address }) => address);
     const given = { ...this.#options, ...this.#simulation.optionsAtStart(this) };
     const options: NetworkOptions = { listen: this.address, bootstrap: others, insecure: true, ...given };
-    const node = await createNode(NETWORK_NAME, options, {
+    const node = await this.#simulation.creatorOf(this)(NETWORK_NAME, options, {
       env,
       identity,
       transport: (init) => {

@@ -53,6 +53,8 @@ export interface NodeOptions extends NetworkOptions {
   readonly identitySeed?: Uint8Array;
   /** The node's groups behave like older or newer code. */
   readonly code?: GroupCode;
+  /** Creates the node with the real code of a release. */
+  readonly create?: typeof createNode;
   /** Replaces both `storage` and `identitySeed`. Keeps the groups and the identity of a node from one process to the next. */
   readonly disk?: NodeDisk;
   /** Backups that groups begin with. */
@@ -110,6 +112,7 @@ export class Nodes {
       disk,
       identitySeed = disk?.identitySeed,
       code,
+      create = createNode,
       backups,
       hasUnseenHistory,
       ...given
@@ -119,7 +122,7 @@ export class Nodes {
     this.#names.set(identity.peerId, name);
     const life = { isOver: false };
     this.#lives.set(name, life);
-    const node = await createNode(
+    const node = await create(
       network,
       { listen: address, insecure: true, bootstrap, ...rest },
       {

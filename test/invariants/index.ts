@@ -45,6 +45,7 @@ export type AccessInvariantName =
 export type CollectionsInvariantName =
   | "local-reads"
   | "counters"
+  | "bursts"
   | "transactions"
   | "lifetimes"
   | "real-time-ttl"

@@ -13,6 +13,7 @@ import {
   runSeedHistories,
   runSeedHostile,
   runSeedJobs,
+  runSeedMixed,
   runSeedNodes,
   runSeedServices,
   runSeedStreams,
@@ -38,6 +39,7 @@ const USAGE = `npm run sim -- [--seed BASE=1] [--seeds COUNT=1] [--story NAME] [
 Each seed is run five times: bare Raft members, and bare gossip, whose messages are lost, doubled and reordered, then whole nodes on byte
 streams under all other faults, then their collections, and then restores and recoveries. Every fifth seed also runs job queues.
 --story runs one of test/stories instead, or only a part: core, gossip, nodes, collections, histories or jobs;
+mixed, collections and jobs next to members of the latest release, which needs the git history;
 streams, which no seed has otherwise, or hostile, the same with hostile peers;
 services, with calls between nodes; access, with tickets and secrets that change; or node runs of one style: ${RUN_STYLES.join(", ")}.
 --mutations puts known bugs back, one at a time, and fails unless an invariant catches each.
@@ -50,6 +52,7 @@ const PARTS = [
   "collections",
   "histories",
   "jobs",
+  "mixed",
   "streams",
   "hostile",
   "services",
@@ -142,6 +145,7 @@ function findRunner(name: string | undefined): SeedRunner {
   if (name === "collections") return runSeedCollections;
   if (name === "histories") return runSeedHistories;
   if (name === "jobs") return runSeedJobs;
+  if (name === "mixed") return runSeedMixed;
   if (name === "streams") return runSeedStreams;
   if (name === "hostile") return runSeedHostile;
   if (name === "services") return runSeedServices;

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import type { RunReport } from "../../src/sim/report.ts";
 import { runScenario } from "../../src/sim/simulate.ts";
+import { latestRelease } from "../released/builds.ts";
 import type { Story } from "../stories/story.ts";
 import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";
@@ -80,6 +81,12 @@ export const runSeedHistories: SeedRunner = async (seed, keepTrace) => {
 
 export const runSeedJobs: SeedRunner = async (seed, keepTrace) => {
   return { ...(await runJobs(seed, { keepTrace })), core: undefined };
+};
+
+/** A collections run in which some members run the latest release. Every fifth seed is a job run instead. It needs the git history. */
+export const runSeedMixed: SeedRunner = async (seed, keepTrace) => {
+  const run = seed % SEEDS_PER_JOB_RUN === 0 ? runJobs : runCollections;
+  return { ...(await run(seed, { keepTrace, release: await latestRelease() })), core: undefined };
 };
 
 /** Runs streams alone. They are not a part of `runSeed`. */

@@ -1,5 +1,6 @@
 // Gets the code of a released version from the git history.
 import { execFileSync, spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import {
   existsSync,
   mkdirSync,
@@ -70,10 +71,14 @@ export async function withSource<T>(version: string, use: (folder: string) => Pr
  * Returns a folder with `dist/index.js` of a release, and builds it on first use. It bundles with esbuild, because the release's own build script
  * would have to download the tools of its time.
  *
+ * @param entry - the source of the main file, for a test that needs internal modules
  * @throws MissingRelease
  */
-export async function buildOf(version: string): Promise<string> {
-  const cached = join(CACHE, `${version}-${commitOf(version)}`);
+export async function buildOf(version: string, entry = 'export * from "./src/index.ts";'): Promise<string> {
+  const cached = join(
+    CACHE,
+    `${version}-${commitOf(version)}-${createHash("sha256").update(entry).digest("hex").slice(0, 8)}`,
+  );
   if (existsSync(cached)) return cached;
   const { build } = await import("esbuild");
   return withSource(version, async (source) => {
@@ -82,8 +87,9 @@ export async function buildOf(version: string): Promise<string> {
     const partial = mkdtempSync(`${cached}.part-`);
     try {
       writeFileSync(join(partial, "package.json"), JSON.stringify({ type: "module" }));
+      writeFileSync(join(source, "index.ts"), entry);
       await build({
-        ...{ absWorkingDir: source, entryPoints: ["src/index.ts"], outdir: join(partial, "dist") },
+        ...{ absWorkingDir: source, entryPoints: ["index.ts"], outdir: join(partial, "dist") },
         ...{ bundle: true, splitting: true, format: "esm", platform: "node", target: "node20" },
       });
       if (!existsSync(cached)) renameSync(partial, cached);

@@ -1,9 +1,10 @@
 /** Runs a program on the follower of a two-node group, and compares each step with the model. */
 import { deepEqual, equal, fail, ok, throws } from "node:assert/strict";
 import { inspect, isDeepStrictEqual } from "node:util";
-import * as collections from "../../../src/collections/index.ts";
+import type * as collections from "../../../src/collections/index.ts";
 import { MosaikError, type Subscription } from "../../../src/env/index.ts";
 import { type LogLine, Nodes } from "../../groups/nodes.ts";
+import * as builds from "../../released/builds.ts";
 import { AHEAD_MS, CODEC, expand, LIFETIME, mutate, observe, SHORT_MS } from "./inputs.ts";
 import type { Caller } from "./kind.ts";
 import { type Given, Model } from "./model.ts";
@@ -40,15 +41,20 @@ export const covered = new Set<string>();
 export const labelOf = ({ kind, name }: Target, isInside: boolean, option = ""): string =>
   `${kind} ${String(name)}(${option})${isInside ? " in a transaction" : ""}`;
 
-export async function run(steps: readonly Step[], hasCodec: boolean, seed: number): Promise<void> {
+/** The code of the node that makes the calls, and of its leader. */
+export type Cast = Readonly<Record<"follower" | "leader", builds.Build>>;
+
+export async function run(steps: readonly Step[], hasCodec: boolean, seed: number, cast: Cast): Promise<void> {
   const nodes = new Nodes(seed);
   await nodes.world.run(async () => {
-    const networks = [await nodes.start("ada"), await nodes.start("bob")];
+    const start = (name: string, { createNode, memoryStorageFactory }: builds.Build) =>
+      nodes.start(name, { create: createNode, storage: memoryStorageFactory(nodes.world.env(name)) });
+    const networks = [await start("ada", cast.follower), await start("bob", cast.leader)] as const;
     const groups = networks.map((network) => network.collections.join("shop", { expect: 2 }));
     await Promise.all(groups.map((group) => group.when.online()));
-    const at = groups.findIndex((group) => !group.isLeader);
-    const [group, leader] = [groups[at], groups[1 - at]] as [Group, Group];
-    const guard = group.collection(collections.defineLocks("guard"));
+    const [group, leader] = groups as [Group, Group];
+    await leader.transferLeadership(networks[1].peerId);
+    const guard = group.collection(builds.defineLocks("guard"));
     const released = await guard.acquire("key");
     await released.release();
     const words = { released, held: await guard.acquire("key"), aborted: AbortSignal.abort(new Error("aborted")) };
@@ -56,7 +62,7 @@ export async function run(steps: readonly Step[], hasCodec: boolean, seed: numbe
       nodes,
       group,
       leader,
-      { self: networks[at]!.peerId, leases: [] },
+      { self: networks[0].peerId, leases: [] },
       words,
       hasCodec ? { codec: CODEC } : {},
     );
@@ -90,14 +96,32 @@ class Run {
     if (step === "pause" || this.nodes.nowMs() - this.#pausedAtMs > SHORT_MS * 0.7) await this.#pause();
     if (step === "release") await this.#release();
     if (typeof step === "string") return;
+    if ("burst" in step) return this.#burst(step.burst.map((call) => this.#resolve(call)));
     const actions = ("retried" in step ? step.retried : step).map((action) => this.#resolve(action));
     const start = () => Promise.all(actions.map((action) => outcomeOf(() => this.#perform(action))));
     await this.#compare(actions, await ("retried" in step ? this.#behindRival(start) : start()));
   }
 
+  /** Each write has its own position and result, in the order of the calls, and both replicas have what they wrote. */
+  async #burst(calls: readonly Call[]): Promise<void> {
+    const outcomes = await Promise.all(calls.map((call) => outcomeOf(() => this.#perform(call))));
+    await this.#compare(calls, outcomes, [[...calls.keys()]]);
+    // A write whose condition failed may be answered without a command.
+    const positions = outcomes.flatMap((one, at) =>
+      "position" in one && !isConditional(calls[at] as Call) ? [one.position as number] : [],
+    );
+    deepEqual(
+      positions,
+      [...new Set(positions)].sort((a, b) => a - b),
+      "the positions of a burst do not increase",
+    );
+    await this.leader.when.reaches(this.group.position);
+    deepEqual(this.#contents(this.leader), this.#contents(this.group), "the replicas differ after a burst");
+  }
+
   /** Calls `start` just as a transaction that reads everything meets its second conflict, because all writes then queue behind it. */
   async #behindRival<T>(start: () => Promise<T>): Promise<T> {
-    const noise = collections.defineCell("noise");
+    const noise = builds.defineCell("noise");
     const calls: Promise<unknown>[] = [];
     let started: Promise<T> | undefined;
     await this.group.transaction(() => {
@@ -142,7 +166,7 @@ class Run {
   }
 
   /** Passes if a serial order of the actions that agrees with the log explains their outcomes, the contents and the events. */
-  async #compare(actions: readonly Action[], outcomes: readonly Outcome[]): Promise<void> {
+  async #compare(actions: readonly Action[], outcomes: readonly Outcome[], orders = ordersOf(outcomes)): Promise<void> {
     await this.nodes.sleep(1);
     const calls = actions.flatMap((action) => ("calls" in action ? action.calls : [action]));
     // To save time, a step checks only the collections that it used. A pause checks all of them.
@@ -150,8 +174,7 @@ class Run {
     const events = byKind((kind) => comparable(this.#watches.get(kind)?.events.splice(0) ?? []), kinds);
     const actual = { outcomes, contents: this.#contents(this.group, kinds), events };
     let first: unknown;
-    const positionOf = (at: number): number => Object(outcomes[at]).position ?? 0;
-    for (const order of permutations([...actions.keys()].sort((a, b) => positionOf(a) - positionOf(b)))) {
+    for (const order of orders) {
       const models = { ...this.#models };
       const predicted = [...outcomes];
       for (const at of order) predicted[at] = predict(models, actions[at] as Action, outcomes[at] as Outcome);
@@ -179,7 +202,7 @@ class Run {
   }
 
   #open(group: Group, kind: KindName, definition: Given, readOnly?: unknown): object {
-    const define = Reflect.get(collections, kind) as (
+    const define = Reflect.get(builds, kind === "secondMap" ? "defineMap" : kind) as (
       name: string,
       options: Given,
     ) => collections.CollectionDefinition<object>;
@@ -263,7 +286,9 @@ class Run {
     if (typeof member !== "function") return member;
     const method = (...input: unknown[]): unknown => {
       const options = this.#optionsOf(given, signal);
-      const result = member.apply(view, Object.keys(declared).length > 0 ? [...input, options] : input);
+      // Applications pass no options to most writes. `touch` requires them.
+      const isBare = isWrite(call) && call.name !== "touch" && Object.keys(options).length === 0;
+      const result = member.apply(view, Object.keys(declared).length > 0 && !isBare ? [...input, options] : input);
       for (const option of ignoredBy(call)) {
         const warns = ({ fields }: LogLine) =>
           fields["option"] === option && String(fields["method"]).endsWith(String(call.name));
@@ -318,6 +343,14 @@ function rounded(seen: unknown): unknown {
 
 const isInLogOrder = ({ changes }: Model): boolean =>
   changes.every((change, at) => change.position >= (changes[at - 1]?.position ?? 0));
+
+const isConditional = ({ options }: Call): boolean => "ifPosition" in options || "lease" in options;
+
+/** All orders of concurrent actions, starting with that of their positions. */
+function ordersOf(outcomes: readonly Outcome[]): number[][] {
+  const positionOf = (at: number): number => Object(outcomes[at]).position ?? 0;
+  return permutations([...outcomes.keys()].sort((a, b) => positionOf(a) - positionOf(b)));
+}
 
 function permutations(items: readonly number[]): number[][] {
   if (items.length === 0) return [[]];

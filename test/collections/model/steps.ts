@@ -12,7 +12,7 @@ import { priorityQueue } from "./priority-queue.ts";
 import { set } from "./set.ts";
 
 /** A job queue needs a clock and workers, so it has a separate model: see `queue.test.ts`. */
-export type KindName = Exclude<Extract<keyof typeof collections, `define${string}`>, "defineQueue">;
+export type KindName = Exclude<Extract<keyof typeof collections, `define${string}`>, "defineQueue"> | "secondMap";
 export const KINDS: Readonly<Record<KindName, Kind>> = {
   defineMap: map,
   defineSet: set,
@@ -21,6 +21,8 @@ export const KINDS: Readonly<Record<KindName, Kind>> = {
   defineList: list,
   definePriorityQueue: priorityQueue,
   defineLocks: locks,
+  // Only bursts write to it.
+  secondMap: map,
 };
 
 export interface Target {
@@ -31,12 +33,20 @@ export interface Target {
 export type Call = Target & Readonly<{ args: Given; options: Given; definition: Given }>;
 export type Transaction = Readonly<{ calls: readonly Call[]; options: Given; throws: boolean }>;
 export type Action = Call | Transaction;
-/** Concurrent actions, a pause in which short TTLs expire, or the release of the oldest lock. `retried` actions have to wait and send again. */
-export type Step = readonly Action[] | { readonly retried: readonly Action[] } | "pause" | "release";
+/**
+ * Concurrent actions, a pause in which short TTLs expire, or the release of the oldest lock. `retried` actions have to wait and send again. The writes
+ * of a `burst` are made in one tick, and must apply in that order.
+ */
+export type Step =
+  | readonly Action[]
+  | { readonly retried: readonly Action[] }
+  | { readonly burst: readonly Call[] }
+  | "pause"
+  | "release";
 
-export const TARGETS: readonly Target[] = (Object.keys(KINDS) as KindName[]).flatMap((kind) =>
-  Reflect.ownKeys(KINDS[kind].methods).map((name) => ({ kind, name })),
-);
+export const TARGETS: readonly Target[] = (Object.keys(KINDS) as KindName[])
+  .filter((kind) => kind !== "secondMap")
+  .flatMap((kind) => Reflect.ownKeys(KINDS[kind].methods).map((name) => ({ kind, name })));
 export const methodOf = ({ kind, name }: Target): Method => Reflect.get(KINDS[kind].methods, name);
 export const isWrite = (target: Target): boolean => methodOf(target).type.endsWith("write");
 export const fitsTransaction = (target: Target): boolean => ["read", "write"].includes(methodOf(target).type);
@@ -92,14 +102,48 @@ function raceOf(kind: KindName): fc.Arbitrary<Action[]> {
 }
 
 const race = fc.oneof(...[...new Set(TARGETS.filter(isWrite).map(({ kind }) => kind))].map(raceOf));
+
+const BLIND_WRITES = (["defineMap", "secondMap"] as const)
+  .flatMap((kind): Target[] => ["set", "set", "increment", "increment", "delete"].map((name) => ({ kind, name })))
+  .concat(
+    { kind: "defineSet", name: "add" },
+    { kind: "defineSet", name: "delete" },
+    { kind: "defineCell", name: "set" },
+  );
+
+/** Calls of one method with the same options, as a loop makes them. A few have options that may keep them out of a batch. */
+function loopOf(target: Target): fc.Arbitrary<Call[]> {
+  const { args, options: declared } = methodOf(target);
+  const lifetimes = "ttlMs" in declared ? [{ ttlMs: SHORT_MS }, { ttlMs: 3_600_000 }] : [];
+  const options = weighted<Given>([40, [{}]], [12, lifetimes], [1, singlesOf(declared)]);
+  // A schema validates the sum that the replica predicts, which does not include the earlier writes of a burst.
+  const definition = target.name === "increment" ? fc.constant({}) : optionsOf(KINDS[target.kind].definition, 4);
+  return fc
+    .tuple(fc.array(args, { minLength: 1, maxLength: 6 }), fc.record({ options, definition }))
+    .map(([all, shared]) => all.map((args) => ({ ...target, ...shared, args })));
+}
+
+const burst = fc
+  .array(fc.oneof(...BLIND_WRITES.map(loopOf)), { minLength: 1, maxLength: 10 })
+  .map((loops): Step => ({ burst: loops.flat() }));
+
 const step = fc.oneof(
   { weight: 20, arbitrary: fc.tuple(anyCall(TARGETS)) },
   { weight: 6, arbitrary: fc.tuple(transactionOf(TARGETS)) },
   { weight: 6, arbitrary: race },
+  { weight: 6, arbitrary: burst },
   { weight: 2, arbitrary: fc.record({ retried: race }) },
   { weight: 1, arbitrary: fc.constantFrom<Step>("pause", "release") },
 );
 export const program: fc.Arbitrary<Step[]> = fc.noBias(fc.array(step, { maxLength: 80, size: "max" }));
+
+/** A program that consists mostly of bursts. */
+export const bursts: fc.Arbitrary<Step[]> = fc.noBias(
+  fc.array(fc.oneof({ weight: 6, arbitrary: burst }, { weight: 1, arbitrary: fc.constant<Step>("pause") }, step), {
+    maxLength: 30,
+    size: "max",
+  }),
+);
 
 /** A program that calls every method with every option, inside and outside a transaction, in random order. */
 export function sweep(): fc.Arbitrary<Step[]> {

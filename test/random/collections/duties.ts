@@ -1,5 +1,6 @@
-import { defineCell, type On } from "../../../src/index.ts";
+import type { On } from "../../../src/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
+import { defineCell } from "../../released/builds.ts";
 import type { Client, Home, Usage } from "./client.ts";
 
 const Day = defineCell<number>("day off of one");

@@ -1,8 +1,9 @@
-import { defineMap, MosaikError } from "../../../src/index.ts";
+import { MosaikError } from "../../../src/index.ts";
 import type { FaultKind } from "../../../src/sim/fault-counter.ts";
 import type { NetworkFault } from "../../../src/sim/network-faults.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
 import { RunViolation } from "../../invariants/index.ts";
+import { defineMap } from "../../released/builds.ts";
 import { GROUP_EPISODES } from "../nodes/episodes.ts";
 import { comes, operate, seize } from "../nodes/operators.ts";
 import type { Episode, GroupEpisodeContext } from "../nodes/scene.ts";

@@ -5,7 +5,8 @@
  * - `client.ts` is a program on one node. It does one operation after the other.
  * - Each of `registers.ts`, `counters.ts`, `accounts.ts`, `duties.ts`, `sessions.ts`, `locks.ts` and `stocks.ts` has one use of collections, and the
  *   rules that must hold for it.
- * - `ledger.ts` and `outcomes.ts` do the same for acknowledged writes and `outcomeOf`. `holders.ts` and `terms.ts` check leases and leader terms.
+ * - `ledger.ts`, `bursts.ts` and `outcomes.ts` do the same for acknowledged writes, the writes of one tick and `outcomeOf`.
+ * - `holders.ts` and `terms.ts` check leases and leader terms.
  * - `episodes.ts` has the faults that only these runs have.
  * - `reader.ts` puts together what it is told by `watch`.
  */

@@ -1,5 +1,6 @@
-import { defineLocks, defineMap, type Lease } from "../../../src/index.ts";
+import type { Lease } from "../../../src/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
+import { defineLocks, defineMap } from "../../released/builds.ts";
 import { type Client, type Home, isAlive, pause, type Usage } from "./client.ts";
 import { Holders } from "./holders.ts";
 

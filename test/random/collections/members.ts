@@ -1,15 +1,11 @@
-import {
-  type CollectionsMachine,
-  type CollectionsState,
-  captureState,
-  collectionsMachine,
-} from "../../../src/collections/state/index.ts";
+import type { CollectionsMachine, CollectionsState } from "../../../src/collections/state/index.ts";
 import { LIMITS, type SeededRandom, SimulationError } from "../../../src/env/index.ts";
 import { type Group, type OpenOptions, type RoleOptions, THIS_CODE } from "../../../src/groups/index.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
 import { DRIFT_PPM_MAX } from "../../../src/sim/time-invariants.ts";
 import type { CollectionsInvariantName, JobInvariantName } from "../../invariants/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
+import { type Build, CURRENT } from "../../released/builds.ts";
 import { GroupMembers } from "../nodes/cast.ts";
 import { DISK_EPISODES } from "../nodes/disk-episodes.ts";
 import { GROUP_EPISODES } from "../nodes/episodes.ts";
@@ -37,6 +33,8 @@ const HALF_OPEN_MS = LIMITS.keepAliveTimeoutMs + LIMITS.keepAliveIntervalMs;
 /** Due entries must be gone, and readers must have caught up, within this time. */
 const SETTLE_MS = 10_000;
 const COMPARE_EVERY_MS = 4_000;
+/** In a group with members of a release, each version leads for this long before the faults start. */
+const LEAD_MS = 1_500;
 
 /** The members of one group of collections, the clients on them, and the faults that they suffer. */
 export class Members {
@@ -48,16 +46,22 @@ export class Members {
   readonly #startPrograms: (home: Home) => void;
   readonly #joiners: string[];
   readonly #homes = new Map<SimulatedNode, Home>();
+  /** The code of each node since its last start. */
+  readonly #builds = new Map<SimulatedNode, Build>();
   #clients: Client[] = [];
   #clientIds = 0;
   #stores = 0;
 
-  /** @param startPrograms - called for each process that starts after `form` */
+  /**
+   * @param startPrograms - called for each process that starts after `form`
+   * @param release - the code of some members
+   */
   constructor(
     context: CollectionsRunContext,
     plan: CollectionsPlan,
     random: SeededRandom,
     startPrograms: (home: Home) => void,
+    release?: Build,
   ) {
     this.context = context;
     this.cast = new GroupMembers(context.simulation, plan.founders.length, new Set(plan.observers));
@@ -66,6 +70,33 @@ export class Members {
     this.#startPrograms = startPrograms;
     this.#joiners = [...plan.joiners];
     context.simulation.groupCode = { ...THIS_CODE, compareEveryMs: COMPARE_EVERY_MS };
+    if (release !== undefined) this.#mixWith(release);
+  }
+
+  /** One initial member always runs each version. The others pick one at each start, so they are upgraded and rolled back. */
+  #mixWith(release: Build): void {
+    const { simulation } = this.context;
+    const random = simulation.random.fork("builds");
+    const fixed = random.chance(1, 2) ? [CURRENT, release] : [release, CURRENT];
+    simulation.creatorOf = (node) => {
+      const build = fixed[this.#plan.founders.indexOf(node.name)] ?? random.pick(fixed);
+      simulation.trace.add(node.name, `runs ${build.version}`);
+      this.#builds.set(node, build);
+      return build.createNode;
+    };
+  }
+
+  #buildOf(node: SimulatedNode): Build {
+    return this.#builds.get(node) ?? CURRENT;
+  }
+
+  async #leadWithEachVersion(): Promise<void> {
+    if (this.#builds.size === 0) return;
+    for (const { node, group } of this.homes.slice(0, 2)) {
+      await group.transferLeadership(node.peerId);
+      await this.expect(`${node.name} leads`, FORM_MS, () => group.isLeader);
+      await this.context.simulation.sleep(LEAD_MS);
+    }
   }
 
   /** The members that are running. */
@@ -94,7 +125,10 @@ export class Members {
     const { maxBytes } = this.#plan;
     // The first handle decides the member's machine, which enforces `maxBytes` when it loads a snapshot.
     const machine = () =>
-      collectionsMachine(undefined, maxBytes === undefined ? undefined : { peer: node.peerId, bytesMax: maxBytes });
+      this.#buildOf(node).collectionsMachine(
+        undefined,
+        maxBytes === undefined ? undefined : { peer: node.peerId, bytesMax: maxBytes },
+      );
     node.join(WORKLOAD_GROUP, { ...this.#optionsOf(node), machine });
     this.#noteStore(node);
     return this.#open(node);
@@ -140,6 +174,7 @@ export class Members {
   /** @param own - episodes that replace the usual ones */
   async sufferFaults(own: CollectionsEpisodes = {}): Promise<void> {
     const { simulation } = this.context;
+    await this.#leadWithEachVersion();
     const running = new Set<Promise<void>>();
     for (const kind of this.#plan.faults) {
       if (running.size >= EPISODES_AT_ONCE) await Promise.race(running);
@@ -181,7 +216,7 @@ export class Members {
     const { homes } = this;
     const groups = homes.map(({ node }) => node.group(WORKLOAD_GROUP) as unknown as Group<CollectionsMachine>);
     const states = await Promise.all(groups.map((group) => group.query("state", { consistency: "weak" })));
-    const texts = states.map(({ result }) => textOf(result as CollectionsState));
+    const texts = homes.map(({ node }, at) => textOf(this.#buildOf(node), states[at]?.result as CollectionsState));
     if (new Set(texts).size > 1) throw new RunViolation("equal-states", texts.join("\n"));
   }
 
@@ -268,7 +303,7 @@ export class Members {
 }
 
 /** All that a member holds, as a text that is equal for equal states. */
-function textOf(state: CollectionsState): string {
+function textOf({ captureState }: Build, state: CollectionsState): string {
   const parts = [...captureState(state)].map((part) => Buffer.from(part).toString("latin1"));
   return `${state.bytes} bytes of memory, ${JSON.stringify(parts)}`;
 }

@@ -49,7 +49,7 @@ const FAULTS_OF_A_RUN = 6;
 /** Holds all that the clients write in a run that is not busy. */
 const SMALL_MAX_BYTES = 384 * 1_024;
 /** The number of things that clients can do. */
-export const USAGES = 10;
+export const USAGES = 11;
 
 export function drawCollectionsPlan(random: SeededRandom): CollectionsPlan {
   const joiners = random.chance(1, 3) ? ["dan"] : [];

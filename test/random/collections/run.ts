@@ -1,7 +1,9 @@
 import { assert, type SeededRandom } from "../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../src/sim/report.ts";
 import { Simulation } from "../../../src/sim/simulation.ts";
+import type { Build } from "../../released/builds.ts";
 import { AccountUsage, Transfers } from "./accounts.ts";
+import { BurstUsage, WatchedBursts } from "./bursts.ts";
 import { type CollectionsRunContext, type Home, isAlive, type Usage, untilClosed } from "./client.ts";
 import { CounterUsage } from "./counters.ts";
 import { DutyUsage } from "./duties.ts";
@@ -25,6 +27,8 @@ export interface CollectionsRunOptions {
   readonly keepTrace?: boolean;
   /** Called with all text that the trace hashes, in order. */
   readonly onTrace?: (text: string) => void;
+  /** Some members run this release instead of today's code. */
+  readonly release?: Build;
 }
 
 /**
@@ -33,7 +37,7 @@ export interface CollectionsRunOptions {
  */
 export async function runCollections(seed: number, options: CollectionsRunOptions = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, ...options });
-  const run = new CollectionsRun(simulation);
+  const run = new CollectionsRun(simulation, options.release);
   let cause: unknown;
   let hasFailed = false;
   try {
@@ -50,6 +54,7 @@ class CollectionsRun {
   readonly context: CollectionsRunContext;
   readonly registers: RegisterUsage;
   readonly #sessions: SessionUsage;
+  readonly #bursts = new BurstUsage(() => this.#members.homes);
   readonly #terms: Terms;
   readonly #usages: readonly Usage[];
   readonly #plan: CollectionsPlan;
@@ -57,11 +62,11 @@ class CollectionsRun {
   readonly #members: Members;
   #readers: Reader[] = [];
 
-  constructor(simulation: Simulation) {
+  constructor(simulation: Simulation, release: Build | undefined) {
     this.#random = simulation.random.fork("collections");
     this.#plan = drawCollectionsPlan(simulation.random.fork("collections-plan"));
     this.context = newContext(simulation, this.#plan);
-    this.#members = new Members(this.context, this.#plan, this.#random, (home) => this.#startPrograms(home));
+    this.#members = new Members(this.context, this.#plan, this.#random, (home) => this.#startPrograms(home), release);
     this.#terms = new Terms(this.context);
     simulation.onEvent = () => this.#members.locks.holders.check();
     this.registers = new RegisterUsage(simulation);
@@ -75,7 +80,7 @@ class CollectionsRun {
     this.#usages = [
       ...[this.registers, new CounterUsage(), new AccountUsage(), new DutyUsage(), this.#sessions],
       ...[this.#members.locks, ...STOCKS.map((stock) => new StockUsage(stock))],
-      ...[new LedgerUsage(), new OutcomeUsage(() => this.#members.homes)],
+      ...[new LedgerUsage(), new OutcomeUsage(() => this.#members.homes), this.#bursts],
     ];
     assert(this.#usages.length === USAGES, "the plan knows how many usages there are");
   }
@@ -123,6 +128,7 @@ class CollectionsRun {
     const sessions = home.group.collection(Sessions);
     const transfers = home.group.collection(Transfers);
     const guarded = home.group.collection(Guarded);
+    const bursts = home.group.collection(WatchedBursts);
     const initial = { initial: true };
     return [
       new Reader(context, home, {
@@ -145,6 +151,12 @@ class CollectionsRun {
         pauseMs: pauseMs(),
       }),
       new Reader(context, home, {
+        name: "bursts",
+        watch: () => bursts.watch(initial),
+        entries: () => bursts,
+        pauseMs: 0,
+      }),
+      new Reader(context, home, {
         name: "guarded",
         watch: () => guarded.watch(initial),
         entries: () => guarded,
@@ -159,7 +171,7 @@ class CollectionsRun {
     const { homes } = members;
     await members.settles(
       "lifetimes",
-      () => homes.every((home) => this.#sessions.areOver(home)),
+      () => homes.every((home) => this.#sessions.areOver(home) && this.#bursts.areOver(home)),
       "due entries are there",
     );
     await members.reachSamePosition();

@@ -1,5 +1,6 @@
-import { type CollectionGroup, defineList, definePriorityQueue, type Written } from "../../../src/index.ts";
+import type { CollectionGroup, Written } from "../../../src/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
+import { defineList, definePriorityQueue } from "../../released/builds.ts";
 import type { Client, Home, Usage } from "./client.ts";
 
 const List = defineList<number>("list");

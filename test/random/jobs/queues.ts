@@ -1,4 +1,5 @@
-import { defineList, defineMap, defineQueue, type Job, type Queue } from "../../../src/collections/index.ts";
+import type { Job, Queue } from "../../../src/collections/index.ts";
+import { defineList, defineMap, defineQueue } from "../../released/builds.ts";
 import type { Home } from "../collections/client.ts";
 import type { JobsPlan, QueueName } from "./plan.ts";
 

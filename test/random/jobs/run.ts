@@ -3,6 +3,7 @@ import { startOf } from "../../../src/groups/index.ts";
 import { type RunReport, verdictOf } from "../../../src/sim/report.ts";
 import { Simulation } from "../../../src/sim/simulation.ts";
 import { type JobInvariantName, RunViolation } from "../../invariants/index.ts";
+import type { Build } from "../../released/builds.ts";
 import type { Home } from "../collections/client.ts";
 import { HEAL_MS, Members } from "../collections/members.ts";
 import type { CollectionsRunOptions } from "../collections/run.ts";
@@ -24,7 +25,7 @@ const DRAIN_MS = 120_000;
 /** Runs producers and workers on all members while links, nodes and disks fail. Then the faults end, and every job must end. */
 export async function runJobs(seed: number, options: CollectionsRunOptions = {}): Promise<RunReport> {
   const simulation = new Simulation({ seed, ...options });
-  const run = new JobsRun(simulation);
+  const run = new JobsRun(simulation, options.release);
   const verdict = await simulation.world
     .run(() => run.play())
     .then(
@@ -39,12 +40,18 @@ class JobsRun {
   readonly #members: Members;
   readonly #producers: Producers;
 
-  constructor(simulation: Simulation) {
+  constructor(simulation: Simulation, release: Build | undefined) {
     const plan = drawJobsPlan(simulation.random.fork("jobs-plan"));
     const context = newContext(simulation, plan);
     const handlers = new Handlers(plan, (token) => this.#timeOf(token));
     this.stage = { context, plan, handlers, ledger: new Ledger(plan) };
-    this.#members = new Members(context, plan, simulation.random.fork("jobs"), (home) => this.#startPrograms(home));
+    this.#members = new Members(
+      context,
+      plan,
+      simulation.random.fork("jobs"),
+      (home) => this.#startPrograms(home),
+      release,
+    );
     this.#producers = new Producers(this.stage);
     simulation.onEvent = () => handlers.check();
   }
