@@ -40,6 +40,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write the data of {{ $labels.group }} to disk"
           description: "The group stays available while a majority of its voters can write. Free up disk space, and the node will catch up automatically."
+      - alert: MosaikDiskStuck
+        expr: max by (cluster, namespace, job, network, group, instance) (mosaik_group_storage_stuck) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is not responding to the writes of {{ $labels.group }}"
+          description: "The group stays available while a majority of its voters can write. Check the disk, and the node will catch up once it responds."
       - alert: MosaikDiskSlow
         expr: histogram_quantile(0.99, sum by (cluster, namespace, job, network, instance, le) (rate(mosaik_storage_sync_seconds_bucket[5m]))) > 0.1
         for: 10m

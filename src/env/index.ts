@@ -71,5 +71,5 @@ export { alignedDelayMs, Scope } from "./waits/scope.ts";
 export { SharedTimers } from "./waits/shared-timers.ts";
 export { BACKGROUND_SLICES, type SliceRule, Slices } from "./waits/slices.ts";
 export { BufferedSubscription, type EventBuffer, type Subscription, SubscriptionQueue } from "./waits/subscription.ts";
-export { tryWithin, withTimeout } from "./waits/timeout.ts";
+export { endsWithin, tryWithin, withTimeout } from "./waits/timeout.ts";
 export { atEndOfTurn, queueMicrotask } from "./waits/turn.ts";

@@ -267,6 +267,12 @@ export const LIMITS = {
   leaderRequestBytesMax: 64 * MiB,
   /** Bytes that a leader has appended and not committed. Further requests wait. */
   leaderUncommittedBytesMax: 16 * MiB,
+  /** Entries that wait for a member's disk. Beyond that it accepts no more, and a leader transfers leadership. */
+  unwrittenBytesMax: 32 * MiB,
+  /** A disk that has not answered a write for this long counts as stuck. */
+  diskStuckMs: 3_000,
+  /** How long a shutdown waits for the disk. */
+  closeDiskWaitMs: 6_000,
   /** Bonds of one member: links to other members of its group. */
   bondsMax: 1_024,
   /** Observers that follow the log from one member, and from the leader, which has other work. */
@@ -464,6 +470,10 @@ assert(
 assert(
   LIMITS.inflightBytesMax <= LIMITS.leaderUncommittedBytesMax,
   "the leader can append enough to fill a follower's window",
+);
+assert(
+  LIMITS.leaderUncommittedBytesMax < LIMITS.unwrittenBytesMax,
+  "a leader's write queue fills only if the others commit without it",
 );
 assert(LIMITS.windowBytesMax * 2 <= LIMITS.leaderRequestBytesMax, "a single member cannot fill the leader's queue");
 assert(LIMITS.appendBytesMax <= LIMITS.inflightBytesMax, "the window holds at least one append");

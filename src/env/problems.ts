@@ -15,6 +15,7 @@ export type ProblemCode =
   | "replicas-differ"
   | "command-in-doubt"
   | "storage-full"
+  | "storage-stuck"
   | "group-full"
   | "restore-failed"
   | "ended"

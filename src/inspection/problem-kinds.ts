@@ -73,6 +73,11 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     shared: "never",
     timeline: () => ["the disk rejected writes", "the disk accepts writes again"],
   },
+  "storage-stuck": {
+    severity: "problem",
+    shared: "never",
+    timeline: () => ["the disk stopped responding", "the disk responds again"],
+  },
   "group-full": {
     severity: "problem",
     shared: "always",

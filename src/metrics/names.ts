@@ -98,6 +98,7 @@ export const METRICS = {
   groupMachineHalted: gauge("group_machine_halted", "group", "1 if this member's state machine has halted."),
   groupStorage: gauge("group_storage_bytes", "group", "Size of this member's files in the data directory."),
   groupStorageFull: gauge("group_storage_full", "group", "1 while this member cannot write because its disk is full."),
+  groupStorageStuck: gauge("group_storage_stuck", "group", "1 while this member's disk is not responding to writes."),
   groupRivals: gauge("group_rivals", "group", "Other reachable, active groups with the same name (split brain)."),
   groupCollections: gauge("group_collections_bytes", "group", "Memory used by the group's collections."),
   groupCollectionsMax: gauge(

@@ -111,6 +111,7 @@ export class NetworkMetrics {
         [METRICS.groupMachineHalted, () => Number(member.raftNode?.replica.failure !== undefined)],
         [METRICS.groupStorage, () => this.#disk?.groupBytes.get(id)],
         [METRICS.groupStorageFull, () => Number(member.diskSpace.isFull)],
+        [METRICS.groupStorageStuck, () => Number(member.raftNode?.driver.isDiskStuck === true)],
         [METRICS.groupRivals, () => events.rivals.length],
       ]),
       ...addAll(this.#released, { group: UniqueId.short(id) }, [

@@ -15,7 +15,9 @@ import {
   checkWait,
   type Env,
   EventLog,
+  endsWithin,
   explainTimeout,
+  LIMITS,
   type Logger,
   MosaikError,
   mosaikError,
@@ -483,8 +485,16 @@ export class Node {
     await Promise.all([this.#updates.close(), this.#discovery.close(), this.#relays.close()]);
     await this.#endpoint.close();
     await this.#scope.close(mosaikError("closed", "the network is closed"));
+    const { releasing } = this.#groups;
+    // A group that gave up on the disk has waited already.
+    await endsWithin(this.#world.env, releasing === undefined ? LIMITS.closeDiskWaitMs : 0, this.#release(releasing));
+    this.#resolveClosed(cause);
+  }
+
+  /** Unlocks the data directory, but not while a write to a store may still be in flight. */
+  async #release(stores: Promise<unknown> | undefined): Promise<void> {
+    await stores;
     await this.#rememberedVoters.write();
     await this.#world.close?.();
-    this.#resolveClosed(cause);
   }
 }

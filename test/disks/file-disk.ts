@@ -26,6 +26,8 @@ export class FileDisk implements NodeDisk {
   readonly #random: SeededRandom;
   #env: Env | undefined;
   #delay = USUAL_SYNC_DELAY;
+  /** The calls that wait while the disk is stuck. */
+  #stuck: (() => void)[] | undefined;
   #isTearing = false;
   #decays = 0;
 
@@ -63,6 +65,19 @@ export class FileDisk implements NodeDisk {
 
   setSyncDelay(delay: SyncDelay = USUAL_SYNC_DELAY): void {
     this.#delay = delay;
+  }
+
+  /** Makes all later syncs hang until `unstick`. */
+  stick(): void {
+    this.#stuck ??= [];
+  }
+
+  /** @returns how many syncs were hanging */
+  unstick(): number {
+    const waiting = this.#stuck ?? [];
+    this.#stuck = undefined;
+    for (const goOn of waiting) goOn();
+    return waiting.length;
   }
 
   /** As `NodeDisk.setRoom`. Without an argument all other refusals end too. */
@@ -134,6 +149,11 @@ export class FileDisk implements NodeDisk {
   #pause(step: string): Promise<void> {
     const { fromUs, toUs } = SYNCS.test(step) ? this.#delay : USUAL_READ_DELAY;
     const delayMs = this.#random.between(fromUs, toUs) / 1000;
-    return new Promise((resolve) => this.#env?.after(delayMs, resolve));
+    const env = this.#env;
+    return new Promise((resolve) => {
+      const start = (): void => void env?.after(delayMs, resolve);
+      if (this.#stuck !== undefined && SYNCS.test(step)) this.#stuck.push(start);
+      else start();
+    });
   }
 }

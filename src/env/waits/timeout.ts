@@ -48,3 +48,11 @@ export function tryWithin<T>(
     }
   });
 }
+
+/** Waits for work that cannot be aborted. @returns false if it is still running after `timeoutMs` @throws its error, if that comes in time */
+export function endsWithin(timers: Pick<Env, "after">, timeoutMs: number, work: Promise<unknown>): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    const timer = timers.after(timeoutMs, () => resolve(false));
+    void work.finally(() => timer.cancel()).then(() => resolve(true), reject);
+  });
+}

@@ -166,7 +166,7 @@ export class GroupRegistry implements Groups {
     }
     checkState(memberOptions.runtime);
     const joined: Joined = {
-      member: new GroupMember({ ...memberOptions, after: known?.member.shutdown.closed }),
+      member: new GroupMember({ ...memberOptions, after: known?.member.shutdown.released }),
       machine: options.machine ?? noMachine,
       options: memberOptions,
       handles: 0,
@@ -181,10 +181,8 @@ export class GroupRegistry implements Groups {
     });
     this.#joined.set(memberOptions.groupId, joined);
     joined.onGone = this.#context.onJoined?.(describe(joined));
-    void joined.member.shutdown.closed.then(() => {
-      this.#forget(joined);
-      joined.onGone?.();
-    });
+    void joined.member.shutdown.released.then(() => this.#forget(joined));
+    void joined.member.shutdown.closed.then(() => joined.onGone?.());
     return this.#handle(joined, timeoutMs, options.machine);
   }
 
@@ -231,6 +229,12 @@ export class GroupRegistry implements Groups {
     await Promise.all([...this.#joined.values()].map((joined) => this.#closeMember(joined)));
   }
 
+  /** After `close`: resolves when the stores are closed too. Undefined if they are, which is the case unless the disk is stuck. */
+  get releasing(): Promise<unknown> | undefined {
+    if (this.#joined.size === 0) return undefined;
+    return Promise.all([...this.#joined.values()].map(({ member }) => member.shutdown.released));
+  }
+
   #handle<M extends AnyMachine>(joined: Joined, timeoutMs: number, machine: AnyMachine = noMachine): Group<M> {
     joined.handles++;
     const onClosed = joined.member.shutdown.onJoined();
@@ -252,7 +256,7 @@ export class GroupRegistry implements Groups {
 
   #closeMember(joined: Joined): Promise<void> {
     joined.isRetired = true;
-    joined.closing ??= joined.member.shutdown.close().then(() => this.#forget(joined));
+    joined.closing ??= joined.member.shutdown.close();
     return joined.closing;
   }
 

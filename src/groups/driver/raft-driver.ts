@@ -201,9 +201,20 @@ export class RaftDriver {
     return this.#writer.refusal;
   }
 
-  /** So much is waiting for disk space that this member should accept no more entries. Two full leader windows fit. */
+  /** So much is waiting for the disk that this member should accept no more entries. For a full disk, that is two leader windows. */
   get isOverfull(): boolean {
+    if (this.#writer.memoryBytes > LIMITS.unwrittenBytesMax) return true;
     return this.refusal !== undefined && this.#writer.waitingBytes > 2 * LIMITS.inflightBytesMax;
+  }
+
+  /** The disk has neither completed nor rejected a write for seconds. */
+  get isDiskStuck(): boolean {
+    return this.#writer.waitedMs >= LIMITS.diskStuckMs;
+  }
+
+  /** The disk is stuck, or too slow for the group's writes, so this member should not lead. */
+  get isDiskBehind(): boolean {
+    return this.isDiskStuck || this.isOverfull;
   }
 
   /** No step is scheduled, and no write is in flight. */
@@ -256,6 +267,7 @@ export class RaftDriver {
   tick(count: number): void {
     this.#onTurn();
     this.#hasTicked = true;
+    this.#writer.countTime(count * TICK_MS);
     this.enqueue({ type: "tick", count, electionTicks: this.#drawElectionTicks() });
   }
 

@@ -88,6 +88,7 @@ export class Health {
     const { group, expect, groupId, directory, isObserver, roles } = this.#o;
     const unanswered = this.#unansweredByStore;
     if (unanswered !== undefined && this.#o.member.raftNode === undefined) return { code: "waiting", text: unanswered };
+    if (this.#o.member.raftNode?.isStalled === true) return { code: "storage-stuck", text: this.#diskStuck };
     const withoutCandidate = this.#withoutCandidate;
     if (withoutCandidate !== undefined) return { code: "no-candidate", text: withoutCandidate };
     const restoring = this.#o.member.raftNode === undefined ? this.#restoring : this.#awaitingVoters;
@@ -153,7 +154,9 @@ export class Health {
   }
 
   #tellDisk(): void {
-    const { problems, group, diskSpace } = this.#o;
+    const { problems, group, diskSpace, member } = this.#o;
+    if (member.raftNode?.driver.isDiskStuck === true) problems.begin("storage-stuck", "", this.#diskStuck);
+    else problems.end("storage-stuck", "");
     const { refusal } = diskSpace;
     if (refusal === undefined) return problems.end("storage-full", "");
     const { isWantOfRoom, cause } = refusal;
@@ -161,6 +164,10 @@ export class Health {
       ? `this node has no disk space left for group \`${group}\`: free some space`
       : `this node cannot write the data of group \`${group}\` to disk: ${isError(cause.cause) ? cause.cause.message : cause.message}`;
     problems.begin("storage-full", "", text, { fields: { cause } });
+  }
+
+  get #diskStuck(): string {
+    return `this node's disk is not responding to the writes of group \`${this.#o.group}\`: check the disk, or move the node to a different host`;
   }
 
   /** Notes how a connection to a member ended. */

@@ -86,10 +86,10 @@ export class LeaderDuties {
     return this.#appender?.timeMs;
   }
 
-  /** New entries can be committed, because this disk and those of a majority of the voters have space. */
+  /** New entries can be committed, because this disk and those of a majority of the voters have space, and this write queue is not full. */
   get hasRoom(): boolean {
     const { driver } = this.#o;
-    if (driver.refusal !== undefined) return false;
+    if (driver.refusal !== undefined || driver.isOverfull) return false;
     const { voters } = driver.raft;
     let full = 0;
     for (const voter of voters) if (this.#bondOf(voter)?.status.isFull === true) full++;
@@ -139,7 +139,7 @@ export class LeaderDuties {
 
   /** Advances time and runs the work that is due. */
   tick(count: number): void {
-    if (this.#o.driver.isLeader) this.#yieldIfFull();
+    if (this.#o.driver.isLeader) this.#yieldForDisk();
     if (this.#appender === undefined || this.#voterManager === undefined || !this.#o.replica.isOpen) return;
     this.#endSessions(count, this.#appender);
     this.#agree(this.#appender);
@@ -426,14 +426,24 @@ export class LeaderDuties {
     }
   }
 
-  /** Transfers leadership to a member with free disk space. Repeated each tick. */
-  #yieldIfFull(): void {
+  /** Transfers leadership if this disk is full or behind, to a member with free disk space. Repeated each tick. */
+  #yieldForDisk(): void {
     const { driver } = this.#o;
-    if (driver.refusal === undefined || driver.raft.isHandingOver) return;
+    if (driver.raft.isHandingOver) return;
+    if (driver.refusal === undefined && !(driver.isDiskBehind && this.#canElectWithoutSelf())) return;
     const target = this.#successor();
     if (target !== undefined && this.#reluctance(target) < Reluctance.full) {
       driver.enqueue({ type: "transfer", to: target });
     }
+  }
+
+  /** True if a majority without this member responds and has written more than it. A stuck disk cannot store a vote, so the election needs them all. */
+  #canElectWithoutSelf(): boolean {
+    const { driver, context } = this.#o;
+    const { progress, durable, commit } = driver.raft.status();
+    const silentTicksMax = 2 * ticks(context.timing.heartbeatIntervalMs);
+    const able = progress.filter(({ match, silentTicks }) => match > durable && silentTicks <= silentTicksMax);
+    return commit > durable && able.length * 2 > driver.raft.voters.length;
   }
 
   /** This member is as good a leader as any. */
@@ -441,7 +451,7 @@ export class LeaderDuties {
     const { context, driver, isSound } = this.#o;
     const { electionFactor, neverLeads } = context.timing;
     if (electionFactor > 1 || neverLeads === true || context.roles.refuses("vote", context.selfId)) return false;
-    return driver.refusal === undefined && !context.isLeaving() && isSound();
+    return driver.refusal === undefined && !driver.isDiskBehind && !context.isLeaving() && isSound();
   }
 
   #yieldIfReluctant(): void {

@@ -10,6 +10,7 @@ it("who is told of the end finds the member closed, however it ends", async () =
     const env = world.env("a");
     const newEnding = (): Shutdown => {
       const shutdown: Shutdown = new Shutdown({
+        env,
         name: "orders",
         logger: silentLogger,
         isDurable: true,

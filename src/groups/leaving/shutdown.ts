@@ -1,4 +1,4 @@
-import { type Logger, MosaikError, mosaikError, type Scope } from "../../env/index.ts";
+import { type Env, endsWithin, LIMITS, type Logger, MosaikError, mosaikError, type Scope } from "../../env/index.ts";
 import type { Storage } from "../../storage/index.ts";
 import type { Bonds } from "../bonds/index.ts";
 import type { LeaveProtocol } from "./leave-protocol.ts";
@@ -10,6 +10,7 @@ const CLOSE_LEAVE_TIMEOUT_MS = 1_500;
 const CLOSE_NEEDED_TIMEOUT_MS = 3_500;
 
 export interface ShutdownOptions {
+  readonly env: Env;
   readonly name: string;
   readonly logger: Logger;
   /** The store outlives the process. */
@@ -32,9 +33,14 @@ export class Shutdown {
   /** One token for each open handle that was joined since the last call of `leave`. */
   readonly #rejoined = new Set<symbol>();
   #resolveClosed: (cause: MosaikError | undefined) => void = () => {};
-  /** Resolves at the very end, with the failure if there was one. */
+  /** Resolves when the shutdown is over, with the failure if there was one. */
   readonly closed = new Promise<MosaikError | undefined>((resolve) => {
     this.#resolveClosed = resolve;
+  });
+  #resolveReleased: () => void = () => {};
+  /** Resolves when the store is closed. That is before `closed`, unless the disk is stuck. */
+  readonly released = new Promise<void>((resolve) => {
+    this.#resolveReleased = resolve;
   });
   /** Collections replace this, to stop their workers while the member leaves. */
   aroundLeave = (leave: () => Promise<void>, _signal: AbortSignal | undefined): Promise<void> => leave();
@@ -109,12 +115,23 @@ export class Shutdown {
   }
 
   async #shutDown(cause: MosaikError | undefined, beforeClose?: () => Promise<void>): Promise<void> {
-    const { name, logger, scope, bonds, storage } = this.#o;
+    const { env, name, logger, scope, bonds } = this.#o;
     this.#isShutDown = true;
     this.#o.onEnd(cause);
     // Stop in-flight work first, so that it cannot open a store or a connection during the shutdown.
-    await scope.close(cause ?? mosaikError("closed", "the group was closed"));
+    const stopping = scope.close(cause ?? mosaikError("closed", "the group was closed"));
+    const hasStopped = await endsWithin(env, LIMITS.closeDiskWaitMs, stopping);
     await bonds.close();
+    const releasing = stopping.then(() => this.#release(beforeClose));
+    if (!hasStopped || !(await endsWithin(env, LIMITS.closeDiskWaitMs, releasing))) {
+      const message = "the disk is not responding, so the group's store stays open until it does or the process exits";
+      logger.warn({ group: name }, message);
+    }
+    this.#resolveClosed(cause);
+  }
+
+  async #release(beforeClose: (() => Promise<void>) | undefined): Promise<void> {
+    const { name, logger, storage } = this.#o;
     await beforeClose?.().catch((refusal) =>
       logger.warn(
         { group: name, cause: refusal },
@@ -124,7 +141,7 @@ export class Shutdown {
     await storage()
       ?.close()
       .catch(() => undefined);
-    this.#resolveClosed(cause);
+    this.#resolveReleased();
   }
 }
 

@@ -243,12 +243,13 @@ export class GroupMember implements MemberView {
   status(): MemberStatus {
     const { electionFactor, neverLeads = false } = this.#o.timing;
     const vote = this.roles.ownStanding("vote").type;
+    const isDiskBehind = this.#raftNode?.driver.isDiskBehind === true;
     const prefersToFollow = electionFactor > 1 || neverLeads || this.#o.spreader.isDraining;
     return {
       storeId: this.#storage?.storeId ?? NO_STORE,
       isEligible: !this.#o.isObserver,
       isLeaving: this.leaveProtocol.isLeaving,
-      isReluctant: prefersToFollow || vote === "refused" || this.#raftNode?.isSound === false,
+      isReluctant: prefersToFollow || vote === "refused" || this.#raftNode?.isSound === false || isDiskBehind,
       neverLeads,
       isVolatile: !this.#o.storage.isDurable,
       isFull: this.diskSpace.isFull || (this.#raftNode?.isLeader === true && !this.#raftNode.duties.hasRoom),

@@ -262,9 +262,14 @@ export class RaftNode {
     if (!this.isSound) return false;
     if (this.isLeader) return this.leads && this.#isPast(this.term);
     if (!this.replica.isOpen) return false;
-    if (!this.#isServed) return false;
+    if (!this.#isServed || this.isStalled) return false;
     if (this.role === "voter" && this.#isPast(this.term)) return true;
     return this.#fetcher.isCaughtUp && this.replica.index >= this.commit;
+  }
+
+  /** The disk is stuck and the write queue is full, so the replica no longer follows the group. */
+  get isStalled(): boolean {
+    return this.driver.isDiskStuck && this.driver.isOverfull;
   }
 
   /** A majority of the voters is connected, this member included if it votes. */
@@ -291,9 +296,9 @@ export class RaftNode {
     );
   }
 
-  /** An election, leadership transfer, repair or agreement on a failed command is in progress, so ticks must continue. */
+  /** An election, leadership transfer, repair or agreement on a failed command is in progress, or the disk is stuck, so ticks must continue. */
   get isUnsettled(): boolean {
-    if (this.leader === undefined || this.driver.raft.isHandingOver) return true;
+    if (this.leader === undefined || this.driver.raft.isHandingOver || this.driver.isDiskStuck) return true;
     return !this.isSound || !this.isFinal(this.replica.position);
   }
 
@@ -570,9 +575,11 @@ export class RaftNode {
 
   /** Fetches entries, unless this member gets them from its leader. */
   #updateFetcher(): void {
-    const isFed = this.role === "voter" && this.driver.raft.leader !== undefined;
-    // While the disk is full, fetched entries would pile up in memory.
-    const hasRoom = this.driver.refusal === undefined;
+    const { raft, refusal, isOverfull, isDiskStuck } = this.driver;
+    // A leader stops sending to a voter that cannot store its term or its entries, but the voter's own calls still need them.
+    const isFed = this.role === "voter" && raft.leader !== undefined && !(isDiskStuck && !this.isLeader);
+    // Fetched entries would pile up in memory.
+    const hasRoom = refusal === undefined && !isOverfull;
     this.#fetcher.update(hasRoom && !isFed && this.#leaderHints.mayFetch);
   }
 

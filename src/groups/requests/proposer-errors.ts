@@ -40,13 +40,17 @@ export function overloaded(rejected: readonly unknown[]): MosaikError {
   });
 }
 
-/** The error for a command that was not sent because the leader is out of disk space. */
+/** The error for a command that was not sent because the disks of the leader or of a majority accept no entries. */
 export function storageFull(rejected: readonly unknown[], path: string): MosaikError {
-  return mosaikError("storage-full", "the command was not sent, because the group is out of disk space", {
-    outcome: "not-applied",
-    details: { path },
-    hidden: { rejected },
-  });
+  return mosaikError(
+    "storage-full",
+    "the command was not sent, because the group is out of disk space, or its leader's disk is stuck",
+    {
+      outcome: "not-applied",
+      details: { path },
+      hidden: { rejected },
+    },
+  );
 }
 
 /** The error of a command that was sent, and whose outcome is not known here. @param offline - why there is no leader to ask, if there is none */
