@@ -1,7 +1,7 @@
 import { LIMITS } from "../../env/index.ts";
 import type { AppendReply, AppendRequest, Entry, LogPosition, RaftMessage } from "../../raft/index.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../wire/index.ts";
-import { keepEntryData } from "../entries/index.ts";
+import { EntryArena } from "../entries/index.ts";
 
 const TYPES = [
   "pre-vote",
@@ -49,8 +49,8 @@ export function writeMessage(writer: ByteWriter, message: RaftMessage): void {
   }
 }
 
-/** @throws DecodeError */
-export function readMessage(reader: ByteReader): RaftMessage {
+/** @param arena - see `readEntries` @throws DecodeError */
+export function readMessage(reader: ByteReader, arena?: EntryArena): RaftMessage {
   const type = TYPES[reader.u8()];
   const term = reader.varint();
   switch (type) {
@@ -62,7 +62,7 @@ export function readMessage(reader: ByteReader): RaftMessage {
     case "vote-reply":
       return { type, term, granted: reader.bool() };
     case "append":
-      return readAppend(reader, term);
+      return readAppend(reader, term, arena);
     case "append-reply":
       return readAppendReply(reader, term);
     case "snapshot":
@@ -80,11 +80,11 @@ function writeAppend(writer: ByteWriter, message: AppendRequest): void {
   writeEntries(writer, message.entries);
 }
 
-function readAppend(reader: ByteReader, term: number): AppendRequest {
+function readAppend(reader: ByteReader, term: number, arena: EntryArena | undefined): AppendRequest {
   const prev = readLogPosition(reader);
   const commit = reader.varint();
   const round = reader.varint();
-  return { type: "append", term, prev, commit, round, entries: readEntries(reader, prev) };
+  return { type: "append", term, prev, commit, round, entries: readEntries(reader, prev, arena) };
 }
 
 function readAppendReply(reader: ByteReader, term: number): AppendReply {
@@ -103,9 +103,10 @@ export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): voi
 /**
  * Reads entries, and copies their data, which outlives the frame.
  *
+ * @param arena - gets the copies
  * @throws DecodeError if terms decrease, or if the count, a size or an index is out of range
  */
-export function readEntries(reader: ByteReader, prev: LogPosition): Entry[] {
+export function readEntries(reader: ByteReader, prev: LogPosition, arena = new EntryArena()): Entry[] {
   const count = reader.count(LIMITS.appendEntriesMax, 3);
   if (!Number.isSafeInteger(prev.index + count)) throw new DecodeError("entry index is out of range");
   const entries: Entry[] = [];
@@ -118,7 +119,7 @@ export function readEntries(reader: ByteReader, prev: LogPosition): Entry[] {
       index: prev.index + 1 + i,
       term,
       kind: reader.u8(),
-      data: keepEntryData(reader.bytes(LIMITS.entryDataBytesMax)),
+      data: arena.keep(reader.bytes(LIMITS.entryDataBytesMax)),
     });
   }
   return entries;

@@ -106,7 +106,7 @@ describe("entries", () => {
     const decoders = [decodeGenesis, decodeSession, decodeSessionEnd, decodeVersion, decodeRun];
     const valid = fc.oneof(
       genesis.map(encodeGenesis),
-      run.map(encodeRun),
+      run.map((one) => encodeRun(one)),
       arbitrarySessionKey.map((key) => encodeSession(key, peer("ada"))),
     );
     fc.assert(

@@ -3,7 +3,8 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Entry, Index, MemberId, Term } from "../../raft/index.ts";
 import type { IncarnationId, StoreId } from "../../storage/index.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
-import { allocateBytes, type CommandBatch, readBatch, writeBatches } from "./batches.ts";
+import { type CommandBatch, readBatch, writeBatches } from "./batches.ts";
+import { EntryArena } from "./entry-arena.ts";
 import { memberId, peerOf, storeOf } from "./member-id.ts";
 import { readSupport, type Support, writeSupport } from "./versions.ts";
 
@@ -45,14 +46,6 @@ export interface CommandRun {
 }
 
 const writer = new ByteWriter(1024);
-
-/** A copy of an entry's data, to be kept in the log. */
-export function keepEntryData(data: Uint8Array): Uint8Array {
-  const { bytes, start } = allocateBytes(data.length);
-  const kept = new Uint8Array(bytes.buffer, start, data.length);
-  kept.set(data);
-  return kept;
-}
 
 export function encodeGenesis(genesis: Genesis): Uint8Array {
   writer.u8(FORMAT).id(genesis.incarnation).varint(genesis.timeMs);
@@ -146,10 +139,11 @@ export function decodeSessionEnd(bytes: Uint8Array): readonly Index[] {
   return sessions;
 }
 
-export function encodeRun(run: CommandRun): Uint8Array {
+/** @param arena - that of the log which will keep the entry */
+export function encodeRun(run: CommandRun, arena = new EntryArena()): Uint8Array {
   writer.u8(FORMAT).varint(run.session).varint(run.number).varint(run.timeMs).varint(run.batches.length);
   writeBatches(writer, run.batches);
-  const data = keepEntryData(writer.view());
+  const data = arena.keep(writer.view());
   writer.reset();
   return data;
 }

@@ -43,12 +43,12 @@ export {
   encodeSession,
   encodeSessionEnd,
   encodeVersion,
-  keepEntryData,
   type Stamp,
   TIME_MS_MAX,
   timeOf,
   votersOf,
 } from "./entries.ts";
+export { EntryArena } from "./entry-arena.ts";
 export { encodeIncarnation, START_MAX, startOf } from "./history-start.ts";
 export { memberId, peerOf, storeOf } from "./member-id.ts";
 export {

@@ -11,6 +11,7 @@ import {
   ENTRY_SESSION,
   ENTRY_SESSION_END,
   ENTRY_VERSION,
+  EntryArena,
   encodeConfiguration,
   encodeOpen,
   encodeRun,
@@ -46,6 +47,7 @@ export class LeaderAppender {
   readonly #sessionsToEnd = new Set<SessionIndex>();
   /** Batches that wait for the next step. */
   readonly #queue = new RequestQueue();
+  readonly #arena = new EntryArena();
   /** Appended commands that are not committed yet. */
   readonly #uncommitted: { readonly index: Index; readonly bytes: number }[] = [];
   #uncommittedBytes = 0;
@@ -282,7 +284,7 @@ export class LeaderAppender {
     for (const { session, batches } of this.#queue.take(this.#room)) {
       const number = (this.#sessions.lastOf(session) ?? Number.NaN) + 1;
       if (batches[0]?.number !== number) continue;
-      const data = encodeRun({ session, number, timeMs, batches });
+      const data = encodeRun({ session, number, timeMs, batches }, this.#arena);
       this.#uncommitted.push({ index: firstIndex + drafts.length, bytes: data.length });
       this.#uncommittedBytes += data.length;
       drafts.push({ kind: ENTRY_COMMANDS, data });
