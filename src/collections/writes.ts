@@ -70,12 +70,43 @@ export interface Step<R> extends Pick<Request<R>, "resultOf" | "otherwise" | "va
 
 /** Writes one operation. `build` runs once, so a retry never reads the caller's objects again. */
 export function write<R>(access: Access, method: Method, options: WriteOptions, build: () => Step<R>): Written<R> {
-  return access.write(() => requestOf(access, method, options, build), options ?? {});
+  let step: Step<R>;
+  try {
+    checkOptions(access, method, options);
+    step = build();
+  } catch (error) {
+    return failedWrite(access, options, error);
+  }
+  const isUnconditional =
+    options.ifPosition === undefined && options.lease === undefined && isAnswerAsIs(step.resultOf);
+  const sent =
+    isUnconditional && options.signal === undefined
+      ? access.tryWrite?.(step.operation, step.values, options.timeoutMs)
+      : undefined;
+  return (sent as Written<R> | undefined) ?? writeStep(access, options, step);
+}
+
+// These two are separate functions so that `write` allocates no closure.
+
+function writeStep<R>(access: Access, options: WriteOptions, step: Step<R>): Written<R> {
+  return access.write(() => requestOfStep(access, options, step), options);
+}
+
+/** The access decides whether the call throws or rejects. */
+function failedWrite(access: Access, options: WriteOptions, error: unknown): Written<never> {
+  const request = (): never => {
+    throw error;
+  };
+  return access.write(request, options ?? {});
 }
 
 export function requestOf<R>(access: Access, method: Method, options: WriteOptions, build: () => Step<R>): Request<R> {
   checkOptions(access, method, options);
-  const { operation, resultOf, otherwise, values, isTake } = build();
+  return requestOfStep(access, options, build());
+}
+
+function requestOfStep<R>(access: Access, options: WriteOptions, step: Step<R>): Request<R> {
+  const { operation, resultOf, otherwise, values, isTake } = step;
   const notes = notesOf(access, options, operation.collection, operation.key);
   const history = options.ifPosition ? access.history : undefined;
   return { operations: [operation], notes, resultOf, otherwise, values, isTake, history };
@@ -118,12 +149,13 @@ export function failing(notes: readonly Note[], error: unknown): Request<never> 
 }
 
 export const OR_FALSE = { result: false } as const;
-export const asBoolean = (answer: unknown): boolean => answer as boolean;
-export const asNumber = (answer: unknown): number => answer as number;
+export const asIs = (answer: unknown): unknown => answer;
+export const asBoolean = asIs as (answer: unknown) => boolean;
+export const asNumber = asIs as (answer: unknown) => number;
 
 /** True if the caller's result is the group's answer itself. */
 export function isAnswerAsIs(resultOf: Request<unknown>["resultOf"]): boolean {
-  return resultOf === asBoolean || resultOf === asNumber;
+  return resultOf === asIs;
 }
 
 const NO_NOTES: readonly Note[] = [];

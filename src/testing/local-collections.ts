@@ -17,7 +17,7 @@ import {
   type TimedEvent,
   type Wait,
 } from "../env/index.ts";
-import { OwnCall, type Positioned, runtimeOf } from "../groups/index.ts";
+import { type Positioned, runtimeOf } from "../groups/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { checkMs, START_MS } from "./local-machine.ts";
 import { LocalLog, MachineCopy } from "./machine-copy.ts";
@@ -72,7 +72,7 @@ class Local implements LocalCollections {
       get position(): number {
         return local.position;
       },
-      execute: (command: unknown, options?: Wait) => OwnCall.follow(options, this.#execute(command, options?.signal)),
+      execute: (command: unknown, options?: Wait) => this.#execute(command, options?.signal),
       outcomeOf: async () => undefined,
       close: async () => this.#conditions.close(),
     };

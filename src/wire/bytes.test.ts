@@ -170,7 +170,8 @@ it("a length takes its place before what it is of, also where it needs more byte
       const bytes = Uint8Array.from({ length }, (_, i) => i % 251);
       const writer = new ByteWriter(initialBytes).u8(7);
       const start = writer.length;
-      writer.u8(0).fixed(bytes).insertLength(start).u8(9);
+      writer.u8(0).fixed(bytes).insertLength(start);
+      writer.u8(9);
       const expected = new ByteWriter().u8(7).bytes(bytes).u8(9);
       deepEqual(writer.finish(), expected.finish());
     }

@@ -51,6 +51,7 @@ export {
   unrankKey,
   unrankKeys,
 } from "./ranking-operations.ts";
+export { RepeatEncoder, type UnconditionalWrite } from "./repeats.ts";
 export { hasRoom, noRoom, type Room } from "./room.ts";
 export type { Schedule } from "./schedule.ts";
 export { captureState } from "./snapshot.ts";

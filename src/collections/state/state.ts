@@ -17,14 +17,15 @@ import type { Collection } from "./collection.ts";
 import type { Note, Operation, Write, WriteAnswer } from "./command.ts";
 import { fits } from "./growth.ts";
 import { KeyedCollection } from "./keyed.ts";
-import { checkSums, removeIfDue } from "./keyed-operations.ts";
+import { checkSums, type KeyOperation, removeIfDue } from "./keyed-operations.ts";
 import { KIND, type Kind } from "./kind-codes.ts";
 import { KINDS } from "./kinds.ts";
 import { Lapses } from "./lapses.ts";
 import type { Lapse, Lifetime } from "./lifetimes.ts";
 import { Line, type Needs } from "./line.ts";
 import { LockCollection } from "./locks.ts";
-import { collectionBytes } from "./memory.ts";
+import { addedBytesMax, collectionBytes } from "./memory.ts";
+import type { OperationType } from "./operation.ts";
 import type { OwnKeys } from "./own-keys.ts";
 import { QueueCollection } from "./queue/collection.ts";
 import { isStartFollowing } from "./queue/source-operations.ts";
@@ -34,6 +35,8 @@ import { type ItemChange, refuse, Store } from "./store.ts";
 import type { StoredEntry } from "./stored-entry.ts";
 import type { Timed } from "./timed-queue.ts";
 import type { OperationTypes } from "./write.ts";
+
+const NO_CALLS: readonly number[] = [];
 
 /**
  * The complete state of a collection group. Each member has a copy and applies the same commands to it.
@@ -102,10 +105,7 @@ export class CollectionsState extends Store {
     try {
       const answer = this.#run(write);
       if (this.line.size > 0) this.line.leave(write.client, write.first);
-      answers.add(write.call, keptOutcome(answer, position));
-      this.clients.shed();
-      this.schedule.sweep();
-      this.deadlines.sweep();
+      this.#onAnswer(write.call, answer);
       return answer;
     } catch (refusal) {
       if (!(refusal instanceof Rejection)) throw refusal;
@@ -116,6 +116,42 @@ export class CollectionsState extends Store {
       if (!isInLine) this.line.leave(write.client, write.first);
       throw refusal;
     }
+  }
+
+  /** False while every command has to go through `apply`: calls wait for their turns, or memory is counted as in version 1. */
+  get acceptsRepeats(): boolean {
+    return this.line.size === 0 && this.version >= 2;
+  }
+
+  /**
+   * Does what `apply` would do for a command that equals the last one, except for these parameters. See `applyRepeats`.
+   *
+   * @returns undefined if nothing was changed, because the command may be rejected or has more to do than its operation
+   */
+  applyRepeat(call: number, settled: number, operation: KeyOperation): WriteAnswer {
+    const collection = this.find(operation.collection) as KeyedCollection | undefined;
+    if (collection?.kind !== operation.kind || this.isDue(collection.entries.get(operation.key)?.lifetime))
+      return undefined;
+    // The collection exists, so only the entry can need room.
+    if (this.bytes + addedBytesMax(operation, KINDS[operation.kind]) > this.#bytesMax) return undefined;
+    const type = this.#types.of(operation);
+    try {
+      type.check?.(this, operation);
+    } catch {
+      return undefined;
+    }
+    this.position++;
+    this.client.answers.settle(settled, NO_CALLS);
+    const answer = this.#applyOperation(type, operation);
+    this.#onAnswer(call, answer);
+    return answer;
+  }
+
+  #onAnswer(call: number, answer: WriteAnswer): void {
+    this.client.answers.add(call, keptOutcome(answer, this.position));
+    this.clients.shed();
+    this.schedule.sweep();
+    this.deadlines.sweep();
   }
 
   #run(write: Write): WriteAnswer {
@@ -137,14 +173,15 @@ export class CollectionsState extends Store {
     else for (const operation of operations) this.#types.of(operation).check?.(this, operation);
     this.claim = notes.length > 0 && this.version >= 2 ? claimIn(this, notes) : undefined;
     let answer: WriteAnswer = true;
-    for (const operation of operations) {
-      const type = this.#types.of(operation);
-      if (this.ownKeys?.hasLapsed === true && type.isDuty !== true)
-        this.ownKeys.onWrite(operation, type.keyOf(operation));
-      if (this.lapses.size > 0 && type.isDuty !== true) this.lapses.onWrite(operation, type.keyOf(operation));
-      answer = type.apply(this, operation);
-    }
+    for (const operation of operations) answer = this.#applyOperation(this.#types.of(operation), operation);
     return answer;
+  }
+
+  #applyOperation(type: OperationType, operation: Operation): WriteAnswer {
+    if (this.ownKeys?.hasLapsed === true && type.isDuty !== true)
+      this.ownKeys.onWrite(operation, type.keyOf(operation));
+    if (this.lapses.size > 0 && type.isDuty !== true) this.lapses.onWrite(operation, type.keyOf(operation));
+    return type.apply(this, operation);
   }
 
   #checkHeadroom(puts: readonly [CachePut, ...CachePut[]]): void {

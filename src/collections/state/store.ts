@@ -56,6 +56,8 @@ export function refuse(reason: Refusal, data?: unknown): never {
  */
 export abstract class Store {
   readonly #collections = new Map<string, Collection>();
+  /** The collection that was found last. The steps of a command look up the same one repeatedly, and the next command often does too. */
+  #latest: Collection | undefined;
   abstract readonly clients: Clients;
   /** The registry. This file cannot import it, because its operations depend on `Store`. */
   abstract readonly kinds: Readonly<Record<Kind, CollectionFactory>>;
@@ -98,7 +100,8 @@ export abstract class Store {
   }
 
   find(name: string): Collection | undefined {
-    return this.#collections.get(name);
+    if (this.#latest?.name !== name) this.#latest = this.#collections.get(name);
+    return this.#latest;
   }
 
   /** Finds or creates a collection. Its kind has already been checked. */
@@ -113,6 +116,7 @@ export abstract class Store {
 
   put(collection: Collection): void {
     this.#collections.set(collection.name, collection);
+    this.#latest = collection;
   }
 
   /** Removes an empty collection, so that unused names leave nothing behind. */
@@ -120,6 +124,7 @@ export abstract class Store {
     const known = this.#collections.get(name);
     if (known === undefined) return;
     this.#collections.delete(name);
+    this.#latest = undefined;
     this.bytes -= collectionBytes(name, this.kinds[known.kind], this.version);
   }
 

@@ -29,7 +29,6 @@ import type {
   QueryResult,
 } from "../machine/index.ts";
 import type { GroupMember, Reset } from "../member/index.ts";
-import { OwnCall } from "../requests/index.ts";
 import { GroupHandle } from "./group.ts";
 import type { Consistency, Deadline, GroupWhen, RecoverOptions } from "./types.ts";
 
@@ -70,8 +69,7 @@ export class CheckedGroup<M extends AnyMachine> extends GroupHandle<M> {
     options?: Deadline,
     ...more: readonly unknown[]
   ): Promise<Positioned<CommandResult<M, X>>> {
-    const isValid = options === undefined || options instanceof OwnCall;
-    const mistake = isValid ? undefined : mistakeIn("execute", command, options, CALL, more);
+    const mistake = options === undefined ? undefined : mistakeIn("execute", command, options, CALL, more);
     return mistake === undefined ? super.execute(command, options) : Promise.reject(mistake);
   }
 

@@ -20,13 +20,11 @@ import type { RaftNode } from "../node/index.ts";
 import type { AppliedBatch } from "../replica/index.ts";
 import {
   type MayStayUnhandled,
-  OwnCall,
   outcomeForgotten,
   outcomeUnknown,
   overloaded,
   PendingCall,
   type ResultOf,
-  recovered,
   rejectedWithoutReason,
   resultsOf,
   StrongRead,
@@ -91,7 +89,6 @@ export class ClientCalls {
     span?: Span<CommandTrace>,
   ): Promise<Positioned<R>> {
     const { signal } = options;
-    const own = options instanceof OwnCall ? options : undefined;
     try {
       signal?.throwIfAborted();
       this.#assertAlive();
@@ -105,9 +102,9 @@ export class ClientCalls {
       // Form 2 has values that older members cannot read. `support` reports whether all members can apply the commands.
       const agreement = batch.form === 1 ? this.#supportOf(values) : this.#supportOfForm2(values);
       const support = permission === undefined ? agreement : both(permission, agreement);
-      const beginUs = own?.beginUs ?? this.#env.clock.monotonicUs();
+      const beginUs = this.#env.clock.monotonicUs();
       const deadlineUs = beginUs + this.#timeoutOf(options.timeoutMs) * 1_000;
-      const parts = { batch, values, beginUs, deadlineUs, support, figures: this.#member.figures, span, own };
+      const parts = { batch, values, beginUs, deadlineUs, support, figures: this.#member.figures, span };
       const call = new PendingCall(parts, toResult, this.#mayStayUnhandled, signal);
       const operation = proposer.enqueue(call);
       if (signal !== undefined) call.listen((cause) => proposer.abandon(operation, cause));
@@ -116,7 +113,6 @@ export class ClientCalls {
     } catch (cause) {
       this.#member.figures.onFailed(cause);
       span?.fail(cause);
-      if (own !== undefined) return recovered(own, cause);
       return allowUnhandled(Promise.reject(cause), signal, this.#mayStayUnhandled);
     }
   }

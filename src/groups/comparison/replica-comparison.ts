@@ -6,7 +6,14 @@ import type { MemberContext } from "../context/index.ts";
 import type { Draft, RaftDriver } from "../driver/index.ts";
 import { isPeriodOver, TICK_MS } from "../driver/index.ts";
 import { COMPARISON, isComparison, peerOf } from "../entries/index.ts";
-import { type AppliedBatch, digestOf, READING_MS_MAX, type Replica, stateDigest } from "../replica/index.ts";
+import {
+  type AppliedBatch,
+  type AppliedRepeats,
+  digestOf,
+  READING_MS_MAX,
+  type Replica,
+  stateDigest,
+} from "../replica/index.ts";
 import { type Difference, DigestComparison, type OwnDigest } from "./digest-comparison.ts";
 import { Digests } from "./digests.ts";
 
@@ -95,6 +102,13 @@ export class ReplicaComparison {
     if (outcome === undefined || outcome.type === "failed" || !this.#isSampled()) return;
     const digest = digestOf(outcome);
     if (digest !== undefined) this.#add({ position, isState: false, digest, name: lastName });
+  }
+
+  onRepeats({ position, name, results }: AppliedRepeats): void {
+    for (let at = 0; at < results.length && this.#isSampled(); at++) {
+      const digest = digestOf({ type: "applied", result: results[at] });
+      if (digest !== undefined) this.#add({ position: position + at, isState: false, digest, name });
+    }
   }
 
   onApplied(entry: Entry): void {

@@ -181,6 +181,10 @@ export class ReplicaRunner {
         if (heldResults.isEmpty && batch.failed === undefined) proposer.onBatch(batch);
         else heldResults.tell(() => proposer.onBatch(this.#withThrown(batch)));
       },
+      onRepeats: (repeats) => {
+        this.comparison.onRepeats(repeats);
+        heldResults.tell(() => proposer.onRepeats(repeats));
+      },
       onBatchesUnshared: () => this.#o.context.logger.warn({ group: this.#o.context.name }, BATCHES_UNSHARED),
       isAwaited: (session, number) => proposer.isAwaited(session, number),
       onCommand: (command) => heldResults.tell(() => events.onCommand?.(command)),

@@ -10,12 +10,14 @@ export type { LogPin } from "./log-pins.ts";
 export {
   type AppliedBatch,
   type AppliedCommand,
+  type AppliedRepeats,
   type CommandEffect,
   type FailedCommand,
   type MachineFailure,
   machineFailed,
   Replica,
   type ReplicaEvents,
+  repeatAt,
 } from "./replica.ts";
 export { nextTurn, Pause } from "./slices.ts";
 export {

@@ -4,7 +4,6 @@ import type { CommandBatch } from "../entries/index.ts";
 import type { Positioned } from "../machine/index.ts";
 import type { AppliedBatch, CommandEffect } from "../replica/index.ts";
 import type { MemberFigures } from "./member-figures.ts";
-import { type OwnCall, recovered } from "./own-call.ts";
 import type { Submission } from "./proposer.ts";
 
 /**
@@ -32,8 +31,7 @@ export class PendingCall<R> implements Submission {
   readonly #resultOf: ResultOf<R>;
   readonly #mayStayUnhandled: MayStayUnhandled;
   readonly #signal: AbortSignal | undefined;
-  readonly #own: OwnCall | undefined;
-  #resolve: (value: Positioned<R> | Promise<Positioned<R>>) => void = ignore;
+  #resolve: (value: Positioned<R>) => void = ignore;
   #reject: (cause: unknown) => void = ignore;
   #endListening: () => void = ignore;
 
@@ -46,13 +44,11 @@ export class PendingCall<R> implements Submission {
       support,
       figures,
       span,
-      own,
     }: Pick<Submission, "batch" | "values" | "deadlineUs" | "support"> & {
       /** When the application made the call. */
       readonly beginUs: number;
       readonly figures: MemberFigures;
       readonly span?: Span<CommandTrace> | undefined;
-      readonly own?: OwnCall | undefined;
     },
     resultOf: ResultOf<R>,
     mayStayUnhandled: MayStayUnhandled,
@@ -65,7 +61,6 @@ export class PendingCall<R> implements Submission {
     this.#beginUs = beginUs;
     this.#figures = figures;
     this.#span = span;
-    this.#own = own;
     this.ignoresResults = (resultOf as unknown) === noResult;
     this.#resultOf = resultOf;
     this.#mayStayUnhandled = mayStayUnhandled;
@@ -88,7 +83,6 @@ export class PendingCall<R> implements Submission {
     try {
       const result = this.#resultOf(batch, this.values);
       this.#span?.succeed();
-      this.#own?.onApplied();
       this.#resolve({ position: batch.position, result });
     } catch (cause) {
       this.#fail(cause);
@@ -105,7 +99,6 @@ export class PendingCall<R> implements Submission {
   #fail(cause: unknown): void {
     this.#figures.onFailed(cause);
     this.#span?.fail(cause);
-    if (this.#own !== undefined) return this.#resolve(recovered(this.#own, cause));
     // The application may not await the call, and an unhandled rejection would terminate the process.
     if (this.#mayStayUnhandled(cause, this.#signal)) this.promise.catch(ignore);
     this.#reject(cause);

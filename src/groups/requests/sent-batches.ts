@@ -32,6 +32,11 @@ export class SentBatches<T> {
     return number >= this.first && number < this.next ? this.#items[number - this.#base] : undefined;
   }
 
+  /** @param number - of a batch that is still here */
+  replace(number: number, item: T): void {
+    this.#items[number - this.#base] = item;
+  }
+
   delete(number: number): void {
     if (this.get(number) === undefined) return;
     const items = this.#items;

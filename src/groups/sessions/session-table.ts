@@ -137,6 +137,14 @@ export class SessionTable {
     if (record !== undefined) record.recent[(number - 1) % SESSION_RECENT_MAX] = isRejected ? -position : position;
   }
 
+  /** Like `admit` and `notePosition` for the next `count` batches of an open session. Each had one command, and none was rejected. */
+  noteRepeats(session: SessionIndex, count: number, lastPosition: number): void {
+    const record = this.#recordOf(session) as SessionRecord;
+    record.last += count;
+    for (let back = Math.min(count, SESSION_RECENT_MAX) - 1; back >= 0; back--)
+      record.recent[(record.last - back - 1) % SESSION_RECENT_MAX] = lastPosition - back;
+  }
+
   #recordOf(session: SessionIndex): SessionRecord | undefined {
     if (this.#latest.session !== session) this.#latest = { session, record: this.#open.get(session) };
     return this.#latest.record;
