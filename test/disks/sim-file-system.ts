@@ -284,6 +284,11 @@ export class SimFileSystem implements FileSystem {
           () => file.sync(),
           () => file.forgetUnsynced(),
         ),
+      writeAndSync: async (bytes, position, looks) => {
+        await handle.write(bytes, position);
+        await handle.syncData();
+        return looks ? handle.look() : undefined;
+      },
       look: () => io("look", () => this.#whereabouts(handle.path, file)),
       close: async () => {
         if (isClosed || life !== this.#life) return;

@@ -72,6 +72,11 @@ const ALLOWED: readonly { readonly path: RegExp; readonly names: ReadonlySet<str
   { path: /^src\/rendezvous\/mdns\//, names: names("dns-packet") },
   // Real files, and a lock between processes.
   { path: /^src\/storage\/file\/real-file-system\.ts$/, names: names("node:fs") },
+  { path: /^src\/storage\/file\/system-calls\.ts$/, names: names("node:fs") },
+  {
+    path: /^src\/storage\/file\/(disk-threads|job-slots|thread-program)\.ts$/,
+    names: names("node:worker_threads process Atomics SharedArrayBuffer"),
+  },
   { path: /^src\/storage\/file\/data-directory\.ts$/, names: names("node:fs node:path") },
   {
     path: /^src\/storage\/file\/(directory-lock|socket-folder)\.ts$/,

@@ -5,10 +5,11 @@ import type { UniqueId } from "../../identity/index.ts";
 import { Durations } from "../../metrics/index.ts";
 import type { StorageFactory } from "../types.ts";
 import { type DirectoryGuard, type DirectoryLock, lockDirectory } from "./directory-lock.ts";
+import { DiskThreads } from "./disk-threads.ts";
 import { startError } from "./errors.ts";
 import { type FileSystem, isNoRoom, readWhole, writeWhole } from "./file-system.ts";
 import { IDENTITY, isOtherIdentity, loadOrCreateSecret, restoreSecret } from "./identity-file.ts";
-import { folderSizes, freeBytes, realFileSystem } from "./real-file-system.ts";
+import { folderSizes, freeBytes, onNodePool, realFileSystem } from "./real-file-system.ts";
 import { type SegmentSizes, USUAL_SIZES } from "./segment-space.ts";
 import { GROUPS, openStore } from "./store-folder.ts";
 
@@ -63,18 +64,20 @@ export interface DataDirectory {
 export async function openDataDirectory(env: Env, path: string): Promise<DataDirectory> {
   const directory = resolvePath(path);
   const syncs = new Durations(() => env.clock.monotonicUs());
-  const files = realFileSystem(undefined, syncs);
+  const threads = new DiskThreads(env, onNodePool);
+  const files = realFileSystem(threads.run, syncs);
   let lock: DirectoryLock;
   try {
     await makeDirectories(files, directory);
     lock = await lockDirectory(env, directory);
   } catch (cause) {
+    await threads.close();
     if (MosaikError.is(cause, "data-dir-locked")) throw cause;
     if (isNoRoom(cause)) throw startError(cause, directory);
     const message = `the data directory cannot be used: check that \`${directory}\` is a directory that this process may write to`;
     throw mosaikError("storage-failed", message, { details: { path: directory }, cause });
   }
-  return new LockedDirectory({ env, files, path: directory, lock, syncs });
+  return new LockedDirectory({ env, files, path: directory, lock, syncs, threads });
 }
 
 /** A data directory that this process has locked. It restores the directory, the lock and the identity if they are deleted. */
@@ -87,6 +90,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
   readonly #env: Env;
   readonly #files: FileSystem;
   readonly #lock: DirectoryLock;
+  readonly #threads: DiskThreads;
   #secret: Uint8Array | undefined;
   /** True if the stores released the directory, and none has claimed it since the last check. */
   #isLetGo = false;
@@ -104,17 +108,20 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
     path,
     lock,
     syncs,
+    threads,
   }: {
     env: Env;
     files: FileSystem;
     path: string;
     lock: DirectoryLock;
     syncs: Durations;
+    threads: DiskThreads;
   }) {
     this.path = path;
     this.#env = env;
     this.#files = files;
     this.#lock = lock;
+    this.#threads = threads;
     this.disk = { syncs, freeBytes: undefined, groupBytes: new Map() };
     this.storage = fileStorageFactory(env, files, path, { hold: this });
     this.#measure();
@@ -174,7 +181,7 @@ class LockedDirectory implements DataDirectory, DirectoryGuard {
 
   close(): Promise<void> {
     this.#timer?.cancel();
-    this.#closing ??= this.#turn.then(() => this.#lock.release());
+    this.#closing ??= this.#turn.then(() => this.#lock.release()).finally(() => this.#threads.close());
     return this.#closing;
   }
 

@@ -21,6 +21,12 @@ export interface OpenFile {
   write(bytes: Uint8Array, position: number): Promise<void>;
   /** Makes written data survive a power loss. After a failure the data may be lost, and a second call that succeeds proves nothing. */
   syncData(): Promise<void>;
+  /**
+   * `write` and `syncData` in one step, for the log.
+   *
+   * @param looks - whether the step includes `look`, whose result it then returns
+   */
+  writeAndSync(bytes: Uint8Array, position: number, looks?: boolean): Promise<Whereabouts | undefined>;
   look(): Promise<Whereabouts>;
   /** Waits for calls in flight. Idempotent. */
   close(): Promise<void>;

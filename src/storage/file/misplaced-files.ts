@@ -39,7 +39,8 @@ export function missingStore(folder: string): Error {
   });
 }
 
-function misplaced({ path }: Pick<OpenFile, "path">, where: Exclude<Whereabouts, "here">): Error {
+/** The error for a file that is not under its path. */
+export function misplaced({ path }: Pick<OpenFile, "path">, where: Exclude<Whereabouts, "here">): Error {
   return Object.assign(new Error(`ENOENT: the file ${PROBLEMS[where]}, '${path}'`), { code: "ENOENT", path });
 }
 

@@ -7,7 +7,8 @@ import { test } from "node:test";
 import { realEnv } from "../../env/index.ts";
 import { STORAGE_CONFORMANCE } from "../conformance.ts";
 import { fileStorageFactory } from "./data-directory.ts";
-import { type NodeFiles, realFileSystem } from "./real-file-system.ts";
+import { realFileSystem } from "./real-file-system.ts";
+import { type NodeFiles, poolRunner } from "./system-calls.ts";
 
 type Refusal = (error: NodeJS.ErrnoException) => void;
 
@@ -59,17 +60,19 @@ async function withFolder(play: (folder: string) => Promise<void>): Promise<void
 
 for (const { name, run } of STORAGE_CONFORMANCE) {
   test(`files of Windows: ${name}`, () =>
-    withFolder((folder) => run(fileStorageFactory(realEnv(), realFileSystem(windowsFiles()), folder))));
+    withFolder((folder) => run(fileStorageFactory(realEnv(), realFileSystem(poolRunner(windowsFiles())), folder))));
 }
 
 test("a folder that cannot be synced is well, and one that fails to be is not", () =>
   withFolder(async (folder) => {
     const filesThatSay = (code: string) =>
-      realFileSystem({
-        ...nodeFs,
-        fsync: ((_: number, callback: Refusal) =>
-          callback(Object.assign(new Error(code), { code }))) as typeof nodeFs.fsync,
-      });
+      realFileSystem(
+        poolRunner({
+          ...nodeFs,
+          fsync: ((_: number, callback: Refusal) =>
+            callback(Object.assign(new Error(code), { code }))) as typeof nodeFs.fsync,
+        }),
+      );
     for (const code of ["EPERM", "EINVAL", "ENOTSUP"]) await filesThatSay(code).syncDirectory(folder);
     for (const code of ["EIO", "ENOSPC"]) await rejects(filesThatSay(code).syncDirectory(folder), { code });
   }));

@@ -2,38 +2,32 @@ import nodeFs from "node:fs";
 import { isError } from "../../env/index.ts";
 import type { Durations } from "../../metrics/index.ts";
 import { codeOf, type FileSystem, type OpenFile, type OpenMode, type Whereabouts } from "./file-system.ts";
+import {
+  type FileStats,
+  JOB_BYTES_MAX,
+  type Job,
+  type JobRunner,
+  poolRunner,
+  type SystemCall,
+} from "./system-calls.ts";
 
 const FILE_MODE = 0o600;
 const FOLDER_MODE = 0o700;
+/** Syncing more than this can take long, and so can closing a larger file, which frees its blocks if it was deleted. */
+const BULK_BYTES = 1024 * 1024;
+/**
+ * Files are filled in pieces of this size. Linux caches a file in units as large as the writes that created it, and
+ * syncing 1 KB within a unit of 1 MiB takes a fifth more CPU time.
+ */
+const FILL_BYTES = 64 * 1024;
 
-/** The functions of Node that are used here. Tests replace them to imitate other operating systems. */
-export type NodeFiles = Pick<
-  typeof nodeFs,
-  | "close"
-  | "fdatasync"
-  | "fstat"
-  | "fsync"
-  | "mkdir"
-  | "open"
-  | "read"
-  | "readdir"
-  | "rename"
-  | "stat"
-  | "unlink"
-  | "write"
->;
-
+type RunCall = (...call: SystemCall) => Promise<unknown>;
 type Done<T> = (error: NodeJS.ErrnoException | null, value: T) => void;
 
-/** Calls a function of `node:fs`. `node:fs/promises` is avoided, because its file handles cost more and may close late. */
 function call<T>(start: (done: Done<T>) => void): Promise<T> {
   return new Promise((resolve, reject) => {
     start((error, value) => (error === null ? resolve(value) : reject(error)));
   });
-}
-
-function callVoid(start: (done: (error: NodeJS.ErrnoException | null) => void) => void): Promise<void> {
-  return call<void>((done) => start((error) => done(error ?? null, undefined)));
 }
 
 /** Ignores an error with one of these codes, and throws any other. */
@@ -43,16 +37,21 @@ function expect(cause: unknown, ...codes: readonly string[]): void {
 
 class RealFile implements OpenFile {
   path: string;
-  readonly #fs: NodeFiles;
+  readonly #run: JobRunner;
   readonly #syncs: Durations | undefined;
   readonly #descriptor: number;
-  #identity: string | undefined;
+  #identity: FileStats | undefined;
+  #unsyncedBytes = 0;
   #callsUnderWay = 0;
   #onIdle: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(fs: NodeFiles, syncs: Durations | undefined, { descriptor, path }: { descriptor: number; path: string }) {
-    this.#fs = fs;
+  constructor(
+    run: JobRunner,
+    syncs: Durations | undefined,
+    { descriptor, path }: { descriptor: number; path: string },
+  ) {
+    this.#run = run;
     this.#syncs = syncs;
     this.#descriptor = descriptor;
     this.path = path;
@@ -65,40 +64,53 @@ class RealFile implements OpenFile {
   async read(into: Uint8Array, position: number): Promise<number> {
     let length = 0;
     while (length < into.length) {
-      const count = await this.#call<number>((descriptor, done) =>
-        this.#fs.read(descriptor, into, length, into.length - length, position + length, done),
-      );
-      if (count === 0) break;
+      const bytes = into.subarray(length, length + JOB_BYTES_MAX);
+      const count = await this.#call<number>({ calls: [["read", this.#descriptor, position + length]], bytes });
       length += count;
+      if (count < bytes.length) break;
     }
     return length;
   }
 
   async write(bytes: Uint8Array, position: number): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
-      at += await this.#call<number>((descriptor, done) =>
-        this.#fs.write(descriptor, bytes, at, bytes.length - at, position + at, done),
-      );
+    this.#unsyncedBytes += bytes.length;
+    for (let at = 0; at < bytes.length; at += JOB_BYTES_MAX) {
+      await this.#call({
+        calls: [["write", this.#descriptor, position + at, FILL_BYTES]],
+        bytes: bytes.subarray(at, at + JOB_BYTES_MAX),
+        isBulk: this.#unsyncedBytes > BULK_BYTES,
+      });
     }
   }
 
   async syncData(): Promise<void> {
     const beginUs = this.#syncs?.begin() ?? 0;
-    await this.#call<void>((descriptor, done) =>
-      this.#fs.fdatasync(descriptor, (error) => done(error ?? null, undefined)),
-    );
+    const isBulk = this.#unsyncedBytes > BULK_BYTES;
+    this.#unsyncedBytes = 0;
+    await this.#call({ calls: [["fdatasync", this.#descriptor]], isBulk });
     this.#syncs?.end(beginUs);
   }
 
-  async look(): Promise<Whereabouts> {
-    this.#identity ??= identityOf(await this.#stat());
-    try {
-      const found = await call<nodeFs.Stats>((done) => this.#fs.stat(this.path, done));
-      if (identityOf(found) === this.#identity) return "here";
-    } catch (cause) {
-      expect(cause, "ENOENT", "ENOTDIR");
+  async writeAndSync(bytes: Uint8Array, position: number, looks = false): Promise<Whereabouts | undefined> {
+    const descriptor = this.#descriptor;
+    let rest = bytes;
+    let at = position;
+    for (; rest.length > JOB_BYTES_MAX; rest = rest.subarray(JOB_BYTES_MAX), at += JOB_BYTES_MAX) {
+      await this.#call({ calls: [["write", descriptor, at, JOB_BYTES_MAX]], bytes: rest.subarray(0, JOB_BYTES_MAX) });
     }
-    return (await this.#stat()).nlink === 0 ? "deleted" : "elsewhere";
+    const calls: SystemCall[] = [
+      ["write", descriptor, at, JOB_BYTES_MAX],
+      ["fdatasync", descriptor],
+    ];
+    if (looks) calls.push(["stat", this.path]);
+    const beginUs = this.#syncs?.begin() ?? 0;
+    const found = await this.#call<FileStats | null>({ calls, bytes: rest });
+    this.#syncs?.end(beginUs);
+    return looks ? this.#whereabouts(found) : undefined;
+  }
+
+  async look(): Promise<Whereabouts> {
+    return this.#whereabouts(await this.#call<FileStats | null>({ calls: [["stat", this.path]] }));
   }
 
   close(): Promise<void> {
@@ -106,27 +118,35 @@ class RealFile implements OpenFile {
     return this.#closing;
   }
 
+  /** @param found - the file that the path leads to */
+  async #whereabouts(found: FileStats | null): Promise<Whereabouts> {
+    this.#identity ??= await this.#stat();
+    if (found?.ino === this.#identity.ino && found.dev === this.#identity.dev) return "here";
+    return (await this.#stat()).nlink === 0 ? "deleted" : "elsewhere";
+  }
+
   /** Closes the descriptor only after all calls that use it, because the system may reuse its number immediately. */
   async #close(): Promise<void> {
+    const size = await this.size().catch(() => 0);
     if (this.#callsUnderWay > 0) {
       await new Promise<void>((resolve) => {
         this.#onIdle = resolve;
       });
     }
-    await callVoid((done) => this.#fs.close(this.#descriptor, done));
+    await this.#run({ calls: [["close", this.#descriptor]], isBulk: size > BULK_BYTES });
   }
 
-  #stat(): Promise<nodeFs.Stats> {
-    return this.#call<nodeFs.Stats>((descriptor, done) => this.#fs.fstat(descriptor, done));
+  #stat(): Promise<FileStats> {
+    return this.#call<FileStats>({ calls: [["fstat", this.#descriptor]] });
   }
 
-  async #call<T>(start: (descriptor: number, done: Done<T>) => void): Promise<T> {
+  async #call<T>(job: Job): Promise<T> {
     if (this.#closing !== undefined) {
       throw Object.assign(new Error(`EBADF: the file is closed, '${this.path}'`), { code: "EBADF", path: this.path });
     }
     this.#callsUnderWay++;
     try {
-      return await call<T>((done) => start(this.#descriptor, done));
+      return (await this.#run(job)) as T;
     } catch (cause) {
       throw withPath(cause, this.path);
     } finally {
@@ -136,10 +156,6 @@ class RealFile implements OpenFile {
   }
 }
 
-function identityOf({ dev, ino }: nodeFs.Stats): string {
-  return `${dev}:${ino}`;
-}
-
 /** Adds the path to an error, because errors of calls on descriptors do not name the file. */
 function withPath(cause: unknown, path: string): unknown {
   if (!isError(cause) || "path" in cause) return cause;
@@ -147,31 +163,29 @@ function withPath(cause: unknown, path: string): unknown {
   return Object.assign(cause, { path });
 }
 
+/** Runs jobs on Node's thread pool. */
+export const onNodePool: JobRunner = (job) => poolRunner(nodeFs)(job);
+
 /**
- * The host's file system, accessed through Node's thread pool.
+ * The host's file system.
  *
- * @param syncs - records the duration of each `syncData`. Default: not measured
+ * @param syncs - records the duration of each sync of a file. Default: not measured
  */
-export function realFileSystem(fs: NodeFiles = nodeFs, syncs?: Durations): FileSystem {
+export function realFileSystem(run: JobRunner = onNodePool, syncs?: Durations): FileSystem {
+  const one: RunCall = (...call) => run({ calls: [call] });
   return {
-    open: async (path, mode) => new RealFile(fs, syncs, { descriptor: await openDescriptor(fs, path, mode), path }),
+    open: async (path, mode) => new RealFile(run, syncs, { descriptor: await openDescriptor(one, path, mode), path }),
     makeDirectory: async (path) => {
-      try {
-        await callVoid((done) => fs.mkdir(path, FOLDER_MODE, done));
-      } catch (cause) {
-        expect(cause, "EEXIST");
-      }
+      await one("mkdir", path, FOLDER_MODE).catch((cause: unknown) => expect(cause, "EEXIST"));
     },
-    list: async (path) => (await call<string[]>((done) => fs.readdir(path, done))).sort(),
-    rename: (from, to) => callVoid((done) => fs.rename(from, to, done)),
+    list: async (path) => ((await one("readdir", path)) as string[]).sort(),
+    rename: async (from, to) => {
+      await one("rename", from, to);
+    },
     remove: async (path) => {
-      try {
-        await callVoid((done) => fs.unlink(path, done));
-      } catch (cause) {
-        expect(cause, "ENOENT");
-      }
+      await one("unlink", path).catch((cause: unknown) => expect(cause, "ENOENT"));
     },
-    syncDirectory: (path) => syncDirectory(fs, path),
+    syncDirectory: (path) => syncDirectory(one, path),
   };
 }
 
@@ -209,28 +223,26 @@ function namesIn(path: string): Promise<readonly string[]> {
  * Makes the names in a folder durable. Windows does so automatically, and fails to open or sync a folder (`EPERM`).
  * Some network file systems reject the call too (`EINVAL`, `ENOTSUP`).
  */
-async function syncDirectory(fs: NodeFiles, path: string): Promise<void> {
-  const descriptor = await call<number>((done) => fs.open(path, "r", done)).catch((cause: unknown) => {
-    expect(cause, "EPERM", "EISDIR", "EACCES");
-    return undefined;
-  });
-  if (descriptor === undefined) return;
+async function syncDirectory(run: RunCall, path: string): Promise<void> {
+  const descriptor = await run("open", path, "r", FILE_MODE).catch((cause: unknown) =>
+    expect(cause, "EPERM", "EISDIR", "EACCES"),
+  );
+  if (typeof descriptor !== "number") return;
   try {
-    await callVoid((done) => fs.fsync(descriptor, done));
+    await run("fsync", descriptor);
   } catch (cause) {
     expect(cause, "EPERM", "EISDIR", "EINVAL", "ENOTSUP");
   } finally {
-    await callVoid((done) => fs.close(descriptor, done));
+    await run("close", descriptor);
   }
 }
 
-async function openDescriptor(fs: NodeFiles, path: string, mode: OpenMode): Promise<number> {
-  const flags = mode === "read" ? "r" : "r+";
+async function openDescriptor(run: RunCall, path: string, mode: OpenMode): Promise<number> {
   try {
-    return await call<number>((done) => fs.open(path, flags, done));
+    return (await run("open", path, mode === "read" ? "r" : "r+", FILE_MODE)) as number;
   } catch (cause) {
     if (mode !== "create") throw cause;
     expect(cause, "ENOENT");
-    return call<number>((done) => fs.open(path, "wx+", FILE_MODE, done));
+    return (await run("open", path, "wx+", FILE_MODE)) as number;
   }
 }

@@ -4,7 +4,7 @@ import { NEXT_SEGMENT, segmentName } from "./file-names.ts";
 import type { FileRemover } from "./file-remover.ts";
 import { type FileSystem, isSystemError, type OpenFile } from "./file-system.ts";
 import { FRAME_ALIGN_BYTES, FRAME_HEAD_BYTES, SEGMENT_HEAD_BYTES, sealFrame, writeSegmentHead } from "./frames.ts";
-import { checkPath } from "./misplaced-files.ts";
+import { misplaced } from "./misplaced-files.ts";
 import { RecordWriter } from "./record-bytes.ts";
 import { type LogRecord, type StoreMetadata, writeRecord } from "./records.ts";
 
@@ -126,28 +126,14 @@ export class SegmentLog {
     this.#o.checkOwner();
     const { position } = tail;
     const frame = this.#frame(records, tail.salt, position, 0, onEntry);
-    const place = this.#confirmTail(tail.file);
-    await tail.file.write(frame, position);
-    await tail.file.syncData();
-    await place;
+    const nowUs = this.#o.env.clock.monotonicUs();
+    const looks = nowUs - this.#lookedAtUs >= LOOK_EVERY_US;
+    const where = await tail.file.writeAndSync(frame, position, looks);
+    if (where !== undefined && where !== "here") throw misplaced(tail.file, where);
+    if (looks) this.#lookedAtUs = nowUs;
     this.#o.checkOwner();
     tail.position += frame.length;
     return frame.length;
-  }
-
-  /**
-   * Checks that the tail is under its path, unless that was checked a moment ago. The check runs while the disk writes,
-   * so it adds no time.
-   */
-  #confirmTail(file: OpenFile): Promise<void> | undefined {
-    const nowUs = this.#o.env.clock.monotonicUs();
-    if (nowUs - this.#lookedAtUs < LOOK_EVERY_US) return undefined;
-    const place = checkPath(file).then(() => {
-      this.#lookedAtUs = nowUs;
-    });
-    // If the write fails first, nothing awaits this promise.
-    place.catch(() => undefined);
-    return place;
   }
 
   /**
@@ -200,8 +186,7 @@ export class SegmentLog {
         () => {},
       );
       writeSegmentHead(frame, { salt, sequence });
-      await file.write(frame, 0);
-      await file.syncData();
+      await file.writeAndSync(frame, 0);
       const path = this.#pathOf(sequence);
       await this.#o.files.rename(file.path, path);
       file.path = path;

@@ -1,0 +1,248 @@
+import { Worker } from "node:worker_threads";
+import { atEndOfTurn, type Env, type Timer } from "../../env/index.ts";
+import { JobSlots } from "./job-slots.ts";
+import type { Job, JobRunner } from "./system-calls.ts";
+import { SlotState, THREAD_PROGRAM, type ThreadData } from "./thread-program.ts";
+import { TickShare } from "./tick-share.ts";
+
+/** As many as Node's pool has by default. */
+const THREADS_MAX = 4;
+/** A lane starts another thread if jobs have been waiting for one at every check during this time. */
+const BACKLOG = { ms: 20, checkEveryMs: 4 } as const;
+/** All threads but the first exit after this time, because each takes about 10 MB. They are started again on demand. */
+const LIFETIME_MS = 60_000;
+/** The pause after a thread failed to start. */
+const RETRY_MS = 60_000;
+
+export type StartThread = (data: ThreadData) => Worker;
+
+/** @internal Exported for tests that stop a thread. */
+export function startThread(workerData: ThreadData): Worker {
+  return new Worker(THREAD_PROGRAM, {
+    eval: true,
+    workerData,
+    // The process's flags and `NODE_OPTIONS` could preload the application's code, or make the program an ES module.
+    execArgv: [],
+    env: {},
+    // Otherwise Node opens the standard streams of the process.
+    stdout: true,
+    stderr: true,
+    // A file outlives the thread that opened it.
+    trackUnmanagedFds: false,
+    resourceLimits: { maxYoungGenerationSizeMb: 1 },
+  });
+}
+
+/**
+ * Runs the file operations of one data directory on dedicated threads, so that they do not wait for the application's
+ * work on Node's thread pool, or for another directory's disk. Where threads cannot run, it uses the pool.
+ *
+ * One thread usually does everything. Bulk jobs have a separate lane, so that they are never in front of a log write.
+ */
+export class DiskThreads {
+  readonly #pool: JobRunner;
+  readonly #log: Lane | undefined;
+  readonly #bulk: Lane | undefined;
+  /** Descriptors that the pool opened. It must close them too, or a worker thread closes them again when it exits. */
+  readonly #poolFiles = new Set<unknown>();
+
+  constructor(env: Env, pool: JobRunner, start: StartThread = startThread) {
+    this.#pool = pool;
+    // A thread without the process's flags would not be subject to its permission model.
+    if (!JobSlots.isSupported || process.permission !== undefined) return;
+    const shared = { env, start, share: new TickShare(env.clock), fallBack: (job: Job) => this.#fallBack(job) };
+    this.#log = new Lane({ ...shared, firstLifetimeMs: Number.POSITIVE_INFINITY });
+    this.#bulk = new Lane({ ...shared, firstLifetimeMs: LIFETIME_MS });
+  }
+
+  readonly run: JobRunner = (job) => {
+    const [call] = job.calls;
+    const lane = job.isBulk === true ? this.#bulk : this.#log;
+    // Deleting can take seconds and no write waits for it, so it needs no thread.
+    const isForPool = call?.[0] === "unlink" || (call?.[0] === "close" && this.#poolFiles.delete(call[1]));
+    return lane === undefined || isForPool ? this.#pool(job) : lane.run(job);
+  };
+
+  /** Stops the threads, without waiting for jobs in flight, because the disk may hang. Later jobs use the pool. */
+  async close(): Promise<void> {
+    await Promise.all([this.#log?.close(), this.#bulk?.close()]);
+  }
+
+  async #fallBack(job: Job): Promise<unknown> {
+    const result = await this.#pool(job);
+    if (job.calls[0]?.[0] === "open") this.#poolFiles.add(result);
+    return result;
+  }
+}
+
+interface LaneOptions {
+  readonly env: Env;
+  readonly start: StartThread;
+  readonly share: TickShare;
+  readonly fallBack: JobRunner;
+  readonly firstLifetimeMs: number;
+}
+
+interface PendingJob {
+  readonly job: Job;
+  readonly queuedAtUs: number;
+  readonly resolve: (result: unknown) => void;
+  readonly reject: (cause: unknown) => void;
+}
+
+/** A queue of jobs, and the threads that take jobs from it without involving the event loop. */
+class Lane {
+  readonly #o: LaneOptions;
+  readonly #slots = new JobSlots();
+  readonly #threads = new Map<number, Worker>();
+  /** Jobs by their slot. */
+  readonly #active = new Map<number, PendingJob>();
+  /** Jobs without a slot. Each store has only a few jobs at a time. */
+  readonly #waiting: PendingJob[] = [];
+  #lastId = 0;
+  #retryAtUs = 0;
+  /** The `doneCount` before the last search for results. */
+  #seen = 0;
+  #backlogCheck: Timer | undefined;
+  #isListening = false;
+  #willBlock = false;
+  #isClosed = false;
+
+  constructor(options: LaneOptions) {
+    this.#o = options;
+  }
+
+  run(job: Job): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.#submit({ job, queuedAtUs: this.#nowUs, resolve, reject });
+      this.#watch();
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#backlogCheck?.cancel();
+    this.#slots.close();
+    if (this.#active.size > 0) return;
+    this.#keepAlive(true);
+    await Promise.all([...this.#threads.values()].map((thread) => new Promise((done) => thread.once("exit", done))));
+  }
+
+  get #nowUs(): number {
+    return this.#o.env.clock.monotonicUs();
+  }
+
+  #submit(pending: PendingJob): void {
+    if (this.#threads.size === 0) this.#addThread();
+    const slot = this.#isClosed || this.#threads.size === 0 ? undefined : this.#slots.put(pending.job);
+    if (slot === "full") this.#waiting.push(pending);
+    else if (typeof slot !== "number") pending.resolve(this.#o.fallBack(pending.job));
+    else {
+      this.#active.set(slot, pending);
+      if (this.#active.size === 1) this.#keepAlive(true);
+    }
+  }
+
+  // ── Results ──
+
+  /** Arranges to take the results of the jobs in flight. */
+  #watch(): void {
+    if (this.#active.size === 0) return;
+    if (this.#active.size > this.#threads.size) this.#backlogCheck ??= this.#checkBacklog(this.#nowUs);
+    if (!this.#isListening) {
+      this.#isListening = true;
+      void this.#slots.whenDone(this.#seen).then(() => {
+        this.#isListening = false;
+        this.#collect();
+      });
+    }
+    if (this.#willBlock || this.#o.share.waitMs === 0) return;
+    this.#willBlock = true;
+    atEndOfTurn(() => {
+      this.#willBlock = false;
+      const { share } = this.#o;
+      if (this.#active.size === 0) return;
+      if (this.#slots.blockUntilDone(this.#seen, share.waitMs)) this.#collect();
+      else share.end();
+    });
+  }
+
+  #collect(): void {
+    this.#seen = this.#slots.doneCount;
+    for (const [slot, pending] of this.#active) {
+      if (this.#slots.stateOf(slot) !== SlotState.done) continue;
+      const reply = this.#slots.take(slot, pending.job);
+      this.#forget(slot);
+      // Only a listing can be too large, and it is safe to repeat.
+      if (reply === undefined) pending.resolve(this.#o.fallBack(pending.job));
+      else {
+        const [tookMs, result, error] = reply;
+        this.#o.share.onResult(pending.queuedAtUs, tookMs * 1_000);
+        if (error === undefined) pending.resolve(result);
+        else pending.reject(Object.assign(new Error(error.message), error));
+      }
+    }
+    if (this.#waiting.length > 0) for (const pending of this.#waiting.splice(0)) this.#submit(pending);
+    this.#watch();
+  }
+
+  #forget(slot: number): void {
+    this.#active.delete(slot);
+    if (this.#active.size === 0) this.#keepAlive(false);
+  }
+
+  // ── Threads ──
+
+  /** The threads keep the process alive only while a job is in flight, as Node's pool does. */
+  #keepAlive(isBusy: boolean): void {
+    for (const thread of this.#threads.values()) {
+      if (isBusy) thread.ref();
+      else thread.unref();
+    }
+  }
+
+  /** Adds threads while jobs queue up, so that many groups sync in parallel and one slow file does not stop the others. */
+  #checkBacklog(sinceUs: number): Timer | undefined {
+    if (this.#isClosed || this.#threads.size >= THREADS_MAX) return undefined;
+    return this.#o.env.after(BACKLOG.checkEveryMs, () => {
+      this.#backlogCheck = undefined;
+      if (!this.#slots.hasQueued) return;
+      const isStarting = this.#threads.has(this.#lastId) && this.#slots.lastStartedId !== this.#lastId;
+      const isDue = this.#nowUs - sinceUs >= BACKLOG.ms * 1_000;
+      if (isDue && !isStarting) this.#addThread();
+      this.#backlogCheck = this.#checkBacklog(isDue || isStarting ? this.#nowUs : sinceUs);
+    });
+  }
+
+  #addThread(): void {
+    if (this.#isClosed || this.#nowUs < this.#retryAtUs) return;
+    const id = ++this.#lastId;
+    const { memory, offsets } = this.#slots;
+    const lifetimeMs = this.#threads.size === 0 ? this.#o.firstLifetimeMs : LIFETIME_MS;
+    try {
+      const thread = this.#o.start({ memory, offsets, id, lifetimeMs });
+      // An error is followed by `exit`.
+      thread.on("error", () => {}).on("exit", () => this.#onExit(id));
+      this.#threads.set(id, thread);
+      this.#keepAlive(this.#active.size > 0);
+    } catch {
+      this.#retryAtUs = this.#nowUs + RETRY_MS * 1_000;
+    }
+  }
+
+  /** Fails the job that the thread was running, because its effect is unknown. Jobs that never started are submitted again. */
+  #onExit(id: number): void {
+    this.#threads.delete(id);
+    if (this.#slots.lastStartedId < id) this.#retryAtUs = this.#nowUs + RETRY_MS * 1_000;
+    for (const [slot, pending] of this.#active) {
+      const state = this.#slots.stateOf(slot);
+      const isOrphan = state === SlotState.queued && this.#threads.size === 0;
+      if (state !== id && !isOrphan) continue;
+      this.#slots.free(slot);
+      this.#forget(slot);
+      if (isOrphan) this.#waiting.push(pending);
+      else pending.reject(Object.assign(new Error("EIO: the disk thread stopped"), { code: "EIO" }));
+    }
+    this.#collect();
+  }
+}
