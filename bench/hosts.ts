@@ -116,6 +116,11 @@ export class Hosts {
     this.#options = options;
   }
 
+  /** The folder of the built package. */
+  get dist(): string {
+    return this.#options.dist;
+  }
+
   get isProfiling(): boolean {
     return this.#options.profileFolder !== undefined;
   }

@@ -38,8 +38,10 @@ import { BULLMQ, ETCD, NATS, RAW_TLS, REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDL
 import { DIRECT, relay } from "./relay.ts";
 import { rpc } from "./rpc.ts";
 import { snapshot } from "./snapshot.ts";
+import { steady } from "./steady.ts";
 import { streams } from "./streams.ts";
 import { transport } from "./transport.ts";
+import { webApp } from "./web-app.ts";
 
 interface Bench {
   readonly run: (plan: Plan, hosts: Hosts) => AsyncGenerator<Row>;
@@ -60,6 +62,8 @@ const BENCHES: ReadonlyMap<string, Bench> = new Map([
   ["relay", { run: relay, peers: [DIRECT] }],
   ["rpc", { run: rpc, peers: [NATS, RAW_TLS] }],
   ["collections", { run: collections, peers: [REDIS, REDIS_FSYNC, REDIS_REPLICATED, REDLOCK, ETCD], takesBuild: true }],
+  ["steady", { run: steady, peers: [ETCD, REDIS_REPLICATED], takesBuild: true }],
+  ["web-app", { run: webApp, peers: [], takesBuild: true }],
   ["jobs", { run: jobs, peers: [BULLMQ] }],
   ["failover", { run: failover, peers: [RAW_TLS] }],
   ["discovery", { run: discovery, peers: [], takesBuild: true }],

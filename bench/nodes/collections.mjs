@@ -114,6 +114,10 @@ export class CollectionsNode extends Keyed {
 
   // ── Content ──
 
+  setAll(pairs) {
+    return this.#texts.setMany(pairs);
+  }
+
   async fill(entries) {
     await this.#texts.setMany(entriesOf(entries));
   }

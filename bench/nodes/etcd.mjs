@@ -73,6 +73,16 @@ export class EtcdKeys extends Keyed {
     return this.#client.put(key).value(value);
   }
 
+  setAll(pairs) {
+    const put = ([key, value]) => ({ request_put: { key: Buffer.from(key), value: Buffer.from(value) } });
+    return this.#client.kv.txn({ success: pairs.map(put) });
+  }
+
+  /** Drops all earlier revisions. */
+  async compact() {
+    await this.#client.kv.compact({ revision: (await this.set("compacted", "")).header.revision });
+  }
+
   /** Etcd does not add, so it is a read and a write that depends on it. */
   increment(key) {
     return this.#transact(async (step) => {

@@ -1,5 +1,6 @@
 // The workloads of the collections benchmark. Each compared system only implements the individual operations.
 import { countLatency, countOperations, medianOf, middleOf, nowUs, rateOf } from "./measure.mjs";
+import { Steady } from "./steady.mjs";
 
 const KEYS = 1_000;
 /** So many that two transfers seldom meet. */
@@ -10,7 +11,7 @@ const VALUE = "v".repeat(100);
  * Subclasses have `get(key)`, `set(key, value)`, `increment(key)`, `transfer(from, to)`, `lock(key)`, which takes and releases it, and `publish(text)`,
  * which writes a text that others watch. Those give what they see to `arrived`.
  */
-export class Keyed {
+export class Keyed extends Steady {
   #next = 0;
   #delays = [];
   #latestUs;

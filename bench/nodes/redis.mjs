@@ -45,6 +45,17 @@ export class RedisClient extends Keyed {
     return this.#client.set(key, value);
   }
 
+  setAll(pairs) {
+    return this.#client.mSet(pairs);
+  }
+
+  /** Rewrites the log, unless the server is already doing that. */
+  async compact() {
+    await this.#client.bgRewriteAof().catch((error) => {
+      if (!error.message.includes("already in progress")) throw error;
+    });
+  }
+
   /** @returns the number of replicas that have all earlier writes of this client */
   waitFor(replicas, timeoutMs) {
     return this.#client.wait(replicas, timeoutMs);
