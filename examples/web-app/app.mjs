@@ -44,9 +44,7 @@ const io = new Server(server, {
 app.use(handler(network)); // /livez, /readyz and /metrics
 app.use(rateLimit({ windowMs: 60_000, limit: Number(process.env.RATE_LIMIT ?? 600), store: rateLimitStore(web) }));
 const secret = process.env.COOKIE_SECRET ?? "only to try it out";
-// Renew a session once a minute, so that most requests need no write for it.
-const store = sessionStore(session.Store, web, { touchAfterMs: 60_000 });
-app.use(session({ store, secret, resave: false, saveUninitialized: false }));
+app.use(session({ store: sessionStore(session.Store, web), secret, resave: false, saveUninitialized: false }));
 
 app.post("/login/:user", ({ params, session }, response, next) => {
   session.user = params.user;
