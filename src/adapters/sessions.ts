@@ -58,6 +58,8 @@ const LONG_ID = "\0id";
 const LOADED = "mosaikLoaded";
 /** express-session recomputes `originalMaxAge` from the clock, and `expires` is recomputed here, so both can be slightly off. */
 const DRIFT_MS = 20;
+/** express-session touches a session that its request has just saved. The save counts as the renewal for this long, the precision of a cookie's expiry. */
+const SAVE_RENEWS_MS = 1_000;
 
 /** A cookie as a request loaded or last saved it. It tells the request's own changes from those of other requests. */
 class SeenCookie {
@@ -65,9 +67,11 @@ class SeenCookie {
   readonly #id: string;
   readonly #cookie: Cookie;
   readonly #endMs: number;
+  readonly isSaved: boolean;
 
-  constructor(id: string, { cookie }: Session) {
+  constructor(id: string, { cookie }: Session, isSaved = false) {
     const { expires, originalMaxAge } = cookie ?? {};
+    this.isSaved = isSaved;
     this.#id = id;
     this.#cookie = { expires, originalMaxAge };
     this.#endMs = Math.min(new Date(expires ?? 0).getTime(), Date.now() + (originalMaxAge ?? DATE_MS_MAX));
@@ -128,14 +132,16 @@ export function sessionStore<Store extends object>(
     }
     set(id: string, session: Session, done?: Done): void {
       const before = seenAs(id, session);
-      const cookie = new SeenCookie(id, session);
+      const cookie = new SeenCookie(id, session, true);
       const written = before ? sessions.replace(id, session, before.isKeptBy(session)) : sessions.put(id, session);
       // A request may save its new session twice, and another request may destroy it in between.
       const saved = written.then(() => void seen.set(session, cookie));
       settle(holdingResponse(session as Served, saved), done);
     }
     touch(id: string, session: Session, done?: Done): void {
-      settle(sessions.touch(id, session, seenAs(id, session)?.isKeptBy(session) ?? false), done);
+      const before = seenAs(id, session);
+      const afterMs = Math.max(touchAfterMs, before?.isSaved === true ? SAVE_RENEWS_MS : 0);
+      settle(sessions.touch(id, session, before?.isKeptBy(session) ?? false, afterMs), done);
     }
     destroy(id: string, done?: Done): void {
       settle(sessions.delete(id), done);
@@ -247,12 +253,13 @@ class Sessions {
     );
   }
 
-  async touch(id: string, session: Session, keepsCookie: boolean): Promise<void> {
+  /** @param afterMs - skips a renewal that would gain less than this */
+  async touch(id: string, session: Session, keepsCookie: boolean, afterMs: number): Promise<void> {
     const endMs = keepsCookie ? this.#sharedEndOf(id, session) : this.#endOf(session);
     if (endMs <= Date.now()) return keepsCookie ? undefined : this.delete(id);
     const key = storedKey(id);
     const stored = this.#local(id);
-    if (keepsCookie && this.#isFresh(stored, endMs)) return;
+    if (keepsCookie && this.#isFresh(stored, endMs, afterMs)) return;
     if (keepsCookie || (stored !== undefined && hasSameAge(stored.value.cookie, session.cookie))) {
       await this.#write(id, endMs, (lifetime) => this.#sessions.touch(key, lifetime));
       return;
@@ -314,12 +321,12 @@ class Sessions {
   }
 
   /** Whether renewing the entry until `endMs` would gain too little to be worth a write. */
-  #isFresh(entry: MapEntry<Session> | undefined, endMs: number): boolean {
+  #isFresh(entry: MapEntry<Session> | undefined, endMs: number, afterMs: number): boolean {
     if (entry?.expiresInMs === undefined) return false;
     const lifetimeMs = endMs - Date.now();
     const gainMs = Math.max(0, lifetimeMs - entry.expiresInMs);
-    // Without the second bound, a session shorter than `touchAfterMs` would expire while it is in use.
-    return gainMs < Math.min(this.#options.touchAfterMs ?? 0, lifetimeMs / 10);
+    // Without the second bound, a session shorter than `afterMs` would expire while it is in use.
+    return gainMs < Math.min(afterMs, lifetimeMs / 10);
   }
 
   #local(id: string): MapEntry<Session> | undefined {

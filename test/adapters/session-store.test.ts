@@ -104,6 +104,16 @@ describe("a session store", () => {
     equal(await (await fetch(url)).json(), 1);
   });
 
+  it("writes once for a request that saves its session, which express-session then touches too", async (t) => {
+    const url = await serve(t, open().store, (request, response) => {
+      Object.assign(request.session, { user: request.path }).save(() => response.end());
+    });
+    const cookie = (await fetch(`${url}/ada`)).headers.getSetCookie()[0]?.split(";")[0] ?? "";
+    const before = node.group.position;
+    await (await fetch(`${url}/bob`, { headers: { cookie } })).text();
+    equal(node.group.position - before, 1);
+  });
+
   it("remembers a longer maxAge that a request sets without changing anything else", async () => {
     const { calls } = open();
     await calls.set("a", lasting(HOUR_MS));
