@@ -6,7 +6,14 @@ const systemNextTick = nextTick;
 
 /** Like the global function, which a test suite may have mocked. */
 export function queueMicrotask(task: () => void): void {
-  SETTLED.then(task).catch(throwUncaught);
+  // A `catch` on the promise would cost a second promise and a second microtask.
+  void SETTLED.then(() => {
+    try {
+      task();
+    } catch (cause) {
+      throwUncaught(cause);
+    }
+  });
 }
 
 /** Throws as an uncaught exception, not as an unhandled rejection. */
