@@ -3,7 +3,7 @@ import { encodeLeaderNote, type LeaderLease, RoundTimes } from "./lease.ts";
 import { isSingleChange, majority } from "./quorum.ts";
 import { ReadIndex } from "./read-index.ts";
 import { Replication } from "./replication.ts";
-import { ENTRY_NOOP, type Entry, type Index, type MemberId } from "./types.ts";
+import { type AppendReply, ENTRY_NOOP, type Entry, type Index, type MemberId } from "./types.ts";
 
 export type Proposal = Pick<Entry, "kind" | "data">;
 
@@ -50,12 +50,36 @@ export class Leadership {
     return followers.every((one) => one.match === commit && one.sentCommit === commit && one.ackedRound === round);
   }
 
+  /** True if nothing more can be committed until a follower replies. */
+  get awaitsFollowers(): boolean {
+    const { followers } = this.replication;
+    return followers.length > 0 && followers.every(({ match }) => match <= this.#core.commit);
+  }
+
+  /** True if a reply of this term can commit nothing, confirms no new round, and lets nothing more be sent. */
+  isLate(from: MemberId, { conflict, index, round }: AppendReply): boolean {
+    const { commit, log } = this.#core;
+    const follower = this.replication.find(from);
+    if (follower?.state !== "replicate" || conflict !== undefined || this.#transfer !== undefined) return false;
+    return index <= commit && round <= follower.ackedRound && follower.next > log.lastIndex;
+  }
+
   /** See `Raft.renewLease`. The leader itself completes the quorum. */
   renewLease(confirmedMs: readonly number[]): void {
     const needed = majority(this.#core.voters.length) - 1;
     for (const ms of confirmedMs) {
       if (ms > this.#answeredMs && confirmedMs.filter((other) => other >= ms).length >= needed) this.#answeredMs = ms;
     }
+  }
+
+  /**
+   * True if a read from this member needs no round, because it and the leader are a quorum. Neither had left this term
+   * when the read started, so no later leader can have been elected by then.
+   */
+  isConfirmedBy(member: MemberId): boolean {
+    const { isVoter, voters } = this.#core;
+    const isQuorum = isVoter && majority(voters.length) <= 2 && this.replication.find(member) !== undefined;
+    return isQuorum && this.#hasCommittedInTerm;
   }
 
   /** A leader can commit entries of earlier terms only through an entry from the current term (Raft paper, section 8). */

@@ -158,6 +158,24 @@ export class Raft {
     return this.#takeReady();
   }
 
+  /**
+   * True if no work can follow from this input: a follower's write is done, the leader's write is done before any
+   * follower's, or a follower acknowledges entries that are already committed. About half of a round's inputs are like that.
+   */
+  isInert(input: Input): boolean {
+    const { role, term, leadership } = this.#core;
+    if (input.type === "persisted") return role === "follower" || leadership?.awaitsFollowers === true;
+    if (input.type !== "message" || input.message.type !== "append-reply" || input.message.term !== term) return false;
+    return leadership?.isLate(input.from, input.message) === true;
+  }
+
+  /** Applies an input without a step, if it is inert. @returns false if it needs a step */
+  absorb(input: Input): boolean {
+    if (!this.isInert(input)) return false;
+    this.#onInput(input);
+    return true;
+  }
+
   #onInput(input: Input): void {
     switch (input.type) {
       case "time":
@@ -173,8 +191,7 @@ export class Raft {
         this.#onPropose(input.entries);
         break;
       case "read":
-        if (this.#core.leadership !== undefined) this.#core.leadership.reads.arrive(input.id);
-        else this.#core.readsRefused.push(input.id);
+        this.#onRead(input.id, input.from);
         break;
       case "hard-state-persisted":
         this.#core.durability.onHardStatePersisted(input.writeId);
@@ -238,6 +255,13 @@ export class Raft {
       core.leaderSilentTicks = silentTicks.get(core.leader) ?? 0;
       core.timer.restartWith(electionTicks - core.leaderSilentTicks);
     }
+  }
+
+  #onRead(id: number, from: MemberId | undefined): void {
+    const { leadership, commit, readsRefused } = this.#core;
+    if (leadership === undefined) readsRefused.push(id);
+    else if (from !== undefined && leadership.isConfirmedBy(from)) this.#confirmed.push({ id, index: commit });
+    else leadership.reads.arrive(id);
   }
 
   #onPropose(proposals: readonly Proposal[]): void {

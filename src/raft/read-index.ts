@@ -4,7 +4,8 @@ import type { Index } from "./types.ts";
  * Linearizable reads without log entries (ReadIndex; Ongaro's thesis, section 6.4).
  *
  * A read waits until the leader knows that it was still the leader when the read arrived: a quorum must acknowledge a
- * heartbeat round that started afterwards. Reads that arrive together share a round.
+ * heartbeat round that started afterwards. Reads that arrive together share a round. `Leadership.isConfirmedBy` says
+ * which reads need none.
  */
 export class ReadIndex {
   #arrived: number[] = [];

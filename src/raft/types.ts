@@ -137,9 +137,10 @@ export type Input =
   | { readonly type: "propose"; readonly entries: readonly { readonly kind: number; readonly data: Uint8Array }[] }
   /**
    * Requests a linearizable read from a leader. `id` is the driver's, and never reused. `Ready.reads` or
-   * `Ready.readsRefused` answers it.
+   * `Ready.readsRefused` answers it. `from` is the member that asks, if it was in no later term than this leader at
+   * some time after the read started.
    */
-  | { readonly type: "read"; readonly id: number }
+  | { readonly type: "read"; readonly id: number; readonly from?: MemberId | undefined }
   /** The write with this `Ready.persist.writeId` is durable. Writes complete in order. */
   | { readonly type: "persisted"; readonly writeId: number }
   /**

@@ -74,11 +74,13 @@ export class RaftBench {
     propose: (command) => this.#onPropose(command),
     // change ada ada,bob: proposes a configuration
     change: ({ words }) => this.#step(words[0], [{ type: "propose", entries: [voters(words[1] ?? "")] }]),
-    // read ada 1 2
-    read: ({ words }) =>
+    // read ada 1 2 from=bob
+    read: ({ words, fields }) =>
       this.#step(
         words[0],
-        words.slice(1).map((id) => ({ type: "read", id: Number(id) })),
+        words
+          .slice(1)
+          .map((id) => ({ type: "read", id: Number(id), from: fields.get("from") as MemberId | undefined })),
       ),
     // transfer ada bob
     transfer: ({ words }) => this.#onTransfer(words),

@@ -56,6 +56,8 @@ export class CollectionsState extends Store {
   readonly #bounds = new Map<PeerId, number>();
   /** A write of this process's caches had no room. A hint for the status, not part of the replicated state. */
   hasRefusedCache = false;
+  /** The last command that did more than write to maps and sets, such as releasing a lock or adding a job. Not part of the replicated state. */
+  awaitedPosition = 0;
   /** How many more entries the current command may evict. */
   #evictionsLeft = 0;
   #bytesMax = Number.POSITIVE_INFINITY;
@@ -162,6 +164,7 @@ export class CollectionsState extends Store {
     for (const operation of operations) {
       const key = this.#types.of(operation).keyOf(operation);
       if (key !== undefined) this.#removeExpired(operation.collection, key);
+      if (operation.kind !== KIND.map && operation.kind !== KIND.set) this.awaitedPosition = this.position;
       mayAddBacklog ||= operation.kind === KIND.queue || operation.kind === KIND.list;
     }
     if (this.line.size > 0) this.#waitForTurn(write);

@@ -59,6 +59,7 @@ class Bench {
         onSnapshotWanted: () => {},
         onReads: () => {},
         onStep: () => {},
+        needsEveryStep: () => false,
         takeDrafts: () => [],
         onRoom: () => {},
         onStorageFailure: (cause) => this.failures.push(cause),

@@ -82,6 +82,8 @@ export interface RaftDriverEvents {
   onReads(reads: Ready["reads"], refused: readonly number[]): void;
   /** Role, term, leader or commit index may have changed. This is the last call of each step. @param hasTicked - the step had a tick */
   onStep(hasTicked: boolean): void;
+  /** True if even an input that gives Raft no work must cause a step, because this member waits for a disk or for a follower. */
+  needsEveryStep(): boolean;
   /** Returns the entries that the leader wants to append. Called in each step in which this member leads and may append. */
   takeDrafts(firstIndex: Index): readonly Draft[];
   /** The disk has become full, or has space again. */
@@ -233,10 +235,11 @@ export class RaftDriver {
     this.enqueue({ type: "woken", silentTicks, electionTicks: this.#drawElectionTicks() });
   }
 
-  /** Adds an input to the next step. */
+  /** Adds an input to the next step, unless it needs none. */
   enqueue(input: Input): void {
     if (this.#isStopped) return;
     this.#hibernator?.wake();
+    if (!this.#isScheduled && !this.#events.needsEveryStep() && this.raft.absorb(input)) return;
     if (this.#inbox.length === 0) this.#inbox.push(this.#time);
     this.#inbox.push(input);
     this.wake();

@@ -180,6 +180,11 @@ export function timeOf({ kind, data }: Entry): number {
   return reader.varint(TIME_MS_MAX);
 }
 
+/** The session of an entry's commands, or 0 if it has none. Reads only the head of a run. */
+export function sessionOf({ kind, data }: Entry): number {
+  return kind === ENTRY_COMMANDS ? open(data).varint() : 0;
+}
+
 function writeVoters(voters: readonly MemberId[]): void {
   writer.varint(voters.length);
   for (const voter of voters) writer.id(peerOf(voter)).id(storeOf(voter));

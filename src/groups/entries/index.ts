@@ -44,6 +44,7 @@ export {
   encodeSessionEnd,
   encodeVersion,
   type Stamp,
+  sessionOf,
   TIME_MS_MAX,
   timeOf,
   votersOf,

@@ -81,6 +81,11 @@ export class LeaderDuties {
     return this.#appender?.isServing === true && !this.#o.replica.isOutdated && !this.#isPaused;
   }
 
+  /** This leader does not serve yet, or has entries that it could not append. */
+  get isWaiting(): boolean {
+    return this.#appender !== undefined && (!this.#appender.isServing || this.#appender.wantsToAppend);
+  }
+
   /** The group's time. Undefined while this member does not lead. */
   get timeMs(): number | undefined {
     return this.#appender?.timeMs;
@@ -222,11 +227,22 @@ export class LeaderDuties {
     return expected;
   }
 
-  /** Confirms a strong read. The reply gets the index to wait for, or undefined if this member could not confirm it. */
-  read(reply: (index: Index | undefined) => void): void {
+  /**
+   * Confirms a strong read. The reply gets the index to wait for, or undefined if this member could not confirm it.
+   *
+   * @param asker - undefined for this member's own reads
+   */
+  read(reply: (index: Index | undefined) => void, asker?: Bond): void {
     const id = this.isServing ? this.#reads.register(reply) : undefined;
     if (id === undefined) reply(undefined);
-    else this.#o.driver.enqueue({ type: "read", id });
+    else this.#o.driver.enqueue({ type: "read", id, from: asker && this.#followerOf(asker) });
+  }
+
+  /** The member, if it followed this leader when it sent its last frame. A member reports a new term in the step that starts it, ahead of later frames. */
+  #followerOf({ member, status }: Bond): MemberId | undefined {
+    const { context, driver, incarnation } = this.#o;
+    const isInTerm = status.incarnation === incarnation && status.term === driver.raft.term;
+    return isInTerm && status.role === "voter" && status.leader === context.selfId ? member : undefined;
   }
 
   onReads(confirmed: readonly { readonly id: number; readonly index: Index }[], refused: readonly number[]): void {

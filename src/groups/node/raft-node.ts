@@ -32,6 +32,7 @@ import {
   AuthorCheck,
   CommandCheck,
   type CommandsAnswer,
+  CommitNotices,
   GroupClock,
   LastResortLead,
   LeaderDuties,
@@ -71,6 +72,7 @@ export class RaftNode {
   readonly #c: MemberContext;
   readonly #fetcher: LogFetcher;
   readonly #runner: ReplicaRunner;
+  readonly #notices: CommitNotices;
   readonly #logServer: LogServer;
   readonly #leaderHints: LeaderHints;
   readonly #leadOffer: LeadOffer;
@@ -114,6 +116,7 @@ export class RaftNode {
       this.driver.stop();
       throw cause;
     }
+    this.#notices = this.#makeNotices();
     this.duties = new LeaderDuties({
       context,
       driver: this.driver,
@@ -366,7 +369,7 @@ export class RaftNode {
           this.#answer(bond, this.commands.fromPeer(bond, frame.session, frame.batches));
         break;
       case "read":
-        this.duties.read((index) => bond.send({ type: "read-reply", request: frame.request, index }));
+        this.#onRead(bond, frame.request);
         break;
       case "read-reply":
         this.duties.onAnswer(bond, frame.request);
@@ -498,6 +501,7 @@ export class RaftNode {
 
   stop(): void {
     this.driver.stop();
+    this.#notices.stop();
     this.#runner.stop();
     this.#fetcher.stop();
     this.duties.stop();
@@ -518,9 +522,18 @@ export class RaftNode {
     });
   }
 
+  #makeNotices(): CommitNotices {
+    const sender = { ...this.#c, self: this.self, incarnation: this.incarnation };
+    return new CommitNotices({
+      env: this.#c.env,
+      raft: this.driver.raft,
+      replica: this.replica,
+      send: (envelopes) => sendRaft(sender, envelopes),
+    });
+  }
+
   #makeDriver(hardState: HardState, { base, entries, snapshot }: StoreContent): RaftDriver {
     const { env, timing, probe } = this.#c;
-    const sender = { ...this.#c, self: this.self, incarnation: this.incarnation };
     const driver = new RaftDriver({
       env,
       self: this.self,
@@ -536,13 +549,17 @@ export class RaftNode {
       events: {
         send: (envelopes) => {
           this.#runner.onSending();
-          sendRaft(sender, envelopes);
+          this.#notices.send(envelopes);
         },
-        onCommitted: (committed) => this.#runner.onCommitted(committed),
+        onCommitted: (committed) => {
+          this.#runner.onCommitted(committed);
+          this.#notices.onCommitted(committed);
+        },
         onRestored: (place, state) => this.#runner.onRestored(place, state),
         onSnapshotWanted: ({ index }) => this.#runner.snapshots.want(index),
         onReads: (reads, refused) => this.duties.onReads(reads, refused),
         onStep: (hasTicked) => this.#onStep(hasTicked),
+        needsEveryStep: () => this.duties.isWaiting,
         takeDrafts: (firstIndex) => this.#takeDrafts(firstIndex),
         onRoom: () => this.#c.diskSpace.note(this, driver.refusal),
         onStorageFailure: (cause) => this.#c.onStorageFailure(cause),
@@ -607,6 +624,13 @@ export class RaftNode {
       const isFromLeader = message.type === "append" && message.term >= this.driver.raft.term;
       if (isFromLeader) this.#leaderHeardMs = this.#c.env.clock.monotonicUs() / 1_000;
     }
+  }
+
+  #onRead(bond: Bond, request: number): void {
+    this.duties.read((index) => {
+      this.#notices.release(bond.member);
+      bond.send({ type: "read-reply", request, index });
+    }, bond);
   }
 
   /** Sets the clock by the last stamp in the log, committed or not, because that is where this member would continue as the leader. */

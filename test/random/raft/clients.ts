@@ -113,7 +113,14 @@ export class CoreClients {
     const id = ++this.#lastId;
     this.#reads.set(id, this.#world.checker.committedIndex);
     this.#world.trace(`read ${node.name} ${id}`);
-    this.#world.step(node, [{ type: "read", id }]);
+    // The same read also comes from a member that has not moved to a later term, under the negative id.
+    const askers = this.#world.nodes.filter(({ raft }) => raft !== undefined && raft.term <= (node.raft?.term ?? 0));
+    const from = askers[id % askers.length]?.name;
+    this.#reads.set(-id, this.#world.checker.committedIndex);
+    this.#world.step(node, [
+      { type: "read", id },
+      { type: "read", id: -id, from },
+    ]);
   }
 
   #proposeFinal(node: CoreNode): void {
