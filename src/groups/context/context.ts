@@ -47,7 +47,7 @@ export interface MemberContext {
   /** This member is about to leave the group. */
   isLeaving(): boolean;
   readonly conditions: ConditionWaits;
-  readonly proposer: Pick<Proposer, "onBatch" | "onSession" | "onSessionEnd" | "isAwaited">;
+  readonly proposer: Pick<Proposer, "onBatch" | "onRepeats" | "onSession" | "onSessionEnd" | "isAwaited">;
   /** The replica's events that do not go to the proposer. */
   readonly replicaEvents: Omit<ReplicaEvents, keyof Proposer>;
   readonly compatibility: Compatibility;
