@@ -9,10 +9,21 @@ class FakeSocket {
   ends = 0;
   #done: () => void = () => {};
 
-  write(bytes: Uint8Array, done: () => void): boolean {
+  /** The number of parts that it had taken at each `cork` and `uncork`. */
+  readonly corks: number[] = [];
+
+  write(bytes: Uint8Array, done: () => void = () => {}): boolean {
     this.taken.push(bytes);
     this.#done = done;
     return true;
+  }
+
+  cork(): void {
+    this.corks.push(this.taken.length);
+  }
+
+  uncork(): void {
+    this.cork();
   }
 
   end(): void {
@@ -51,6 +62,16 @@ describe("the writes of a socket", () => {
     );
     equal(socket.taken[1], added[1], "not copied");
     deepEqual(heard.at(-1), 0);
+  });
+
+  it("join the parts of a frame if the socket is idle, and keep their order if it is not", () => {
+    const { socket, writes, heard } = bench();
+    const added = [6, 30_000, 7, 40_000].map(bytesOf);
+    writes.addAll(added.slice(0, 2));
+    writes.addAll(added.slice(2));
+    deepEqual([socket.corks, writes.bytes], [[0, 2], 70_013]);
+    while (writes.bytes > 0) socket.done();
+    deepEqual([socket.taken, heard], [added, [40_007, 40_000, 0]]);
   });
 
   it("tell of a very long one how far the peer has taken it", () => {
