@@ -44,6 +44,7 @@ export function checkOptions(access: Access, method: Method, options: unknown): 
     return;
   }
   if (options === NO_OPTIONS) return;
+  if (hasOnlyPlainOptions(options, takes)) return;
   const fields = Object.keys(options);
   checkCallOptions(options, spelling ?? fields);
   for (const field of fields) {
@@ -53,6 +54,16 @@ export function checkOptions(access: Access, method: Method, options: unknown): 
     }
     access.logIgnored(access.isDraft ? `on(…).${name}` : name, field);
   }
+}
+
+/** The usual case, such as `{ ttlMs }`: there are options, the method takes all of them, and none is a signal, which would need a check. */
+function hasOnlyPlainOptions(options: Deadline, takes: readonly string[]): boolean {
+  let count = 0;
+  for (const field in options) {
+    if (!takes.includes(field)) return false;
+    count++;
+  }
+  return count > 0 && options.signal === undefined;
 }
 
 /** For methods that have never rejected an option: logs those that the method does not take. */
