@@ -15,7 +15,7 @@ interface Operation {
   readonly case: string;
   readonly metric: string;
   /** The method of `nodes/keyed.mjs`. */
-  readonly call: "gets" | "sets" | "mixes" | "increments" | "transfers" | "locks" | "publishTimes";
+  readonly call: "gets" | "sets" | "objectSets" | "mixes" | "increments" | "transfers" | "locks" | "publishTimes";
   /** The share of writes in `mixes`. */
   readonly writeShare?: number;
   /** One: the row has the median time of an operation. Several: their rate. */
@@ -72,6 +72,14 @@ const OPERATIONS: readonly Operation[] = [
     roles: BOTH,
     peers: { disk: { [REDIS_REPLICATED]: 0.9, [REDIS_FSYNC]: undefined, [ETCD]: 3 } },
   },
+  {
+    case: "set-256-objects",
+    metric: "set an object with a TTL",
+    call: "objectSets",
+    inFlight: 256,
+    roles: BOTH,
+    peers: { memory: { [REDIS_REPLICATED]: 0.5 } },
+  },
   mix(95, 5, 2),
   mix(50, 50),
   {
@@ -80,7 +88,7 @@ const OPERATIONS: readonly Operation[] = [
     call: "increments",
     inFlight: 256,
     roles: LEADER,
-    peers: { memory: { [REDIS]: 0.3 }, disk: { [ETCD]: 3 } },
+    peers: { memory: { [REDIS]: 0.4 }, disk: { [ETCD]: 3 } },
   },
   {
     case: "transaction-64",

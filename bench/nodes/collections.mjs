@@ -5,6 +5,7 @@ import { built, memoryWithoutGarbage, nowUs, rateOf, watchHolds } from "./measur
 const { defineLocks, defineMap, Network } = await built("index.js");
 
 const Texts = defineMap("texts");
+const Sessions = defineMap("sessions");
 const Counts = defineMap("counts");
 const Accounts = defineMap("accounts");
 /** The keys of all maps together, if there are many maps. */
@@ -16,6 +17,7 @@ export class CollectionsNode extends Keyed {
   #network;
   #group;
   #texts;
+  #sessions;
   #counts;
   #accounts;
   #locks;
@@ -44,6 +46,7 @@ export class CollectionsNode extends Keyed {
     this.#joining = { expect, ...this.#joining };
     this.#group = this.#network.collections.join("bench", { ...this.#joining, ...options });
     this.#texts = this.#group.collection(Texts);
+    this.#sessions = this.#group.collection(Sessions);
     this.#counts = this.#group.collection(Counts);
     this.#accounts = this.#group.collection(Accounts);
     this.#locks = this.#group.collection(defineLocks("locks"));
@@ -67,6 +70,10 @@ export class CollectionsNode extends Keyed {
 
   set(key, value) {
     return this.#texts.set(key, value);
+  }
+
+  setObject(key, object, ttlMs) {
+    return this.#sessions.set(key, object, { ttlMs });
   }
 
   /** Counts the call up front, because the peers have no extra `await` either. A call that fails ends the benchmark. */

@@ -6,10 +6,11 @@ const KEYS = 1_000;
 /** So many that two transfers seldom meet. */
 const ACCOUNTS = 10_000;
 const VALUE = "v".repeat(100);
+const TTL_MS = 600_000;
 
 /**
- * Subclasses have `get(key)`, `set(key, value)`, `increment(key)`, `transfer(from, to)`, `lock(key)`, which takes and releases it, and `publish(text)`,
- * which writes a text that others watch. Those give what they see to `arrived`.
+ * Subclasses have `get(key)`, `set(key, value)`, `setObject(key, object, ttlMs)`, `increment(key)`, `transfer(from, to)`, `lock(key)`, which takes and
+ * releases it, and `publish(text)`, which writes a text that others watch. Those give what they see to `arrived`.
  */
 export class Keyed extends Steady {
   #next = 0;
@@ -29,6 +30,23 @@ export class Keyed extends Steady {
 
   sets(inFlight, durationMs) {
     return figureOf(() => this.#set(), inFlight, durationMs);
+  }
+
+  /** Writes sessions of about 130 bytes as JSON. Each side encodes them in its usual way. */
+  objectSets(inFlight, durationMs) {
+    const set = () => {
+      const userId = this.#next++;
+      const session = {
+        userId,
+        name: "Ada Lovelace",
+        email: "ada@example.com",
+        roles: ["admin", "editor"],
+        isVerified: true,
+        seenAt: Date.now(),
+      };
+      return this.setObject(`session-${userId % KEYS}`, session, TTL_MS);
+    };
+    return figureOf(set, inFlight, durationMs);
   }
 
   /** Reads and writes the same keys in random order. */

@@ -41,8 +41,12 @@ export class RedisClient extends Keyed {
     return this.#client.get(key);
   }
 
-  set(key, value) {
-    return this.#client.set(key, value);
+  set(key, value, options) {
+    return this.#client.set(key, value, options);
+  }
+
+  setObject(key, object, ttlMs) {
+    return this.set(key, JSON.stringify(object), { expiration: { type: "PX", value: ttlMs } });
   }
 
   setAll(pairs) {
@@ -110,8 +114,8 @@ export class ReplicatedRedisClient extends RedisClient {
   }
 
   /** The reply to `SET` precedes that to `WAIT`. If it is an error, the unhandled rejection ends the benchmark. */
-  set(key, value) {
-    void super.set(key, value);
+  set(key, value, options) {
+    void super.set(key, value, options);
     this.#wait ??= this.#waitAfterTurn();
     return this.#wait;
   }
