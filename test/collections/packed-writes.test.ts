@@ -107,14 +107,14 @@ scenario("the writes of a tick are applied once when their leader dies among the
   const { follower, leader } = await ready(nodes);
   const counts = follower.collection(Counts);
   const calls = [];
-  // Large keys spread the writes over many entries, so the pack is cut in the middle.
+  // Large keys spread the writes over many packs and entries.
   const key = "k".repeat(900);
-  for (let at = 0; at < 600; at++) calls.push(counts.increment(key, 1, { timeoutMs: 60_000 }));
+  for (let at = 0; at < 600; at++) calls.push(counts.increment(key, at + 1, { timeoutMs: 60_000 }));
   await calls[0];
   nodes.kill(NAMES.find((name) => nodes.network(name).id === leader.leader) as string);
   deepEqual(
     await outcomesOf(calls),
-    calls.map((_, at) => at + 1),
+    calls.map((_, at) => ((at + 1) * (at + 2)) / 2),
   );
 });
 
