@@ -117,6 +117,9 @@ class LocksView<K extends Key> implements Locks<K> {
       if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
       const lease = await this.#access.leases.acquire(this.#request(key, options, METHOD.run), options);
       try {
+        // Many locks may be granted in one tick, and their callbacks must not block the renewals together.
+        const { queues } = this.#access;
+        for (let turn = queues.paceLockRun(); turn !== undefined; turn = queues.paceLockRun()) await turn;
         return await whileKept(ownedBy(this.#access, lease), work);
       } finally {
         await lease.release();
@@ -138,6 +141,7 @@ const LEASE_MS = 15_000;
 /** @throws `lease-lost`, with what `work` threw as its cause */
 async function whileKept<R>(lease: HeldLease, work: (lease: Lease) => R | Promise<R>): Promise<R> {
   let result: R;
+  lease.checkKept();
   try {
     result = await work(lease);
   } catch (error) {

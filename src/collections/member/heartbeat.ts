@@ -17,6 +17,8 @@ const RENEWALS_PER_LEASE = 3;
 const AGAIN_AFTER_MS = 1_000;
 /** This process considers a lease lost after this share of its duration, because its clock may be slower than the leader's. */
 const SAFE_PART = 0.9;
+/** `refresh` renews a lease of which this share has passed. */
+const FRESH_PART = 0.1;
 
 export interface HeartbeatOptions {
   readonly env: Env;
@@ -68,6 +70,11 @@ export class Heartbeat {
     // A lost lease stays lost, even if a renewal gets through again.
     if (this.isOver(this.held.ms)) this.#o.onSilent();
     if (sent.us > this.#heard.us) this.#heard = sent;
+  }
+
+  /** Renews early, so that nearly the whole lease is left for work that blocks the event loop. Never rejects. */
+  async refresh(): Promise<void> {
+    if (!this.#isStopped && this.#silentMs > this.renewed.ms * FRESH_PART) await this.#renew();
   }
 
   stop(): void {

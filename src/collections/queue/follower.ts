@@ -13,6 +13,7 @@ import {
 import type { QueueHost } from "./host.ts";
 import { type QueueParts, textOf } from "./options.ts";
 import { storedFailure } from "./outcomes.ts";
+import { SLICE_US } from "./pacer.ts";
 import { QueueTask } from "./task.ts";
 
 export interface FollowSettings {
@@ -68,10 +69,12 @@ export class QueueFollower extends QueueTask {
     return this.send([takeItems(this.queue, { ...items, keep: this.#parts })]);
   }
 
-  /** Decides on the next items, as far as they fit into the queue and into one command. */
+  /** Decides on the next items, as far as they fit into the queue and into one command, and until `where` and `key` have used up a slice. */
   #picks(list: ListCollection, from: number, room: number): readonly ItemPick[] {
     const picks: ItemPick[] = [];
     let [jobBytes, commandBytes] = [0, 0];
+    const { clock } = this.host.o.env;
+    const endUs = clock.monotonicUs() + SLICE_US;
     while (picks.length < LIMITS.jobsPerCommandMax && commandBytes < BATCH_BYTES_MAX) {
       const item = list.sequence.at(from + picks.length);
       if (item === undefined) break;
@@ -84,6 +87,7 @@ export class QueueFollower extends QueueTask {
       // The values count too, because decoding them holds the event loop.
       commandBytes += item.value.length + 3 * (pick?.lane?.length ?? 0) + (pick?.failure?.detail.length ?? 0);
       picks.push(pick);
+      if (clock.monotonicUs() >= endUs) break;
     }
     return picks;
   }

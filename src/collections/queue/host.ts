@@ -6,17 +6,22 @@ import {
   type Logger,
   type MosaikError,
   mosaikError,
+  orAborted,
   tryWithin,
 } from "../../env/index.ts";
 import type { Deadline } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
+import type { Heartbeat } from "../member/heartbeat.ts";
 import { type CollectionsState, type ItemChange, KIND, type Operation, type WriteAnswer } from "../state/index.ts";
 import type { QueueRecord } from "../state/queue/index.ts";
+import { Pacer, type Starter } from "./pacer.ts";
 
 /** How long a close waits for running jobs. */
 const DRAIN_MS = 5_000;
 /** How long it then still waits for the group, which may have lost its quorum. */
 export const HAND_BACK_MS = 1_000;
+/** How long the next handler waits for the group to confirm the reports and renewals that a blocking one has held up. */
+const CATCH_UP_MS = 2_000;
 
 export interface QueueHostOptions {
   readonly env: Env;
@@ -34,6 +39,8 @@ export interface QueueHostOptions {
   readonly version: () => number;
   /** The group's time, as this member estimates it. */
   readonly timeMs: () => number;
+  /** Renews this process's locks and leased keys. */
+  readonly heartbeat: () => Heartbeat;
   /** What is added to a position to make a fencing token. */
   readonly tokenBase: () => number;
   /** Makes the state keep its changes for `tell`. */
@@ -45,6 +52,10 @@ export interface HostedTask {
   readonly queue: string;
   /** What it needs to know of: the changes of its queue, those of one schedule's mark, or any change of the group. */
   readonly interest: "queue" | { readonly mark: string } | "group";
+  /** Renews its lease, if it has one. */
+  readonly heartbeat?: Heartbeat;
+  /** It has reports that the group has not confirmed. */
+  readonly hasReports?: boolean;
   /** Called at the end of each turn in which it was woken. */
   run(state: CollectionsState): void;
   onChange(change: ItemChange): void;
@@ -66,6 +77,15 @@ export class QueueHost {
   readonly o: QueueHostOptions;
   /** How this node's attempts have ended, by queue. Queues beyond the limit share the empty name. */
   readonly attempts = new Map<string, { done: number; failed: number }>();
+  readonly pacer: Pacer;
+  /** Resumes the calls of `locks.run` that wait for the pacer. */
+  readonly #waitingRuns: (() => void)[] = [];
+  readonly #lockRuns: Starter = {
+    quickStarts: 0,
+    wake: () => {
+      for (const resume of this.#waitingRuns.splice(0)) resume();
+    },
+  };
   readonly #tasks = new Set<HostedTask>();
   /** By `topicOf`, so that a change costs nothing for the tasks that it does not concern. */
   readonly #listeners = new Map<string, Set<HostedTask>>();
@@ -84,6 +104,7 @@ export class QueueHost {
 
   constructor(options: QueueHostOptions) {
     this.o = options;
+    this.pacer = new Pacer({ clock: options.env.clock, catchUp: () => this.#catchUp() });
   }
 
   get isSuspended(): boolean {
@@ -160,6 +181,12 @@ export class QueueHost {
   wake(task: HostedTask): void {
     if (this.#tasks.has(task)) this.#woken.add(task);
     this.#plan();
+  }
+
+  /** Undefined if a callback of `locks.run` may start now. Otherwise it resolves when the caller is to ask again. */
+  paceLockRun(): Promise<void> | undefined {
+    this.#plan();
+    return this.pacer.admit(this.#lockRuns) ? undefined : new Promise((resolve) => this.#waitingRuns.push(resolve));
   }
 
   /** Called after each change of the member or its state. */
@@ -240,12 +267,26 @@ export class QueueHost {
     return [...this.#tasks];
   }
 
+  async #catchUp(): Promise<void> {
+    const { env } = this.o;
+    const heartbeats = [this.o.heartbeat(), ...this.#all().flatMap(({ heartbeat }) => heartbeat ?? [])];
+    const isReported = (): true | undefined => !this.#all().some(({ hasReports }) => hasReports) || undefined;
+    await tryWithin(env, { timeoutMs: CATCH_UP_MS }, (signal) =>
+      Promise.allSettled([
+        new Promise<void>((resolve) => env.after(0, resolve)),
+        this.#passes.until(isReported, signal),
+        orAborted(Promise.all(heartbeats.map((heartbeat) => heartbeat.refresh())), signal),
+      ]),
+    );
+  }
+
   #plan(): void {
     if (this.#isPlanned) return;
     this.#isPlanned = true;
     atEndOfTurn(() => {
+      this.pacer.beginPass();
       this.#isPlanned = false;
-      const isServing = this.#serving !== undefined;
+      const isServing = this.hasTasks && this.#serving !== undefined;
       const due = isServing ? [...(this.#wasServing ? this.#woken : this.#tasks)] : [];
       this.#wasServing = isServing;
       this.#woken.clear();
@@ -254,6 +295,7 @@ export class QueueHost {
         const state = this.#serving;
         if (state !== undefined) task.run(state);
       }
+      this.pacer.endPass();
       if (this.#passes.isAwaited) this.#passes.notify();
     });
   }

@@ -74,7 +74,7 @@ export abstract class QueueTask implements HostedTask {
 
   run(state: CollectionsState): void {
     if (this.#isBusy || this.#isEnded) return;
-    if (this.#nowMs < this.#retryAtMs) return this.wakeIn(this.#retryAtMs - this.#nowMs);
+    if (this.nowMs < this.#retryAtMs) return this.wakeIn(this.#retryAtMs - this.nowMs);
     try {
       assertKind(state.find(this.queue), KIND.queue);
       const sending = this.step(state);
@@ -113,7 +113,7 @@ export abstract class QueueTask implements HostedTask {
 
   protected wakeIn(delayMs: number): undefined {
     const waitMs = Math.min(Math.max(1, Math.ceil(delayMs)), WAIT_MS_MAX);
-    const atMs = this.#nowMs + waitMs;
+    const atMs = this.nowMs + waitMs;
     if (this.#isEnded || (this.#timer !== undefined && this.#timer.atMs <= atMs + 1)) return;
     this.#timer?.timer.cancel();
     const timer = this.host.o.env.after(waitMs, () => {
@@ -126,9 +126,9 @@ export abstract class QueueTask implements HostedTask {
   /** True once this task has waited long enough for another node. @param stamp - changes when that node acts. Undefined if there is nothing to do */
   protected hasWaitedFor(stamp: unknown): boolean {
     if (stamp === undefined) this.#patience = undefined;
-    else if (this.#patience?.stamp !== stamp) this.#patience = { stamp, endsMs: this.#nowMs + PATIENCE_MS };
+    else if (this.#patience?.stamp !== stamp) this.#patience = { stamp, endsMs: this.nowMs + PATIENCE_MS };
     if (this.#patience === undefined) return false;
-    const leftMs = this.#patience.endsMs - this.#nowMs;
+    const leftMs = this.#patience.endsMs - this.nowMs;
     if (leftMs > 0) this.wakeIn(leftMs);
     return leftMs <= 0;
   }
@@ -141,7 +141,7 @@ export abstract class QueueTask implements HostedTask {
       this.#loggedCode = undefined;
     } catch (error) {
       if (!isTemporary(error)) return this.#fail(error);
-      this.#retryAtMs = this.#nowMs + backoffMs(++this.#failures, RETRY_MS, this.host.o.env.random);
+      this.#retryAtMs = this.nowMs + backoffMs(++this.#failures, RETRY_MS, this.host.o.env.random);
       if (MosaikError.is(error, "group-full", "not-allowed", "overloaded") && error.code !== this.#loggedCode) {
         this.#loggedCode = error.code;
         this.host.o.logger.warn({ queue: this.queue, cause: error }, `a ${this.role} is waiting, and keeps trying`);
@@ -161,7 +161,7 @@ export abstract class QueueTask implements HostedTask {
     this.end(failure);
   }
 
-  get #nowMs(): number {
+  protected get nowMs(): number {
     return this.host.o.env.clock.monotonicUs() / 1_000;
   }
 }

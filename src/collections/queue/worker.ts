@@ -9,6 +9,7 @@ import {
   type Enlistment,
   enlistWorker,
   HANDED_BACK,
+  type JobRecord,
   nextStartMs,
   type QueueCollection,
   type QueueRecord,
@@ -23,8 +24,19 @@ import {
 import { Attempt, type AttemptOwner } from "./attempt.ts";
 import { HAND_BACK_MS } from "./host.ts";
 import { type QueueParts, TIMER_MS_MAX, type WorkSettings } from "./options.ts";
+import { OwnRates } from "./own-rates.ts";
 import { QueueTask } from "./task.ts";
 import { WorkerTroubles } from "./troubles.ts";
+
+const ENDED_LATE =
+  "a handler has outlasted its lease, so its job may run again: if handlers block the event loop, lower `concurrency` or raise `leaseMs`";
+
+/** A slot whose handler has not started. */
+interface TakenSlot {
+  readonly slot: SlotRecord;
+  /** When the command that took it was sent. */
+  readonly takenMs: number;
+}
 
 /**
  * Runs a queue's jobs on this node. One command reports the attempts that have ended, and takes jobs for the free slots. The worker learns which
@@ -38,7 +50,9 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   readonly troubles: WorkerTroubles;
   readonly interest = "queue";
   protected readonly role = "worker";
-  readonly #heartbeat: Heartbeat;
+  readonly heartbeat: Heartbeat;
+  quickStarts = 0;
+  readonly #rates: OwnRates | undefined;
   #enlistment: Enlistment;
   #hasEnlisted = false;
   /** The handlers that are running, even if they no longer count. */
@@ -49,6 +63,10 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   #reports: SlotReport[] = [];
   /** The token of the last slot that this worker has seen. */
   #seenToken = 0;
+  /** Slots that wait for the pacer or for a rate. */
+  #taken: TakenSlot[] = [];
+  /** When this worker last asked for jobs. */
+  #takeSentMs = 0;
   #slotsMax: number;
   #isClosing = false;
   #closeTimer: { readonly timer: Timer; readonly ms: number } | undefined;
@@ -65,8 +83,9 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     const context = new CapturedContext();
     this.handler = (job) => context.run(handler, job);
     this.#enlistment = this.#newEnlistment();
+    this.#rates = OwnRates.of(parts);
     this.#slotsMax = settings.concurrency;
-    this.#heartbeat = new Heartbeat({
+    this.heartbeat = new Heartbeat({
       env: access.env,
       renew: (timeoutMs) => this.#renew(timeoutMs),
       onSilent: () => this.#loseAll(),
@@ -83,12 +102,24 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     );
   }
 
+  get hasReports(): boolean {
+    return this.#reports.length > 0;
+  }
+
+  get #freeSlots(): number {
+    return this.settings.concurrency - this.#attempts.size - this.#taken.length;
+  }
+
   get #isStopping(): boolean {
     return this.#isClosing || this.host.isSuspended;
   }
 
+  wake(): void {
+    this.host.wake(this);
+  }
+
   isHeld(): boolean {
-    return !this.#heartbeat.isOver(this.#enlistment.leaseMs);
+    return !this.heartbeat.isOver(this.#enlistment.leaseMs);
   }
 
   onStopped(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
@@ -98,6 +129,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
 
   onReleased(attempt: Attempt, outcome: AttemptOutcome | undefined): void {
     if (attempt.isOpen) this.#stopCounting(attempt);
+    if (outcome !== undefined && !this.isHeld()) this.troubles.warn({ queue: this.queue }, ENDED_LATE);
     this.#attempts.delete(attempt);
     this.#report(attempt.slot, outcome, false);
     if (this.#isClosing && this.#attempts.size === 0) this.#giveUpIn(this.settings.leaseMs);
@@ -117,10 +149,11 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     if (!this.#hasEnlisted) return;
     super.onHistoryEnded();
     this.#loseAll();
-    this.#heartbeat.renewed.remove(this.#enlistment.leaseMs);
+    this.heartbeat.renewed.remove(this.#enlistment.leaseMs);
     this.#hasEnlisted = false;
     this.#enlistment = this.#newEnlistment();
     this.#reports = [];
+    this.#taken = [];
     this.#seenToken = 0;
   }
 
@@ -147,7 +180,7 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     super.end(failure);
     this.#abortAll(failure ?? mosaikError("closed", "the worker was closed"), undefined);
     for (const attempt of this.#attempts) attempt.forget();
-    this.#heartbeat.stop();
+    this.heartbeat.stop();
     this.#closeTimer?.timer.cancel();
     this.#onDrained();
   }
@@ -156,24 +189,29 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     const queue = queueIn(state, this.queue);
     const record = queue?.worker(this.#enlistment.id);
     if (queue === undefined || record === undefined) return this.#enlist();
-    const taken = queue.slotsOf(this.#enlistment.id, this.#seenToken);
-    if (taken.length > 0) {
+    for (const slot of queue.slotsOf(this.#enlistment.id, this.#seenToken)) {
+      this.#seenToken = slot.token;
+      this.#taken.push({ slot, takenMs: this.#takeSentMs });
+    }
+    if (this.#taken.length > 0) {
       // After a command without an answer, only another one proves that the lease still runs.
       if (!this.isHeld()) return this.#work(record, "renew");
-      for (const slot of taken) this.#start(queue, slot);
+      const count = this.#taken.length;
+      const isAdmitted = this.#startTaken(queue);
       // Handlers that end in this turn get into the next command.
-      return void this.host.wake(this);
+      if (this.#taken.length < count) return void this.host.wake(this);
+      if (!isAdmitted) return this.hasReports && this.host.pacer.isCatchingUp ? this.#work(record, "renew") : undefined;
     }
     if (this.#isStopping) return this.#stepToClose(record);
     // After a suspension, the others must learn that this worker has free slots again.
-    const isResuming = record.slotsMax === 0 && this.#attempts.size < this.settings.concurrency;
-    if (this.#reports.length > 0 || isResuming || this.#shouldTake(queue)) return this.#work(record, "take");
+    const isResuming = record.slotsMax === 0 && this.#freeSlots > 0;
+    if (this.hasReports || isResuming || this.#shouldTake(queue)) return this.#work(record, "take");
     return undefined;
   }
 
   #stepToClose(record: WorkerRecord): Promise<unknown> | undefined {
     if (this.#attempts.size === 0) return this.#work(record, "leave");
-    if (this.#reports.length > 0 || record.slotsMax > 0) return this.#work(record, "renew");
+    if (this.hasReports || record.slotsMax > 0) return this.#work(record, "renew");
     // Handlers that ignore their signal keep their slots, but do not delay the close.
     if (this.#closeTimer !== undefined) this.#onDrained();
     return undefined;
@@ -182,9 +220,10 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   #enlist(): Promise<unknown> | undefined {
     // The group has no slots left to report on.
     this.#reports = [];
+    this.#taken = [];
     if (this.#isClosing) return this.#attempts.size === 0 ? void this.end() : undefined;
     if (this.host.isSuspended) return undefined;
-    if (!this.#hasEnlisted) this.#heartbeat.renewed.add(this.#enlistment.leaseMs);
+    if (!this.#hasEnlisted) this.heartbeat.renewed.add(this.#enlistment.leaseMs);
     this.#hasEnlisted = true;
     return this.send([enlistWorker(this.queue, this.#enlistment)]).then((isEnlisted) => {
       if (isEnlisted) return;
@@ -199,8 +238,8 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     const reports = pending.slice(0, fittingReports(pending));
     const step = wanted === "leave" && reports.length < pending.length ? "renew" : wanted;
     const keptSlots = record.running - reports.filter(({ keepsSlot }) => !keepsSlot).length;
-    const freeSlots = concurrency - this.#attempts.size;
-    this.#slotsMax = this.#isStopping ? 0 : Math.max(0, Math.min(concurrency, keptSlots + freeSlots));
+    this.#slotsMax = this.#isStopping ? 0 : Math.max(0, Math.min(concurrency, keptSlots + this.#freeSlots));
+    if (step === "take") this.#takeSentMs = this.nowMs;
     await this.#send(workInQueue(this.queue, { worker: this.#enlistment.id, reports, step, slotsMax: this.#slotsMax }));
     pending.splice(0, reports.length);
     if (step === "leave" && this.#isClosing) this.end();
@@ -215,14 +254,14 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
   async #send(work: Operation, timeoutMs?: number): Promise<boolean> {
     const sent = readClocks(this.access.env);
     const isKnown = (await this.send([work], timeoutMs)) === true;
-    if (isKnown) this.#heartbeat.note(sent);
+    if (isKnown) this.heartbeat.note(sent);
     return isKnown;
   }
 
   /** Leaves a job to the worker whose turn it is, so that one command takes it, and work spreads evenly. */
   #shouldTake(queue: QueueCollection): boolean {
     const timeMs = this.host.o.timeMs();
-    const ready = this.#attempts.size < this.settings.concurrency && !queue.isPaused ? queue.indexes.ready.size : 0;
+    const ready = this.#freeSlots > 0 && !queue.isPaused ? queue.indexes.ready.size : 0;
     const available = ready === 0 ? 0 : Math.min(ready, startsAllowed(queue, this.#enlistment, timeMs));
     if (available === 0) {
       const rateMs = ready === 0 ? 0 : nextStartMs(queue.starts, this.parts.limit.rate) - timeMs;
@@ -234,22 +273,46 @@ export class QueueWorker extends QueueTask implements AttemptOwner {
     return available > first.slotsMax - first.running || this.hasWaitedFor(first.enlistment.id + first.tookAt);
   }
 
-  #start(queue: QueueCollection, slot: SlotRecord): void {
-    this.#seenToken = slot.token;
-    const job = queue.entries.get(slot.id);
-    if (job?.isRunningAs(slot.token) !== true) return this.#report(slot, undefined, false);
-    // An earlier handler may have closed the worker, or blocked the event loop for longer than the lease.
-    if (this.#isStopping || this.isEnded || !this.isHeld()) return this.#report(slot, HANDED_BACK, false);
+  /** Starts or hands back each taken job that need not wait. @returns false if the pacer has stopped it */
+  #startTaken(queue: QueueCollection): boolean {
+    const rates = this.#rates;
+    // Read once, so that jobs with the same key start in order.
+    const nowMs = rates === undefined ? 0 : this.nowMs;
+    let isAdmitted = true;
+    const waiting: TakenSlot[] = [];
+    for (const taken of this.#taken) {
+      const { slot, takenMs } = taken;
+      const job = queue.entries.get(slot.id);
+      // An earlier handler may have closed the worker.
+      const isUnwanted = this.#isStopping || this.isEnded || queue.isPaused;
+      if (job?.isRunningAs(slot.token) !== true) this.#report(slot, undefined, false);
+      else if (isUnwanted || rates?.isLate(slot.token, slot.lane, nowMs - takenMs))
+        this.#report(slot, HANDED_BACK, false);
+      else {
+        const waitMs = (rates?.nextStartMs(slot.lane) ?? 0) - nowMs;
+        if (waitMs > 0) this.wakeIn(waitMs);
+        else isAdmitted &&= this.host.pacer.admit(this);
+        if (waitMs > 0 || !isAdmitted) waiting.push(taken);
+        else this.#start(slot, job);
+      }
+    }
+    this.#taken = waiting;
+    return isAdmitted;
+  }
+
+  #start(slot: SlotRecord, job: JobRecord): void {
+    if (!this.isHeld()) return this.#report(slot, HANDED_BACK, false);
+    this.#rates?.onStart(slot.lane, this.nowMs);
     const attempt = new Attempt(this, slot, job);
     this.#attempts.add(attempt);
     this.#open.set(slot.id, attempt);
-    this.#heartbeat.held.add(this.#enlistment.leaseMs);
+    this.heartbeat.held.add(this.#enlistment.leaseMs);
     void attempt.run();
   }
 
   #stopCounting(attempt: Attempt): void {
     if (this.#open.get(attempt.slot.id) === attempt) this.#open.delete(attempt.slot.id);
-    this.#heartbeat.held.remove(this.#enlistment.leaseMs);
+    this.heartbeat.held.remove(this.#enlistment.leaseMs);
   }
 
   #report({ worker, token, index }: SlotRecord, outcome: AttemptOutcome | undefined, keepsSlot: boolean): void {

@@ -9,10 +9,15 @@ export interface Start {
   readonly queue: QueueName;
   readonly name: string;
   readonly job: TestJob;
+  /** Identifies the call of `work`. */
+  readonly worker: string;
 }
 
 /** Jobs that share a limit: a queue, or one of its keys. */
 type Scope = Readonly<{ name: string; limit: PlannedLimit }>;
+
+/** A node's clock counts microseconds, which are fractions here. */
+const ROUNDING_MS = 1e-6;
 
 const describe = ({ name, home, job }: Start): string => `${name} on ${home.node.name} (token ${job.token})`;
 
@@ -49,7 +54,12 @@ export class Handlers {
     this.check();
     this.#checkToken(start, ownName);
     if (job.key !== undefined && this.isSerial(queue)) this.#checkToken(start, keyName);
-    for (const scope of scopes) this.#checkRate(start, scope);
+    // The group counts a start at its token's time. A worker that got its jobs late also keeps to the rate by its own clock.
+    const ownMs = start.home.node.machine.env.clock.monotonicUs() / 1_000;
+    for (const { name, limit } of scopes) {
+      this.#checkRate(start, { name, limit }, this.#timeOf(job.token));
+      this.#checkRate(start, { name: `${name} in worker ${start.worker}`, limit }, ownMs);
+    }
   }
 
   remove(start: Start): void {
@@ -80,14 +90,13 @@ export class Handlers {
     this.#tokens.set(name, start.job.token);
   }
 
-  /** A rate is in group time, and a slow node starts its handlers late, so the time of the token counts. */
-  #checkRate(start: Start, { name, limit: { rate } }: Scope): void {
+  #checkRate(start: Start, { name, limit: { rate } }: Scope, atMs: number): void {
     if (rate === undefined) return;
-    const times = [...(this.#startTimes.get(name) ?? []), this.#timeOf(start.job.token)].sort((a, b) => a - b);
+    const times = [...(this.#startTimes.get(name) ?? []), atMs].sort((a, b) => a - b);
     this.#startTimes.set(name, times);
     for (const [at, timeMs] of times.entries()) {
       const spanMs = (times[at + rate.count] ?? Number.POSITIVE_INFINITY) - timeMs;
-      if (spanMs >= rate.perMs) continue;
+      if (spanMs >= rate.perMs - ROUNDING_MS) continue;
       const text = `${name} allows ${rate.count} starts in ${rate.perMs} ms, but had one more within ${spanMs} ms: ${describe(start)}`;
       throw new RunViolation("job-rates", text);
     }

@@ -25,6 +25,7 @@ const FLAKY = new Error("the handler has failed on purpose");
 export class Workers {
   readonly #stage: JobsStage;
   readonly #client: Client;
+  #workers = 0;
 
   constructor(stage: JobsStage, client: Client) {
     this.#stage = stage;
@@ -66,7 +67,8 @@ export class Workers {
 
   #work(queue: QueueName): Handle {
     const { home, random } = this.#client;
-    return queueOf(home, this.#stage.plan, queue).work((job) => this.#handle(queue, job), {
+    const worker = `${home.node.name} ${home.life} ${++this.#workers}`;
+    return queueOf(home, this.#stage.plan, queue).work((job) => this.#handle(queue, job, worker), {
       concurrency: random.between(1, 3),
       attempts: ATTEMPTS,
       backoffMs: random.pick([0, 50, 400]),
@@ -75,9 +77,9 @@ export class Workers {
     });
   }
 
-  async #handle(queue: QueueName, job: TestJob): Promise<string> {
+  async #handle(queue: QueueName, job: TestJob, worker: string): Promise<string> {
     const { handlers, ledger } = this.#stage;
-    const start = { home: this.#client.home, queue, name: nameOf(queue, job), job };
+    const start = { home: this.#client.home, queue, name: nameOf(queue, job), job, worker };
     try {
       handlers.add(start);
       ledger.onStart(start);

@@ -20,7 +20,7 @@ export {
   QUEUE_BYTES,
   recordBytes,
 } from "./memory.ts";
-export { nextStartMs } from "./rate.ts";
+export { NO_STARTS, nextStartMs, type Rate, type RateWindow, withStarts } from "./rate.ts";
 export * from "./records.ts";
 export * from "./source-operations.ts";
 export * from "./worker-operations.ts";
