@@ -147,8 +147,13 @@ export async function findPeer(
   const isRefused = (): boolean => network.status().problems.some(({ code }) => code === "refused");
   const limit = { timeoutMs: search?.timeoutMs ?? timeoutMs, signal: asked };
   const waiting = new AbortController();
-  const isFound = await tryWithin(realEnv(), limit, (signal) => {
-    const dials = Promise.allSettled(addresses.map((address) => network.discovery.dial(address, { signal })));
+  const env = realEnv();
+  const { repeatWhileBusy } = await import("../inspection/index.ts");
+  const isFound = await tryWithin(env, limit, (signal) => {
+    // The node's own retries back off, so they could miss a busy peer that answers in time.
+    const dial = (address: string): Promise<unknown> =>
+      repeatWhileBusy(env.clock, waiting.signal, () => network.discovery.dial(address, { signal }));
+    const dials = Promise.allSettled(addresses.map(dial));
     const found = network.discovery.when.found({ signal }).then(() => true);
     const allFailed = dials.then((results) => results.every(({ status }) => status === "rejected"));
     const gaveUp =

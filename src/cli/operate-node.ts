@@ -25,7 +25,8 @@ export async function* operateNode(
   const { dataDir } = settings;
   const { askNode, OperatorError } = await import("../operate/index.ts");
   try {
-    return yield* askNode(dataDir, request, signals.asked);
+    const timeoutMs = settings.hasTimeout ? settings.timeoutMs : undefined;
+    return yield* askNode(dataDir, { ...request, timeoutMs }, signals.asked);
   } catch (error) {
     if (!(error instanceof OperatorError)) throw error;
     const isUnknown = error.outcome === "unknown" && CHANGES.has(request.task);

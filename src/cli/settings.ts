@@ -16,8 +16,9 @@ export const LISTEN_OPTIONS = {
   advertise: { type: "string", value: "HOST:PORT", help: "public address (default: MOSAIK_ADVERTISE)" },
 } as const satisfies CliOptions;
 
-/** The option of every command that operates a node on this host. */
-export const DATA_DIR_OPTION = {
+/** The options of every command that operates a node on this host. */
+export const OPERATOR_OPTIONS = {
+  timeout: { ...NETWORK_OPTIONS.timeout, value: "60s" },
   "data-dir": { type: "string", value: "DIR", help: "the node's `dataDir` (default: MOSAIK_DATA_DIR)" },
 } as const satisfies CliOptions;
 

@@ -13,7 +13,7 @@ export interface CommandSurvey extends OpenSurvey {
 /**
  * Creates an inspection client with the configured secret and tickets. The caller closes it.
  *
- * @param patienceMs - the timeout for the remaining nodes once one has answered
+ * @param patienceMs - the timeout for the remaining nodes once one has answered, unless `--timeout` is given
  * @throws `CliFailure`; `bad-option` if there is no ticket to be had
  */
 export async function visitNetwork(
@@ -21,13 +21,13 @@ export async function visitNetwork(
   patienceMs: number,
   { hasTickets = true } = {},
 ): Promise<CommandSurvey> {
-  const { network, secret, knownBootstrap: addresses, timeoutMs } = settings;
+  const { network, secret, knownBootstrap: addresses, timeoutMs, hasTimeout: isPatient } = settings;
   const sources = hasTickets ? await ticketSources(settings) : [];
   const tags = tagsOf(settings);
   const { openSurvey } = await import("../inspection/index.ts");
   const search = await searchNodes({ settings, output });
   const logger = ticketLogger(output);
-  const survey = openSurvey({ network, secret, addresses, search, patienceMs, timeoutMs, logger });
+  const survey = openSurvey({ network, secret, addresses, search, patienceMs, timeoutMs, isPatient, logger });
   try {
     if (sources.length + tags.length > 0) await survey.present(sources, tags);
   } catch (error) {

@@ -57,6 +57,7 @@ export type { Conditions, Handle, OneOrMore, Options, Wait } from "./public-type
 export { onOtherHost } from "./real/other-host.ts";
 export { hashSeed, hostName, isNodeRuntime, memoryBytes, realEnv, utcText } from "./real/real-env.ts";
 export { type RunningEnv, runningEnv } from "./real/running-env.ts";
+export { TIMER_MS_MAX } from "./real/system-timer.ts";
 export { VERSION } from "./version.ts";
 export { EventQueue, type TimedEvent } from "./virtual/event-queue.ts";
 export { replaySeed, SeededRandom } from "./virtual/seeded-random.ts";

@@ -37,6 +37,10 @@ const ANSWER_MS = 3_000;
 const CHANGE_MS = 30_000;
 /** The time between two pieces of an answer. A large one on a slow line takes long. */
 const PIECE_MS = 3_000;
+/** The pause before a read with a timeout asks the members again. */
+const AGAIN_MS = 200;
+/** A member that was found just before the timeout still gets this long. */
+const ANSWER_MS_MIN = 500;
 /** Nodes without an answer that a message names. */
 const NAMED_MAX = 5;
 
@@ -46,11 +50,14 @@ export class CollectionReader {
   readonly #surveyor: Surveyor;
   readonly #group: UniqueId;
   readonly #secret: Secret | undefined;
+  readonly #timeoutMs: number | undefined;
   /** The members that have not failed, in the order in which they are asked. */
   #members: readonly ReceivedReport[] = [];
   #nameOf = (id: string): string => id;
 
-  constructor(env: Env, surveyor: Surveyor, group: UniqueId, secret: Secret | undefined) {
+  /** @param timeoutMs - how long a read keeps trying members that are busy. Default: each is asked once */
+  constructor(env: Env, surveyor: Surveyor, group: UniqueId, secret: Secret | undefined, timeoutMs?: number) {
+    this.#timeoutMs = timeoutMs;
     this.#env = env;
     this.#surveyor = surveyor;
     this.#group = group;
@@ -92,22 +99,46 @@ export class CollectionReader {
    */
   async definitions(collection: string, signal: AbortSignal): Promise<readonly ReadCollection["opened"][]> {
     checkName("collection", collection);
-    await this.#findMembers(signal);
+    const endMs = this.#endMs;
+    await this.#findMembers(signal, endMs);
     const request = { collection, key: "", isCurrent: false, known: undefined };
-    const answers = await Promise.allSettled(this.#members.map(({ id }) => this.#ask(id, request, signal)));
+    const answerMs = this.#answerMs(endMs, this.#members.length === 1);
+    const answers = await Promise.allSettled(this.#members.map(({ id }) => this.#ask(id, request, answerMs, signal)));
     signal.throwIfAborted();
     return answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value.opened] : []));
   }
 
-  async #read(request: Omit<ReadRequest, "proof" | "group">, signal: AbortSignal): Promise<ReadCollection> {
+  get #nowMs(): number {
+    return this.#env.clock.monotonicUs() / 1_000;
+  }
+
+  /** When a read that starts now gives up. Undefined without a timeout. */
+  get #endMs(): number | undefined {
+    return this.#timeoutMs === undefined ? undefined : this.#nowMs + this.#timeoutMs;
+  }
+
+  /** @param isLast - no other member could answer instead */
+  #answerMs(endMs: number | undefined, isLast: boolean): number {
+    if (endMs === undefined) return ANSWER_MS;
+    const leftMs = Math.max(endMs - this.#nowMs, ANSWER_MS_MIN);
+    return isLast ? leftMs : Math.min(leftMs, ANSWER_MS);
+  }
+
+  async #read(
+    request: Omit<ReadRequest, "proof" | "group">,
+    signal: AbortSignal,
+    endMs = this.#endMs,
+  ): Promise<ReadCollection> {
     const isNew = this.#members.length === 0;
-    if (isNew) await this.#findMembers(signal);
+    if (isNew) await this.#findMembers(signal, endMs);
     const reasons: string[] = [];
+    let mayBeBusy = false;
     for (;;) {
       const [member, ...others] = this.#members;
       if (member === undefined) break;
       try {
-        return await this.#ask(member.id, request, signal);
+        const answerMs = request.known === undefined ? this.#answerMs(endMs, others.length === 0) : CHANGE_MS;
+        return await this.#ask(member.id, request, answerMs, signal);
       } catch (error) {
         signal.throwIfAborted();
         if (!(error instanceof VisitError)) throw error;
@@ -116,15 +147,25 @@ export class CollectionReader {
         const isOld = error.code === REFUSAL.noAnswer;
         const reason = isOld ? "runs an older version that does not support reading collections" : error.message;
         reasons.push(`${this.nameOf(member.id)} ${reason}`);
+        mayBeBusy ||= error.code === undefined || error.code === REFUSAL.notCurrent;
         this.#members = others;
       }
     }
     // The previously known members are gone, and others may have joined. After a restart, the known position may belong to a different history.
-    if (!isNew) return this.#read({ ...request, known: undefined }, signal);
-    throw new ReadError("not-read", reasons.join("; "));
+    if (!isNew)
+      return this.#read({ ...request, known: undefined }, signal, request.known === undefined ? endMs : undefined);
+    if (!mayBeBusy || endMs === undefined || this.#nowMs + AGAIN_MS >= endMs)
+      throw new ReadError("not-read", reasons.join("; "));
+    await new Promise<void>((resolve) => this.#env.after(AGAIN_MS, resolve));
+    return this.#read(request, signal, endMs);
   }
 
-  async #ask(id: string, request: Omit<ReadRequest, "proof" | "group">, signal: AbortSignal): Promise<ReadCollection> {
+  async #ask(
+    id: string,
+    request: Omit<ReadRequest, "proof" | "group">,
+    answerMs: number,
+    signal: AbortSignal,
+  ): Promise<ReadCollection> {
     const visit = this.#surveyor.visitOf(id);
     if (visit === undefined) throw new VisitError("silent", "does not answer any more");
     let isLate = false;
@@ -134,11 +175,11 @@ export class CollectionReader {
         visit.destroy();
       });
     const endListening = whenAborted(signal, () => visit.destroy());
-    let timer = endAfter(request.known === undefined ? ANSWER_MS : CHANGE_MS);
+    let timer = endAfter(answerMs);
     try {
       return await visit.read({ ...request, group: this.#group }, this.#secret, () => {
         timer.cancel();
-        timer = endAfter(PIECE_MS);
+        timer = endAfter(this.#timeoutMs ?? PIECE_MS);
       });
     } catch (error) {
       if (isLate) throw new VisitError("silent", "did not answer in time", error);
@@ -150,8 +191,11 @@ export class CollectionReader {
   }
 
   /** @throws ReadError */
-  async #findMembers(signal: AbortSignal): Promise<void> {
-    const survey = await this.#surveyor.look();
+  async #findMembers(signal: AbortSignal, endMs: number | undefined): Promise<void> {
+    const stateOf = (report: ReceivedReport): string | undefined =>
+      report.groups.find(({ id }) => id === this.#group)?.state;
+    const isMember = (report: ReceivedReport): boolean => !["closed", undefined].includes(stateOf(report));
+    const survey = await this.#surveyor.look({ isEnough: isMember, leftMs: endMs && endMs - this.#nowMs });
     const { reports, unasked } = survey;
     signal.throwIfAborted();
     if (reports.length === 0) {
@@ -160,9 +204,7 @@ export class CollectionReader {
       throw new ReadError(isRefused ? "not-admitted" : "unreachable", `no node could be queried: ${reasons}`);
     }
     this.#nameOf = nodeNames(survey);
-    const stateOf = (report: ReceivedReport): string | undefined =>
-      report.groups.find(({ id }) => id === this.#group)?.state;
-    const members = reports.filter((report) => !["closed", undefined].includes(stateOf(report)));
+    const members = reports.filter(isMember);
     if (members.length === 0) throw nobodyIn(survey, (id) => this.nameOf(id));
     // A member without a leader can only serve stale data.
     const isOnline = (report: ReceivedReport): boolean => stateOf(report) === "online";

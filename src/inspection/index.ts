@@ -34,6 +34,7 @@ export type { PictureRotation } from "./picture-rotation.ts";
 export type { PictureService } from "./picture-services.ts";
 export type { PictureStream, PictureStreamLink } from "./picture-streams.ts";
 export { type ReadCollection, type ReadItem, storedValue } from "./read-collection.ts";
+export { repeatWhileBusy } from "./repeat-while-busy.ts";
 export type { GroupHistory } from "./reported-history.ts";
 export { type ReceivedReport, type Survey, Surveyor, type SurveyorOptions, type Unasked } from "./survey.ts";
 export { Visit, VisitError, type VisitFailure, Visitor, type VisitorOptions } from "./visit.ts";

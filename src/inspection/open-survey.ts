@@ -18,6 +18,8 @@ export interface SurveyTarget {
   readonly search?: NodeSearch | undefined;
   readonly patienceMs: number;
   readonly timeoutMs: number;
+  /** `timeoutMs` was chosen by the user, so it holds for every node and every read. */
+  readonly isPatient?: boolean;
   /** Receives ticket renewal failures. */
   readonly logger?: Logger;
 }
@@ -39,7 +41,7 @@ export interface OpenSurvey {
  * @throws `bad-option` for a secret or an address of wrong form
  */
 export function openSurvey(target: SurveyTarget): OpenSurvey {
-  const { network, secret, addresses, search, patienceMs, timeoutMs, logger = silentLogger } = target;
+  const { network, secret, addresses, search, patienceMs, timeoutMs, isPatient, logger = silentLogger } = target;
   const env = realEnv();
   const identity = Identity.fromSeed(env.random.bytes(32));
   const id = UniqueId.from(network);
@@ -52,12 +54,13 @@ export function openSurvey(target: SurveyTarget): OpenSurvey {
     logger,
   });
   const hosts = checkBootstrap(addresses).flatMap((one) => ("address" in one ? [one.text] : []));
-  const surveyor = new Surveyor({ env, visitor, addresses: hosts, search, patienceMs, timeoutMs });
+  const surveyor = new Surveyor({ env, visitor, addresses: hosts, search, patienceMs, timeoutMs, isPatient });
   return {
     surveyor,
     present: (sources, tags) => visitor.present(sources, tags),
     groupId: (name) => groupIdOf(id, name),
-    reader: (group, own) => new CollectionReader(env, surveyor, groupIdOf(id, group), secretsOf(own)[0]),
+    reader: (group, own) =>
+      new CollectionReader(env, surveyor, groupIdOf(id, group), secretsOf(own)[0], isPatient ? timeoutMs : undefined),
     close: () => visitor.close(),
   };
 }

@@ -4,6 +4,7 @@ import { parsePeerAddress } from "../transport/index.ts";
 import { TOPIC } from "./frames.ts";
 import { type NodeReport, readReport } from "./node-report.ts";
 import type { AnnouncedNode, NodeSearch } from "./node-search.ts";
+import { repeatWhileBusy } from "./repeat-while-busy.ts";
 import { type ReportedEvent, readEvents } from "./reported-events.ts";
 import { type GroupHistory, readHistory } from "./reported-history.ts";
 import { NOT_RELAYED, type Visit, VisitError, type VisitFailure, type Visitor } from "./visit.ts";
@@ -42,6 +43,10 @@ export interface LookOptions {
   readonly hasEvents?: boolean;
   /** Ask for the history of groups, from the time on that this returns for the id of a node, by the node's own clock. */
   readonly historySince?: (node: string) => number;
+  /** With `isPatient`: whether this report makes the remaining nodes unimportant, so that they get only `patienceMs`. */
+  readonly isEnough?: (report: ReceivedReport) => boolean;
+  /** With `isPatient`: replaces `timeoutMs`, for a caller that has used some of it. */
+  readonly leftMs?: number | undefined;
 }
 
 export interface Unasked {
@@ -77,6 +82,8 @@ export interface SurveyorOptions {
   readonly patienceMs: number;
   /** The timeout while no node has answered. */
   readonly timeoutMs: number;
+  /** A survey waits `timeoutMs` in total for all nodes, even once one has answered, and dials again if a handshake or a link times out. */
+  readonly isPatient?: boolean | undefined;
 }
 
 /** Collects reports from all nodes of a network, reusing its links between surveys. */
@@ -86,9 +93,15 @@ export class Surveyor {
   /** The node that answered at each configured address. A link only knows its IP address, not the host name. */
   readonly #found = new Map<string, PeerId>();
   readonly #tried = new Set<string>();
+  #endUs = 0;
 
   constructor(options: SurveyorOptions) {
     this.#o = options;
+  }
+
+  /** What the last survey has left of its time, for a repeat. Undefined without `isPatient`. */
+  get leftMs(): number | undefined {
+    return this.#o.isPatient === true ? Math.max(0, this.#endUs - this.#o.env.clock.monotonicUs()) / 1_000 : undefined;
   }
 
   /** The open link to a node that sent a report. Must not be used while a survey is in flight. */
@@ -102,7 +115,9 @@ export class Surveyor {
    */
   async look(options: LookOptions = {}): Promise<Survey> {
     for (const [id, visit] of this.#visits) if (!visit.isOpen) this.#visits.delete(id);
-    const round = new Round(this.#o, { visits: this.#visits, found: this.#found, tried: this.#tried }, options);
+    this.#endUs = this.#o.env.clock.monotonicUs() + (options.leftMs ?? this.#o.timeoutMs) * 1_000;
+    const kept = { visits: this.#visits, found: this.#found, tried: this.#tried, endUs: this.#endUs };
+    const round = new Round(this.#o, kept, options);
     await round.run();
     const { reports, unasked, leftOut } = round;
     const atMs = this.#o.env.clock.wallMs();
@@ -116,6 +131,8 @@ interface Kept {
   readonly found: Map<string, PeerId>;
   /** The records of the search that were dialed. They outlive their nodes, so they are not dialed again while any node answers. */
   readonly tried: Set<string>;
+  /** When a patient survey gives up. */
+  readonly endUs: number;
 }
 
 /** Queries each node once. */
@@ -128,6 +145,7 @@ class Round {
   readonly #visits: Map<string, Visit>;
   readonly #found: Map<string, PeerId>;
   readonly #tried: Set<string>;
+  readonly #endUs: number;
   readonly #wanted: LookOptions;
   /** Nodes that were asked, or wait for it. */
   readonly #known = new Set<string>();
@@ -148,12 +166,13 @@ class Round {
   #running = 0;
   #onDone: () => void = () => {};
 
-  constructor(options: SurveyorOptions, { visits, found, tried }: Kept, wanted: LookOptions) {
+  constructor(options: SurveyorOptions, { visits, found, tried, endUs }: Kept, wanted: LookOptions) {
     this.#o = options;
     this.#wanted = wanted;
     this.#visits = visits;
     this.#found = found;
     this.#tried = tried;
+    this.#endUs = endUs;
   }
 
   async run(): Promise<void> {
@@ -240,7 +259,7 @@ class Round {
   async #ask(target: Target): Promise<void> {
     const { name, addresses, announced, isRelayed = false } = target;
     const controller = new AbortController();
-    const endWaiting = this.#waitFor(isRelayed, () =>
+    const endWaiting = this.#waitFor(target, () =>
       controller.abort(new VisitError("silent", isRelayed ? NOT_RELAYED : "does not answer")),
     );
     const headStart = this.#o.env.after(DIRECT_HEAD_START_MS, () => {
@@ -251,8 +270,13 @@ class Round {
     if (expected !== undefined) this.#attempts.set(controller, expected);
     let visit: Visit | undefined;
     try {
-      visit = await this.#visit(target, controller);
-      if (visit !== undefined) await this.#takeReport(visit, controller.signal);
+      const attempt = async (): Promise<void> => {
+        if (visit !== undefined) this.#linked.delete(visit.id);
+        visit = undefined;
+        visit = await this.#visit(target, controller);
+        if (visit !== undefined) await this.#takeReport(visit, controller.signal);
+      };
+      await (this.#o.isPatient === true ? repeatWhileBusy(this.#o.env.clock, controller.signal, attempt) : attempt());
     } catch (cause) {
       const id = visit?.id ?? target.id;
       if (visit === undefined && expected !== undefined && this.#linked.has(expected)) return;
@@ -285,15 +309,21 @@ class Round {
   }
 
   /** Calls `giveUp` when a node has had its time. Returns a function that ends the wait. */
-  #waitFor(isRelayed: boolean, giveUp: () => void): () => void {
-    const { env, timeoutMs } = this.#o;
+  #waitFor({ isRelayed, announced }: Target, giveUp: () => void): () => void {
+    const { env, timeoutMs, isPatient = false } = this.#o;
     const patienceMs = Math.max(this.#o.patienceMs, isRelayed ? RELAYED_PATIENCE_MS : 0);
-    let leftMs = timeoutMs;
+    // A node that was found late still gets the usual time.
+    const sharedMs = Math.max((this.#endUs - env.clock.monotonicUs()) / 1_000, Math.min(patienceMs, timeoutMs));
+    let leftMs = isPatient ? sharedMs : timeoutMs;
+    const { isEnough = () => false } = this.#wanted;
+    // The records of a search outlive their nodes.
+    const canDoWithout = (): boolean =>
+      isPatient && announced === undefined ? [...this.reports.values()].some(isEnough) : this.reports.size > 0;
     let timer: Timer;
     const wait = (): void => {
       const ms = Math.min(patienceMs, leftMs);
       leftMs -= ms;
-      timer = env.after(ms, () => (this.reports.size > 0 || leftMs <= 0 ? giveUp() : wait()));
+      timer = env.after(ms, () => (canDoWithout() || leftMs <= 0 ? giveUp() : wait()));
     };
     wait();
     return () => timer.cancel();

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { existsSync, readdirSync } from "node:fs";
 import { connect, type Socket } from "node:net";
-import { LIMITS, whenAborted } from "../env/index.ts";
+import { LIMITS, TIMER_MS_MAX, whenAborted } from "../env/index.ts";
 import { socketFolder } from "../storage/index.ts";
 import { DecodeError } from "../wire/index.ts";
 import {
@@ -30,18 +30,20 @@ export async function* askNode(
   const socket = await connectTo(dataDir, signal);
   try {
     // A suspended node still accepts connections, but never answers.
-    socket.setTimeout(LIMITS.operatorIdleMs, () => {
-      const seconds = LIMITS.operatorIdleMs / 1_000;
-      socket.destroy(
-        new OperatorError("silent", `the node has not answered for ${seconds} s: it is hung or suspended`, "unknown"),
-      );
+    const idleMs = Math.min(Math.max(1, request.timeoutMs ?? LIMITS.operatorIdleMs), TIMER_MS_MAX);
+    socket.setTimeout(idleMs, () => {
+      const text = `the node has not answered for ${idleMs / 1_000} s: it is busy, hung or suspended`;
+      socket.destroy(new OperatorError("silent", text, "unknown"));
     });
     socket.write(encodeRequest(request));
     const reader = new AnswerReader();
     for await (const chunk of socket) {
       for (const piece of reader.push(chunk)) {
         if (piece.type === "done") return piece.result;
+        // The time that the caller takes, as with a slow pipe, is not the node's.
+        socket.setTimeout(0);
         yield piece.bytes;
+        socket.setTimeout(idleMs);
       }
     }
   } catch (cause) {

@@ -16,7 +16,7 @@ export interface OperatedNode extends Voters {
 /** Does what an operator asks. Yields the bytes of the answer, and returns its result. @throws OperatorError, MosaikError */
 export async function* performTask(
   node: OperatedNode,
-  { task, group, node: voter, isForced = false }: OperatorRequest,
+  { task, group, node: voter, isForced = false, timeoutMs = 0 }: OperatorRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, object, void> {
   if (task === "find-for-restore") return findForRestore(node, group);
@@ -25,7 +25,7 @@ export async function* performTask(
     case "backup":
       return yield* backUp(joined, signal);
     case "lead":
-      return lead(node, joined, voter, signal);
+      return lead(node, joined, voter, { timeoutMs, signal });
     case "plan-recovery":
       return planRecovery(node, joined);
     case "recover":
@@ -33,7 +33,7 @@ export async function* performTask(
     case "plan-removal":
       return planRemoval(node, joined, voter ?? "");
     case "remove":
-      return remove(node, joined, voter ?? "", signal);
+      return remove(node, joined, voter ?? "", { timeoutMs, signal });
   }
 }
 

@@ -1,6 +1,6 @@
 import { MosaikError } from "../env/index.ts";
 import type { JoinedMember } from "../groups/index.ts";
-import { OperatorError } from "./messages.ts";
+import { OperatorError, type TaskLimit } from "./messages.ts";
 import { findVoter, nameOf, reportVoters, type VoterReport, type Voters } from "./voter-lookup.ts";
 
 const TIMEOUT_MS = 10_000;
@@ -15,7 +15,7 @@ export async function lead(
   node: Voters,
   joined: JoinedMember,
   to: string | undefined,
-  signal: AbortSignal,
+  { timeoutMs, signal }: TaskLimit,
 ): Promise<{ readonly group: string; readonly leader: VoterReport | undefined }> {
   const { name, member } = joined;
   const voters = reportVoters(node, joined);
@@ -24,12 +24,13 @@ export async function lead(
   if (before === undefined)
     throw new OperatorError("no-leader", `group \`${name}\` has no leader, so leadership cannot be transferred`);
   if (target?.id !== before) checkTarget(joined, voters, target);
+  const waitMs = Math.max(timeoutMs, TIMEOUT_MS);
   try {
-    await member.leaveProtocol.transfer(target?.id, TIMEOUT_MS, signal);
+    await member.leaveProtocol.transfer(target?.id, waitMs, signal);
   } catch (cause) {
     // If the request never reached the leader, the cause has the reason.
     if (!MosaikError.is(cause, "group-offline") || cause.outcome === "not-applied") throw cause;
-    const text = `the leadership transfer was requested but did not complete within ${TIMEOUT_MS / 1_000} s`;
+    const text = `the leadership transfer was requested but did not complete within ${waitMs / 1_000} s`;
     throw new OperatorError("no-answer", text, "unknown");
   }
   return { group: name, leader: reportVoters(node, joined).find(({ id }) => id === member.leader) };

@@ -20,6 +20,15 @@ export interface OperatorRequest {
   readonly node?: string | undefined;
   /** For `recover`: proceed even if no node could confirm that the other voters are gone. */
   readonly isForced?: boolean;
+  /** How long the operator waits for a response. `lead` and `remove` give the group at least this long. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** What ends a task that waits for other nodes. */
+export interface TaskLimit {
+  /** Replaces the task's own timeout if it is longer. */
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
 }
 
 /** The node rejected a task or could not be reached. The message is shown to users. */
@@ -41,7 +50,7 @@ export function encodeRequest(request: OperatorRequest): string {
 
 /** @throws OperatorError */
 export function decodeRequest(line: string): OperatorRequest {
-  const { version, task, group, node, isForced } = fieldsOf(line);
+  const { version, task, group, node, isForced, timeoutMs } = fieldsOf(line);
   const known = TASKS.find((one) => one === task);
   if (version !== VERSION || known === undefined) {
     throw new OperatorError(
@@ -54,6 +63,7 @@ export function decodeRequest(line: string): OperatorRequest {
     group: textOf(group),
     node: node === undefined ? undefined : textOf(node),
     isForced: isForced === true,
+    ...(Number.isSafeInteger(timeoutMs) && { timeoutMs: timeoutMs as number }),
   };
 }
 

@@ -167,6 +167,21 @@ describe("the socket of a data directory", () => {
     await once(socket, "close");
   });
 
+  it("gets an operator's timeout, after which the operator gives up", async () => {
+    const asked = new Promise<number | undefined>((resolve) => {
+      // biome-ignore lint/correctness/useYield: this task has no bytes.
+      const perform: OperatorDeskOptions["perform"] = async function* ({ timeoutMs }, signal) {
+        resolve(timeoutMs);
+        await once(signal, "abort");
+        return {};
+      };
+      open({ perform });
+    });
+    const answer = askNode(directory, { ...REQUEST, timeoutMs: 50 }, never).next();
+    await rejects(answer, { code: "silent", message: /for 0.05 s/ });
+    equal(await asked, 50);
+  });
+
   it("serves a bounded number of operators", async () => {
     open();
     const sockets = [];

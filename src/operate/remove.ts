@@ -1,6 +1,6 @@
 import { MosaikError, type RemoveRefusal } from "../env/index.ts";
 import type { JoinedMember } from "../groups/index.ts";
-import { OperatorError } from "./messages.ts";
+import { OperatorError, type TaskLimit } from "./messages.ts";
 import { findVoter, nameOf, reportVoters, type VoterReport, type Voters } from "./voter-lookup.ts";
 
 /** A new leader and a process that was killed a moment ago take this long until the voter counts as lost. */
@@ -33,20 +33,21 @@ export async function remove(
   node: Voters,
   joined: JoinedMember,
   text: string,
-  signal: AbortSignal,
+  { timeoutMs, signal }: TaskLimit,
 ): Promise<Omit<RemovalPlan, "refusal">> {
   const { voter, refusal } = planRemoval(node, joined, text);
   const { name, member } = joined;
   if (refusal !== undefined) throw new OperatorError("refused", refusal);
+  const limitMs = Math.max(timeoutMs, TIMEOUT_MS);
   try {
-    await member.voterRemoval.run(voter.id, TIMEOUT_MS, signal);
+    await member.voterRemoval.run(voter.id, limitMs, signal);
   } catch (cause) {
     if (MosaikError.is(cause, "remove-refused")) {
       const { reason, waitMs } = cause.details;
       throw new OperatorError("refused", TEXTS[reason](nameOf(voter), name, Math.ceil(waitMs / 1_000)));
     }
     if (!MosaikError.is(cause, "group-offline") || cause.outcome === "not-applied") throw cause;
-    const late = `the removal of ${nameOf(voter)} was requested but did not complete within ${TIMEOUT_MS / 1_000} s`;
+    const late = `the removal of ${nameOf(voter)} was requested but did not complete within ${limitMs / 1_000} s`;
     throw new OperatorError("no-answer", `${late}: check the voters with \`mosaik status\``, "unknown");
   }
   return { group: name, voter, voters: reportVoters(node, joined) };

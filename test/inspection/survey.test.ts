@@ -2,7 +2,7 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type CollectionGroup, defineLocks, defineMap } from "../../src/collections/index.ts";
-import { defineMachine, Rejection } from "../../src/groups/index.ts";
+import { defineMachine, groupIdOf, Rejection } from "../../src/groups/index.ts";
 import { hashBytes, Identity, Secret, UniqueId } from "../../src/identity/index.ts";
 import {
   CollectionReader,
@@ -29,6 +29,8 @@ const NOTICED_MS = 15_000;
 
 interface Looking {
   readonly surveyor: Surveyor;
+  /** A surveyor and a reader of `stock`, as with an explicit `--timeout`. */
+  patient(timeoutMs: number): { readonly surveyor: Surveyor; readonly reader: CollectionReader };
   readonly simulation: Simulation;
   look(): Promise<Picture>;
   /** Looks again until the verdict is this one. */
@@ -60,6 +62,11 @@ function check(title: string, story: (looking: Looking) => Promise<void>, seeds 
         await story({
           simulation,
           surveyor,
+          patient: (timeoutMs) => {
+            const own = new Surveyor({ env, visitor, addresses, patienceMs: 1_500, timeoutMs, isPatient: true });
+            const reader = new CollectionReader(env, own, groupIdOf(network, "stock"), undefined, timeoutMs);
+            return { surveyor: own, reader };
+          },
           look,
           until: async (verdict) => {
             let picture = await look();
@@ -267,6 +274,55 @@ describe("a visitor", () => {
     // Without a change the answer comes all the same, and is the same.
     equal((await reader.read({ ...request, known: written?.position }, signal)).position, written?.position);
   });
+
+  check(
+    "waits as long as an explicit timeout for a busy node, and no longer",
+    async ({ simulation, patient }) => {
+      const { surveyor } = patient(20_000);
+      const [cyd, { world }] = [simulation.node("cyd"), simulation];
+      // First the handshake times out, and then the open link.
+      for (const _ of ["dial", "link"]) {
+        cyd.pause();
+        const looking = surveyor.look();
+        await simulation.sleep(13_000);
+        cyd.resume();
+        const { reports, unasked } = await looking;
+        deepEqual([reports.length, unasked], [3, []]);
+      }
+      cyd.pause();
+      const sinceUs = world.nowUs;
+      equal((await surveyor.look()).reports.length, 2);
+      deepEqual([Math.round((world.nowUs - sinceUs) / 1e6), surveyor.leftMs], [20, 0]);
+      await surveyor.look({ leftMs: 0 });
+      ok(world.nowUs - sinceUs < 24e6, "a repeat does not get the whole timeout again");
+    },
+    [1],
+  );
+
+  check(
+    "reads with an explicit timeout from a busy member, and waits for no other node",
+    async ({ simulation, patient }) => {
+      const [bob, cyd, { world }] = [simulation.node("bob"), simulation.node("cyd"), simulation];
+      await cyd.network.collections.join("stock", { expect: 1 }).collection(defineMap("amounts")).set("tea", 1);
+      const { reader } = patient(20_000);
+      const request = { collection: "amounts", key: "tea", isCurrent: true, known: undefined };
+      const read = () => reader.read(request, new AbortController().signal);
+      bob.pause();
+      for (const _ of ["before it is found", "while it is asked"]) {
+        cyd.pause();
+        const [reading, sinceUs] = [read(), world.nowUs];
+        await simulation.sleep(13_000);
+        cyd.resume();
+        equal((await reading).size, 1);
+        ok(world.nowUs - sinceUs < 17e6);
+      }
+      cyd.pause();
+      const sinceUs = world.nowUs;
+      await rejects(read(), { failure: "unreachable" });
+      equal(Math.round((world.nowUs - sinceUs) / 1e6), 20);
+    },
+    [1],
+  );
 
   check("asks the next member while one leaves the group", async ({ simulation, surveyor }) => {
     const groups = simulation.nodes.map(({ network }) => network.collections.join("stock", { expect: 3 }));

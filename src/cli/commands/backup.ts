@@ -4,7 +4,7 @@ import { CliFailure, wrongUsage } from "../failure.ts";
 import { operateNode } from "../operate-node.ts";
 import { isPipe, isStandardOutput, openToWrite } from "../pipes.ts";
 import { withProgress } from "../progress.ts";
-import { DATA_DIR_OPTION } from "../settings.ts";
+import { OPERATOR_OPTIONS } from "../settings.ts";
 import { followLinks, type WrittenBytes, writeAll, writeWholeFile } from "../whole-file.ts";
 
 export const backup = defineCommand({
@@ -18,7 +18,7 @@ standard output.
 It also works without a quorum. The backup is not encrypted.`,
   example: "mosaik backup orders orders.backup --data-dir data",
   usesNetwork: false,
-  options: DATA_DIR_OPTION,
+  options: OPERATOR_OPTIONS,
   async run(call) {
     const { output } = call;
     const [group = "", path = "-"] = call.arguments;

@@ -1,7 +1,7 @@
 import type { VoterReport } from "../../operate/index.ts";
 import { defineCommand, EXIT } from "../cli-command.ts";
 import { operateGroup } from "../operate-node.ts";
-import { DATA_DIR_OPTION } from "../settings.ts";
+import { OPERATOR_OPTIONS } from "../settings.ts";
 
 export const lead = defineCommand({
   name: "lead",
@@ -15,7 +15,7 @@ the most up-to-date log.
 Exit codes: 0 done, 1 rejected, 4 timed out waiting for the new leader.`,
   example: "mosaik lead orders orders-0 --data-dir data",
   usesNetwork: false,
-  options: DATA_DIR_OPTION,
+  options: OPERATOR_OPTIONS,
   async run(call) {
     const [group = "", node] = call.arguments;
     const answer = (await operateGroup(call, { task: "lead", group, node })) as { readonly leader?: VoterReport };

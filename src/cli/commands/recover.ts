@@ -3,7 +3,7 @@ import type { RecoveryPlan } from "../../operate/index.ts";
 import { defineCommand, EXIT } from "../cli-command.ts";
 import { wrongUsage } from "../failure.ts";
 import { operateGroup } from "../operate-node.ts";
-import { DATA_DIR_OPTION } from "../settings.ts";
+import { OPERATOR_OPTIONS } from "../settings.ts";
 import { planText } from "./recover-text.ts";
 
 export const recover = defineCommand({
@@ -22,7 +22,7 @@ outcome is unknown: check again.`,
   options: {
     "accept-data-loss": { type: "string", value: "GROUP", help: "recover, losing data that only dead voters had" },
     force: { type: "boolean", help: "even if no node answers; check that all are dead" },
-    ...DATA_DIR_OPTION,
+    ...OPERATOR_OPTIONS,
   },
   async run(call) {
     const { values, output } = call;

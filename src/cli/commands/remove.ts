@@ -3,7 +3,7 @@ import type { RemovalPlan } from "../../operate/index.ts";
 import { defineCommand, EXIT } from "../cli-command.ts";
 import { wrongUsage } from "../failure.ts";
 import { operateGroup } from "../operate-node.ts";
-import { DATA_DIR_OPTION } from "../settings.ts";
+import { OPERATOR_OPTIONS } from "../settings.ts";
 import { removalPlanText, removedText } from "./remove-text.ts";
 
 export const remove = defineCommand({
@@ -22,7 +22,7 @@ Exit codes: 0 done, 1 rejected, 2 no terminal and no \`--yes\`, 4 timed out.`,
   usesNetwork: false,
   options: {
     yes: { type: "string", value: "GROUP", help: "confirm the removal" },
-    ...DATA_DIR_OPTION,
+    ...OPERATOR_OPTIONS,
   },
   async run(call) {
     const { values, output } = call;

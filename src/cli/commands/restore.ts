@@ -6,7 +6,7 @@ import { CliFailure, wrongUsage } from "../failure.ts";
 import { operateGroup } from "../operate-node.ts";
 import { isPipe, isStandardInput, readPipe } from "../pipes.ts";
 import { withProgress } from "../progress.ts";
-import { DATA_DIR_OPTION, NETWORK_OPTIONS } from "../settings.ts";
+import { NETWORK_OPTIONS, OPERATOR_OPTIONS } from "../settings.ts";
 import { shellWord } from "../shell-word.ts";
 import { writeWholeFile } from "../whole-file.ts";
 
@@ -26,7 +26,7 @@ Exit codes: 0 done, 1 rejected.`,
   usesNetwork: false,
   options: {
     "from-group": { type: "string", value: "NAME", help: "restore a backup of group NAME as GROUP" },
-    ...DATA_DIR_OPTION,
+    ...OPERATOR_OPTIONS,
     network: NETWORK_OPTIONS.network,
   },
   async run(call) {

@@ -45,7 +45,9 @@ async function look(
   const { pictureOf } = await import("../../inspection/index.ts");
   const only = group === undefined ? undefined : { id: groupId(group), name: group };
   for (let looks = 1; ; looks++) {
-    const survey = await surveyor.look({ hasEvents: group !== undefined });
+    const leftMs = looks > 1 && !values.watch ? surveyor.leftMs : undefined;
+    const survey = await surveyor.look({ hasEvents: group !== undefined, leftMs });
+    const mayRepeat = looks < ELECTION.looks && leftMs !== 0;
     const picture = withAdvice(pictureOf(survey, only), survey, adviceIfRefused);
     const text = statusText(settings.network, picture, survey.atMs);
     if (values.watch) {
@@ -53,7 +55,7 @@ async function look(
       output.print(picture, text);
       await output.drained(signals.asked);
       await sleep(WATCH_EVERY_MS, undefined, { signal: signals.asked });
-    } else if (looks < ELECTION.looks && picture.groups.some(({ isElecting }) => isElecting)) {
+    } else if (mayRepeat && picture.groups.some(({ isElecting }) => isElecting)) {
       await sleep(ELECTION.everyMs, undefined, { signal: signals.asked });
     } else {
       const failure = failureOf(picture, group, isRefused(survey));

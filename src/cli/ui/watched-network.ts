@@ -32,7 +32,8 @@ export class WatchedNetwork {
     const remembered = this.#remembered;
     const options = hasPast ? { hasEvents: true, historySince: (node: string) => remembered.sinceMs(node) } : {};
     for (let tries = 1; ; tries++) {
-      const survey = await this.#visitor.surveyor.look(options);
+      const { surveyor } = this.#visitor;
+      const survey = await surveyor.look({ ...options, leftMs: tries > 1 ? surveyor.leftMs : undefined });
       const picture = withAdvice(pictureOf(survey), survey, this.#visitor.adviceIfRefused);
       if (picture.events.length > 0) this.#events = picture.events;
       // Without an answer, the page keeps what it had.
