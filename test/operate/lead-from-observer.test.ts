@@ -58,7 +58,7 @@ async function leadFrom(
       },
     };
     const joined = { name: "orders", member } as unknown as JoinedMember;
-    return (await lead(network, joined, to, never)).leader?.id;
+    return (await lead(network, joined, to, { timeoutMs: 0, signal: never })).leader?.id;
   });
 }
 
