@@ -46,6 +46,8 @@ export interface GroupCode {
   readonly settleMs?: number;
   /** The states of all members are compared this often. Default: every ten minutes. */
   readonly compareEveryMs?: number;
+  /** Voters take turns to write snapshots of at least this size. Default: 1 MiB. */
+  readonly snapshotTurnBytesMin?: number;
   /** How many groups get a dedicated connection between two nodes. The rest share one. Default: `LIMITS.ownConnectionsMax`. */
   readonly ownConnectionsMax?: number;
 }
@@ -286,6 +288,7 @@ export class GroupRegistry implements Groups {
       support: { format: this.#code.logFormat, version, commands: commandNames, ...(signature && { signature }) },
       settleMs: this.#code.settleMs,
       compareEveryMs: this.#code.compareEveryMs,
+      snapshotTurnBytesMin: this.#code.snapshotTurnBytesMin,
       secrets,
       timing: timingOf(options),
       snapshotEveryEntries: snapshotEveryOf(options),

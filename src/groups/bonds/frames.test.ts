@@ -392,6 +392,19 @@ describe("frames of a bond", () => {
     deepEqual(changes.map(lastByte), [0, 2, 4, 8, 16]);
   });
 
+  it("a status of 0.3.0 says nothing about snapshots, and later ones set flags 64 and 128", () => {
+    const sent = [{}, { isWritingSnapshot: false }, { isWritingSnapshot: true }].map((turn) => statusOf(turn));
+    const encoded = sent.map((status) => encodeFrame({ type: "status", status }));
+    deepEqual(
+      encoded.map(({ payload }) => payload.at(-1)),
+      [0, 64, 192],
+    );
+    deepEqual(
+      encoded.map(({ kind, payload }) => decodeFrame(kind, payload)),
+      sent.map((status) => ({ type: "status", status })),
+    );
+  });
+
   it("`transfer` keeps the bytes of 0.2.0 unless it has a step, and `reachesVoters` is flag 32 of a status", () => {
     const frames = [{}, { step: "repeat" }, { step: "staying" }] as const;
     const bytes = frames.map((more) => [...encodeFrame({ type: "transfer", to: undefined, ...more }).payload]);

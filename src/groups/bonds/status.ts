@@ -63,6 +63,8 @@ export interface MemberStatus {
   readonly rules: number;
   /** It is not an observer, and is connected to all other voters. Versions before 0.3.0 do not report this. */
   readonly reachesVoters: boolean;
+  /** It is its turn to write a snapshot. Absent for versions before 0.4.0, which do not take turns. */
+  readonly isWritingSnapshot?: boolean;
 }
 
 /** Entries are not fetched over this many hops, because they would be stale or travel in a cycle. */
@@ -85,8 +87,8 @@ const FLAG = {
   volatile: 64,
   neverLeads: 128,
 } as const;
-/** The first byte of flags is full. Later versions may set more of these. */
-const MORE_FLAG = { restoring: 1, unfit: 2, reachesVoters: 32 } as const;
+/** The second byte of flags, which is full too. */
+const MORE_FLAG = { restoring: 1, unfit: 2, reachesVoters: 32, takesTurns: 64, writingSnapshot: 128 } as const;
 /** `rules` uses the flags 4, 8 and 16 of that byte. */
 const RULES = { shift: 2, mask: 7 } as const;
 
@@ -111,6 +113,7 @@ export function isSameStatus(a: MemberStatus, b: MemberStatus): boolean {
     a.isRestoring === b.isRestoring &&
     a.isUnfit === b.isUnfit &&
     a.rules === b.rules &&
+    a.isWritingSnapshot === b.isWritingSnapshot &&
     a.reachesVoters === b.reachesVoters
   );
 }
@@ -146,7 +149,11 @@ export function writeStatus(writer: ByteWriter, status: MemberStatus): void {
   writeLogPosition(writer, status.last);
   writeOrigins(writer, status.origins);
   writer.varint(status.distance);
-  const moreFlags = (status.isRestoring ? MORE_FLAG.restoring : 0) | (status.isUnfit ? MORE_FLAG.unfit : 0);
+  const moreFlags =
+    (status.isRestoring ? MORE_FLAG.restoring : 0) |
+    (status.isUnfit ? MORE_FLAG.unfit : 0) |
+    (status.isWritingSnapshot === undefined ? 0 : MORE_FLAG.takesTurns) |
+    (status.isWritingSnapshot === true ? MORE_FLAG.writingSnapshot : 0);
   writer.u8(moreFlags | (status.rules << RULES.shift) | (status.reachesVoters ? MORE_FLAG.reachesVoters : 0));
 }
 
@@ -195,6 +202,9 @@ export function readStatus(reader: ByteReader): MemberStatus {
     isUnfit: (moreFlags & MORE_FLAG.unfit) !== 0,
     rules: (moreFlags >> RULES.shift) & RULES.mask,
     reachesVoters: (moreFlags & MORE_FLAG.reachesVoters) !== 0,
+    ...((moreFlags & MORE_FLAG.takesTurns) !== 0 && {
+      isWritingSnapshot: (moreFlags & MORE_FLAG.writingSnapshot) !== 0,
+    }),
   };
 }
 

@@ -32,6 +32,8 @@ export interface MemberContext {
   readonly snapshotEveryEntries: number | undefined;
   /** Whole states are compared this often. Default: ten minutes. */
   readonly compareEveryMs?: number | undefined;
+  /** See `GroupCode`. */
+  readonly snapshotTurnBytesMin?: number | undefined;
   readonly logger: Logger;
   /** Reports problems of this group. */
   readonly problems: GroupProblems;
@@ -86,6 +88,7 @@ export type MemberOptions = Pick<
   | "maxVoters"
   | "snapshotEveryEntries"
   | "compareEveryMs"
+  | "snapshotTurnBytesMin"
   | "isObserver"
   | "logger"
   | "problems"

@@ -700,6 +700,7 @@ function statusOfRaftNode(
     origins: raftNode?.replica.origins ?? [],
     distance: raftNode?.distance ?? DISTANCE_MAX,
     reachesVoters: raftNode?.reachesVoters ?? false,
+    isWritingSnapshot: raftNode?.isWritingSnapshot ?? false,
   };
 }
 

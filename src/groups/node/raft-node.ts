@@ -339,6 +339,11 @@ export class RaftNode {
     return this.#runner.snapshots.isServing;
   }
 
+  /** A member with a stuck disk does not keep the others waiting. */
+  get isWritingSnapshot(): boolean {
+    return this.#runner.snapshots.turns.isWriting && !this.driver.isDiskStuck;
+  }
+
   get sendsHeartbeats(): boolean {
     return this.isLeader && (this.voters.length > 1 || this.role !== "voter");
   }

@@ -92,6 +92,7 @@ export class ReplicaRunner {
     if (stored.snapshot !== undefined) this.replica.restore(stored.snapshot.mark, stored.snapshot.state);
     this.snapshots = new Snapshots({
       ...options,
+      self: options.probeSource.member,
       replica: this.replica,
       settled: (index) => this.#agreement.settled(index),
       copyState: (signal) => this.#copyState(signal),

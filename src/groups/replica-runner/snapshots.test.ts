@@ -33,10 +33,11 @@ async function failuresOf(whileSaving: (snapshots: Snapshots) => void): Promise<
       onStorageFailure: (cause: unknown) => failures.push(cause),
     } as unknown as MemberContext;
     const replica = { encodeSnapshot: () => [Uint8Array.of(1)], voters: [], hasSnapshots: true } as never;
-    const driver = { raft: { commit: 16 }, written: () => Promise.resolve() } as never;
+    const driver = { raft: { commit: 16, voters: [] }, written: () => Promise.resolve() } as never;
     const common = { context, storage, incarnation: incarnation("ada"), replica, driver, leader: () => undefined };
     const snapshots = new Snapshots({
       ...common,
+      self: "ada" as never,
       copyState: () => Promise.reject(new Error("not used")),
       settled: () => Promise.resolve(),
     });

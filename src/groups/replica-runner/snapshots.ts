@@ -1,5 +1,5 @@
 import type { PeerId } from "../../identity/index.ts";
-import type { Index } from "../../raft/index.ts";
+import type { Index, MemberId } from "../../raft/index.ts";
 import type { IncarnationId, Storage } from "../../storage/index.ts";
 import type { Bond, SnapshotFrame, SyncFrame } from "../bonds/index.ts";
 import type { MemberContext } from "../context/index.ts";
@@ -7,10 +7,12 @@ import type { RaftDriver } from "../driver/index.ts";
 import type { MachineInstance } from "../machine/index.ts";
 import { type Replica, Snapshotter } from "../replica/index.ts";
 import { LeaderPin, SnapshotFetcher, SnapshotServer, StateSyncer, SyncProvider } from "../snapshots/index.ts";
+import { SnapshotTurns } from "./snapshot-turns.ts";
 
 /** Takes snapshots of this member's state, sends them to others, and fetches one if this member needs it. */
 export class Snapshots {
   readonly snapshotter: Snapshotter;
+  readonly turns: SnapshotTurns;
   readonly #server: SnapshotServer;
   readonly #fetcher: SnapshotFetcher;
   readonly #provider: SyncProvider;
@@ -25,6 +27,7 @@ export class Snapshots {
 
   constructor(options: {
     context: MemberContext;
+    self: MemberId;
     storage: Storage;
     incarnation: IncarnationId;
     replica: Replica;
@@ -40,8 +43,16 @@ export class Snapshots {
     };
     const common = { ...options, env: context.env, scope: context.scope, onFailure };
     this.#server = new SnapshotServer(common);
+    this.turns = new SnapshotTurns({
+      ...common,
+      voters: () => driver.raft.voters,
+      bonds: () => context.bonds.all,
+      onChange: () => context.onChange(),
+      bytesMin: context.snapshotTurnBytesMin,
+    });
     this.snapshotter = new Snapshotter({
       ...common,
+      turns: this.turns,
       raft: driver.raft,
       logger: context.logger,
       name: context.name,

@@ -15,7 +15,7 @@ export class Chunker {
   /** Returns a chunk with the remaining pieces, if there are any. */
   end(): Uint8Array | undefined {
     if (this.#bytes === 0) return undefined;
-    const chunk = new Uint8Array(this.#bytes);
+    const chunk = new Uint8Array(Buffer.allocUnsafeSlow(this.#bytes).buffer, 0, this.#bytes);
     let at = 0;
     for (const piece of this.#pieces) {
       chunk.set(piece, at);

@@ -90,7 +90,9 @@ export function* encodeSnapshot(
         `a snapshot chunk must be at most ${LIMITS.snapshotPartBytesMax} bytes, got ${bytes.length}: split the state into smaller chunks`,
       );
     }
-    yield part(writer.u8(PART.chunk).fixed(bytes).finish());
+    // Unlike `part`, this copies the bytes only once.
+    writer.varint(1 + bytes.length).u8(PART.chunk);
+    yield writer.fixed(bytes).finish();
     count++;
   }
   yield part(writer.u8(PART.end).varint(count).finish());

@@ -15,6 +15,10 @@ const LOG_SHARE = 0.5;
 const SHRUNK_BYTES_MIN = 8 * 1024 * 1024;
 /** If more bytes than this are waiting for the disk, the next slice of the state waits for them. */
 const WAITING_BYTES_MAX = 4 * LIMITS.snapshotChunkBytes;
+/** A state that blocks entries is encoded immediately, and up to this many bytes wait in memory for this member's turn. */
+const BEFORE_TURN_BYTES_MAX = 64 * 1024 * 1024;
+/** The pause between the slices of a turn. It leaves most of the CPU to commands, also to those of other members on the same host. */
+const TURN_PAUSE_MS = 3;
 /** The next snapshot is delayed by this multiple of the time that the last one blocked entries, or of its CPU time if it blocked none. */
 const REST_FACTOR = 10;
 /** The delay after `snapshot` threw or returned a value that cannot be encoded. Commands may have fixed the state by then. */
@@ -22,7 +26,26 @@ const RETRY_AFTER_US = 60_000_000;
 /** The delay after the disk rejected a snapshot. */
 const RETRY_WRITE_AFTER_US = 1_000_000;
 
+/** Implemented by `SnapshotTurns`. */
+export interface Turns {
+  /** True if a snapshot of about this size must wait for its turn. */
+  isNeeded(bytes: number): boolean;
+  /** Resolves when this member may write, when `isUrgent` returns true, or when the member closes. */
+  begin(bytes: number, isUrgent: () => boolean): Promise<void>;
+  end(): void;
+}
+
+/** A snapshot that is being taken. */
+interface Build {
+  isCancelled: boolean;
+  /** It must neither wait nor pause any more, because a member needs it or memory is growing. */
+  isUrgent: boolean;
+  /** Resolves when this member's turn starts. Undefined if it needs none. */
+  turn: Promise<void> | undefined;
+}
+
 export interface SnapshotterOptions {
+  readonly turns?: Turns;
   readonly env: Env;
   readonly scope: Scope;
   readonly storage: Storage;
@@ -52,7 +75,7 @@ export interface SnapshotterOptions {
  * Takes snapshots of the replica, and compacts the log before them.
  * The timing depends only on the log and the size of the state, so members with the same settings usually have the same snapshots. The state is
  * read in slices to keep the event loop responsive. No entry is applied meanwhile, unless the state machine captures its state in one step. The bytes are
- * written to disk in the background.
+ * written to disk in the background, by one voter after the other.
  */
 export class Snapshotter {
   readonly #o: SnapshotterOptions;
@@ -69,7 +92,7 @@ export class Snapshotter {
   /** Another member needs a snapshot of this index or a later one. */
   #wanted: Index | undefined;
   #restUntilUs = 0;
-  #build: { isCancelled: boolean } | undefined;
+  #build: Build | undefined;
 
   constructor(options: SnapshotterOptions) {
     this.#o = options;
@@ -90,7 +113,13 @@ export class Snapshotter {
       this.#bytes = 0;
       if (++this.#batches % this.#stride(LIMITS.snapshotEveryBytes) === 0) isDue = true;
     }
+    // The log has grown by a whole interval meanwhile.
+    if (isDue) this.#hurry();
     return isDue && this.#mayTake;
+  }
+
+  #hurry(): void {
+    if (this.#build !== undefined) this.#build.isUrgent = true;
   }
 
   #endsInterval(index: Index): boolean {
@@ -137,6 +166,7 @@ export class Snapshotter {
     const { replica, storage } = this.#o;
     if ((storage.snapshot?.index ?? 0) >= index) return false;
     this.#wanted = index;
+    this.#hurry();
     return replica.index >= index && this.#mayTake;
   }
 
@@ -158,28 +188,44 @@ export class Snapshotter {
     if (pieces === undefined) return resume();
     const { index, term } = entry;
     const configuration = encodeConfiguration(replica.voters);
-    const build = { isCancelled: false };
+    const isWanted = this.#wanted !== undefined;
+    const build: Build = { isCancelled: false, isUrgent: isWanted, turn: undefined };
     this.#build = build;
     this.#isSaving = true;
-    const isWanted = this.#wanted !== undefined;
     this.#wanted = undefined;
-    const writer = this.#createWriter({ index, term, configuration }, pieces);
+    build.turn = this.#beginTurn(build);
+    const create = (): Promise<SnapshotWriter> => this.#createWriter({ index, term, configuration }, pieces);
+    const writer = build.turn?.then(create) ?? create();
+    writer.catch(() => undefined);
     this.#o.scope.spawn(async () => {
       try {
+        if (replica.capturesState && build.turn !== undefined) await build.turn;
         const isRead = await this.#read(pieces, writer, build, replica.capturesState ? undefined : resume);
+        build.isUrgent ||= !isRead;
         if (isRead) await this.#o.settled(index);
         if (!isRead || build.isCancelled) await (await writer).discard();
         else await this.#save({ index, term, configuration }, await writer);
       } catch (cause) {
+        build.isUrgent = true;
         this.#onFailed(cause);
         if (isWanted) this.#wantAgain(index);
         await writer.then((opened) => opened.discard()).catch(() => undefined);
       } finally {
+        this.#o.turns?.end();
         this.#isSaving = false;
         if (this.#build === build) this.#build = undefined;
       }
     });
     if (replica.capturesState) resume();
+  }
+
+  #beginTurn(build: Build): Promise<void> | undefined {
+    const { turns, storage, replica } = this.#o;
+    const bytes = Math.max(replica.stateBytes, storage.snapshot?.bytes ?? 0);
+    // Only the writing to disk can wait if the state must be encoded immediately.
+    if (!replica.capturesState && (storage instanceof MemoryStorage || bytes > BEFORE_TURN_BYTES_MAX)) return undefined;
+    if (turns?.isNeeded(bytes) !== true) return undefined;
+    return turns.begin(bytes, () => build.isUrgent || build.isCancelled);
   }
 
   /** A captured state shares its items with the live one, so a store in memory keeps the capture instead of a second, encoded copy. */
@@ -207,25 +253,30 @@ export class Snapshotter {
   async #read(
     pieces: Iterable<Uint8Array>,
     opening: Promise<SnapshotWriter>,
-    build: { isCancelled: boolean },
+    build: Build,
     resume: (() => void) | undefined,
   ): Promise<boolean> {
     const out = new ChunkWriter(opening);
     const iterator = pieces[Symbol.iterator]();
     const startUs = this.#nowUs();
     const slices = new Slices(this.#o.env.clock);
+    const waitingBytesMax =
+      resume !== undefined && build.turn !== undefined ? BEFORE_TURN_BYTES_MAX : WAITING_BYTES_MAX;
     let workUs = 0;
+    const pauseMs = (): number =>
+      resume === undefined && build.turn !== undefined && !build.isUrgent ? TURN_PAUSE_MS : 0;
     const readSlice = (): boolean => {
       const sliceUs = this.#nowUs();
-      const isLast = this.#readSlice(slices, iterator, out);
+      const isLast = slices.run(() => out.addNext(iterator), pauseMs());
       workUs += this.#nowUs() - sliceUs;
       return isLast;
     };
     try {
       try {
         while (!readSlice()) {
-          if (!(await nextTurn(this.#o.scope))) return false;
-          if (out.waitingBytes > WAITING_BYTES_MAX) await out.flushed();
+          if (!(await nextTurn(this.#o.scope, pauseMs()))) return false;
+          build.isUrgent ||= out.waitingBytes > BEFORE_TURN_BYTES_MAX;
+          if (out.waitingBytes > waitingBytesMax) await out.flushed();
           if (build.isCancelled) return false;
         }
       } finally {
@@ -243,15 +294,6 @@ export class Snapshotter {
     out.end();
     await out.flushed();
     return !build.isCancelled;
-  }
-
-  /** Reads a slice of the state. @returns true after the last one */
-  #readSlice(slices: Slices, iterator: Iterator<Uint8Array>, out: ChunkWriter): boolean {
-    return slices.run(() => {
-      const { done, value } = iterator.next();
-      if (done !== true) out.add(value);
-      return done === true;
-    });
   }
 
   async #save(place: SnapshotPlace, writer: SnapshotWriter): Promise<void> {
@@ -319,11 +361,13 @@ class ChunkWriter {
 
   constructor(opening: Promise<SnapshotWriter>) {
     this.#opening = opening;
-    opening.catch(() => undefined);
   }
 
-  add(piece: Uint8Array): void {
-    this.#write(this.#chunker.add(piece));
+  /** Adds the next piece. @returns true if there is none */
+  addNext(pieces: Iterator<Uint8Array>): boolean {
+    const { done, value } = pieces.next();
+    if (done !== true) this.#write(this.#chunker.add(value));
+    return done === true;
   }
 
   /** Writes the remaining pieces. */
