@@ -67,11 +67,10 @@ test("a log of many segments keeps few files open, before and after a restart, a
   await checkEntries(second);
   ok(descriptors.most <= OPEN_FILES_MAX, `${descriptors.most} files were open`);
   await second.prunePrefix(COUNT - 2);
-  // Files are deleted after a write was acknowledged, and before the next write.
-  await second.write({});
-  ok(segmentsOf(files).length < 6);
   equal((await second.getRange(1, COUNT)).length, 2);
+  // Files are deleted in the background, which `close` waits for.
   await second.close();
+  ok(segmentsOf(files).length < 6);
 });
 
 test("a deleted recent segment is rewritten; an old one is lost, and the store reports it", async () => {

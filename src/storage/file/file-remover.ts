@@ -1,11 +1,12 @@
-import { type FileSystem, isNoRoom, isSystemError } from "./file-system.ts";
+import { type FileSystem, isNoRoom, isSystemError, type OpenFile } from "./file-system.ts";
 
 /**
- * Deletes files that a store no longer needs. On a full btrfs or XFS even a deletion needs space, so failed deletions
- * are retried later.
+ * Closes and deletes files that a store no longer needs, one at a time and in call order. On a full btrfs or XFS even a
+ * deletion needs space, so failed deletions are retried later.
  */
 export class FileRemover {
   readonly #files: FileSystem;
+  /** Files whose deletion failed. */
   readonly #paths = new Set<string>();
   /** The last sweep. Sweeps run one after the other. */
   #sweeping: Promise<unknown> = Promise.resolve();
@@ -14,14 +15,27 @@ export class FileRemover {
     this.#files = files;
   }
 
-  /** @returns whether a file was deleted */
-  async remove(path: string): Promise<boolean> {
-    this.#paths.add(path);
-    return (await this.#sweep()).isCleaner;
+  /**
+   * @param open - the file, if it must be closed first
+   * @returns whether a file was deleted
+   */
+  async remove(path: string, open?: OpenFile): Promise<boolean> {
+    if (open !== undefined) this.close(open);
+    return (await this.#sweep(path)).isCleaner;
+  }
+
+  /** Closes a file in the background, because the last close of a deleted file takes as long as a deletion. */
+  close(file: Pick<OpenFile, "close">): void {
+    this.#sweeping = this.#sweeping.then(() => file.close()).catch(() => undefined);
+  }
+
+  /** Resolves when all earlier calls have finished. */
+  async idle(): Promise<void> {
+    await this.#sweeping;
   }
 
   /**
-   * Deletes leftover files before a large file is created. Otherwise each attempt on a full disk would leave another
+   * Retries failed deletions before a large file is created. Otherwise each attempt on a full disk would leave another
    * one behind.
    *
    * @throws `ENOSPC` or `EDQUOT` if the disk has no space even for a deletion
@@ -32,28 +46,28 @@ export class FileRemover {
     if (refusal !== undefined) throw refusal;
   }
 
-  /** Stops all deletions before the folder is read again, because the store may turn out to need one of these files. */
+  /** Stops retrying before the folder is read again, because the store may turn out to need one of these files. */
   async forget(): Promise<void> {
+    for (let last: unknown; last !== this.#sweeping; await last) last = this.#sweeping;
     this.#paths.clear();
-    await this.#sweeping;
   }
 
-  #sweep(): Promise<{ readonly isCleaner: boolean; readonly refusal: unknown }> {
-    const sweep = this.#sweeping.then(() => this.#removeAll());
+  #sweep(path?: string): Promise<{ readonly isCleaner: boolean; readonly refusal: unknown }> {
+    const sweep = this.#sweeping.then(() => this.#removeAll(path));
     this.#sweeping = sweep.catch(() => undefined);
     return sweep;
   }
 
-  async #removeAll(): Promise<{ readonly isCleaner: boolean; readonly refusal: unknown }> {
+  async #removeAll(added: string | undefined): Promise<{ readonly isCleaner: boolean; readonly refusal: unknown }> {
     let isCleaner = false;
     let refusal: unknown;
-    for (const path of [...this.#paths]) {
-      if (!this.#paths.has(path)) continue;
+    for (const path of added === undefined ? [...this.#paths] : new Set([...this.#paths, added])) {
       try {
         await this.#files.remove(path);
       } catch (cause) {
         if (!isSystemError(cause)) throw cause;
         if (isNoRoom(cause)) refusal = cause;
+        this.#paths.add(path);
         continue;
       }
       this.#paths.delete(path);

@@ -390,7 +390,7 @@ export class FileStorage implements Storage {
         setOver(false);
         throw cause;
       }
-      await this.#keep(file.take(), planned?.obsolete !== ref);
+      this.#keep(file.take(), planned?.obsolete !== ref);
     };
     return {
       write: (chunk) => attempt(() => file.write(chunk)),
@@ -406,11 +406,11 @@ export class FileStorage implements Storage {
    *
    * @param isPresent - false if the store has a newer snapshot
    */
-  async #keep(file: SharedFile, isPresent: boolean): Promise<void> {
-    const { kept } = this.#parts;
+  #keep(file: SharedFile, isPresent: boolean): void {
+    const { kept, remover } = this.#parts;
     const former = isPresent ? kept.snapshot : file;
     if (isPresent) kept.snapshot = file;
-    await former?.close();
+    if (former !== undefined) remover.close(former);
   }
 
   /** Translates errors. An operating system error fails only this call; corruption and bugs fail the store permanently. */

@@ -58,7 +58,7 @@ export interface SegmentLogOptions {
   readonly checkOwner: () => void;
 }
 
-/** The segment files of one store. It does not interpret the records. Calls must not overlap, except those of `prepareNext` and `read`. */
+/** The segment files of one store. It does not interpret the records. Calls must not overlap, except those of `prepareNext`, `dropBefore` and `read`. */
 export class SegmentLog {
   readonly #o: SegmentLogOptions;
   readonly #writer = new RecordWriter();
@@ -206,20 +206,20 @@ export class SegmentLog {
       const { file } = segment;
       if (file === undefined || (await file.look().catch(() => undefined)) !== "here") continue;
       segment.file = undefined;
-      await file.close().catch(() => undefined);
+      this.#o.remover.close(file);
     }
   }
 
-  /** Deletes segments with a lower sequence, but never the tail. If a crash brings some of them back, recovery ignores them. */
+  /**
+   * Deletes segments with a lower sequence, but never the tail. They leave the log immediately, so other calls need not
+   * wait for this one. If a crash brings some of them back, recovery ignores them.
+   */
   async dropBefore(sequence: number): Promise<boolean> {
-    let hasDropped = false;
-    for (;;) {
-      const [first] = this.#segments;
-      if (first === undefined || first.sequence >= sequence || first === this.#tail) return hasDropped;
-      this.#segments.shift();
-      await first.file?.close();
-      hasDropped = (await this.#o.remover.remove(this.#pathOf(first.sequence))) || hasDropped;
-    }
+    const count = this.#segments.findIndex((segment) => segment.sequence >= sequence || segment === this.#tail);
+    const removals = this.#segments
+      .splice(0, count)
+      .map((segment) => this.#o.remover.remove(this.#pathOf(segment.sequence), segment.file));
+    return (await Promise.all(removals)).includes(true);
   }
 
   /**

@@ -34,7 +34,8 @@ export interface StoreFolder {
   readonly hold: DirectoryGuard;
 }
 
-export async function closeParts({ log, kept }: StoreParts): Promise<void> {
+export async function closeParts({ log, kept, remover }: StoreParts): Promise<void> {
+  await remover.idle();
   await log.close();
   const { snapshot } = kept;
   kept.snapshot = undefined;
@@ -203,7 +204,13 @@ function partsOf(
     writtenAnew: new Set(),
     confirmPlaces: async () => {
       hold.checkOwner();
-      for (const file of openFilesOf(parts)) await checkPath(file);
+      // Writes wait for this check, so all files are checked concurrently.
+      const open = openFilesOf(parts);
+      const results = await Promise.allSettled(open.map(checkPath));
+      for (const [at, result] of results.entries()) {
+        // A snapshot may have been replaced and deleted meanwhile.
+        if (result.status === "rejected" && openFilesOf(parts).includes(open[at] as OpenFile)) throw result.reason;
+      }
       await checkNames(files, folder, parts.log.closedNames);
     },
   };

@@ -65,6 +65,7 @@ export class WriteQueue {
   #batch: readonly Change[] = [];
   #isRunning = false;
   #isPreparing = false;
+  #deletions = 0;
   #fullAtUs = 0;
   /** The error from the last attempt to create a segment. */
   #fullCause: unknown;
@@ -114,7 +115,7 @@ export class WriteQueue {
     return failure;
   }
 
-  /** Resolves when no write is in flight. */
+  /** Resolves when no write or deletion is in flight, so that the folder may be read again, moved, or used by another store. */
   async idle(): Promise<void> {
     if (!this.#isIdle) await new Promise<void>((resolve) => this.#whenIdle.push(resolve));
   }
@@ -225,7 +226,7 @@ export class WriteQueue {
       await this.#writeBatch(batch);
       this.#batch = [];
       for (const { request } of batch) request.resolve();
-      await this.#cleanUp(batch);
+      this.#cleanUp(batch);
     }
   }
 
@@ -253,15 +254,28 @@ export class WriteQueue {
     for (const { entry, position } of placed) this.#view.place(entry, this.#log.sequence, position);
   }
 
-  /** Deletes segments and snapshots that the durable state does not need. */
-  async #cleanUp(batch: readonly Change[]): Promise<void> {
-    let hasFreed = false;
+  /** Deletes segments and snapshots that the durable state does not need. That can take seconds, so later writes do not wait for it. */
+  #cleanUp(batch: readonly Change[]): void {
     for (const { neededFrom, obsolete } of batch) {
-      if (neededFrom !== undefined) hasFreed = (await this.#log.dropBefore(neededFrom)) || hasFreed;
+      if (neededFrom !== undefined) this.#whenDeleted(this.#log.dropBefore(neededFrom));
       if (obsolete === undefined) continue;
-      hasFreed = (await this.#o.remover.remove(`${this.#o.folder}/${snapshotName(obsolete.id)}`)) || hasFreed;
+      this.#whenDeleted(this.#o.remover.remove(`${this.#o.folder}/${snapshotName(obsolete.id)}`));
     }
-    if (hasFreed && this.#segmentSpace.isFull) this.#prepare(0);
+  }
+
+  #whenDeleted(deletion: Promise<boolean>): void {
+    this.#deletions++;
+    deletion
+      .then(
+        (hasFreed) => {
+          if (hasFreed && this.#segmentSpace.isFull) this.#prepare(0);
+        },
+        (cause: unknown) => this.fail(cause),
+      )
+      .finally(() => {
+        this.#deletions--;
+        this.#tellIdle();
+      });
   }
 
   #tellIdle(): void {
@@ -269,7 +283,7 @@ export class WriteQueue {
   }
 
   get #isIdle(): boolean {
-    const isQuiet = !this.#isRunning && !this.#isPreparing;
+    const isQuiet = !this.#isRunning && !this.#isPreparing && this.#deletions === 0;
     return isQuiet && (this.#failure !== undefined || (this.#queue.length === 0 && this.#waiting.length === 0));
   }
 }
