@@ -114,6 +114,8 @@ class Lane {
 
   run(job: Job): Promise<unknown> {
     return new Promise((resolve, reject) => {
+      // Otherwise a fast thread could finish first, and a series of jobs would never yield to the event loop.
+      this.#listen();
       this.#submit({ job, queuedAtUs: this.#nowUs, resolve, reject });
       this.#watch();
     });
@@ -149,13 +151,7 @@ class Lane {
   #watch(): void {
     if (this.#active.size === 0) return;
     if (this.#active.size > this.#threads.size) this.#backlogCheck ??= this.#checkBacklog(this.#nowUs);
-    if (!this.#isListening) {
-      this.#isListening = true;
-      void this.#slots.whenDone(this.#seen).then(() => {
-        this.#isListening = false;
-        this.#collect();
-      });
-    }
+    this.#listen();
     if (this.#willBlock || this.#o.share.waitMs === 0) return;
     this.#willBlock = true;
     atEndOfTurn(() => {
@@ -164,6 +160,15 @@ class Lane {
       if (this.#active.size === 0) return;
       if (this.#slots.blockUntilDone(this.#seen, share.waitMs)) this.#collect();
       else share.end();
+    });
+  }
+
+  #listen(): void {
+    if (this.#isListening || (this.#isClosed && this.#active.size === 0)) return;
+    this.#isListening = true;
+    void this.#slots.whenDone(this.#seen).then(() => {
+      this.#isListening = false;
+      this.#collect();
     });
   }
 

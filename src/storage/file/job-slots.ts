@@ -112,10 +112,11 @@ export class JobSlots {
     return Atomics.wait(this.#words, Word.done, seen, timeoutMs) !== "timed-out";
   }
 
-  /** Makes the threads exit once no job is queued. */
+  /** Makes the threads exit once no job is queued, and resolves `whenDone`. */
   close(): void {
     Atomics.store(this.#words, Word.closed, 1);
     this.#wake(Number.POSITIVE_INFINITY);
+    Atomics.notify(this.#words, Word.done);
   }
 
   #wake(threads: number): void {
