@@ -29,6 +29,7 @@ export const TOOLS: readonly Tool[] = [
   { name: "chromium", tests: "test/tools/chromium.tools.ts", find: findBrowser },
   { name: "chromium", tests: "test/tools/bull-board.tools.ts", find: findBrowser },
   { name: "strace", tests: "test/tools/own-store.tools.ts", find: findTracer },
+  { name: "strace", tests: "test/tools/disk-faults.tools.ts", find: findTracer },
   {
     name: "script",
     tests: "test/tools/terminal.tools.ts",

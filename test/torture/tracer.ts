@@ -3,6 +3,12 @@ import { type ChildProcess, spawn } from "node:child_process";
 const ATTACH_TIMEOUT_MS = 10_000;
 /** The system calls that make data durable. */
 const SYNCS = "fdatasync,fsync";
+const HANG_US = 1_800_000_000;
+
+interface Strace {
+  readonly path: string;
+  readonly env?: NodeJS.ProcessEnv;
+}
 
 /** `strace`, attached to all threads of a process until `detach`. */
 export class Tracer {
@@ -10,8 +16,8 @@ export class Tracer {
   readonly #exited: Promise<void>;
   #said = "";
 
-  private constructor(pid: number, args: readonly string[]) {
-    this.#process = spawn("strace", ["-f", ...args, "-p", String(pid)], { stdio: ["ignore", "ignore", "pipe"] });
+  private constructor(pid: number, args: readonly string[], { path, env }: Strace) {
+    this.#process = spawn(path, ["-f", ...args, "-p", String(pid)], { env, stdio: ["ignore", "ignore", "pipe"] });
     this.#process.stderr?.setEncoding("utf8").on("data", (text: string) => {
       this.#said += text;
     });
@@ -26,8 +32,8 @@ export class Tracer {
    *
    * @throws the message of strace if that is forbidden
    */
-  static async attach(pid: number, args: readonly string[]): Promise<Tracer> {
-    const tracer = new Tracer(pid, args);
+  static async attach(pid: number, args: readonly string[], strace: Strace = { path: "strace" }): Promise<Tracer> {
+    const tracer = new Tracer(pid, args, strace);
     await tracer.#attached();
     return tracer;
   }
@@ -42,12 +48,17 @@ export class Tracer {
     return Tracer.#inject(pid, SYNCS, `delay_enter=${delayMs * 1_000}`);
   }
 
+  /** Makes these system calls hang until `detach`. */
+  static hang(pid: number, calls: string, strace: Strace): Promise<Tracer> {
+    return Tracer.#inject(pid, calls, `delay_enter=${HANG_US}`, strace);
+  }
+
   static countSyncs(pid: number): Promise<Tracer> {
     return Tracer.attach(pid, ["-c", "-e", `trace=${SYNCS}`]);
   }
 
-  static #inject(pid: number, calls: string, what: string): Promise<Tracer> {
-    return Tracer.attach(pid, ["-o", "/dev/null", "-e", `trace=${calls}`, "-e", `inject=${calls}:${what}`]);
+  static #inject(pid: number, calls: string, what: string, strace?: Strace): Promise<Tracer> {
+    return Tracer.attach(pid, ["-o", "/dev/null", "-e", `trace=${calls}`, "-e", `inject=${calls}:${what}`], strace);
   }
 
   /** Returns the output of strace, with its table of counts. */
