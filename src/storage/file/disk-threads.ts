@@ -1,7 +1,7 @@
 import { Worker } from "node:worker_threads";
 import { atEndOfTurn, type Env, type Timer } from "../../env/index.ts";
 import { JobSlots } from "./job-slots.ts";
-import type { Job, JobRunner } from "./system-calls.ts";
+import type { DiskJob, JobRunner } from "./system-calls.ts";
 import { SlotState, THREAD_PROGRAM, type ThreadData } from "./thread-program.ts";
 import { TickShare } from "./tick-share.ts";
 
@@ -50,7 +50,7 @@ export class DiskThreads {
     this.#pool = pool;
     // A thread without the process's flags would not be subject to its permission model.
     if (!JobSlots.isSupported || process.permission !== undefined) return;
-    const shared = { env, start, share: new TickShare(env.clock), fallBack: (job: Job) => this.#fallBack(job) };
+    const shared = { env, start, share: new TickShare(env.clock), fallBack: (job: DiskJob) => this.#fallBack(job) };
     this.#log = new Lane({ ...shared, firstLifetimeMs: Number.POSITIVE_INFINITY });
     this.#bulk = new Lane({ ...shared, firstLifetimeMs: LIFETIME_MS });
   }
@@ -68,7 +68,7 @@ export class DiskThreads {
     await Promise.all([this.#log?.close(), this.#bulk?.close()]);
   }
 
-  async #fallBack(job: Job): Promise<unknown> {
+  async #fallBack(job: DiskJob): Promise<unknown> {
     const result = await this.#pool(job);
     if (job.calls[0]?.[0] === "open") this.#poolFiles.add(result);
     return result;
@@ -84,7 +84,7 @@ interface LaneOptions {
 }
 
 interface PendingJob {
-  readonly job: Job;
+  readonly job: DiskJob;
   readonly queuedAtUs: number;
   readonly resolve: (result: unknown) => void;
   readonly reject: (cause: unknown) => void;
@@ -112,7 +112,7 @@ class Lane {
     this.#o = options;
   }
 
-  run(job: Job): Promise<unknown> {
+  run(job: DiskJob): Promise<unknown> {
     return new Promise((resolve, reject) => {
       // Otherwise a fast thread could finish first, and a series of jobs would never yield to the event loop.
       this.#listen();

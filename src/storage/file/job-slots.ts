@@ -1,5 +1,5 @@
-import { JOB_BYTES_MAX, type Job } from "./system-calls.ts";
-import { type Reply, SLOT_HEAD_BYTES, SlotState, WORDS, Word } from "./thread-program.ts";
+import { type DiskJob, JOB_BYTES_MAX } from "./system-calls.ts";
+import { type JobReply, SLOT_HEAD_BYTES, SlotState, WORDS, Word } from "./thread-program.ts";
 
 const KiB = 1024;
 /** The count and size of the slots, smallest first. The system allocates their pages only when they are first used. */
@@ -65,7 +65,7 @@ export class JobSlots {
    *
    * @returns the slot; `full` if all that fit are in use; `too-large` if none fits, which takes an overlong path
    */
-  put({ calls, bytes }: Job): number | "full" | "too-large" {
+  put({ calls, bytes }: DiskJob): number | "full" | "too-large" {
     const text = JSON.stringify(calls);
     const length = bytes?.length ?? 0;
     const name = calls[0]?.[0];
@@ -85,12 +85,12 @@ export class JobSlots {
   }
 
   /** Frees the slot of a job that is done, and copies out what it read. Undefined if the result did not fit. */
-  take(slot: number, { calls, bytes }: Job): Reply | undefined {
+  take(slot: number, { calls, bytes }: DiskJob): JobReply | undefined {
     const head = this.offsets[slot] as number;
     const from = head + SLOT_HEAD_BYTES;
     const textAt = from + (bytes?.length ?? 0);
     const text = this.#bytes.toString("utf8", textAt, textAt + this.#bytes.readInt32LE(head + 4));
-    const reply = text === "" ? undefined : (JSON.parse(text) as Reply);
+    const reply = text === "" ? undefined : (JSON.parse(text) as JobReply);
     const count = reply?.[1];
     if (calls[0]?.[0] === "read" && typeof count === "number") bytes?.set(this.#bytes.subarray(from, from + count));
     this.free(slot);

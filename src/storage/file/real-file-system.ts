@@ -3,9 +3,9 @@ import { isError } from "../../env/index.ts";
 import type { Durations } from "../../metrics/index.ts";
 import { codeOf, type FileSystem, type OpenFile, type OpenMode, type Whereabouts } from "./file-system.ts";
 import {
+  type DiskJob,
   type FileStats,
   JOB_BYTES_MAX,
-  type Job,
   type JobRunner,
   poolRunner,
   type SystemCall,
@@ -140,7 +140,7 @@ class RealFile implements OpenFile {
     return this.#call<FileStats>({ calls: [["fstat", this.#descriptor]] });
   }
 
-  async #call<T>(job: Job): Promise<T> {
+  async #call<T>(job: DiskJob): Promise<T> {
     if (this.#closing !== undefined) {
       throw Object.assign(new Error(`EBADF: the file is closed, '${this.path}'`), { code: "EBADF", path: this.path });
     }

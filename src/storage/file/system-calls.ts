@@ -39,7 +39,7 @@ export type SystemCall =
 export const JOB_BYTES_MAX = 1024 * 1024;
 
 /** System calls that run one after the other, until one fails. */
-export interface Job {
+export interface DiskJob {
   readonly calls: readonly SystemCall[];
   /** The source of `write`, or the target of `read`, which must be the first call. */
   readonly bytes?: Uint8Array;
@@ -48,7 +48,7 @@ export interface Job {
 }
 
 /** Runs a job, and resolves with the result of its last call. */
-export type JobRunner = (job: Job) => Promise<unknown>;
+export type JobRunner = (job: DiskJob) => Promise<unknown>;
 
 /** Runs jobs on Node's thread pool, with one trip for each call. */
 export function poolRunner(fs: NodeFiles): JobRunner {

@@ -3,7 +3,7 @@
  *
  * The memory starts with 32-bit words: the `Word`s, then the state of each slot. The slots follow. A slot holds one
  * job: the length of its bytes and of its text, the bytes, and the text. The text is the JSON of the calls, and is
- * replaced by that of the `Reply`.
+ * replaced by that of the `JobReply`.
  */
 
 export const Word = {
@@ -23,7 +23,7 @@ export const SlotState = { free: 0, queued: -1, done: -2 } as const;
 export const SLOT_HEAD_BYTES = 8;
 
 /** An empty text stands for a result that does not fit into the slot. */
-export type Reply = readonly [tookMs: number, result: unknown, error?: { readonly message: string }];
+export type JobReply = readonly [tookMs: number, result: unknown, error?: { readonly message: string }];
 
 export interface ThreadData {
   readonly memory: SharedArrayBuffer;
