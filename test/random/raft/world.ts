@@ -1,4 +1,3 @@
-import { deepEqual } from "node:assert/strict";
 import { EventQueue, type SeededRandom, type TimedEvent } from "../../../src/env/index.ts";
 import type { Entry, Input, LogPosition, MemberId, Ready } from "../../../src/raft/index.ts";
 import { RaftInvariants } from "../../../src/sim/raft-invariants.ts";
@@ -135,8 +134,8 @@ export class CoreWorld {
     const isInert = inputs.length === 1 && node.raft?.isInert(inputs[0] as Input) === true;
     const ready = node.step(inputs);
     // The driver takes no step for such an input.
-    if (isInert)
-      deepEqual([...describeReady(node.name, ready), ...ready.send], [], "no work may follow from an inert input");
+    if (isInert && describeReady(node.name, ready).length + ready.send.length > 0)
+      throw new Error("work followed from an inert input");
     for (const line of describeReady(node.name, ready)) this.trace(line);
     for (const envelope of ready.send) {
       this.network.send(envelope);
