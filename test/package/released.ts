@@ -9,6 +9,7 @@ import type { Trial } from "./trial.ts";
 const FOLDERS: Readonly<Record<string, string>> = {
   "0.1.0": "test/released/0.1.0/programs",
   "0.2.0": "test/released/0.2.0/programs",
+  "0.3.0": "test/released/0.3.0/programs",
   types: "test/types/programs",
 };
 /** The output of the programs that run without a second process. */
@@ -24,6 +25,10 @@ const PRINTED: Readonly<Record<string, RegExp>> = {
   "0.2.0/health": /^200 200 200 418\n$/,
   "0.2.0/locks": /^shipped 2\n$/,
   "0.2.0/testing": /^5 0\n$/,
+  "0.3.0/jobs": /^sent to ada, 2 attempts, 1 failed, total 5\n$/,
+  "0.3.0/schedules": /^3 reports, indexed a b\n$/,
+  "0.3.0/services": /^6 unknown-item\n$/,
+  "0.3.0/expiry": /^ada <p>\n$/,
 };
 
 export const RELEASED: Trial = {

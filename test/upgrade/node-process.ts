@@ -1,3 +1,4 @@
+import { deepEqual } from "node:assert/strict";
 import { pathToFileURL } from "node:url";
 import type * as Mosaik from "../../src/index.ts";
 import { type AccessSettings, accessOf } from "./access-process.ts";
@@ -26,6 +27,8 @@ export interface NodeSettings {
   readonly hasStream?: boolean;
   /** The node also writes to a group of collections, which version 0.1.0 does not have. */
   readonly hasCollections: boolean;
+  /** The node also runs jobs and calls a service, which the observers serve. Both exist since 0.3.0. */
+  readonly hasQueues?: boolean;
   /** Default: the node has no tickets. */
   readonly access?: AccessSettings | undefined;
 }
@@ -90,6 +93,22 @@ async function consume(from: Mosaik.Consumer<Entry>): Promise<void> {
 }
 if (hasStream) void consume(network.streams.consume(Parcels));
 
+/** One server runs each build, and every node calls both. */
+const SERVERS = 2;
+
+function callServers(): () => Promise<void> {
+  const Echo = mosaik.defineService<Entry, Entry>("echo");
+  if (!isVoter) network.services.serve(Echo, (request) => request);
+  const echo = network.services.connect(Echo, { timeoutMs: TIMEOUT_MS });
+  let number = 0;
+  return async () => {
+    if (number === 0) await echo.when.online({ minimumOf: SERVERS });
+    const request = { client, number: ++number };
+    for (const { id } of echo.servers) deepEqual(await echo.call(request, { to: id }), request);
+  };
+}
+const moreLoad = settings.hasQueues && counters !== undefined ? [counters.work(mosaik), callServers()] : [];
+
 const ORDERS = {
   peer: async () => ({ peerId: network.peerId, address: network.status().addresses[0] }),
   /** Resolves once the node is online, and connected with all voters. */
@@ -107,7 +126,13 @@ const ORDERS = {
     workers = Array.from({ length: IN_FLIGHT }, work);
     if (producer !== undefined) workers = [...workers, repeat(() => producer.send({ client, number: ++parcels }))];
     if (counters !== undefined)
-      workers = [...workers, repeat(() => counters.increment(client)), repeat(() => counters.incrementUnderLock())];
+      workers = [
+        ...workers,
+        repeat(() => counters.increment(client)),
+        repeat(() => counters.incrementUnderLock()),
+        repeat(() => counters.burst(`bursts of ${client}`)),
+        ...moreLoad.map(repeat),
+      ];
     // The parent hears of a failed worker when it calls `stop`.
     for (const worker of workers) worker.catch(() => {});
   },

@@ -14,7 +14,7 @@ export interface RollingOptions {
   readonly next: string;
   /** Both builds have collections, so the load also uses a map and a lock. */
   readonly hasCollections: boolean;
-  /** The former build has job queues. Otherwise the next one must reject jobs while such a member remains. */
+  /** The former build has job queues and services, so the load uses them. Otherwise the next one must reject jobs while such a member remains. */
   readonly hasQueues: boolean;
   /** Each member has a data directory. Otherwise it is in memory, and its successor is another peer. */
   readonly isDurable: boolean;
@@ -117,12 +117,20 @@ class Rolling {
 
   /** @param place - the place of a member. Undefined for an observer */
   async #start(place: number | undefined, isNext: boolean): Promise<Node> {
-    const { former, next, isDurable, hasCollections } = this.#o;
+    const { former, next, isDurable, hasCollections, hasQueues } = this.#o;
     const isVoter = place !== undefined;
     const client = `${isNext ? "new" : "old"} ${isVoter ? `member ${place}` : "observer"} #${this.#acknowledged.size + this.#all.size}`;
     const bootstrap = [...this.#all].map(({ address }) => address);
     const network = isDurable && isVoter ? { bootstrap, dataDir: join(this.#folder, `${place}`) } : { bootstrap };
-    const starting = Node.start({ build: isNext ? next : former, isNext, client, network, isVoter, hasCollections });
+    const starting = Node.start({
+      build: isNext ? next : former,
+      isNext,
+      client,
+      network,
+      isVoter,
+      hasCollections,
+      hasQueues,
+    });
     const [node] = (await within(`${client} starts`, starting)) as [Node];
     this.#all.add(node);
     return node;

@@ -42,7 +42,7 @@ type Write = Readonly<
 >;
 
 /**
- * A client sends many unconditional writes in one tick, to keys of its own in several maps. They must apply in the order of the calls, each at its own
+ * A client sends many unconditional writes in one tick, to dedicated keys in several maps. They must apply in the order of the calls, each at its own
  * position, with the result that a plain map would return. A rejected write must not affect its neighbours.
  */
 export class BurstUsage implements Usage {

@@ -5,23 +5,10 @@ import { readCollection } from "../../../src/inspection/read-collection.ts";
 import { readEvents } from "../../../src/inspection/reported-events.ts";
 import { readHistory } from "../../../src/inspection/reported-history.ts";
 import { scenario } from "../../groups/nodes.ts";
-import { recording } from "../recordings.ts";
+import { missingIn, recording } from "../recordings.ts";
 import { inspect } from "./inspection.ts";
 
 const RECORDED = recording<Awaited<ReturnType<typeof inspect>>>("0.2.0", "inspection");
-
-/** Lists each value of a JSON document as `path: description`. */
-function leavesOf(value: unknown, describe: (leaf: unknown) => string, path = ""): string[] {
-  if (typeof value !== "object" || value === null) return [`${path}: ${describe(value)}`];
-  return Object.entries(value).flatMap(([key, inner]) =>
-    leavesOf(inner, describe, Array.isArray(value) ? `${path}[]` : `${path}.${key}`),
-  );
-}
-
-function missingIn(document: unknown, recorded: unknown, describe: (leaf: unknown) => string): string[] {
-  const present = new Set(leavesOf(document, describe));
-  return leavesOf(recorded, describe).filter((leaf) => !present.has(leaf));
-}
 
 test("a report of 0.2.0 is read with all its values, and shows its lost voter", () => {
   const report = readReport(RECORDED.report);

@@ -30,19 +30,7 @@ import * as carrier from "../../../src/transport/multiplexer/frames.ts";
 import { decodeClose, encodeClose } from "../../../src/wire/control-frames.ts";
 import * as wire from "../../../src/wire/index.ts";
 import { HELLO, SNAPSHOT, snapshotOf, VOTERS } from "../0.1.0/samples.ts";
-
-export interface Sample {
-  readonly value: unknown;
-  /** True if 0.2.0 ignores bytes after the fields that it knows, so that later versions may append some. */
-  readonly mayGrow: boolean;
-  write(): Uint8Array;
-  read(bytes: Uint8Array): unknown;
-}
-
-function exact<const T>(value: T, write: (value: T) => Uint8Array, read: Sample["read"]): Sample {
-  return { value, mayGrow: false, write: () => write(value), read };
-}
-const growing: typeof exact = (value, write, read) => ({ ...exact(value, write, read), mayGrow: true });
+import { byArea, type Constants, exact, framed, growing, mapValues, type Sample } from "../samples.ts";
 
 const id = (name: string) => hash(name) as UniqueId & PeerId & IncarnationId;
 const ADA = Identity.fromSeed(hashBytes("ada"));
@@ -112,22 +100,6 @@ const GROUP_FRAMES: Readonly<Record<string, group.BondFrame>> = {
   "write-refused": { type: "write-refused", reason: "it has no ticket" },
   "secret-proofs": { type: "secret-proofs", proofs: new Uint8Array(64).fill(5) },
 };
-
-/** A frame that is recorded as its kind, followed by its payload. */
-function framed<const T>(
-  value: T,
-  write: (value: T) => wire.Frame,
-  read: (kind: number, payload: Uint8Array) => unknown,
-): Sample {
-  return growing(
-    value,
-    () => {
-      const { kind, payload } = write(value);
-      return Uint8Array.of(kind, ...payload);
-    },
-    (bytes) => read(bytes[0] as number, bytes.subarray(1)),
-  );
-}
 
 const noOp = (data: Uint8Array): Entry => ({ index: 1, term: 1, kind: ENTRY_NOOP, data });
 
@@ -311,34 +283,26 @@ const INSPECTION = {
   tickets: growing({ tickets: TICKETS, tags: ["ops"] }, inspection.encodeShown, inspection.decodeShown),
 };
 
-const mapValues = <T>(values: Readonly<Record<string, T>>, sample: (value: T) => Sample): Record<string, Sample> =>
-  Object.fromEntries(Object.entries(values).map(([name, value]) => [name, sample(value)]));
-
-export const SAMPLES: ReadonlyMap<string, Sample> = new Map(
-  Object.entries({
-    link: LINK,
-    carrier: CARRIER,
-    discovery: DISCOVERY,
-    group: mapValues(GROUP_FRAMES, (frame) => framed(frame, group.encodeFrame, group.decodeFrame)),
-    log: { ...LOG, "snapshot of format 2": FORMAT_2_SNAPSHOT },
-    value: mapValues<unknown>(FORM_2_VALUES, (value) =>
-      exact(
-        value,
-        () => wire.encodeMessagePack(value, 2).bytes,
-        (bytes) => wire.decodeMessagePack(bytes, 2),
-      ),
+export const SAMPLES = byArea({
+  link: LINK,
+  carrier: CARRIER,
+  discovery: DISCOVERY,
+  group: mapValues(GROUP_FRAMES, (frame) => framed(frame, group.encodeFrame, group.decodeFrame)),
+  log: { ...LOG, "snapshot of format 2": FORMAT_2_SNAPSHOT },
+  value: mapValues<unknown>(FORM_2_VALUES, (value) =>
+    exact(
+      value,
+      () => wire.encodeMessagePack(value, 2).bytes,
+      (bytes) => wire.decodeMessagePack(bytes, 2),
     ),
-    stream: STREAM,
-    inspection: INSPECTION,
-  }).flatMap(([area, samples]) =>
-    Object.entries(samples).map(([name, sample]) => [`${area}: ${name}`, sample] as const),
   ),
-);
+  stream: STREAM,
+  inspection: INSPECTION,
+});
 
 const secrets = ["the new throwaway secret", "the old throwaway secret"].map((text) => new Secret(text));
 
-/** Names, numbers and derived values on which both ends of a connection must agree. Later versions may add some. */
-export const CONSTANTS: Readonly<Record<string, Readonly<Record<string, string | number>>>> = {
+export const CONSTANTS: Constants = {
   protocols: {
     carrier: carrier.CARRIER_PROTOCOL,
     discovery: gossip.DISCOVERY_PROTOCOL,

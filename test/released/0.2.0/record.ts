@@ -1,40 +1,26 @@
 // Runs inside the source of 0.2.0, started by `../record.ts`, and writes the recordings into the folder that it gets as its argument.
 import { deepEqual } from "node:assert/strict";
-import { copyFileSync, writeFileSync } from "node:fs";
+import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { mock } from "node:test";
 import { OPERATIONS } from "../../../src/collections/state/index.ts";
-import { VirtualWorld } from "../../../src/env/index.ts";
-import type { Group } from "../../../src/index.ts";
 import { Certificate } from "../../access/authority.ts";
 import { FileDisk } from "../../disks/file-disk.ts";
-import { Nodes } from "../../groups/nodes.ts";
-import { hex, packBytes } from "../recordings.ts";
+import type { Nodes } from "../../groups/nodes.ts";
+import { hex, saverInto } from "../recordings.ts";
+import { recordMessages } from "../samples.ts";
+import { copyOf, exportOf, type StoredNode, simulated } from "../stored-nodes.ts";
 import { inspect } from "./inspection.ts";
 import { CONSTANTS, SAMPLES } from "./messages.ts";
 import { fillShop, notesOf, writeNotes } from "./shop.ts";
 import { issueTickets } from "./tickets.ts";
 
 /** What a node left behind when it was killed while it held a lock. */
-export interface RecordedNode {
-  readonly identitySeed: string;
+export interface RecordedNode extends StoredNode {
   readonly peerId: string;
   /** The fencing token of the lock. */
   readonly token: number;
-  readonly files: Readonly<Record<string, Uint8Array>>;
   readonly exports: Readonly<Record<"shop" | "notes", Uint8Array>>;
-}
-
-function simulated<T>(run: (nodes: Nodes) => Promise<T>): Promise<T> {
-  // The recording takes longer than the ten virtual minutes that a scenario gets.
-  const nodes = Object.assign(new Nodes(1), { world: new VirtualWorld({ seed: 1 }) });
-  return nodes.world.run(() => run(nodes));
-}
-
-async function exportOf(group: Pick<Group, "export">): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of group.export()) chunks.push(chunk);
-  return Uint8Array.from(Buffer.concat(chunks));
 }
 
 async function recordNode(nodes: Nodes, snapshotEveryEntries: number): Promise<RecordedNode> {
@@ -46,11 +32,9 @@ async function recordNode(nodes: Nodes, snapshotEveryEntries: number): Promise<R
   await writeNotes(notes);
   const token = await fillShop(nodes, shop);
   await nodes.sleep(1_000);
-  // The files are copied first, because an export takes a snapshot.
-  const paths = disk.files.paths().filter((path) => disk.files.bytes(path) !== undefined);
-  const files = Object.fromEntries(paths.map((path) => [path, Uint8Array.from(disk.files.bytes(path) as Buffer)]));
+  const stored = copyOf(disk);
   const exports = { shop: await exportOf(shop), notes: await exportOf(notes) };
-  return { identitySeed: hex(disk.identitySeed), peerId: network.peerId, token, files, exports };
+  return { ...stored, peerId: network.peerId, token, exports };
 }
 
 async function recordTickets(): Promise<object> {
@@ -66,11 +50,9 @@ async function recordTickets(): Promise<object> {
 }
 
 const output = process.argv[2] as string;
-const save = (name: string, value: object): void =>
-  writeFileSync(join(output, `${name}.json`), `${JSON.stringify(value, packBytes, 2)}\n`);
+const save = saverInto(output);
 
-const messages = Object.fromEntries([...SAMPLES].map(([name, sample]) => [name, hex(sample.write())]));
-save("messages", { messages, constants: CONSTANTS });
+save("messages", recordMessages(SAMPLES, CONSTANTS));
 const writers = OPERATIONS.map((type) => ({ code: type.code, spy: mock.method(type, "write") }));
 const log = await simulated((nodes) => recordNode(nodes, 100_000));
 const unused = writers.filter(({ spy }) => spy.mock.callCount() === 0).map(({ code }) => code);

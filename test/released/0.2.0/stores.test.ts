@@ -1,13 +1,12 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
-import { posix } from "node:path";
 import { test } from "node:test";
 import { collectionsMachine } from "../../../src/collections/state/index.ts";
 import { runtimeOf } from "../../../src/groups/index.ts";
-import type { CollectionGroup, Group, Network } from "../../../src/index.ts";
+import type { CollectionGroup, Group } from "../../../src/index.ts";
 import { ByteReader, ByteWriter } from "../../../src/wire/index.ts";
-import { FileDisk } from "../../disks/file-disk.ts";
 import { type Nodes, scenario } from "../../groups/nodes.ts";
 import { fromHex, hex, recording } from "../recordings.ts";
+import { restart } from "../stored-nodes.ts";
 import { FORM_2_VALUES } from "./messages.ts";
 import type { RecordedNode } from "./record.ts";
 import { collectionsOf, LEASE_MS, notesOf, TTL_MS } from "./shop.ts";
@@ -16,13 +15,6 @@ const STORES = recording<Record<"log" | "snapshot", RecordedNode>>("0.2.0", "sto
 const machine = notesOf(true);
 /** Not the seed of the recorder, because the restarted process would then draw the same session key as the recorded one. */
 const SEEDS = [2];
-
-function restart(nodes: Nodes, { identitySeed, files }: RecordedNode): Promise<Network> {
-  const disk = new FileDisk(nodes.world.random.fork("disk"));
-  for (const folder of new Set(["/data/groups", ...Object.keys(files).map(posix.dirname)])) disk.files.furnish(folder);
-  for (const [path, content] of Object.entries(files)) disk.files.place(path, content);
-  return nodes.start("ada", { disk, identitySeed: fromHex(identitySeed), hasUnseenHistory: true });
-}
 
 async function assertCollections(shop: CollectionGroup): Promise<void> {
   await shop.sync();
