@@ -34,8 +34,9 @@ const LAYERS: Readonly<Record<string, number>> = {
   sim: 6,
   testing: 6,
   cli: 6,
-  // These are not part of the package: the checker of histories, simulated files, our own invariants, the stories for the simulator, and the random runs.
+  // These are not part of the package: the checker of histories, released code, simulated files, our own invariants, the stories and the random runs.
   "test/linearizability": 0.1,
+  "test/builds": 6.5,
   "test/disks": 6.5,
   "test/invariants": 6.5,
   "test/stories": 7,

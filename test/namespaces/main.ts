@@ -6,7 +6,7 @@
  * A NAME selects the scenarios that start with it. Exit codes: 0 all passed; 1 one failed; 2 wrong usage, or a tool or release is not available.
  */
 import { MissingPeer } from "../../bench/harness.ts";
-import { MissingRelease } from "../released/releases.ts";
+import { MissingRelease } from "../builds/releases.ts";
 import { findNamespaces } from "../tools/programs.ts";
 import { chatMeetsThroughDht, chatMergesAfterPartition, chatSurvivesDepartures } from "./chat-scenarios.ts";
 import { Namespaces } from "./namespaces.ts";

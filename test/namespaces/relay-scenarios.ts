@@ -2,8 +2,8 @@
 import { deepEqual, equal, notEqual, ok, rejects } from "node:assert/strict";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { buildOf } from "../builds/releases.ts";
 import { kill } from "../children.ts";
-import { buildOf } from "../released/releases.ts";
 import { eventually } from "./eventually.ts";
 import {
   Member,

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { RunReport } from "../../src/sim/report.ts";
 import { runScenario } from "../../src/sim/simulate.ts";
-import { latestRelease } from "../released/builds.ts";
+import { latestRelease } from "../builds/builds.ts";
 import type { Story } from "../stories/story.ts";
 import { runAccess } from "./access/index.ts";
 import { runCollections } from "./collections/index.ts";

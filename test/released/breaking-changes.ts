@@ -2,8 +2,8 @@
 // rejects additions such as a new error code, or a new method on a handle that applications pass back to mosaik.
 import { join } from "node:path";
 import ts from "typescript";
+import { ROOT } from "../builds/releases.ts";
 import { createProgram, diagnose } from "../house/compiler.ts";
-import { ROOT } from "./releases.ts";
 
 /** Who creates values of a type: the application (`input`) or mosaik (`output`). `names` checks only that nothing was removed. */
 type Direction = "input" | "output" | "names";

@@ -3,8 +3,8 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { ROOT, releases } from "../builds/releases.ts";
 import { breakingChanges } from "./breaking-changes.ts";
-import { ROOT, releases } from "./releases.ts";
 
 const frozen = (version: string): string =>
   readFileSync(join(import.meta.dirname, version, "public-types.txt"), "utf8");

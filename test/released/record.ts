@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { withSource } from "./releases.ts";
+import { withSource } from "../builds/releases.ts";
 
 const version = process.argv[2] ?? "";
 await withSource(version, async (source) => {

@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
-import { buildOf, MissingRelease, ROOT } from "../released/releases.ts";
+import { buildOf, MissingRelease, ROOT } from "../builds/releases.ts";
 import { rollThereAndBack } from "./rolling.ts";
 import { rotateUnderLoad } from "./rotation.ts";
 

@@ -1,5 +1,5 @@
 // The model of `model.test.ts`, in a group in which one member runs the real code of the latest release. It needs the git history.
-import { CURRENT, latestRelease } from "../../released/builds.ts";
+import { CURRENT, latestRelease } from "../../builds/builds.ts";
 import { testModel } from "./suite.ts";
 
 testModel(

@@ -1,6 +1,6 @@
 import { MosaikError, type On, type ReplicatedMap, type Written } from "../../../src/index.ts";
+import { defineMap, defineSet } from "../../builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { defineMap, defineSet } from "../../released/builds.ts";
 import type { Client, Home, Usage } from "./client.ts";
 
 const Purses = defineMap<number, number>("purses");

@@ -1,8 +1,8 @@
 import { inspect, isDeepStrictEqual } from "node:util";
 import type { SeededRandom } from "../../../src/env/index.ts";
 import { MosaikError, type Positioned, type ReplicatedMap, type Written } from "../../../src/index.ts";
+import { defineMap } from "../../builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { defineMap } from "../../released/builds.ts";
 import { type CallResult, type Client, type Home, isAlive, type Usage } from "./client.ts";
 
 /** Only this map has watchers, because a write that no watcher needs may be applied differently. */

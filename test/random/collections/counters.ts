@@ -1,5 +1,5 @@
+import { defineMap } from "../../builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { defineMap } from "../../released/builds.ts";
 import type { Client, Home, Usage } from "./client.ts";
 
 const Counters = defineMap<string, number>("counters");

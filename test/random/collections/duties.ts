@@ -1,6 +1,6 @@
 import type { On } from "../../../src/index.ts";
+import { defineCell } from "../../builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { defineCell } from "../../released/builds.ts";
 import type { Client, Home, Usage } from "./client.ts";
 
 const Day = defineCell<number>("day off of one");

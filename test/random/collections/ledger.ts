@@ -1,5 +1,5 @@
+import { defineSet } from "../../builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { defineSet } from "../../released/builds.ts";
 import { type Client, type Home, isAlive, type Usage } from "./client.ts";
 
 const Ledger = defineSet<number>("ledger");

@@ -1,6 +1,6 @@
 import type { Lease } from "../../../src/index.ts";
+import { defineLocks, defineMap } from "../../builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { defineLocks, defineMap } from "../../released/builds.ts";
 import { type Client, type Home, isAlive, pause, type Usage } from "./client.ts";
 import { Holders } from "./holders.ts";
 

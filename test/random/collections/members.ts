@@ -3,9 +3,9 @@ import { LIMITS, type SeededRandom, SimulationError } from "../../../src/env/ind
 import { type Group, type OpenOptions, type RoleOptions, THIS_CODE } from "../../../src/groups/index.ts";
 import type { SimulatedNode } from "../../../src/sim/simulation.ts";
 import { DRIFT_PPM_MAX } from "../../../src/sim/time-invariants.ts";
+import { type Build, CURRENT } from "../../builds/builds.ts";
 import type { CollectionsInvariantName, JobInvariantName } from "../../invariants/index.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { type Build, CURRENT } from "../../released/builds.ts";
 import { GroupMembers } from "../nodes/cast.ts";
 import { DISK_EPISODES } from "../nodes/disk-episodes.ts";
 import { GROUP_EPISODES } from "../nodes/episodes.ts";

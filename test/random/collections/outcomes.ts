@@ -1,6 +1,6 @@
 import { MosaikError, type On, type Receipt } from "../../../src/index.ts";
+import { defineCell, defineSet } from "../../builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { defineCell, defineSet } from "../../released/builds.ts";
 import { type Client, type Home, isAlive, pause, type Usage } from "./client.ts";
 
 const Latest = defineCell<number>("latest attempt");

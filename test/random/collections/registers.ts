@@ -1,9 +1,9 @@
 import type { ReplicatedMap } from "../../../src/index.ts";
 import type { Simulation } from "../../../src/sim/simulation.ts";
+import { defineMap } from "../../builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
 import { checkLinearizability } from "../../linearizability/checker.ts";
 import { History } from "../../linearizability/history.ts";
-import { defineMap } from "../../released/builds.ts";
 import { type Client, type Home, isAlive, type Usage } from "./client.ts";
 
 export const Registers = defineMap<string, number>("registers");

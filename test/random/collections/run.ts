@@ -1,7 +1,7 @@
 import { assert, type SeededRandom } from "../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../src/sim/report.ts";
 import { Simulation } from "../../../src/sim/simulation.ts";
-import type { Build } from "../../released/builds.ts";
+import type { Build } from "../../builds/builds.ts";
 import { AccountUsage, Transfers } from "./accounts.ts";
 import { BurstUsage, WatchedBursts } from "./bursts.ts";
 import { type CollectionsRunContext, type Home, isAlive, type Usage, untilClosed } from "./client.ts";

@@ -1,7 +1,7 @@
 import type { ReplicatedMap, Written } from "../../../src/index.ts";
 import { DRIFT_PPM_MAX } from "../../../src/sim/time-invariants.ts";
+import { defineMap } from "../../builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { defineMap } from "../../released/builds.ts";
 import { type CallResult, type Client, type Home, isAlive, type Usage } from "./client.ts";
 
 export const Sessions = defineMap<string, number>("sessions");

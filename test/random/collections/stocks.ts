@@ -1,6 +1,6 @@
 import type { CollectionGroup, Written } from "../../../src/index.ts";
+import { defineList, definePriorityQueue } from "../../builds/builds.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { defineList, definePriorityQueue } from "../../released/builds.ts";
 import type { Client, Home, Usage } from "./client.ts";
 
 const List = defineList<number>("list");

@@ -1,5 +1,5 @@
 import type { Job, Queue } from "../../../src/collections/index.ts";
-import { defineList, defineMap, defineQueue } from "../../released/builds.ts";
+import { defineList, defineMap, defineQueue } from "../../builds/builds.ts";
 import type { Home } from "../collections/client.ts";
 import type { JobsPlan, QueueName } from "./plan.ts";
 
