@@ -45,6 +45,8 @@ export const LIMITS = {
   /** An idle link is probed after the first time without traffic, and closed after the second. */
   keepAliveIntervalMs: 2_000,
   keepAliveTimeoutMs: 8_000,
+  /** A link with open calls waits this long for an unresponsive peer whose host cannot be probed, as behind a NAT. */
+  unprobedSilenceMs: 30_000,
   /**
    * Connections whose peer has not authenticated yet. One remote address (IPv6: one /64) may use a quarter of them.
    */

@@ -40,7 +40,7 @@ export class RelayServer {
   }
 
   isLinked(peer: PeerId): boolean {
-    return this.#links.has(peer);
+    return this.#links.has(peer) && this.#links.get(peer)?.isSilent !== true;
   }
 
   /** Whether closing this link would end a circuit. */
@@ -56,6 +56,8 @@ export class RelayServer {
     const { remoteId } = link;
     link.start({
       onFrame: (kind, payload) => this.#onFrame(link, kind, payload),
+      // The peer may be merely blocked, with calls open on its circuits.
+      onSilent: () => this.carries(link),
       onClose: () => {
         if (this.#links.get(remoteId) === link) this.#links.delete(remoteId);
       },
@@ -76,7 +78,7 @@ export class RelayServer {
    */
   openCircuit(from: Link | undefined, to: PeerId, isEssential = true): Uint8Array {
     const target = this.#links.get(to);
-    if (target?.isOpen !== true || from?.isOpen === false || from?.remoteId === to)
+    if (target?.isOpen !== true || target.isSilent || from?.isOpen === false || from?.remoteId === to)
       throw new DialError("unreachable", "the peer is not connected to the relay");
     const links = from === undefined ? [target] : [from, target];
     this.#requireRoom(links, isEssential);

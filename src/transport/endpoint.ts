@@ -32,6 +32,7 @@ import { CARRIER_PROTOCOL } from "./multiplexer/frames.ts";
 import { RefusedPeers } from "./refused-peers.ts";
 import { withProgress } from "./route-race.ts";
 import { Routes, setNewest, type Ways } from "./routes.ts";
+import { SilentHosts } from "./silent-hosts.ts";
 import { type Address, type Connection, DialError, type PeerAddress, type Protocol, type Transport } from "./types.ts";
 import { UnreachablePeers } from "./unreachable-peers.ts";
 
@@ -130,6 +131,7 @@ class LinkEndpoint implements CountingEndpoint {
   readonly #refusals: RefusedPeers;
   readonly #unreached: UnreachablePeers;
   readonly #routes: Routes;
+  readonly #silentHosts: SilentHosts;
   #gate = OPEN_GATE;
   #advertised: readonly Address[] | undefined;
   #isListening = false;
@@ -154,6 +156,8 @@ class LinkEndpoint implements CountingEndpoint {
     const problems = options.problems ?? new Problems(clock, options.logger);
     this.#refusals = new RefusedPeers(clock, problems);
     this.#unreached = new UnreachablePeers(clock, problems);
+    const addressesOf = (peer: PeerId): readonly Address[] => this.#routes.source?.addressesOf(peer) ?? [];
+    this.#silentHosts = new SilentHosts(options.env, options.transport, addressesOf);
     const isMovable = ({ relay, protocol }: Link): boolean =>
       relay !== undefined && this.#handlers.get(protocol)?.onDirect !== undefined;
     this.#routes = new Routes({
@@ -315,6 +319,7 @@ class LinkEndpoint implements CountingEndpoint {
     this.#secrets.close();
     this.#routes.close();
     await Promise.all([...this.#linksByPeer.keys()].map((peer) => this.#closeAllOf(peer)));
+    this.#silentHosts.close();
     await this.#options.transport.close();
   }
 
@@ -633,6 +638,7 @@ class LinkEndpoint implements CountingEndpoint {
       hello: { versionMin, versionMax, network, features },
       proofs: this.#secrets.forHandshake,
       isDiscreet: this.#gate.isRequired && this.secrets.length > 0,
+      mayBeBlocked: (link, silentMs) => this.#silentHosts.mayBeBlocked(link, silentMs),
       signal,
       onBug,
     };

@@ -96,10 +96,23 @@ export interface Transport {
    * `onConnection`. Each relay counts as one address in the limits of incoming connections. Failures are only counted.
    */
   acceptCircuit(id: PeerId, circuit: Circuit): void;
+  /** Opens a probe to a numeric `host:port`. */
+  probe(address: Address): HostProbe;
   /** Stops listening and destroys all connections. Idempotent. */
   close(): Promise<void>;
   /** Counters for metrics. */
   readonly counters: Readonly<TransportCounters>;
+}
+
+/**
+ * A TCP connection that carries no data. The peer's kernel accepts it and answers its TCP keep-alives, even while the
+ * process is blocked. So it stays open until the host is gone, the process has exited, or the process runs and drops it
+ * after `handshakeTimeoutMs`.
+ */
+export interface HostProbe {
+  /** `failed`: it never connected. `closed`: it was open before. */
+  readonly state: "connecting" | "open" | "failed" | "closed";
+  close(): void;
 }
 
 /** Counters of a transport. They only grow. */

@@ -42,6 +42,8 @@ export interface LinkOptions {
   readonly isDiscreet?: boolean;
   /** Longest wait for the peer's hello. Default: `LIMITS.handshakeTimeoutMs`. */
   readonly handshakeTimeoutMs?: number;
+  /** Whether an unresponsive peer's process may still be alive. Asked each time `LinkHandlers.onSilent` returns true. Default: false. */
+  readonly mayBeBlocked?: (link: Link, silentMs: number) => boolean;
   /** Aborts the handshake. Has no effect once the link exists. */
   readonly signal?: AbortSignal;
   /** Called when a handler throws anything other than `DecodeError`. The link is already destroyed. */
@@ -195,6 +197,7 @@ class Handshake implements ChannelSink {
       version,
       features: (hello.features & this.#options.hello.features) >>> 0,
       onProofs: hasLaterProofs ? (proofs) => onLater(stream, proofs) : undefined,
+      mayBeBlocked: this.#options.mayBeBlocked,
       remotePayload: hello.payload,
       remoteSections: hello.sections,
       frameBytesMax: this.#options.frameBytesMax,

@@ -23,7 +23,8 @@ export interface KeepAliveHandlers {
   sendPing(): void;
   /** Sends an unsolicited pong. */
   sendPong(): void;
-  onTimeout(): void;
+  /** Called in each interval from the timeout on, until the peer responds or `stop` is called. */
+  onTimeout(silentMs: number): void;
 }
 
 /**
@@ -82,8 +83,8 @@ export class KeepAlive {
     const heardBytes = this.receivedBytes - this.#lastReceivedBytes;
     this.#silentIntervals = isPaused || heardBytes > 0 || this.#hasTaken ? 0 : this.#silentIntervals + 1;
     if (this.#silentIntervals >= SILENT_INTERVALS_MAX) {
-      this.#handlers.onTimeout();
-      return;
+      this.#handlers.onTimeout(this.#silentIntervals * LIMITS.keepAliveIntervalMs);
+      if (this.#timer === undefined) return;
     }
     const isListening = heardBytes > SIGNS_BYTES_MAX && this.#handlers.sentBytes() === this.#lastSentBytes;
     if (isPaused || isListening) this.#handlers.sendPong();

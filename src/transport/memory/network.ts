@@ -5,6 +5,7 @@ import type { Address, Protocol, Transport } from "../types.ts";
 import { MemoryConnection, type MemoryEndOwner } from "./connection.ts";
 import type { NetworkConditions } from "./network-conditions.ts";
 import { Pipe, type PipeSignal } from "./pipe.ts";
+import type { ProbeAnswer } from "./probe.ts";
 import { MemoryTransport } from "./transport.ts";
 
 export interface MemoryTransportOptions {
@@ -147,6 +148,15 @@ export class MemoryNetwork implements MemoryEndOwner {
   /** @internal Calls `NetworkConditions.hostsOf`. */
   hostsOf(host: string, asker: Address): readonly string[] | "silent" {
     return this.#conditions.hostsOf?.(host, asker) ?? [host];
+  }
+
+  /** @internal What a packet of a probe finds at an address. */
+  answerOf(from: Address, address: Address): ProbeAnswer {
+    const conditions = this.#conditions;
+    const to = conditions.leadsTo?.(from, address, "probe") ?? address;
+    const isLost =
+      conditions.dropsDial?.(from, to) || conditions.isBlocked?.(from, to) || conditions.isBlocked?.(to, from);
+    return isLost || this.#silent.has(to) ? "none" : (this.#listeners.get(to)?.env ?? "refused");
   }
 
   /**

@@ -11,6 +11,7 @@ import {
   type Connection,
   DialError,
   type DialOptions,
+  type HostProbe,
   newTransportCounters,
   type PeerAddress,
   type Protocol,
@@ -21,6 +22,7 @@ import type { MemoryConnection, MemoryEndOwner } from "./connection.ts";
 import { joinLegs, MemoryLeg } from "./leg.ts";
 import type { MemoryNetwork, MemoryTransportOptions } from "./network.ts";
 import type { HandshakeVerdict, MemorySession, PipeSignal } from "./pipe.ts";
+import { MemoryProbe } from "./probe.ts";
 
 /** Time after which a resolver without an answer asks again, as in glibc. */
 const RESOLVER_RETRY_MS = 5_000;
@@ -151,6 +153,10 @@ export class MemoryTransport implements Transport, MemoryEndOwner {
     if (this.#listening === undefined || this.#isClosed) return;
     const onEnd = (end: MemoryConnection): void => void this.#admit(end, id);
     this.#enterCircuit({ id, circuit }, onEnd, () => this.counters.handshakesFailed++);
+  }
+
+  probe(address: Address): HostProbe {
+    return new MemoryProbe(this.env, () => this.#network.answerOf(this.address, address));
   }
 
   async #dial(peer: PeerAddress, protocol: Protocol, signal: AbortSignal, via: Via | undefined): Promise<Connection> {

@@ -83,6 +83,9 @@ class CarriedTransport implements Transport {
     this.#carriers.set(address, carrier);
     return (await carrier).open(protocol);
   }
+  probe(address: Address): ReturnType<Transport["probe"]> {
+    return this.#inner.probe(address);
+  }
   splice(): never {
     assert.fail("carriers do not relay");
   }

@@ -5,7 +5,7 @@ import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { formatAddress, type HostAndPort, parseAddress } from "../address.ts";
 import { withDeadline } from "../dialing.ts";
 import type { CircuitRoute } from "../splices.ts";
-import { type Address, DialError, type Protocol } from "../types.ts";
+import { type Address, DialError, type HostProbe, type Protocol } from "../types.ts";
 import { TlsConnection } from "./connection.ts";
 import { systemResolver } from "./host-resolver.ts";
 import type { OpenSockets } from "./open-sockets.ts";
@@ -148,6 +148,24 @@ export function sendToken(
       return () => tcp.destroy();
     });
   });
+}
+
+/** Implements `Transport.probe`. */
+export function probeHost({ bindHost, sockets }: DialerOptions, to: HostAndPort): HostProbe {
+  const tcp = connectTcp({ ...to, ...bindTo(bindHost, to.host) });
+  const probe = { state: "connecting" as HostProbe["state"], close: (): void => void tcp.destroy() };
+  sockets.add(tcp);
+  tcp.on("error", () => {});
+  tcp.once("connect", () => {
+    probe.state = "open";
+    // On Linux, Node then sends a keep-alive each second, and gives up after ten without an answer.
+    tcp.setKeepAlive(true, 1_000);
+  });
+  tcp.once("close", () => {
+    probe.state = probe.state === "open" ? "closed" : "failed";
+  });
+  tcp.resume();
+  return probe;
 }
 
 /** Returns the connection if the peer is the expected one, and otherwise destroys the socket. @throws DialError */

@@ -13,6 +13,7 @@ import {
   type Connection,
   DialError,
   type DialOptions,
+  type HostProbe,
   newTransportCounters,
   type PeerAddress,
   type Protocol,
@@ -22,7 +23,7 @@ import {
 import { Acceptor, type AcceptorOptions } from "./acceptor.ts";
 import { makeCredentials, makeSecureContext } from "./certificate.ts";
 import type { TlsConnection } from "./connection.ts";
-import { type DialerOptions, dialAddress, dialThrough, resolveHost, sendToken } from "./dialer.ts";
+import { type DialerOptions, dialAddress, dialThrough, probeHost, resolveHost, sendToken } from "./dialer.ts";
 import { joinLegs, type TcpLeg } from "./leg.ts";
 import { OpenSockets } from "./open-sockets.ts";
 import { resolveService } from "./service-records.ts";
@@ -190,6 +191,12 @@ class TlsTransport implements Transport {
     const enter = (): Promise<Socket> =>
       this.#dials.run(new AbortController().signal, (signal) => this.#enterCircuit(circuit, signal));
     void this.#acceptor?.acceptCircuit(id, routeOf(id, circuit), enter);
+  }
+
+  probe(address: Address): HostProbe {
+    const to = parseAddress(address);
+    assert(to !== undefined, "a probe needs a `host:port` address");
+    return probeHost(this.#dialerOptions(), to);
   }
 
   close(): Promise<void> {
