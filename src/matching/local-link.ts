@@ -14,7 +14,9 @@ import {
 export type PeerLink = Pick<
   Link,
   | "remoteId"
+  | "relay"
   | "isOpen"
+  | "isSilent"
   | "sentBytes"
   | "queuedBytes"
   | "isMidFrame"
@@ -55,6 +57,7 @@ class LocalEnd implements PeerLink {
   other!: LocalEnd;
   readonly remoteId: PeerId;
   readonly isMidFrame = false;
+  readonly isSilent = false;
   readonly #scope: Scope;
   readonly #onBug: (cause: unknown) => void;
   #handlers: LinkHandlers | undefined;

@@ -25,8 +25,12 @@ export class Alarm {
     this.#atMs = atMs;
     this.#timer?.cancel();
     this.#timer = this.#scope.after(Math.max(1, Math.ceil(atMs - this.nowMs)), () => {
-      this.#atMs = Number.POSITIVE_INFINITY;
-      this.setBy(this.#onDue(this.nowMs));
+      const { nowMs } = this;
+      // Timers run before I/O. If the process was blocked, replies that arrived in time are still in their sockets.
+      this.#timer = this.#scope.after(0, () => {
+        this.#atMs = Number.POSITIVE_INFINITY;
+        this.setBy(this.#onDue(nowMs));
+      });
     });
   }
 }

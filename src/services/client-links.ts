@@ -100,6 +100,8 @@ export class ClientLinks {
       onFrame: (kind, payload) => onFrame(client, new MessageReader(kind, payload)),
       // A link may drain while a message is being added to it.
       onDrain: () => atEndOfTurn(onRoom),
+      // Even without open calls: a blocked client may have replies to read, or calls that it has not written yet.
+      onSilent: () => true,
       onClose: () => this.#remove(client),
     });
     const decision = this.#admission.enter(client, candidateOf(context.directory, link.remoteId), this.#driver.nowMs);

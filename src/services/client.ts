@@ -188,6 +188,7 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
       deadlineMs: nowMs + timeoutMs,
       end,
       server: undefined,
+      others: undefined,
       sentMs: 0,
       losses: 0,
       lostAt: undefined,

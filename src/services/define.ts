@@ -23,8 +23,8 @@ const RUNTIME = Symbol.for("mosaik.service/1");
  *   schema's output. Must be synchronous
  * @param options.reply - validates a reply at the server and again at the caller, which receives the schema's output.
  *   Must be synchronous
- * @param options.idempotent - true if a call may safely run more than once. A call whose connection breaks is then
- *   repeated, at most twice
+ * @param options.idempotent - true if a call may safely run more than once. A call is then repeated, at most twice, if its
+ *   connection breaks or its server is unresponsive
  * @throws `bad-option`
  */
 export function defineService<Request, Reply = void, In = Request, ReplyIn = Reply>(

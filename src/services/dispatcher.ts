@@ -9,8 +9,9 @@ import type { ServiceContext } from "./context.ts";
 import { MESSAGE, type MessageReader } from "./messages.ts";
 import { CallQueue, type OutgoingCall } from "./outgoing-call.ts";
 import { type ServerLink, ServerLinks } from "./server-links.ts";
+import { WakeUp } from "./wake-up.ts";
 
-/** How often an idempotent call is sent again after its link broke. */
+/** How often an idempotent call is sent again after its link broke or its server became unresponsive. */
 const REPEATS_MAX = 2;
 /** How long failed calls count as load. Otherwise a server that fails quickly would look idle, and attract most calls. */
 const FAILURES_COUNT_MS = 1_000;
@@ -18,13 +19,17 @@ const FAILURES_COUNT_MS = 1_000;
 /**
  * Takes the calls of one client to servers, and ends each exactly once.
  *
- * A call leaves a server in only two ways. `#passOn` needs the server's word that the call did not start. `#onLost`
- * has no such proof, so it repeats only idempotent calls.
+ * A call returns to the queue in only two ways. `#passOn` needs the server's word that the call did not start. `#repeat`
+ * has no such proof, so it takes only idempotent calls.
+ *
+ * An unresponsive server keeps a call that is repeated (`others`), and the first answer wins. A call is queued only
+ * while all its `others` are unresponsive, so it is never sent twice on one link.
  */
 export class Dispatcher {
   readonly links: ServerLinks;
   readonly alarm: Alarm;
   readonly #context: ServiceContext;
+  readonly #wakeUp: WakeUp;
   /** The calls that wait, by `to`, so that a call for an absent server delays no others. No queue is empty. */
   readonly #queues = new Map<PeerId | undefined, CallQueue>();
   /** Links with open calls, or that may get some. */
@@ -42,10 +47,13 @@ export class Dispatcher {
   constructor(context: ServiceContext, scope: Scope, require: AdmissionRule, onChange: () => void) {
     this.#context = context;
     this.alarm = new Alarm(context.env.clock, scope, (nowMs) => this.#onDue(nowMs));
+    this.#wakeUp = new WakeUp(scope, this.alarm, () => this.#sendWaiting());
     this.links = new ServerLinks({
       ...{ context, scope, require, onChange },
       onMessage: (server, message) => this.#onMessage(server, message),
       onRoom: () => this.#sendWaiting(),
+      onSilent: (server) => this.#onSilent(server),
+      onResponsive: (server) => this.#onResponsive(server),
       onClosed: (server) => this.#onClosed(server),
     });
   }
@@ -55,7 +63,7 @@ export class Dispatcher {
     this.openBytes += call.request.length;
     this.alarm.setBy(call.deadlineMs);
     this.links.use();
-    const server = this.waiting === 0 ? this.#choose(call.to, nowMs) : undefined;
+    const server = this.waiting === 0 && !this.#wakeUp.isBehind(nowMs) ? this.#choose(call.to, nowMs) : undefined;
     if (server !== undefined) return this.#send(call, server, nowMs);
     this.#enqueue(call);
     this.#sendWaiting();
@@ -70,10 +78,7 @@ export class Dispatcher {
   abandon(call: OutgoingCall, why: string, unsent: () => unknown, cause?: unknown): void {
     const { server } = call;
     if (server === undefined) this.#dequeue(call);
-    else {
-      server.calls.set(call.id, undefined);
-      server.outbox.add(MESSAGE.cancel, call.id, call.deadlineMs <= this.alarm.nowMs ? 1 : 0);
-    }
+    else this.#cancel(call, server);
     const peer = server?.id ?? call.lostAt;
     this.#end(call, false, peer === undefined ? unsent() : noReply(this.#context, peer, why, cause));
   }
@@ -81,13 +86,20 @@ export class Dispatcher {
   /** All calls that have not ended. */
   get calls(): readonly OutgoingCall[] {
     const calls: OutgoingCall[] = [];
-    for (const server of this.#used) for (const call of server.calls.values()) if (call !== undefined) calls.push(call);
+    for (const server of this.#used)
+      for (const call of server.calls.values()) if (call?.server === server) calls.push(call);
     for (const { first } of this.#queues.values())
       for (let call = first; call !== undefined; call = call.next) calls.push(call);
     return calls;
   }
 
+  #cancel(call: OutgoingCall, server: ServerLink): void {
+    server.calls.set(call.id, undefined);
+    server.outbox.add(MESSAGE.cancel, call.id, call.deadlineMs <= this.alarm.nowMs ? 1 : 0);
+  }
+
   #end(call: OutgoingCall, isReply: boolean, result: unknown): void {
+    if (call.others !== undefined) for (const other of call.others) this.#cancel(call, other);
     this.open--;
     this.openBytes -= call.request.length;
     if (this.waiting > 0 && call.server !== undefined)
@@ -123,6 +135,7 @@ export class Dispatcher {
   #sendWaiting(): void {
     while (this.waiting > 0) {
       const { nowMs } = this.alarm;
+      if (this.#wakeUp.isBehind(nowMs)) return;
       let oldest: OutgoingCall | undefined;
       let chosen: ServerLink | undefined;
       for (const [to, queue] of this.#queues) {
@@ -182,10 +195,8 @@ export class Dispatcher {
       return this.#passOn(server, id);
     }
     if (type === MESSAGE.aborted) {
-      server.calls.delete(id);
       const why = "its deadline passed, the server shut down, or this client no longer matches the server's `require`";
-      if (call !== undefined) this.#onLost(server, call, why);
-      return;
+      return this.#onLost(server, id, why);
     }
     // Decoded first: if that throws, the link closes with the call still on it.
     const isReply = type === MESSAGE.reply;
@@ -194,6 +205,7 @@ export class Dispatcher {
     if (type === MESSAGE.failed) countFailure(server, this.alarm.nowMs);
     else if (isReply && server.failures > 0) server.failures--;
     if (call === undefined) return;
+    if (call.server !== server) this.#returnTo(server, call);
     if (isReply) this.#onReply(call, result);
     else this.#end(call, false, result);
   }
@@ -210,27 +222,76 @@ export class Dispatcher {
 
   /** Queues a call again that its server did not start. */
   #passOn(server: ServerLink, id: number): void {
+    const call = this.#takeFrom(server, id);
+    if (call !== undefined) this.#enqueue(call);
+  }
+
+  /** Removes a call from a server that will not answer it. Returns the call if it needs another server now. */
+  #takeFrom(server: ServerLink, id: number): OutgoingCall | undefined {
     const call = server.calls.get(id);
     server.calls.delete(id);
-    if (call !== undefined) this.#enqueue(call);
+    if (call?.others === undefined) return call;
+    call.others = call.others.filter((other) => other !== server);
+    if (call.server !== server) return undefined;
+    const responsive = call.others.find(({ link }) => !link.isSilent);
+    if (responsive === undefined) return call;
+    this.#returnTo(responsive, call);
+    return undefined;
+  }
+
+  /** Makes one of a call's `others` its server again. */
+  #returnTo(server: ServerLink, call: OutgoingCall): void {
+    const previous = call.server;
+    const others = (call.others ?? []).filter((other) => other !== server);
+    if (previous === undefined) this.#dequeue(call);
+    else if (previous.calls.has(call.id)) others.push(previous);
+    call.others = others;
+    call.server = server;
+  }
+
+  #onSilent(server: ServerLink): void {
+    for (const call of server.calls.values()) {
+      if (call?.server !== server) continue;
+      const responsive = call.others?.find(({ link }) => !link.isSilent);
+      if (responsive !== undefined) this.#returnTo(responsive, call);
+      else if (this.#repeat(server, call)) call.others = [...(call.others ?? []), server];
+    }
+    this.#sendWaiting();
+  }
+
+  /** Withdraws the repeats that no other server has taken. */
+  #onResponsive(server: ServerLink): void {
+    for (const call of server.calls.values()) {
+      if (call === undefined || call.server !== undefined) continue;
+      this.#returnTo(server, call);
+      if (--call.losses === 0) call.lostAt = undefined;
+    }
   }
 
   #onClosed(server: ServerLink): void {
     this.#used.delete(server);
-    for (const call of server.calls.values())
-      if (call !== undefined) this.#onLost(server, call, "the connection broke");
-    server.calls.clear();
+    for (const id of [...server.calls.keys()]) this.#onLost(server, id, "the connection broke");
     this.#sendWaiting();
   }
 
-  /** Repeats or fails a call that may have run, and will get no reply. */
-  #onLost(server: ServerLink, call: OutgoingCall, why: string): void {
+  /** Repeats or fails a call that may have run on this server, and will get no reply from it. */
+  #onLost(server: ServerLink, id: number, why: string): void {
+    const call = this.#takeFrom(server, id);
+    if (call === undefined || this.#repeat(server, call)) return;
+    const other = call.others?.[0];
+    if (other !== undefined) this.#returnTo(other, call);
+    else this.#end(call, false, noReply(this.#context, server.id, why));
+  }
+
+  /** Queues a call again that may have run on this server. Returns false if that is not allowed. */
+  #repeat(server: ServerLink, call: OutgoingCall): boolean {
     const { service, counters } = this.#context;
+    if (!service.idempotent || call.losses >= REPEATS_MAX) return false;
+    call.losses++;
     call.lostAt = server.id;
-    if (service.idempotent && ++call.losses <= REPEATS_MAX) {
-      counters.callsRepeated++;
-      this.#enqueue(call);
-    } else this.#end(call, false, noReply(this.#context, server.id, why));
+    counters.callsRepeated++;
+    this.#enqueue(call);
+    return true;
   }
 
   // ── Deadlines ──
@@ -247,7 +308,8 @@ export class Dispatcher {
 
   #expire(call: OutgoingCall): void {
     const { links } = this;
-    this.abandon(call, call.server === undefined ? "the connection broke" : "its deadline passed", () => {
+    const hasServer = call.server !== undefined || (call.others?.length ?? 0) > 0;
+    this.abandon(call, hasServer ? "its deadline passed" : "the connection broke", () => {
       const isBusy = links.ready.some(({ id }) => call.to === undefined || call.to === id);
       return noServer(this.#context, isBusy ? "busy" : links.isDenied(call.to) ? "not-allowed" : "none", call.to);
     });

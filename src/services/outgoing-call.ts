@@ -14,9 +14,11 @@ export interface OutgoingCall {
   /** Called exactly once. @param result - the reply, or the error */
   readonly end: (isReply: boolean, result: unknown) => void;
   server: ServerLink | undefined;
+  /** Other servers that still have this idempotent call, because it was repeated while they were unresponsive. */
+  others: readonly ServerLink[] | undefined;
   /** When the call was sent to `server`. */
   sentMs: number;
-  /** How often a server lost the call: its link broke, or it shut down. */
+  /** How often a server lost the call: its link broke, it shut down, or it became unresponsive. */
   losses: number;
   /** The last server that may have run the call without answering. From then on, every failure has an unknown outcome. */
   lostAt: PeerId | undefined;

@@ -48,13 +48,17 @@ export interface ServerLinksOptions {
   readonly onRoom: () => void;
   /** Called when `ready` or one of its peers has changed. */
   readonly onChange: () => void;
+  /** Called in each keep-alive interval while a server is unresponsive. It has left `ready`, but may still answer. */
+  readonly onSilent: (server: ServerLink) => void;
+  /** Called when it responds again, before it returns to `ready`. */
+  readonly onResponsive: (server: ServerLink) => void;
   /** Called once for each link. No message follows. */
   readonly onClosed: (server: ServerLink) => void;
 }
 
 /** The links of a client: one to each server that matches the client's rule. */
 export class ServerLinks {
-  /** The servers that have admitted this client, and are not draining. */
+  /** The servers that have admitted this client, and are neither draining nor unresponsive. */
   ready: readonly ServerLink[] = [];
   readonly #o: ServerLinksOptions;
   readonly #selection: ProducerSelection;
@@ -207,8 +211,14 @@ export class ServerLinks {
         while ((isCurrent() || this.#draining.has(server)) && message.next()) this.#onMessage(server, message);
         onRoom();
       };
-      // A link may drain while a message is being added to it.
-      link.start({ onFrame, onDrain: () => atEndOfTurn(onRoom), onClose });
+      link.start({
+        onFrame,
+        // A link may drain while a message is being added to it.
+        onDrain: () => atEndOfTurn(onRoom),
+        onSilent: () => this.#onSilent(server),
+        onResponsive: () => this.#onResponsive(server),
+        onClose,
+      });
       if (!isCurrent()) void link.close(CLOSE.cancelled, "no longer needed");
     };
     this.#linked.set(id, linked);
@@ -234,6 +244,25 @@ export class ServerLinks {
     if (type === MESSAGE.drained) void this.#endDraining(server);
   }
 
+  /** Returns whether to keep the link of an unresponsive server, which may be merely blocked. */
+  #onSilent(server: ServerLink): boolean {
+    if (!isAwaited(server)) return false;
+    // No probe shows soon whether a circuit is dead, so the server is dialed again meanwhile.
+    if (server.link.relay !== undefined) this.#beginDraining(server, CLOSE.keepAliveTimeout);
+    else if (this.ready.includes(server)) this.#retire(server);
+    this.#o.onSilent(server);
+    return true;
+  }
+
+  #onResponsive(server: ServerLink): void {
+    this.#o.onResponsive(server);
+    if (this.#linked.get(server.id)?.server !== server) return;
+    this.ready = [...this.ready, server];
+    this.#o.onChange();
+    // Its frames come first, because it may be closing.
+    atEndOfTurn(this.#o.onRoom);
+  }
+
   #drainingOf(id: PeerId): readonly ServerLink[] {
     return [...this.#draining.keys()].filter((server) => server.id === id);
   }
@@ -242,9 +271,8 @@ export class ServerLinks {
   #beginDraining(server: ServerLink, code: number): void {
     if (this.#draining.has(server)) return;
     const review = (): void => {
-      const isNeeded = [...server.calls.values()].some((call) => call !== undefined);
       const isTrusted = !this.#selection.inspect().some((view) => view.peer === server.id && isRejected(view));
-      if (!isNeeded || !isTrusted) void this.#endDraining(server);
+      if (!isAwaited(server) || !isTrusted) void this.#endDraining(server);
     };
     this.#draining.set(server, this.#o.scope.every(LIMITS.revokedCallsGraceMs, review));
     this.#linked.delete(server.id);
@@ -282,6 +310,11 @@ export class ServerLinks {
     this.#retire(server);
     this.#o.onClosed(server);
   }
+}
+
+/** Whether a caller still waits for an answer from this server. */
+function isAwaited({ calls }: ServerLink): boolean {
+  return [...calls.values()].some((call) => call !== undefined);
 }
 
 /** Whether this client's rule rejects a server. */

@@ -26,6 +26,7 @@ export type ServiceInvariantName =
   | "call-signal"
   | "call-concurrency"
   | "call-succeeds"
+  | "call-survives-block"
   | "call-progress"
   | "call-leaks"
   | "call-overload";

@@ -11,6 +11,7 @@ import { findNamespaces } from "../tools/programs.ts";
 import { chatMeetsThroughDht, chatMergesAfterPartition, chatSurvivesDepartures } from "./chat-scenarios.ts";
 import { Namespaces } from "./namespaces.ts";
 import { groupSurvivesBeaconRestart, groupTakesDirectPath, releasedMembersWork } from "./relay-scenarios.ts";
+import { callsOutlastBlocksButNotHosts } from "./service-scenarios.ts";
 
 const SCENARIOS = Object.entries({
   "chat-departures": chatSurvivesDepartures,
@@ -19,6 +20,7 @@ const SCENARIOS = Object.entries({
   "relay-restart": groupSurvivesBeaconRestart,
   "relay-direct": groupTakesDirectPath,
   released: releasedMembersWork,
+  "service-blocks": callsOutlastBlocksButNotHosts,
 });
 
 const wanted = process.argv.slice(2);

@@ -1,12 +1,13 @@
-import type { SeededRandom } from "../../../src/env/index.ts";
+import { LIMITS, type SeededRandom } from "../../../src/env/index.ts";
 import { type RunReport, verdictOf } from "../../../src/sim/report.ts";
 import { type SimulatedNode, Simulation } from "../../../src/sim/simulation.ts";
 import { RunViolation } from "../../invariants/index.ts";
-import { WORLD_EPISODES, withMortal } from "../nodes/episodes.ts";
+import { WORLD_EPISODES, withMortal, withVictim } from "../nodes/episodes.ts";
 import type { Episode } from "../nodes/scene.ts";
 import { runStorm } from "../nodes/storm.ts";
 import { PendingCalls } from "../nodes/waits.ts";
 import { FAULTS } from "../streams/plan.ts";
+import { BLOCKS, drawBlockMs } from "./blocks.ts";
 import { Caller } from "./caller.ts";
 import { CallLedger } from "./ledger.ts";
 import { type CallPlan, drawServicePlan, PATIENT_MS, SERVICES } from "./plan.ts";
@@ -68,6 +69,7 @@ class ServiceRun {
     await (plan.isRolling ? this.#rollServers() : this.#sufferFaults());
     await this.#stopLoops();
     await this.#expectRecovery();
+    if (!plan.isRolling) await this.#expectBlockSurvived();
     for (const caller of this.#allCallers) await this.#expectNoLeak(caller);
     // Overloading a larger server takes too many calls.
     if (plan.concurrency <= 2) await this.#expectOverloadSurvived();
@@ -111,14 +113,35 @@ class ServiceRun {
     const { simulation, plan } = this.stage;
     const graceful: Episode = (scene) => withMortal(scene, (node) => this.#restartGracefully(node));
     const chase: Episode = () => this.#chaseCall();
+    const block: Episode = (scene) => withVictim(scene, (node) => this.#block(node));
     return runStorm({
       simulation,
       random: this.#random,
-      episodes: [...FAULTS.map((kind) => WORLD_EPISODES[kind]), graceful, graceful, chase, chase],
+      episodes: [...FAULTS.map((kind) => WORLD_EPISODES[kind]), graceful, graceful, chase, chase, block],
       nodes: simulation.nodes.map(({ name }) => name),
       durationMs: plan.faultsMs,
       onRestarted: (node) => this.#start(node),
     });
+  }
+
+  async #block(node: SimulatedNode): Promise<void> {
+    node.pause();
+    await this.stage.simulation.sleep(drawBlockMs(this.#random));
+    node.resume();
+    this.stage.ledger.count("blocked");
+  }
+
+  async #expectBlockSurvived(): Promise<void> {
+    const { stage } = this;
+    const { simulation, plan, ledger } = stage;
+    const random = this.#random;
+    const caller = random.pick(this.#allCallers.filter(({ node }) => !plan.servers.includes(node.name)));
+    stage.isCalm = false;
+    await random.pick(BLOCKS)({ stage, random, caller, onRestarted: (node) => this.#start(node) });
+    await simulation.until(() => ledger.isIdle, HEAL_MS, "all calls and handlers to end");
+    // Other clients may still have a link to the previous process of a server.
+    await simulation.sleep(LIMITS.keepAliveTimeoutMs + LIMITS.keepAliveIntervalMs);
+    await this.#expectRecovery();
   }
 
   /** Resets the link of one slow call each time it starts. Random faults almost never hit the same call four times. */

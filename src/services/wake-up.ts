@@ -1,0 +1,48 @@
+import type { Scope } from "../env/index.ts";
+import type { Alarm } from "./alarm.ts";
+
+const CHECK_MS = 1_000;
+/** A gap between two checks that counts as a block. It is below `closeTimeoutMs`, after which a closing server is gone. */
+const BLOCKED_MS = 1_500;
+/** A connection's last bytes and its end may take separate event-loop ticks. */
+const READ_MS = 5;
+
+/**
+ * Detects that this process was blocked, and has not read its sockets since. A server may have closed or died meanwhile.
+ * A call that is written to its link would fail with an unknown outcome, whereas one that waits can go to another server.
+ */
+export class WakeUp {
+  readonly #scope: Scope;
+  readonly #alarm: Alarm;
+  readonly #onCaughtUp: () => void;
+  #checkedMs: number;
+  #isBehind = false;
+
+  constructor(scope: Scope, alarm: Alarm, onCaughtUp: () => void) {
+    this.#scope = scope;
+    this.#alarm = alarm;
+    this.#onCaughtUp = onCaughtUp;
+    this.#checkedMs = alarm.nowMs;
+    scope.everyAligned(CHECK_MS, () => {
+      const { nowMs } = alarm;
+      if (!this.isBehind(nowMs)) this.#checkedMs = nowMs;
+    });
+  }
+
+  /** If true, `onCaughtUp` follows. */
+  isBehind(nowMs: number): boolean {
+    if (!this.#isBehind && nowMs - this.#checkedMs > BLOCKED_MS) this.#catchUp();
+    return this.#isBehind;
+  }
+
+  #catchUp(): void {
+    this.#isBehind = true;
+    this.#scope.after(READ_MS, () =>
+      this.#scope.after(0, () => {
+        this.#isBehind = false;
+        this.#checkedMs = this.#alarm.nowMs;
+        this.#onCaughtUp();
+      }),
+    );
+  }
+}
