@@ -10,9 +10,11 @@
  * - `power-loss`: processes that were killed without notifying their peers
  * - `restart`: nodes that were online again after a crash or a power loss
  * - `pause`: events that were held back
+ * - `busy-loop`: events that waited for a task of the application
  * - `clock-jump`: reads of a wall clock that had jumped
  * - `clock-drift`: timers of a clock that ran fast or slow
  * - `slow-disk`: syncs that took long
+ * - `stuck-disk`: syncs that hung for seconds
  * - `lost-writes`: changes that were not yet synced when the process died
  * - `torn-write`: writes of which only some sectors were there after a power loss
  * - `io-crash`: nodes that died at a numbered call to their disk
@@ -32,9 +34,11 @@ export const WORLD_FAULTS = [
   "power-loss",
   "restart",
   "pause",
+  "busy-loop",
   "clock-jump",
   "clock-drift",
   "slow-disk",
+  "stuck-disk",
   "lost-writes",
   "torn-write",
   "io-crash",

@@ -30,6 +30,7 @@ export { MemoryStorage, memoryStorageFactory } from "./memory.ts";
 export {
   type CrashEffect,
   type NodeDisk,
+  StuckSyncs,
   type SyncDelay,
   USUAL_READ_DELAY,
   USUAL_SYNC_DELAY,

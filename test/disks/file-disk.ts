@@ -6,6 +6,7 @@ import type { StorageFactory } from "../../src/storage/index.ts";
 import {
   type CrashEffect,
   type NodeDisk,
+  StuckSyncs,
   type SyncDelay,
   USUAL_READ_DELAY,
   USUAL_SYNC_DELAY,
@@ -26,8 +27,7 @@ export class FileDisk implements NodeDisk {
   readonly #random: SeededRandom;
   #env: Env | undefined;
   #delay = USUAL_SYNC_DELAY;
-  /** The calls that wait while the disk is stuck. */
-  #stuck: (() => void)[] | undefined;
+  readonly #syncs = new StuckSyncs();
   #isTearing = false;
   #decays = 0;
 
@@ -67,17 +67,11 @@ export class FileDisk implements NodeDisk {
     this.#delay = delay;
   }
 
-  /** Makes all later syncs hang until `unstick`. */
   stick(): void {
-    this.#stuck ??= [];
+    this.#syncs.stick();
   }
-
-  /** @returns how many syncs were hanging */
   unstick(): number {
-    const waiting = this.#stuck ?? [];
-    this.#stuck = undefined;
-    for (const goOn of waiting) goOn();
-    return waiting.length;
+    return this.#syncs.unstick();
   }
 
   /** As `NodeDisk.setRoom`. Without an argument all other refusals end too. */
@@ -152,7 +146,7 @@ export class FileDisk implements NodeDisk {
     const env = this.#env;
     return new Promise((resolve) => {
       const start = (): void => void env?.after(delayMs, resolve);
-      if (this.#stuck !== undefined && SYNCS.test(step)) this.#stuck.push(start);
+      if (SYNCS.test(step)) this.#syncs.run(start);
       else start();
     });
   }

@@ -90,6 +90,10 @@ type OwnInvariantName =
   | "rivals-reported"
   | "waits-end"
   | "peers-meet"
+  | "stuck-disk"
+  | "bounded-memory"
+  | "keeps-up"
+  | "free-majority"
   | "survives-operators"
   | "roles";
 

@@ -15,6 +15,7 @@ import "./restarts.ts";
 import "./restore.ts";
 import "./roles.ts";
 import "./slow-lines.ts";
+import "./stalls.ts";
 import "./state-sync.ts";
 import "./streams.ts";
 import "./voters.ts";

@@ -36,6 +36,10 @@ export interface NodeDisk {
   storage(env: Env): StorageFactory;
   /** Sets the duration of later syncs. Without an argument it is 0.1 to 3 ms again. */
   setSyncDelay(delay?: SyncDelay): void;
+  /** Makes all later syncs hang until `unstick`. */
+  stick(): void;
+  /** Lets the disk respond again. @returns how many syncs were hanging */
+  unstick(): number;
   /** Limits file growth to this many bytes. Without an argument, removes the limit. Terms and votes have reserved space. */
   setRoom(bytes?: number): void;
   /** Makes the call after `steps` more successful ones fail with EIO. */
@@ -44,4 +48,27 @@ export interface NodeDisk {
   crash(): void;
   /** Returns the losses of all crashes since the last call. */
   takeEffects(): CrashEffect;
+}
+
+/** Holds the syncs of a simulated disk while it is stuck. */
+export class StuckSyncs {
+  #held: (() => void)[] | undefined;
+
+  stick(): void {
+    this.#held ??= [];
+  }
+
+  /** Starts the syncs that were held. @returns their number */
+  unstick(): number {
+    const held = this.#held ?? [];
+    this.#held = undefined;
+    for (const start of held) start();
+    return held.length;
+  }
+
+  /** Starts a sync now, or at `unstick`. */
+  run(start: () => void): void {
+    if (this.#held === undefined) start();
+    else this.#held.push(start);
+  }
 }

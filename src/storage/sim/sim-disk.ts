@@ -5,7 +5,14 @@ import { HeldStorage } from "../held-storage.ts";
 import { drawOpeningId, drawStoreId } from "../memory.ts";
 import { StoreState } from "../store-state.ts";
 import type { SnapshotPlace, SnapshotWriter, StorageFactory, StorageWrite, Successor } from "../types.ts";
-import { type CrashEffect, type NodeDisk, type SyncDelay, USUAL_READ_DELAY, USUAL_SYNC_DELAY } from "./node-disk.ts";
+import {
+  type CrashEffect,
+  type NodeDisk,
+  StuckSyncs,
+  type SyncDelay,
+  USUAL_READ_DELAY,
+  USUAL_SYNC_DELAY,
+} from "./node-disk.ts";
 
 /** The simulated size of a term, a vote or an opening. */
 const RECORD_BYTES = 64;
@@ -27,6 +34,8 @@ export class SimDisk implements NodeDisk {
   /** The secret of the node's identity. A node that loses its disk becomes a different peer. */
   readonly identitySeed: Uint8Array;
   readonly decays = 0;
+  /** @internal */
+  readonly syncs = new StuckSyncs();
   readonly #random: SeededRandom;
   readonly #onStep: (step: string) => void;
   /** The durable content of each group's store. */
@@ -60,6 +69,13 @@ export class SimDisk implements NodeDisk {
   setSyncDelay(delay: SyncDelay = USUAL_SYNC_DELAY): void {
     assert(delay.fromUs >= 0 && delay.fromUs <= delay.toUs, "a sync delay must satisfy 0 <= fromUs <= toUs");
     this.#delay = delay;
+  }
+
+  stick(): void {
+    this.syncs.stick();
+  }
+  unstick(): number {
+    return this.syncs.unstick();
   }
 
   setRoom(bytes = Number.MAX_SAFE_INTEGER): void {
@@ -291,7 +307,7 @@ class SimStorage extends HeldStorage {
   #sync(): void {
     this.#syncing = this.#pending;
     this.#pending = [];
-    this.#env.after(this.#disk.drawDelayUs() / 1000, () => this.#onSynced());
+    this.#disk.syncs.run(() => this.#env.after(this.#disk.drawDelayUs() / 1000, () => this.#onSynced()));
   }
 
   #onSynced(): void {

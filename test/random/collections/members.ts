@@ -69,7 +69,8 @@ export class Members {
     this.#random = random;
     this.#startPrograms = startPrograms;
     this.#joiners = [...plan.joiners];
-    context.simulation.groupCode = { ...THIS_CODE, compareEveryMs: COMPARE_EVERY_MS };
+    const turns = context.simulation.random.fork("turns").chance(1, 2) && { snapshotTurnBytesMin: 0 };
+    context.simulation.groupCode = { ...THIS_CODE, compareEveryMs: COMPARE_EVERY_MS, ...turns };
     if (release !== undefined) this.#mixWith(release);
   }
 

@@ -5,6 +5,7 @@ import { DRIFT_PPM_MAX } from "../../../src/sim/time-invariants.ts";
 import type { Address } from "../../../src/transport/index.ts";
 import { MEMBERSHIP_EPISODES } from "./churn.ts";
 import type { Episode, EpisodeContext, GroupEpisodeContext } from "./scene.ts";
+import { STALL_EPISODES } from "./stalls.ts";
 
 type Concerns = (from: Address, to: Address) => boolean;
 
@@ -170,5 +171,6 @@ export const WORLD_EPISODES: Readonly<Partial<Record<FaultKind, Episode>>> = {
 /** Faults of networks and nodes, and changes of a group's membership. */
 export const GROUP_EPISODES: Readonly<Partial<Record<FaultKind, Episode<GroupEpisodeContext>>>> = {
   ...WORLD_EPISODES,
+  ...STALL_EPISODES,
   ...MEMBERSHIP_EPISODES,
 };

@@ -8,6 +8,7 @@ import { behindNat, drawReach, type ReachPlan } from "./reach.ts";
 /** Faults that only a node with a disk can have. `disk-full` counts members that reported a write without room, and occurs only in runs of disks. */
 export const DISK_FAULTS: readonly FaultKind[] = [
   "slow-disk",
+  "stuck-disk",
   "lost-writes",
   "torn-write",
   "io-crash",

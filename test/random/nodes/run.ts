@@ -119,6 +119,7 @@ class NodeRun {
     simulation.groupCode = {
       ...THIS_CODE,
       compareEveryMs: COMPARE_EVERY_MS,
+      ...(simulation.random.fork("turns").chance(1, 2) && { snapshotTurnBytesMin: 0 }),
       ...(areLinksCarried && { ownConnectionsMax: 0 }),
       ...builds.code,
     };
