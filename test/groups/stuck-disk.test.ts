@@ -1,6 +1,7 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { FileDisk } from "../disks/file-disk.ts";
 import { Counter, type Counters, counted, type Nodes, scenario } from "./nodes.ts";
+import { over, told } from "./problem-kit.ts";
 
 interface Member {
   readonly name: string;
@@ -33,7 +34,12 @@ scenario("under light load a leader with a stuck disk steps down, keeps serving,
   stuck.disk.stick();
   equal((await stuck.group.execute({ add: 1 })).result, 4);
   await soon(nodes, () => bob.group.isLeader || cyd.group.isLeader);
-  await soon(nodes, () => isReported(nodes, stuck));
+  await told(
+    nodes,
+    stuck.name,
+    "storage-stuck",
+    /^this node's disk is not responding to the writes of group `counter`/,
+  );
   match(nodes.network(stuck.name).metrics(), /^mosaik_group_storage_stuck\{.*\} 1$/m);
   const { term } = bob.group;
   for (let second = 1; second <= 10; second++) {
@@ -44,7 +50,7 @@ scenario("under light load a leader with a stuck disk steps down, keeps serving,
   equal(bob.group.term, term);
 
   stuck.disk.unstick();
-  await soon(nodes, () => !isReported(nodes, stuck));
+  await over(nodes, stuck.name, "storage-stuck");
   nodes.kill(bob.name);
   equal((await nodes.within(20_000, cyd.group.execute({ add: 1 }))).result, 15);
 });

@@ -4,7 +4,7 @@ import { type RoleOptions, THIS_CODE } from "../../src/groups/index.ts";
 import { defineMachine, defineMap, type Group } from "../../src/index.ts";
 import type { SimulatedNode } from "../../src/sim/simulation.ts";
 import { RunViolation } from "../invariants/index.ts";
-import { inspectGroup, keepBusy } from "../random/nodes/stalls.ts";
+import { inspectGroup, keepBusy } from "./busy-nodes.ts";
 import { story } from "./story.ts";
 import type { StorySim } from "./story-sim.ts";
 

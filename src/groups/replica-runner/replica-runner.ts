@@ -97,22 +97,7 @@ export class ReplicaRunner {
       settled: (index) => this.#agreement.settled(index),
       copyState: (signal) => this.#copyState(signal),
     });
-    this.#applier = new Applier({
-      clock: context.env.clock,
-      replica: this.replica,
-      scope: context.scope,
-      snapshotter: this.snapshots.snapshotter,
-      turns: context.figures.turns,
-      onApplied: (entry) => {
-        this.comparison.onApplied(entry);
-        context.probe?.onApply(options.probeSource, entry, this.replica.position);
-      },
-      onProgress: () => {
-        this.#agreement.update();
-        context.onApplied();
-      },
-      onDamage: (resume) => this.#rebuild(resume),
-    });
+    this.#applier = this.#makeApplier(options);
     this.inDoubt = new CommandsInDoubt(context, driver.raft);
     this.#log = new FailureLog(context.logger, context.name);
     this.#agreement = new FailureAgreement({
@@ -142,6 +127,25 @@ export class ReplicaRunner {
       hold: () => this.#applier.pause(),
       repair: (sources) =>
         this.#onDifference("the leader detected that this replica differs from the majority", sources),
+    });
+  }
+
+  #makeApplier({ context, probeSource }: ReplicaRunnerOptions): Applier {
+    return new Applier({
+      clock: context.env.clock,
+      replica: this.replica,
+      scope: context.scope,
+      snapshotter: this.snapshots.snapshotter,
+      turns: context.figures.turns,
+      onApplied: (entry) => {
+        this.comparison.onApplied(entry);
+        context.probe?.onApply(probeSource, entry, this.replica.position);
+      },
+      onProgress: () => {
+        this.#agreement.update();
+        context.onApplied();
+      },
+      onDamage: (resume) => this.#rebuild(resume),
     });
   }
 

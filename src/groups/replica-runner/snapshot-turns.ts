@@ -1,7 +1,7 @@
 import type { Env, Scope } from "../../env/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { Bond } from "../bonds/index.ts";
-import { nextTurn, type Turns } from "../replica/index.ts";
+import { nextTurn, type WritingTurns } from "../replica/index.ts";
 
 /** A smaller snapshot is written within a few slices, which is not worth waiting for. */
 const TURN_BYTES_MIN = 1024 * 1024;
@@ -29,7 +29,7 @@ export interface SnapshotTurnsOptions {
  * Lets the voters write a snapshot in turn, so that a majority is free for commands. Each reports in its status whether it is writing, and starts once
  * few enough others have been writing for a delay that grows with its rank. This is only a courtesy: if two overlap, nothing but latency suffers.
  */
-export class SnapshotTurns implements Turns {
+export class SnapshotTurns implements WritingTurns {
   readonly #o: SnapshotTurnsOptions;
   #isWriting = false;
 

@@ -31,5 +31,5 @@ export {
   SnapshotDecoder,
   writeOrigins,
 } from "./snapshot-format.ts";
-export { Snapshotter, type Turns } from "./snapshotter.ts";
+export { Snapshotter, type WritingTurns } from "./snapshotter.ts";
 export { READING_MS_MAX, stateDigest } from "./state-digest.ts";

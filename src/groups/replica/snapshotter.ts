@@ -27,7 +27,7 @@ const RETRY_AFTER_US = 60_000_000;
 const RETRY_WRITE_AFTER_US = 1_000_000;
 
 /** Implemented by `SnapshotTurns`. */
-export interface Turns {
+export interface WritingTurns {
   /** True if a snapshot of about this size must wait for its turn. */
   isNeeded(bytes: number): boolean;
   /** Resolves when this member may write, when `isUrgent` returns true, or when the member closes. */
@@ -45,7 +45,7 @@ interface Build {
 }
 
 export interface SnapshotterOptions {
-  readonly turns?: Turns;
+  readonly turns?: WritingTurns;
   readonly env: Env;
   readonly scope: Scope;
   readonly storage: Storage;
