@@ -147,6 +147,8 @@ scenario("a leader whose disk stands still leaves its office when it closes", as
   const isFollowed = (): boolean => other.leader !== undefined && other.leader !== former;
   await nodes.within(3_000, nodes.until(isFollowed));
   await closing;
+  // `close` has stopped waiting for the disk. The store closes once the disk responds again.
+  members.disks.get(first)?.setSyncDelay({ fromUs: 100, toUs: 100 });
 });
 
 const tally = defineStateMachine("tally", {
