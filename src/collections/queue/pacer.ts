@@ -68,7 +68,10 @@ export class Pacer {
 
   /** Called after each pass. One without a start may be the last of its tick. */
   endPass(): void {
-    if (this.#share === 0 && this.#sinceUs !== undefined) this.#endSlice();
+    if (this.#share > 0 || this.#sinceUs === undefined) return;
+    // The slice ran out during this pass, and no further pass would wake those that were not admitted.
+    if (this.#waiting.size > 0) void this.#catchUp();
+    else this.#endSlice();
   }
 
   async #catchUp(): Promise<void> {
