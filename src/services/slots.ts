@@ -7,7 +7,7 @@ const RESERVED_MS = 1_000;
 
 /** A client's link, as `Slots` sees it. */
 export interface SlotUser {
-  readonly link: Pick<PeerLink, "isMidFrame">;
+  readonly link: Pick<PeerLink, "isMidFrame" | "isSilent">;
   readonly outbox: MessageOutbox;
   /** The memory of its last request, as an estimate for the next ones. */
   requestBytes: number;
@@ -108,10 +108,10 @@ export class Slots {
     }
   }
 
-  /** A client whose request is still arriving keeps one slot for it. Keep-alive ends the link if that request stops. */
+  /** A client whose request is still arriving keeps one slot for it, until it becomes unresponsive. */
   #expireLater(user: SlotUser, waiter: Waiter): Timer {
     return this.#scope.after(RESERVED_MS, () => {
-      const kept = user.link.isMidFrame ? 1 : 0;
+      const kept = user.link.isMidFrame && !user.link.isSilent ? 1 : 0;
       waiter.isStalled = true;
       this.#unreserve(waiter, waiter.reserved - kept);
       if (kept > 0) waiter.timer = this.#expireLater(user, waiter);

@@ -35,14 +35,17 @@ export class WakeUp {
     return this.#isBehind;
   }
 
+  /** Waits for `READ_MS` and for two ticks at the same time, because the application may block again in every tick. */
   #catchUp(): void {
     this.#isBehind = true;
-    this.#scope.after(READ_MS, () =>
-      this.#scope.after(0, () => {
-        this.#isBehind = false;
-        this.#checkedMs = this.#alarm.nowMs;
-        this.#onCaughtUp();
-      }),
-    );
+    let waitsLeft = 2;
+    const onWaited = (): void => {
+      if (--waitsLeft > 0) return;
+      this.#isBehind = false;
+      this.#checkedMs = this.#alarm.nowMs;
+      this.#onCaughtUp();
+    };
+    this.#scope.after(READ_MS, onWaited);
+    this.#scope.after(0, () => this.#scope.after(0, onWaited));
   }
 }
