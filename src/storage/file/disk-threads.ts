@@ -29,7 +29,8 @@ export function startThread(workerData: ThreadData): Worker {
     stderr: true,
     // A file outlives the thread that opened it.
     trackUnmanagedFds: false,
-    resourceLimits: { maxYoungGenerationSizeMb: 1 },
+    // By default each thread reserves hundreds of megabytes for code, and V8 aborts the process if `ulimit -v` denies that.
+    resourceLimits: { maxYoungGenerationSizeMb: 1, codeRangeSizeMb: 8 },
   });
 }
 
