@@ -26,7 +26,8 @@ function slowSum(nodes: Nodes, name: string, host: Host, capturesState: boolean)
         node.pause();
         nodes.world.env("operator").after(150, () => node.resume());
       }
-      for (let step = 0; step < 256; step++) yield 0;
+      // A slice grows with the pause before it, here to a quarter of 150 ms, which counts as this many steps.
+      for (let step = 0; step < 6_400; step++) yield 0;
     }
     yield sum;
   }
