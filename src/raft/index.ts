@@ -22,6 +22,7 @@
 export { decodeLeaderNote } from "./lease.ts";
 export { bytesOf } from "./log.ts";
 export { mergePendingMessages } from "./pending-messages.ts";
+export { majority } from "./quorum.ts";
 export { Raft } from "./raft.ts";
 export { type Beat, PairRest, type RestSession, type SeatChange } from "./rest.ts";
 export * from "./types.ts";

@@ -63,6 +63,11 @@ export class Raft {
     return this.#core.commit;
   }
 
+  /** The last entry on this member's disk. */
+  get durable(): Index {
+    return this.#core.durability.durableIndex;
+  }
+
   get last(): LogPosition {
     return this.#core.last;
   }

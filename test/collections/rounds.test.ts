@@ -1,11 +1,12 @@
 // What a round of Raft leaves out, and who must not wait because of that. Times are virtual, and a message takes at most 0.5 ms.
 import { equal, ok } from "node:assert/strict";
 import { type CollectionGroup, defineLocks, defineMap, defineQueue } from "../../src/collections/index.ts";
+import { FileDisk } from "../disks/file-disk.ts";
 import { type Nodes, scenario } from "../groups/nodes.ts";
 import { three } from "./members.ts";
 
 const Counts = defineMap<string, number>("counts");
-/** Less than the delay of a commit notice, and more than the four messages of a follower's write. */
+/** Less than the delay of an append, and more than the four messages of a follower's write. */
 const PROMPT_MS = 2.5;
 
 /** Three members that have all written before, and have been idle for a moment. */
@@ -35,11 +36,58 @@ scenario("in a busy group, only the writer learns of a map's change immediately"
     ok((await msOf(nodes, counts.set("a", count))) < PROMPT_MS);
     lagsMs.push(await lagMs());
   }
-  // A heartbeat may carry one of the commits earlier.
-  ok(lagsMs.filter((ms) => ms > PROMPT_MS).length >= 8 && Math.max(...lagsMs) < 6, `${lagsMs}`);
+  // The delay starts with the first entry, so it may end just after the second commit.
+  ok(lagsMs.filter((ms) => ms > PROMPT_MS).length >= 5 && Math.max(...lagsMs) < 6, `${lagsMs}`);
 });
 
-scenario("a strong read does not wait for a delayed commit notice", async (nodes) => {
+interface OnDisk {
+  readonly group: CollectionGroup;
+  readonly disk: FileDisk;
+  syncs: number;
+}
+
+/** Three members whose disks sync in 0.1 ms. The leader is first. */
+async function onDisks(nodes: Nodes): Promise<[OnDisk, OnDisk, OnDisk]> {
+  const members: OnDisk[] = [];
+  for (const [at, name] of ["ada", "bob", "cyd"].entries()) {
+    const disk = new FileDisk(nodes.world.random.fork(`disk/${name}`), (step) => {
+      if (step.includes(" sync") && members[at]) members[at].syncs++;
+    });
+    disk.setSyncDelay({ fromUs: 100, toUs: 100 });
+    const network = await nodes.start(name, { disk });
+    members.push({ group: network.collections.join("shop", { expect: 3 }), disk, syncs: 0 });
+  }
+  await Promise.all(members.map(({ group }) => group.collection(Counts).set("first", 0)));
+  await nodes.sleep(500);
+  for (const member of members) member.syncs = 0;
+  return members.sort((a, b) => Number(b.group.isLeader) - Number(a.group.isLeader)) as [OnDisk, OnDisk, OnDisk];
+}
+
+/** Writes one value after another. @returns the number of writes that were not prompt */
+async function lateWrites(nodes: Nodes, { group }: OnDisk, count: number): Promise<number> {
+  let late = 0;
+  for (let at = 0; at < count; at++) if ((await msOf(nodes, group.collection(Counts).set("a", at))) > 3) late++;
+  return late;
+}
+
+scenario("in a busy group, a follower that no write waits for stores several entries with one sync", async (nodes) => {
+  const [, writer, other] = await onDisks(nodes);
+  equal(await lateWrites(nodes, writer, 200), 0);
+  await nodes.sleep(6);
+  equal(other.group.collection(Counts).get("a"), 199);
+  ok(writer.syncs >= 200 && other.syncs < 100, `${writer.syncs} and ${other.syncs} syncs`);
+});
+
+for (const [writer, slow] of [0, 1].flatMap((writer) => [0, 1, 2].map((slow) => [writer, slow] as const))) {
+  scenario(`when member ${slow}'s disk gets slow, at most one write of member ${writer} is delayed`, async (nodes) => {
+    const members = await onDisks(nodes);
+    await lateWrites(nodes, members[writer] as OnDisk, 10);
+    members[slow]?.disk.setSyncDelay({ fromUs: 100_000, toUs: 100_000 });
+    ok((await nodes.within(1_000, lateWrites(nodes, members[writer] as OnDisk, 300))) <= 1);
+  });
+}
+
+scenario("a strong read does not wait for a delayed append", async (nodes) => {
   const { writer, other } = await roles(nodes);
   for (const count of [1, 2]) await writer.collection(Counts).set("a", count);
   ok((await msOf(nodes, other.sync())) < PROMPT_MS);

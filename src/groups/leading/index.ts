@@ -3,7 +3,7 @@
 export { AuthorCheck } from "./author-check.ts";
 export { supportsSpreading } from "./chosen-leader.ts";
 export { CommandCheck, type CommandsAnswer } from "./command-check.ts";
-export { CommitNotices } from "./commit-notices.ts";
+export { DelayedAppends } from "./delayed-appends.ts";
 export { GroupClock } from "./group-clock.ts";
 export { couldLead, LastResortLead } from "./last-resort-lead.ts";
 export { LeadOffer } from "./lead-offer.ts";

@@ -32,7 +32,7 @@ import {
   AuthorCheck,
   CommandCheck,
   type CommandsAnswer,
-  CommitNotices,
+  DelayedAppends,
   GroupClock,
   LastResortLead,
   LeaderDuties,
@@ -72,7 +72,7 @@ export class RaftNode {
   readonly #c: MemberContext;
   readonly #fetcher: LogFetcher;
   readonly #runner: ReplicaRunner;
-  readonly #notices: CommitNotices;
+  readonly #delayedAppends: DelayedAppends;
   readonly #logServer: LogServer;
   readonly #leaderHints: LeaderHints;
   readonly #leadOffer: LeadOffer;
@@ -116,7 +116,7 @@ export class RaftNode {
       this.driver.stop();
       throw cause;
     }
-    this.#notices = this.#makeNotices();
+    this.#delayedAppends = this.#makeDelayedAppends();
     this.duties = new LeaderDuties({
       context,
       driver: this.driver,
@@ -506,7 +506,7 @@ export class RaftNode {
 
   stop(): void {
     this.driver.stop();
-    this.#notices.stop();
+    this.#delayedAppends.stop();
     this.#runner.stop();
     this.#fetcher.stop();
     this.duties.stop();
@@ -527,9 +527,9 @@ export class RaftNode {
     });
   }
 
-  #makeNotices(): CommitNotices {
+  #makeDelayedAppends(): DelayedAppends {
     const sender = { ...this.#c, self: this.self, incarnation: this.incarnation };
-    return new CommitNotices({
+    return new DelayedAppends({
       env: this.#c.env,
       raft: this.driver.raft,
       replica: this.replica,
@@ -554,11 +554,11 @@ export class RaftNode {
       events: {
         send: (envelopes) => {
           this.#runner.onSending();
-          this.#notices.send(envelopes);
+          this.#delayedAppends.send(envelopes);
         },
         onCommitted: (committed) => {
           this.#runner.onCommitted(committed);
-          this.#notices.onCommitted(committed);
+          this.#delayedAppends.onCommitted(committed);
         },
         onRestored: (place, state) => this.#runner.onRestored(place, state),
         onSnapshotWanted: ({ index }) => this.#runner.snapshots.want(index),
@@ -633,7 +633,7 @@ export class RaftNode {
 
   #onRead(bond: Bond, request: number): void {
     this.duties.read((index) => {
-      this.#notices.release(bond.member);
+      this.#delayedAppends.release(bond.member);
       bond.send({ type: "read-reply", request, index });
     }, bond);
   }
