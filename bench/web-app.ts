@@ -19,6 +19,8 @@ const READY_MS_MAX = 60_000;
 interface Visits {
   readonly name: string;
   readonly workers: number;
+  /** Requests that are sent before the measurement, so that V8 has compiled the code. */
+  readonly warmUp?: number;
   readonly send: (port: number, number: number, cookie: string | undefined) => Promise<unknown>;
 }
 
@@ -26,6 +28,7 @@ const change: Visits["send"] = (port, number, cookie) => ask(port, "POST", `/log
 const CASES: readonly Visits[] = [
   { name: "create", workers: 3, send: (port, number) => ask(port, "POST", `/login/user-${number}`) },
   { name: "change", workers: 3, send: change },
+  { name: "change-warm", workers: 3, warmUp: 10_000, send: change },
   { name: "renew", workers: 3, send: (port, _, cookie) => ask(port, "GET", "/me", cookie) },
   // Two hosts, as in the pm2 trial.
   { name: "change-6-workers", workers: 6, send: change },
@@ -35,7 +38,8 @@ export async function* webApp(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
   const { otherBuild } = plan;
   if (otherBuild === undefined) throw new MissingPeer("this benchmark compares two builds: add `--against FOLDER`");
   const requests = plan.isQuick ? 30 : 600;
-  for (const visits of CASES.filter((one) => isChosen(plan, one.name))) {
+  for (const chosen of CASES.filter((one) => isChosen(plan, one.name))) {
+    const visits = plan.isQuick ? { ...chosen, warmUp: 0 } : chosen;
     const what = { bench: "web-app", case: visits.name, metric: "cpu", unit: "us", better: "lower" } as const;
     const ours = (): Promise<number> => sample(hosts.dist, visits, requests);
     const peer = (): Promise<number> => sample(otherBuild.hosts.dist, visits, requests);
@@ -45,7 +49,8 @@ export async function* webApp(plan: Plan, hosts: Hosts): AsyncGenerator<Row> {
 }
 
 /** Starts new workers on disk, as a deploy does, and sends them requests in turn. @returns their CPU time per request, in microseconds */
-async function sample(dist: string, { workers: count, send }: Visits, requests: number): Promise<number> {
+async function sample(dist: string, visits: Visits, requests: number): Promise<number> {
+  const { workers: count, warmUp = 0, send } = visits;
   const project = projectWith(dist);
   const data = mkdtempSync(join(tmpdir(), "mosaik-bench-"));
   const ports = await freePorts(2 * count);
@@ -61,13 +66,15 @@ async function sample(dist: string, { workers: count, send }: Visits, requests: 
     const portOf = (number: number): number => ports[number % count] as number;
     const cookies: string[] = [];
     for (let number = 0; number < SESSIONS; number++) cookies.push(await logIn(portOf(number), workers));
+    const visit = (number: number): Promise<unknown> => send(portOf(number), number, cookies[number % SESSIONS]);
+    for (let number = 0; number < warmUp; number += 2) await Promise.all([visit(number), visit(number + 1)]);
     // Joining and the promotion of voters end first.
     await sleep(2_000);
     const usedUs = (): number => sumOf(workers.map((worker) => processorUsOf(worker) ?? Number.NaN));
     const [beforeUs, startMs, sent] = [usedUs(), performance.now(), [] as Promise<unknown>[]];
     for (let number = 0; number < requests; number++) {
       await sleep(startMs + (number * 1_000) / PER_SECOND - performance.now());
-      sent.push(send(portOf(number), number, cookies[number % SESSIONS]));
+      sent.push(visit(number));
       // A failure is reported below.
       sent.at(-1)?.catch(() => undefined);
     }
