@@ -13,6 +13,27 @@ import type { Compatibility } from "./compatibility.ts";
 import type { KnownVoters } from "./known-voters.ts";
 import type { PendingRestores } from "./pending-restores.ts";
 
+/** Whether a member is idle. Implemented by `Ticker`. */
+export interface Activity {
+  /** The group has been idle for a second, and the application does not depend on this member's lease. */
+  readonly isResting: boolean;
+  /** How long ago the last event was. 0 during the first second, and while anything is pending. */
+  readonly idleMs: number;
+  onHibernation(): void;
+}
+
+/** What a step of Raft meant for the member. For a heartbeat, all are false. */
+export interface StepOutcome {
+  /** The `MemberView` differs from that of the previous step. */
+  readonly hasChanged: boolean;
+  /** The log has grown, or more of it is committed. */
+  readonly hasMoved: boolean;
+  /** The duties ran just before the step. */
+  readonly hasRunDuties: boolean;
+  /** This leader has no lease, or has just gained one. */
+  readonly isLeaseUnsteady: boolean;
+}
+
 /** What the parts of a member share: its options, its connections, and the callbacks for reporting changes. */
 export interface MemberContext {
   readonly knownVoters: KnownVoters;
@@ -55,18 +76,10 @@ export interface MemberContext {
   readonly compatibility: Compatibility;
   readonly figures: MemberFigures;
   readonly diskSpace: DiskSpace;
-  /** The group has been idle for a second. */
-  isResting(): boolean;
-  /** This leader has no lease, or has just gained one. */
-  onLease(): void;
-  /** The leader, the term, or this member's role or progress may have changed. */
+  readonly ticker: Activity;
+  /** A part changed something that other parts, other members or the application may depend on. */
   onChange(): void;
-  /** The group is no longer idle. */
-  stir(): void;
-  /** How long ago the last event was. 0 during the first second, and while anything is pending. */
-  idleMs(): number;
-  /** This member started or stopped hibernating. */
-  onHibernation(): void;
+  onStep(step: StepOutcome): void;
   onApplied(): void;
   /** The replica's state was replaced without applying the commands that led to it. */
   onRestored(): void;

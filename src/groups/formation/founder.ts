@@ -8,7 +8,7 @@ import { notAllowed } from "../access/index.ts";
 import { type Bond, LEFT_MAX } from "../bonds/index.ts";
 import type { MemberContext, PendingRestores } from "../context/index.ts";
 import { decodeGenesis, ENTRY_GENESIS, encodeGenesis, memberId, peerOf } from "../entries/index.ts";
-import { type MemberView, RaftNode } from "../node/index.ts";
+import { type OwningMember, RaftNode } from "../node/index.ts";
 import type { Replica } from "../replica/index.ts";
 import { drawIncarnation, isImported, Restore, readImport, snapshotRefused, writeImport } from "../restoring/index.ts";
 import { loadStore, loadStoreOrClose, type StoreContent } from "../snapshots/index.ts";
@@ -45,7 +45,7 @@ export interface FounderOptions {
   readonly source: AsyncIterable<Uint8Array> | Iterable<Uint8Array> | undefined;
   /** The backups waiting to be restored on this node. */
   readonly backups: PendingRestores | undefined;
-  readonly member: Pick<MemberView, "status">;
+  readonly member: Pick<OwningMember, "status">;
   readonly openStorage: () => Promise<Storage>;
   readonly begin: (raftNode: RaftNode) => void;
   /** The previous store was closed. The new one is free, or continues with the same state. */
@@ -238,8 +238,8 @@ export class Founder {
     return standing.type === "refused";
   }
 
-  /** Called at each change of this member's role or leader, and with the duties of a member that is not hibernating. */
-  onChange(): void {
+  /** Reads its own `RaftNode`, because the member keeps a stopped one until the next store is open. */
+  onView(): void {
     const raftNode = this.#raftNode;
     this.#abandonRule.noteLeader(raftNode?.leader !== undefined);
     if (this.restore.isKept && !this.#isBusy && raftNode?.isOnline === true) this.restore.release(raftNode.incarnation);

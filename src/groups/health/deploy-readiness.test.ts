@@ -46,10 +46,10 @@ describe("a member is ready once it is online and there is no vacant vote that i
     const { readiness } = readinessOf([ada, bob]);
     const told = (from: Bond, term: number, isVacant: boolean): boolean => {
       readiness.onVacancy(from, { type: "vacancy", term, isVacant });
-      readiness.update(raftNodeOf(), true);
+      readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
       return readiness.isReached;
     };
-    readiness.update(raftNodeOf(), true);
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
     equal(readiness.isReached, false);
     equal(told(ada, 3, true), false);
     equal(told(ada, 2, false), false);
@@ -62,45 +62,45 @@ describe("a member is ready once it is online and there is no vacant vote that i
     const { readiness } = readinessOf([ada, bob]);
     readiness.onVacancy(ada, { type: "vacancy", term: 3, isVacant: false });
     readiness.onVacancy(bob, { type: "vacancy", term: 2, isVacant: true });
-    readiness.update(raftNodeOf(), true);
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
     equal(readiness.isReached, true);
   });
 
   it("stays so when a vote becomes vacant later, until its store is given up", () => {
     const ada = bondOf("ada", 2);
     const { readiness } = readinessOf([ada]);
-    readiness.update(raftNodeOf({ isLeader: true }), true);
+    readiness.onView({ raftNode: raftNodeOf({ isLeader: true }), isOnline: true });
     readiness.onVacancy(ada, { type: "vacancy", term: 3, isVacant: true });
-    readiness.update(raftNodeOf(), true);
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
     equal(readiness.isReached, true);
     readiness.forget();
-    readiness.update(raftNodeOf(), true);
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
     equal(readiness.isReached, false);
   });
 
   it("is not while it is offline; an observer is as soon as it is online", () => {
     const { readiness } = readinessOf([bondOf("ada", 2)], false);
-    readiness.update(raftNodeOf(), false);
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: false });
     equal(readiness.isReached, false);
-    readiness.update(raftNodeOf(), true);
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
     equal(readiness.isReached, true);
   });
 
   it("a 0.1.0 leader reports nothing, so reachability decides, for a limited time", () => {
     const all = ["ada", "bob", "cyd"].map((name) => bondOf(name, 1));
     const whole = readinessOf(all).readiness;
-    whole.update(raftNodeOf(), true);
+    whole.onView({ raftNode: raftNodeOf(), isOnline: true });
     equal(whole.isReached, true);
 
     const { readiness, clock } = readinessOf(all.slice(0, 2));
-    readiness.update(raftNodeOf(), true);
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
     equal(readiness.isReached, false);
     clock.nowUs = 46_000_000;
-    readiness.update(raftNodeOf(), true);
+    readiness.onView({ raftNode: raftNodeOf(), isOnline: true });
     equal(readiness.isReached, true);
 
     const growing = readinessOf(all.slice(0, 2)).readiness;
-    growing.update(raftNodeOf({ voters: ["ada", "bob"].map(member) }), true);
+    growing.onView({ raftNode: raftNodeOf({ voters: ["ada", "bob"].map(member) }), isOnline: true });
     equal(growing.isReached, false);
   });
 });

@@ -1,7 +1,7 @@
 import type { Bond, BondFrame } from "../bonds/index.ts";
 import type { MemberContext } from "../context/index.ts";
 import { RELEASED_FORMAT } from "../entries/index.ts";
-import type { RaftNode } from "../node/index.ts";
+import type { MemberView, RaftNode } from "../node/index.ts";
 import { votersTarget } from "../voters/index.ts";
 
 /** A 0.1.0 leader replaces a dead voter within this time, once it counts as dead. */
@@ -40,8 +40,7 @@ export class DeployReadiness {
     this.#told.set(leader, { term, isVacant });
   }
 
-  /** Called at every change, and once a second. */
-  update(raftNode: RaftNode | undefined, isOnline: boolean): void {
+  onView({ raftNode, isOnline }: Pick<MemberView, "raftNode" | "isOnline">): void {
     this.#offlineSinceUs = isOnline ? undefined : (this.#offlineSinceUs ?? this.#nowUs());
     if (this.#isReached || raftNode === undefined || !isOnline) return;
     this.#onlineSinceUs ??= this.#nowUs();

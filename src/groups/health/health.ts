@@ -9,7 +9,7 @@ import type { MemberContext, MemberOptions } from "../context/index.ts";
 import { peerOf } from "../entries/index.ts";
 import { type Founder, restoresBefore, type Seen } from "../formation/index.ts";
 import { couldLead } from "../leading/index.ts";
-import type { MemberView } from "../node/index.ts";
+import type { MemberView, OwningMember } from "../node/index.ts";
 import { heldByObserver, type MissingVoter, type OfflineReason, voterLost, whyOffline } from "./offline-reason.ts";
 import { PairWarning } from "./pair-warning.ts";
 import { RoleProblems } from "./role-problems.ts";
@@ -26,7 +26,7 @@ const VOTE_QUIET_MS = 60_000;
 
 export interface HealthOptions extends MemberOptions, Pick<MemberContext, "bonds" | "roles" | "diskSpace"> {
   readonly group: string;
-  readonly member: MemberView;
+  readonly member: OwningMember;
   readonly founder: Pick<Founder, "restore">;
   /** Undefined for the library's own stores. */
   readonly customCalls: Pick<CustomCalls, "unanswered"> | undefined;
@@ -183,8 +183,8 @@ export class Health {
   }
 
   /** Logs a new leader. */
-  noteLeader(leader: PeerId | undefined, term: number): void {
-    if (leader === undefined || leader === this.#leader) return;
+  onView({ leader, term, isClosed }: MemberView): void {
+    if (isClosed || leader === undefined || leader === this.#leader) return;
     this.#leader = leader;
     this.#listen();
     const { logger, group, selfId, events } = this.#o;

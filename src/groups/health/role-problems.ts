@@ -3,7 +3,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { type GroupRole, type GroupRoles, RULE_BIT } from "../access/index.ts";
 import { type Bond, type Bonds, GROUP_FEATURE, type KeptApart, REFUSED_US } from "../bonds/index.ts";
 import { peerOf } from "../entries/index.ts";
-import type { MemberView } from "../node/index.ts";
+import type { OwningMember } from "../node/index.ts";
 
 /** A ticket may arrive shortly after startup, and an ineligible voter is replaced within this time. Neither deserves a warning. */
 const QUIET = { quietMs: 10_000 };
@@ -19,7 +19,7 @@ export interface RoleProblemsOptions {
   readonly roles: GroupRoles;
   readonly problems: GroupProblems;
   readonly bonds: Bonds;
-  readonly member: MemberView;
+  readonly member: OwningMember;
   readonly describe: (peer: PeerId) => string;
 }
 

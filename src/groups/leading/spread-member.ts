@@ -63,13 +63,10 @@ export class SpreadMember implements Spreadable {
     }
   }
 
-  /** Called whenever the leader or the voters may have changed. */
-  update(): void {
-    const node = this.#raftNode();
-    const leader = node?.leader;
-    if (leader === this.#leader && node?.voters === this.#voters) return;
+  onView({ leader, voters }: Readonly<{ leader: PeerId | undefined; voters: readonly MemberId[] | undefined }>): void {
+    if (leader === this.#leader && voters === this.#voters) return;
     this.#leader = leader;
-    this.#voters = node?.voters;
+    this.#voters = voters;
     this.#spreader.wake();
   }
 

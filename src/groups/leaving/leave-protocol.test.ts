@@ -23,11 +23,12 @@ describe("a reader that leaves", () => {
     await world.run(async () => {
       const env = world.env("cyd");
       const raftNode = { role: "reader", incarnation: OURS, leader: peer("bob"), voters: [] } as unknown as RaftNode;
+      const conditions = new ConditionWaits("the group");
       const leaveProtocol = new LeaveProtocol({
         roles: NO_ROLES,
         scope: new Scope(env, () => {}),
         bonds: { all: [deposed, leader] } as unknown as Bonds,
-        conditions: new ConditionWaits("the group"),
+        conditions,
         selfId: peer("cyd"),
         isObserver: false,
         member: { raftNode, state: "online" },
@@ -38,13 +39,18 @@ describe("a reader that leaves", () => {
         hasLeft = true;
       });
       const pause = (): Promise<void> => new Promise((resolve) => env.after(10, resolve));
-      leaveProtocol.onReleased(deposed, OURS);
+      const release = (...[by, from]: Parameters<LeaveProtocol["onReleased"]>): void => {
+        leaveProtocol.onReleased(by, from);
+        // The member does this after each such frame.
+        conditions.notify();
+      };
+      release(deposed, OURS);
       await pause();
       equal(hasLeft, false);
-      leaveProtocol.onReleased(leader, incarnation("another"));
+      release(leader, incarnation("another"));
       await pause();
       equal(hasLeft, false);
-      leaveProtocol.onReleased(leader, OURS);
+      release(leader, OURS);
       await left;
     });
     equal(hasLeft, true);

@@ -8,7 +8,7 @@ import type { MemberContext } from "../context/index.ts";
 import { peerOf } from "../entries/index.ts";
 import type { Founder } from "../formation/index.ts";
 import { supportsSpreading } from "../leading/index.ts";
-import type { MemberView, RaftNode } from "../node/index.ts";
+import type { OwningMember, RaftNode } from "../node/index.ts";
 import { waitWithin } from "./wait-within.ts";
 
 /** How often a request for a leadership transfer is repeated, because the leader drops it while the target is unresponsive or lagging. */
@@ -19,7 +19,7 @@ const CONFIRM_MS = 1_000;
 export interface LeaveProtocolOptions
   extends Pick<MemberContext, "scope" | "bonds" | "conditions" | "selfId" | "isObserver" | "onChange"> {
   readonly roles: Pick<GroupRoles, "assertOwn" | "mayVote" | "standingOf">;
-  readonly member: Pick<MemberView, "raftNode" | "state">;
+  readonly member: Pick<OwningMember, "raftNode" | "state">;
   /** While the store is being replaced, it is unknown whether this member is a voter. */
   readonly founder: Pick<Founder, "isSucceeding">;
 }
@@ -57,13 +57,11 @@ export class LeaveProtocol {
     );
     if (isDeposed) return;
     this.#releasedFrom = incarnation;
-    this.#o.conditions.notify();
   }
 
   /** A leader confirms that it has no transfer in flight, and that spreading will not start one. */
   onStaying(by: Bond): void {
     this.#staying = by.peer;
-    this.#o.conditions.notify();
   }
 
   /** Transfers leadership to the best other voter. Resolves once this member no longer leads, or after `timeoutMs`. */

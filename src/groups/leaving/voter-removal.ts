@@ -5,7 +5,7 @@ import { notAllowed } from "../access/index.ts";
 import { type Bond, GROUP_FEATURE, type RemovalFrame } from "../bonds/index.ts";
 import type { MemberContext } from "../context/index.ts";
 import { peerOf } from "../entries/index.ts";
-import type { MemberView } from "../node/index.ts";
+import type { OwningMember } from "../node/index.ts";
 import { waitWithin } from "./wait-within.ts";
 
 /** The leader forgets a request that is not repeated. */
@@ -25,10 +25,10 @@ interface Request {
 /** Asks the leader, which may be this member, to remove a permanently lost voter. */
 export class VoterRemoval {
   readonly #c: MemberContext;
-  readonly #member: MemberView;
+  readonly #member: OwningMember;
   readonly #requests = new Set<Request>();
 
-  constructor(context: MemberContext, member: MemberView) {
+  constructor(context: MemberContext, member: OwningMember) {
     this.#c = context;
     this.#member = member;
   }
@@ -64,7 +64,6 @@ export class VoterRemoval {
       request.unanswered.clear();
       if (left > 0) request.unanswered.set(bond.peer, left);
     }
-    this.#c.conditions.notify();
   }
 
   async #insist(request: Request, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {

@@ -15,7 +15,7 @@ import {
   type Storage,
   type StorageFactory,
 } from "../../storage/index.ts";
-import { CLOSE } from "../../wire/index.ts";
+import { CLOSE, type LinkClose } from "../../wire/index.ts";
 import { type CheckedRule, GroupRoles } from "../access/index.ts";
 import {
   type Bond,
@@ -29,7 +29,7 @@ import {
   StatusSender,
   storeHistoryOf,
 } from "../bonds/index.ts";
-import type { MemberContext, MemberOptions } from "../context/index.ts";
+import type { MemberContext, MemberOptions, StepOutcome } from "../context/index.ts";
 import { Compatibility } from "../context/index.ts";
 import { DiskSpace, TICK_MS } from "../driver/index.ts";
 import { peerOf } from "../entries/index.ts";
@@ -37,7 +37,7 @@ import { Founder, LostMembers } from "../formation/index.ts";
 import { DeployReadiness, Health } from "../health/index.ts";
 import { type LeaderSpreader, SpreadMember } from "../leading/index.ts";
 import { LeaveProtocol, Shutdown, VoterRemoval } from "../leaving/index.ts";
-import type { MemberView, RaftNode } from "../node/index.ts";
+import { type MemberPart, type MemberView, type OwningMember, type RaftNode, viewOf } from "../node/index.ts";
 import { type MachineFailure, machineFailed } from "../replica/index.ts";
 import { MemberFigures, type NoLeaderReason, Proposer, ReadRequests } from "../requests/index.ts";
 import { exportState } from "../restoring/index.ts";
@@ -62,8 +62,10 @@ const ELECTION_TIMEOUTS_MAX = 4;
 /**
  * This node's membership in one group. Owns the connections to other members, the store and everything that runs on it,
  * and this node's pending commands and reads.
+ *
+ * Whatever may change the member goes through `#update`, which passes one `MemberView` to all parts.
  */
-export class GroupMember implements MemberView {
+export class GroupMember implements OwningMember {
   readonly bonds: Bonds;
   readonly roles: GroupRoles;
   readonly proposer: Proposer;
@@ -95,7 +97,10 @@ export class GroupMember implements MemberView {
   readonly #lost = new LostMembers((members) => {
     for (const bond of this.bonds.all) bond.send({ type: "lost", members });
   });
+  readonly #parts: readonly MemberPart[];
   readonly #unsubscribe: () => void;
+  /** The view that the parts got last. */
+  #view: MemberView | undefined;
   #storage: Storage | undefined;
   #raftNode: RaftNode | undefined;
   #wasOnline = false;
@@ -124,7 +129,7 @@ export class GroupMember implements MemberView {
       onDuties: (count, seenCount) => this.#runDuties(count, seenCount),
       onFailure: (cause) => this.shutdown.stop(cause),
     });
-    this.diskSpace = new DiskSpace({ scope: this.#scope, onChange: () => this.#onDiskSpace() });
+    this.diskSpace = new DiskSpace({ scope: this.#scope, onChange: () => this.#update() });
     const nowUs = (): number => env.clock.monotonicUs();
     this.figures = new MemberFigures(nowUs);
     const drawKey = (): string => Buffer.from(env.random.bytes(16)).toString("hex");
@@ -134,7 +139,6 @@ export class GroupMember implements MemberView {
       () => this.#raftNode?.replica.index ?? 0,
       () => this.offline,
     );
-    this.#leaderRoute = new LeaderRoute(selfId, this.proposer, this.reads);
     this.compatibility = new Compatibility({
       own: support,
       selfId,
@@ -142,6 +146,7 @@ export class GroupMember implements MemberView {
       raftNode: () => this.#raftNode,
     });
     this.bonds = this.#makeBonds(options);
+    this.#leaderRoute = new LeaderRoute(selfId, this.bonds, this.proposer, this.reads);
     const context = this.#makeContext(options);
     this.#context = context;
     this.spreading = new SpreadMember(context, options.spreader, () => this.#raftNode);
@@ -159,10 +164,10 @@ export class GroupMember implements MemberView {
       storage: () => this.#storage,
       onEnd: (cause) => this.#onEnd(cause),
     });
+    this.#parts = this.#makeParts();
     this.#unsubscribe = directory.onChange(({ entry }) => {
       this.bonds.refresh(entry.id);
-      this.spreading.onPeersChange();
-      this.founder.evaluate();
+      this.#onPeersChange();
     });
     this.roles.prepare(selfId);
     this.#scope.spawn(() => this.#open(given.after));
@@ -348,20 +353,16 @@ export class GroupMember implements MemberView {
       openings: () => (this.#storage === undefined ? NO_STORE_HISTORY : storeHistoryOf(this.#storage)),
       refusalOf: (peer, version) => this.compatibility.refusalOf(peer, version),
       handlers: {
-        onOpen: (bond) => this.#onBondUp(bond),
+        onOpen: (bond) => this.#update(() => this.#onBondUp(bond)),
         onFrame: (bond, frame) => this.#onFrame(bond, frame),
         onDrain: (bond) => {
           this.#raftNode?.onDrain(bond);
           this.proposer.pump();
         },
-        onClose: (bond, close) => {
-          this.#lost.noteClosed(bond, close);
-          this.health.noteClosed(bond.peer, close);
-          this.#onBondDown(bond, bond.link.relay !== undefined && close.code === CLOSE.groupAlreadyBonded);
-        },
+        onClose: (bond, close) => this.#update(() => this.#onBondDown(bond, close)),
         onAttempted: (peer, error) => {
           this.#lost.noteAttempt(peer, error);
-          this.founder.evaluate();
+          this.#onPeersChange();
         },
         onDoubted: (by) => this.founder.onDoubted(by),
         onOffer: (bond, offer, seatFor) => this.#raftNode?.hibernation.onOffer(bond, offer, seatFor),
@@ -403,21 +404,62 @@ export class GroupMember implements MemberView {
         isWatched: () => this.events.isWatched,
         onCommand: (command) => this.events.tell(command),
       },
-      onChange: () => this.#onChange(),
-      stir: () => this.#ticker.stir(),
-      onLease: () => {
-        this.#ticker.onLease();
-        this.conditions.notify();
-      },
-      isResting: () => this.#ticker.isResting,
-      idleMs: () => this.#ticker.idleMs,
-      onHibernation: () => this.#ticker.onHibernation(),
+      ticker: this.#ticker,
+      onChange: () => this.#update(),
+      onStep: (step) => this.#onStep(step),
       onApplied: () => this.#onApplied(),
       onRestored: () => this.#onRestored(),
       onStorageFailure: (cause) => this.shutdown.onStorageFailure(cause),
       onStop: (cause) => this.shutdown.stop(cause),
       isLeaving: () => this.leaveProtocol.isLeaving,
     };
+  }
+
+  /** The parts that get each view, in this order. */
+  #makeParts(): readonly MemberPart[] {
+    return [
+      // First, because other members evaluate this one's requests against its status.
+      { onView: () => this.#sendStatus() },
+      this.events,
+      this.health,
+      this.#leaderRoute,
+      this.spreading,
+      this.founder,
+      this.readiness,
+      // Last, because the application's conditions read all other parts.
+      { onView: () => this.conditions.notify() },
+    ];
+  }
+
+  /**
+   * Applies an event, and lets all parts react. A sleeping member first counts the ticks that it has missed, because they belong to the time before
+   * the event. Safe during a Raft step.
+   */
+  #update(event?: () => void): void {
+    this.#ticker.stir();
+    event?.();
+    this.#publish();
+  }
+
+  /** Passes the current view to the parts. Unlike `#update`, this does not keep the member awake. */
+  #publish(): void {
+    const view = viewOf(this.#raftNode, this.isClosed);
+    this.#view = view;
+    this.#wasOnline ||= view.isOnline;
+    for (const part of this.#parts) {
+      // A part caused another update, so all parts already have a newer view.
+      if (this.#view !== view) return;
+      part.onView(view);
+    }
+  }
+
+  /** Nearly all steps are commands or heartbeats, which concern no part: a call is notified when its command is applied. */
+  #onStep({ hasChanged, hasMoved, hasRunDuties, isLeaseUnsteady }: StepOutcome): void {
+    if (hasChanged || hasMoved) this.#ticker.stir();
+    if (hasChanged || hasRunDuties) this.#publish();
+    if (!isLeaseUnsteady) return;
+    this.#ticker.onLease();
+    this.conditions.notify();
   }
 
   async #open(after: JoinOptions["after"]): Promise<void> {
@@ -444,10 +486,11 @@ export class GroupMember implements MemberView {
   #begin(raftNode: RaftNode): void {
     this.#raftNode = raftNode;
     this.#ticker.restart();
-    // Send the status first, because other members evaluate later requests against it.
-    this.#tellStatus();
-    for (const bond of this.bonds.all) raftNode.onBond(bond);
-    this.#onChange();
+    this.#update(() => {
+      // Other members evaluate what `onBond` sends against the status.
+      this.#sendStatus();
+      for (const bond of this.bonds.all) raftNode.onBond(bond);
+    });
   }
 
   /** A new store replaced the old one. @param isCarriedOn - the new store continues with the same state */
@@ -460,18 +503,16 @@ export class GroupMember implements MemberView {
     this.proposer.onSessionLost();
     this.readiness.forget();
     this.events.tell({ type: "reset", position: 0 });
-    this.#onChange();
+    this.#update();
   }
 
   #onBondUp(bond: Bond): void {
-    this.#ticker.stir();
     this.roles.prepare(bond.peer);
     this.spreading.onBond(bond);
     bond.send({ type: "machine", support: this.compatibility.own });
     this.#lost.noteStatus(bond);
     if (this.#lost.all.length > 0) bond.send({ type: "lost", members: this.#lost.all });
     this.#raftNode?.onBond(bond);
-    this.#onChange();
     // The status may have changed since the hello.
     bond.send({ type: "status", status: this.status() });
     this.founder.onBondChange(bond);
@@ -482,62 +523,64 @@ export class GroupMember implements MemberView {
     this.bonds.enforce(peer);
     // A rule may answer while this member decides something else.
     this.#scope.after(0, () => {
-      this.#ticker.stir();
-      this.bonds.refresh(peer);
-      this.founder.evaluate();
-      this.#onChange();
+      this.#update(() => {
+        this.bonds.refresh(peer);
+        this.#onPeersChange();
+      });
       this.#resume();
     });
   }
 
-  #onDiskSpace(): void {
-    this.#ticker.stir();
-    this.#onChange();
+  #onBondDown(bond: Bond, close: LinkClose): void {
+    this.#lost.noteClosed(bond, close);
+    this.health.noteClosed(bond.peer, close);
+    this.#raftNode?.onBondDown(bond, bond.link.relay !== undefined && close.code === CLOSE.groupAlreadyBonded);
+    this.#onPeersChange();
   }
 
-  #onBondDown(bond: Bond, isMoved: boolean): void {
-    this.#ticker.stir();
-    this.#raftNode?.onBondDown(bond, isMoved);
+  /** A peer appeared, left or failed to answer. Discovery reports this often, to every group, so it does not count as an update. */
+  #onPeersChange(): void {
     this.spreading.onPeersChange();
     this.founder.evaluate();
-    this.#onChange();
   }
 
+  #onStatus(bond: Bond): void {
+    this.#lost.noteStatus(bond);
+    this.#raftNode?.onBond(bond);
+    this.spreading.onBond(bond);
+    this.events.reportRivals();
+    this.founder.onBondChange(bond);
+  }
+
+  /** Frames for the log, the replica and pending calls need no update, because a step of Raft reports what they change. */
   #onFrame(bond: Bond, frame: BondFrame): void {
-    if (frame.type === "status") this.#ticker.stir();
-    else if (!isRoutine(frame)) this.#ticker.wake();
+    // The bond already has the new status, so the duties must not catch up as if it had held during the sleep.
+    if (frame.type === "status") return this.#update(() => this.#onStatus(bond));
+    if (!isRoutine(frame)) this.#ticker.wake();
     switch (frame.type) {
       case "raft":
         return this.#onRaft(bond, frame);
-      case "status":
-        this.#lost.noteStatus(bond);
-        this.#raftNode?.onBond(bond);
-        this.spreading.onBond(bond);
-        this.events.reportRivals();
-        this.founder.onBondChange(bond);
-        return this.#onChange();
       case "genesis":
-        return this.founder.onGenesis(frame.entry);
+        return this.#update(() => this.founder.onGenesis(frame.entry));
       case "dissolve":
-        return this.founder.onDissolve(bond, frame.incarnation);
+        return this.#update(() => this.founder.onDissolve(bond, frame.incarnation));
       case "merge-ask":
-        return this.founder.merging.onAsk(bond, frame);
+        return this.#update(() => this.founder.merging.onAsk(bond, frame));
       case "merge-reply":
-        return this.founder.merging.onReply(bond, frame);
+        return this.#update(() => this.founder.merging.onReply(bond, frame));
       case "released":
-        return this.leaveProtocol.onReleased(bond, frame.incarnation);
+        return this.#update(() => this.leaveProtocol.onReleased(bond, frame.incarnation));
       case "transfer":
-        if (frame.step === "staying") return this.leaveProtocol.onStaying(bond);
+        if (frame.step === "staying") return this.#update(() => this.leaveProtocol.onStaying(bond));
         return this.#raftNode?.onFrame(bond, frame);
       case "machine":
-        return this.#onChange();
+        return this.#update();
       case "lost":
-        return this.#lost.note(frame.members);
+        return this.#update(() => this.#lost.note(frame.members));
       case "vacancy":
-        this.readiness.onVacancy(bond, frame);
-        return this.#onChange();
+        return this.#update(() => this.readiness.onVacancy(bond, frame));
       case "remove-voter-reply":
-        return this.voterRemoval.onReply(bond, frame);
+        return this.#update(() => this.voterRemoval.onReply(bond, frame));
       case "commands-unsupported":
       case "commands-refused":
       case "write-refused":
@@ -578,8 +621,7 @@ export class GroupMember implements MemberView {
     this.updateProblems();
     this.founder.evaluate();
     this.bonds.refresh();
-    this.readiness.update(this.#raftNode, this.isOnline);
-    this.conditions.notify();
+    this.#publish();
   }
 
   /** Work that needs ticks is in flight. */
@@ -613,19 +655,7 @@ export class GroupMember implements MemberView {
     this.proposer.onRestored(replica.sessions, replica.position);
   }
 
-  #onChange(): void {
-    this.events.update(this.#raftNode);
-    this.health.noteLeader(this.leader, this.term);
-    this.#leaderRoute.update(this.#raftNode, this.bonds);
-    this.spreading.update();
-    this.#tellStatus();
-    this.founder.onChange();
-    if (this.isOnline) this.#wasOnline = true;
-    this.readiness.update(this.#raftNode, this.isOnline);
-    this.conditions.notify();
-  }
-
-  #tellStatus(): void {
+  #sendStatus(): void {
     if (this.#storage !== undefined && !this.#scope.isClosed) this.#statusSender.sendChanges(this.status());
   }
 

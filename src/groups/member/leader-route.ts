@@ -3,29 +3,30 @@ import type { PeerId } from "../../identity/index.ts";
 import type { Term } from "../../raft/index.ts";
 import type { Bond, BondFrame, Bonds } from "../bonds/index.ts";
 import type { NumberedBatch } from "../entries/index.ts";
-import type { RaftNode } from "../node/index.ts";
+import type { MemberView, RaftNode } from "../node/index.ts";
 import type { Proposer, ReadRequests } from "../requests/index.ts";
 
 /** Routes this node's commands and strong reads to the current leader, which may be this member. Sends nothing while there is no leader. */
 export class LeaderRoute {
   readonly #selfId: PeerId;
+  readonly #bonds: Pick<Bonds, "get">;
   readonly #proposer: Proposer;
   readonly #reads: ReadRequests;
   /** The current route. A new term or connection creates a new route, because commands on the old one may be lost. */
   #to: RaftNode | Bond | undefined;
   #term: Term = 0;
 
-  constructor(selfId: PeerId, proposer: Proposer, reads: ReadRequests) {
+  constructor(selfId: PeerId, bonds: Pick<Bonds, "get">, proposer: Proposer, reads: ReadRequests) {
     this.#selfId = selfId;
+    this.#bonds = bonds;
     this.#proposer = proposer;
     this.#reads = reads;
   }
 
   /** Points the route at the current leader. */
-  update(raftNode: RaftNode | undefined, bonds: Pick<Bonds, "get">): void {
-    if (raftNode?.isServing === true) return this.#change(raftNode, raftNode.term, () => this.#here(raftNode));
-    const leader = raftNode?.leader;
-    const bond = leader === undefined || leader === this.#selfId ? undefined : bonds.get(leader);
+  onView({ raftNode, isServing, term, leader }: MemberView): void {
+    if (raftNode !== undefined && isServing) return this.#change(raftNode, term, () => this.#here(raftNode));
+    const bond = leader === undefined || leader === this.#selfId ? undefined : this.#bonds.get(leader);
     if (bond === undefined || !bond.status.isServing || bond.status.incarnation !== raftNode?.incarnation) {
       return this.#change(undefined, 0, () => this.#nowhere());
     }

@@ -3,7 +3,7 @@ import { type PeerId, UniqueId } from "../../identity/index.ts";
 import type { IncarnationId, SetAside, Storage } from "../../storage/index.ts";
 import type { Bond, MemberStatus } from "../bonds/index.ts";
 import { isSucceeded } from "../formation/index.ts";
-import type { RaftNode } from "../node/index.ts";
+import type { MemberView } from "../node/index.ts";
 import type { AppliedCommand } from "../replica/index.ts";
 import type { GroupMember } from "./group-member.ts";
 
@@ -40,12 +40,9 @@ export class MemberEvents {
     return this.#watchers.size > 0;
   }
 
-  /** Called at each change of this member's role, and once a second. */
-  update(raftNode: RaftNode | undefined): void {
-    const role = raftNode?.driver.raft.role;
+  onView({ role, leader }: MemberView): void {
     if (role === "candidate" && this.#role !== "candidate") this.counters.elections++;
     this.#role = role;
-    const leader = raftNode?.leader;
     if (leader !== undefined && leader !== this.#leader) this.counters.leaderChanges++;
     this.#leader = leader ?? this.#leader;
   }

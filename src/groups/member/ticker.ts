@@ -1,5 +1,5 @@
 import { queueMicrotask, type Scope, type Timer } from "../../env/index.ts";
-import type { MemberOptions } from "../context/index.ts";
+import type { Activity, MemberOptions } from "../context/index.ts";
 import { TICK_MS, ticks, turnTicks } from "../driver/index.ts";
 import type { GroupMember } from "./group-member.ts";
 
@@ -44,7 +44,7 @@ export interface TickerOptions
  * A member's only timer. An active member runs on every tick. An idle one sleeps until the earliest of its `Deadlines`, and counts the elapsed ticks when it
  * wakes. Time past the deadline is never counted, so a process that was blocked or frozen reads its pending input before any timeout expires.
  */
-export class Ticker {
+export class Ticker implements Activity {
   readonly #o: TickerOptions;
   readonly #heartbeatTicks: number;
   #timer: Timer | undefined;
@@ -65,13 +65,11 @@ export class Ticker {
     this.#heartbeatTicks = ticks(options.timing.heartbeatIntervalMs);
   }
 
-  /** The group has been idle for a second, and the application does not depend on this member's lease. */
   get isResting(): boolean {
     const { raftNode, conditions } = this.#o.member;
     return this.#isIdle && !(raftNode?.isLeader === true && conditions.isAwaited);
   }
 
-  /** See `MemberContext.idleMs`. */
   get idleMs(): number {
     return this.#isIdle ? this.#quietTicks * TICK_MS : 0;
   }

@@ -46,7 +46,7 @@ export class Hibernation implements Sleeper {
   onStep(): void {
     const context = this.#c;
     const { driver, self, incarnation } = this.#node;
-    if (!driver.isLeader || context.idleMs() < this.#quietMs) return;
+    if (!driver.isLeader || context.ticker.idleMs < this.#quietMs) return;
     if (this.#nowMs - this.#wokenMs < this.#quietMs || !this.#isQuiet) return;
     // No timer watches the lease during hibernation, so silence must wake this leader before the lease ends.
     const leaseLeftMs = (driver.raft.lease?.untilMs ?? 0) - TICK_MS - this.#nowMs;
@@ -98,12 +98,12 @@ export class Hibernation implements Sleeper {
       seat.end();
     }
     this.#node.driver.endHibernation(silentTicks);
-    this.#c.onHibernation();
+    this.#c.ticker.onHibernation();
   }
 
   get #isQuiet(): boolean {
     const { driver } = this.#node;
-    return !this.isAsleep && driver.isIdle && driver.raft.isQuiet && this.#c.idleMs() > 0 && this.#node.isSteady;
+    return !this.isAsleep && driver.isIdle && driver.raft.isQuiet && this.#c.ticker.idleMs > 0 && this.#node.isSteady;
   }
 
   get #nowMs(): number {
@@ -113,6 +113,6 @@ export class Hibernation implements Sleeper {
   #sleep(seats: ReadonlyMap<MemberId, Seat>): void {
     this.#seats = seats;
     this.#node.driver.hibernate(this);
-    this.#c.onHibernation();
+    this.#c.ticker.onHibernation();
   }
 }

@@ -1,11 +1,49 @@
-import type { GroupState } from "../../env/index.ts";
-import type { MemberStatus } from "../bonds/index.ts";
+import type { PeerId } from "../../identity/index.ts";
+import type { MemberId, Role, Term } from "../../raft/index.ts";
 import type { RaftNode } from "./raft-node.ts";
 
-/** The current state of a `GroupMember`, for the parts that it owns and that therefore cannot import it. */
+/** A member's place in its group at one moment. It never changes. */
 export interface MemberView {
   /** Undefined while the store has no incarnation. */
   readonly raftNode: RaftNode | undefined;
-  readonly state: GroupState;
-  status(): MemberStatus;
+  readonly role: Role | undefined;
+  readonly term: Term;
+  readonly leader: PeerId | undefined;
+  readonly voters: readonly MemberId[] | undefined;
+  readonly isHandingOver: boolean;
+  /** This member is the leader, and accepts commands and strong reads. */
+  readonly isServing: boolean;
+  readonly isOpen: boolean;
+  readonly isOnline: boolean;
+  /** The member is shutting down, so the application no longer sees a leader. */
+  readonly isClosed: boolean;
+}
+
+/** A part of a member that reacts to changes. `GroupMember.#makeParts` lists them. */
+export interface MemberPart {
+  /** Called after every event and with the member's duties, so the view is often the same as the last one. */
+  onView(view: MemberView): void;
+}
+
+export function viewOf(raftNode: RaftNode | undefined, isClosed = false): MemberView {
+  const raft = raftNode?.driver.raft;
+  return {
+    raftNode,
+    role: raft?.role,
+    term: raftNode?.term ?? 0,
+    leader: raftNode?.leader,
+    voters: raft?.voters,
+    isHandingOver: raft?.isHandingOver === true,
+    isServing: raftNode?.isServing === true,
+    isOpen: raftNode?.isOpen === true,
+    isOnline: !isClosed && raftNode?.isOnline === true,
+    isClosed,
+  };
+}
+
+/** Compares two views of the same `RaftNode`. */
+export function isSameView(a: MemberView, b: MemberView): boolean {
+  const isSameRole = a.role === b.role && a.isServing === b.isServing && a.isHandingOver === b.isHandingOver;
+  const isSameGroup = a.term === b.term && a.leader === b.leader && a.voters === b.voters;
+  return isSameRole && isSameGroup && a.isOpen === b.isOpen && a.isOnline === b.isOnline;
 }

@@ -43,16 +43,10 @@ import { ReplicaRunner } from "../replica-runner/index.ts";
 import type { StoreContent } from "../snapshots/index.ts";
 import { votersTarget } from "../voters/index.ts";
 import { Hibernation } from "./hibernation.ts";
+import { isSameView, type MemberView, viewOf } from "./member-view.ts";
 
 /** The most elections that a member can have missed. A larger jump is invalid, because a peer could use it to exhaust all terms. */
 const TERM_STEP_MAX = 2 ** 20;
-
-/** A member's role in its group. Changes are reported immediately to other members and to the application. */
-interface Standing extends Pick<Raft, "role" | "term" | "leader" | "voters" | "isHandingOver"> {
-  readonly isServing: boolean;
-  readonly isOpen: boolean;
-  readonly isOnline: boolean;
-}
 
 /**
  * One store in one incarnation of the group, and everything that runs on it: the Raft driver, the replica, the leader's duties, and entry fetching.
@@ -85,7 +79,8 @@ export class RaftNode {
   #toldCommit: Index = 0;
   #ticksUnheard = 0;
   #toldLast: Index = 0;
-  #standing: Standing | undefined;
+  /** The view at the end of the last step. */
+  #view: MemberView | undefined;
   /** Bytes received from the leader as of the last check. */
   #leaderBytes = 0;
   #leaderHeardMs = 0;
@@ -528,7 +523,8 @@ export class RaftNode {
   }
 
   #makeDelayedAppends(): DelayedAppends {
-    const sender = { ...this.#c, self: this.self, incarnation: this.incarnation };
+    const isResting = (): boolean => this.#c.ticker.isResting;
+    const sender = { ...this.#c, self: this.self, incarnation: this.incarnation, isResting };
     return new DelayedAppends({
       env: this.#c.env,
       raft: this.driver.raft,
@@ -711,31 +707,18 @@ export class RaftNode {
     const hasMoved = hasCommitted || last !== this.#toldLast;
     this.#toldLast = last;
     if (hasMoved) this.#followLog();
-    const isNews = this.#isNews();
-    if (isNews || hasMoved) this.#c.stir();
+    const view = viewOf(this);
+    const hasChanged = this.#view === undefined || !isSameView(view, this.#view);
+    this.#view = view;
     const hasRunDuties = hasTicked && this.#hasRunDuties;
     if (hasTicked) this.#hasRunDuties = false;
     // Fetched entries are in the log now, so the next request can be sent.
-    if (isNews || hasRunDuties || hasCommitted) this.#updateFetcher();
-    // Nearly all steps are commands or heartbeats, which change nothing here: a call is notified when its command is applied.
-    if (isNews || hasRunDuties) this.#c.onChange();
+    if (hasChanged || hasRunDuties || hasCommitted) this.#updateFetcher();
     const { hasLease } = this.driver;
-    if (this.isLeader && !(hasLease && this.#hadLease)) this.#c.onLease();
+    const isLeaseUnsteady = this.isLeader && !(hasLease && this.#hadLease);
     this.#hadLease = hasLease;
+    this.#c.onStep({ hasChanged, hasMoved, hasRunDuties, isLeaseUnsteady });
     this.hibernation.onStep();
-  }
-
-  /** True if the role of this member has changed since the last step. */
-  #isNews(): boolean {
-    const { role, term, leader, voters, isHandingOver } = this.driver.raft;
-    const { isServing, isOpen, isOnline } = this;
-    const before = this.#standing;
-    const isSameRole =
-      before?.role === role && before.isServing === isServing && before.isHandingOver === isHandingOver;
-    const isSameGroup = before?.term === term && before.leader === leader && before.voters === voters;
-    if (isSameRole && isSameGroup && before.isOpen === isOpen && before.isOnline === isOnline) return false;
-    this.#standing = { role, term, leader, voters, isHandingOver, isServing, isOpen, isOnline };
-    return true;
   }
 
   /** Looks for the entry that opens the incarnation. It may be truncated until it is applied, and the log is short until then. */
