@@ -16,8 +16,9 @@
  * a `DecodeError` propagate, the link closes with `protocolViolation`. Any other error from a handler is reported as a
  * bug in mosaik.
  *
- * Protocols encode their messages by hand with `ByteWriter` and `ByteReader`. User values go through a `Codec`. The
- * default codec, `messagePack`, round-trips plain data. Schemas check values on the way in and out (`validate`).
+ * A protocol declares its messages in a table (`message-table`, `fields`), or encodes them by hand with `ByteWriter` and
+ * `ByteReader` on the hot path. User values go through a `Codec`. The default codec, `messagePack`, round-trips plain
+ * data. Schemas check values on the way in and out (`validate`).
  *
  * A value has a form (`ValueForm`). Version 0.1.0 peers read only form 1. Form 2 is for values that those peers reject,
  * such as -0, a `Set` or a long array. Writers and readers accept only form 1, unless the caller allows form 2. Each
@@ -38,7 +39,7 @@
  */
 export { ByteReader, DecodeError } from "./byte-reader.ts";
 export type { ByteStream, ByteStreamHandlers } from "./byte-stream.ts";
-export { type Allocate, ByteWriter, varintBytes } from "./byte-writer.ts";
+export { type Allocate, ByteWriter, cutText, varintBytes } from "./byte-writer.ts";
 export {
   type Codec,
   checkCodec,
@@ -52,13 +53,14 @@ export {
   messagePack,
 } from "./codec.ts";
 export {
-  cutText,
   decodeHello,
   encodeHello,
   HELLO_PAYLOAD_BYTES_MAX,
   HELLO_SECTIONS_MAX,
   negotiateVersion,
 } from "./control-frames.ts";
+export type { Field, ValueOf } from "./fields.ts";
+export * as field from "./fields.ts";
 export {
   beginFrame,
   encodeFrame,
@@ -83,6 +85,7 @@ export {
   type LinkProofs,
   NAME_OR_SECRET,
 } from "./handshake.ts";
+export { exact, extensible, kindsOf, type MessageCodec, type TaggedMessage, taggedDecoder } from "./message-table.ts";
 export {
   type PlainIssue,
   parseWithSchema,
