@@ -42,7 +42,10 @@ export function fuzz(targets: readonly FuzzTarget[], inputs: number, seed: numbe
     // others.
     const chance = new FuzzRandom(seed * 1_000 + place);
     // Copied, since some targets make a `Buffer`. Its `slice` shares memory, so a mutation would change the original.
-    const valid = Array.from({ length: VALID_INPUTS }, () => new Uint8Array(target.make(chance)));
+    const valid = Array.from(
+      { length: target.validInputs ?? VALID_INPUTS },
+      (_, number) => new Uint8Array(target.make(chance, number)),
+    );
     return { target, chance, valid, count: { inputs: 0, accepted: 0, refused: 0 } };
   });
   const failures: Failure[] = [];

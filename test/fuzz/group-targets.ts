@@ -1,7 +1,12 @@
-import { LIMITS } from "../../src/env/index.ts";
-import { type BondFrame, decodeFrame, decodeHello, encodeFrame, encodeHello } from "../../src/groups/bonds/frames.ts";
+import {
+  chunksOf,
+  type Digest,
+  HASH_BYTES,
+  type SnapshotOffer,
+  type ThrownCommand,
+} from "../../src/groups/bonds/frame-codecs.ts";
+import { BOND_FRAMES, type BondFrame, decodeFrame, decodeHello, encodeHello } from "../../src/groups/bonds/frames.ts";
 import { readEntries, readMessage, writeEntries, writeMessage } from "../../src/groups/bonds/raft-codec.ts";
-import { chunksOf, HASH_BYTES } from "../../src/groups/bonds/snapshot-frames.ts";
 import type { MemberStatus } from "../../src/groups/bonds/status.ts";
 import type { StoreHistory } from "../../src/groups/bonds/store-history.ts";
 import {
@@ -34,11 +39,43 @@ import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
 import { decodeSessions } from "../groups/decode-sessions.ts";
 import { batchOf, decodeCommand, encodeCommand } from "../groups/fixtures.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";
+import { type CustomValues, tableTarget } from "./table-targets.ts";
 import { type FuzzTarget, id, text } from "./target.ts";
 
 const Machine = defineMachine("fuzzed", { state: () => ({}), commands: { put: () => 1, drop: () => 2 } });
 const runtime = runtimeOf(Machine);
 const writer = new ByteWriter();
+
+/** Values for the hand-written fields of `BOND_FRAMES`. */
+export const BOND_VALUES: CustomValues = {
+  status,
+  support,
+  thrown,
+  digests,
+  "snapshot-offer": snapshotOffer,
+  genesis: (chance) => ({ index: 1, term: 1, kind: 1, data: chance.bytes(chance.size(200)) }),
+  raft: (chance) => ({ binding: chance.bytes(8), messages: chance.list(6, () => message(chance)) }),
+  "shared-raft": (chance) => ({
+    group: id(chance),
+    binding: chance.bytes(8),
+    messages: chance.list(6, () => message(chance)),
+  }),
+  beat: (chance) => beatFrame(chance, position(chance)),
+  commands: (chance) => ({
+    session: chance.number(),
+    batches: chance.list(4, () => ({ number: chance.number(), ...batchOf(commands(chance)) })),
+  }),
+  entries: (chance) => {
+    const prev = position(chance);
+    return { incarnation: incarnation(chance), prev, entries: entries(chance, prev), commit: chance.number() };
+  },
+  places: (chance) => chance.list(6, () => ({ index: chance.number(), ordinal: chance.number() })),
+  "removal-reply": (chance) => ({
+    voter: members(chance)[0],
+    answer: chance.pick(["due", "answers", "needed", "heard-lately", "not-allowed"]),
+    waitMs: chance.number(),
+  }),
+};
 
 export const groupTargets: readonly FuzzTarget[] = [
   {
@@ -53,14 +90,7 @@ export const groupTargets: readonly FuzzTarget[] = [
       }),
     decode: decodeHello,
   },
-  {
-    name: "bond-frame",
-    make: (chance) => {
-      const { kind, payload } = encodeFrame(frame(chance));
-      return Uint8Array.of(kind, ...payload);
-    },
-    decode: (bytes) => decodeFrame(bytes[0] ?? 0, bytes.subarray(1)),
-  },
+  tableTarget("bond-frame", BOND_FRAMES, decodeFrame, BOND_VALUES),
   {
     name: "genesis",
     make: (chance) =>
@@ -150,56 +180,6 @@ export const groupTargets: readonly FuzzTarget[] = [
   },
 ];
 
-function frame(chance: FuzzRandom): BondFrame {
-  const from = position(chance);
-  const makers: readonly (() => BondFrame)[] = [
-    () => ({ type: "status", status: status(chance) }),
-    () => ({ type: "genesis", entry: { index: 1, term: 1, kind: 1, data: chance.bytes(chance.size(200)) } }),
-    () => ({ type: "raft", binding: chance.bytes(8), messages: chance.list(6, () => message(chance)) }),
-    () => ({
-      type: "shared-raft",
-      group: id(chance),
-      binding: chance.bytes(8),
-      messages: chance.list(6, () => message(chance)),
-    }),
-    () => ({ type: "open-session", key: sessionKey(chance) }),
-    () => ({ type: "close-session", key: sessionKey(chance) }),
-    () => ({
-      type: "commands",
-      session: chance.number(),
-      batches: chance.list(4, () => ({ number: chance.number(), ...batchOf(commands(chance)) })),
-    }),
-    () => ({
-      type: "commands-unsupported",
-      session: chance.number(),
-      number: chance.number(),
-      members: chance.list(4, () => id(chance) as PeerId),
-    }),
-    () => ({ type: "machine", support: support(chance) }),
-    () => ({ type: "commands-refused", session: chance.number(), expected: chance.number() }),
-    () => ({ type: "read", request: chance.number() }),
-    () => ({ type: "read-reply", request: chance.number(), index: chance.isOneIn(2) ? chance.number() : undefined }),
-    () => ({ type: "fetch", incarnation: incarnation(chance), after: from, commit: chance.number() }),
-    () => ({ type: "fetch-refused", incarnation: incarnation(chance) }),
-    () => ({ type: "released", incarnation: incarnation(chance) }),
-    () => snapshotFrame(chance),
-    () => syncFrame(chance),
-    () => beatFrame(chance, from),
-    () => ({ type: "transfer", to: chance.isOneIn(2) ? (id(chance) as PeerId) : undefined }),
-    () => ({
-      type: "entries",
-      incarnation: incarnation(chance),
-      prev: from,
-      entries: entries(chance, from),
-      commit: chance.number(),
-    }),
-    () => ({ type: "dissolve", incarnation: incarnation(chance) }),
-    () => ({ type: "write-refused", reason: "it lacks a tag ".repeat(chance.below(20)) }),
-    () => ({ type: "secret-proofs", proofs: chance.bytes(32 * chance.below(9)) }),
-  ];
-  return chance.pick(makers)();
-}
-
 function message(chance: FuzzRandom): RaftMessage {
   const term = chance.number();
   const prev = position(chance);
@@ -229,34 +209,24 @@ function openings(chance: FuzzRandom): StoreHistory {
   return { count: ids.length === 0 ? 0 : ids.length + chance.below(1000), ids };
 }
 
-function syncFrame(chance: FuzzRandom): BondFrame {
-  const session = chance.number();
-  return chance.pick<BondFrame>([
-    { type: "sync-open", session, incarnation: incarnation(chance), index: chance.number() },
-    { type: chance.pick(["sync-head", "sync-close"] as const), session },
-    { type: chance.pick(["sync-request", "sync-reply"] as const), session, data: chance.bytes(chance.size(200)) },
-    { type: "sync-refused", session, reason: chance.pick(["failed", "unsupported", "gone", "busy"] as const) },
-  ]);
+function snapshotOffer(chance: FuzzRandom): SnapshotOffer {
+  const bytes = 1 + chance.size(600_000);
+  const hashes = chance.bytes(HASH_BYTES * chunksOf(bytes));
+  return { ...position(chance), configuration: chance.bytes(chance.size(200)), bytes, hashes };
 }
 
-function snapshotFrame(chance: FuzzRandom): BondFrame {
-  const bound = incarnation(chance);
-  const index = chance.number();
-  const chunk = chance.size(LIMITS.snapshotChunksMax);
-  const bytes = 1 + chance.size(600_000);
-  const snapshot = {
-    ...position(chance),
-    configuration: chance.bytes(chance.size(200)),
-    bytes,
-    hashes: chance.bytes(HASH_BYTES * chunksOf(bytes)),
-  };
-  return chance.pick<BondFrame>([
-    { type: "log-begins", incarnation: bound, index },
-    { type: "snapshot-ask", incarnation: bound, index },
-    { type: "snapshot-offer", incarnation: bound, snapshot },
-    { type: "snapshot-fetch", incarnation: bound, index, chunk },
-    { type: "snapshot-chunk", incarnation: bound, index, chunk, data: chance.bytes(chance.size(200)) },
-  ]);
+function thrown(chance: FuzzRandom): ThrownCommand[] {
+  return chance.list(4, () => {
+    // A fixed stack keeps the inputs of a seed the same in every checkout.
+    const cause = Object.assign(new Error(chance.pick(["no", text(chance, 20)])), { stack: text(chance, 40) });
+    return { index: chance.number(), ordinal: chance.number(), cause };
+  });
+}
+
+function digests(chance: FuzzRandom): Digest[] {
+  return chance
+    .list(6, () => ({ position: chance.number(), isState: chance.isOneIn(2), digest: chance.uint32() }))
+    .sort((a, b) => a.position - b.position);
 }
 
 function status(chance: FuzzRandom): MemberStatus {

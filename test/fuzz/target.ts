@@ -4,8 +4,10 @@ import type { FuzzRandom } from "./fuzz-random.ts";
 /** A decoder for bytes of a peer or a file. */
 export interface FuzzTarget {
   readonly name: string;
-  /** Makes random valid bytes. */
-  readonly make: (chance: FuzzRandom) => Uint8Array;
+  /** Makes random valid bytes. `number` counts the calls from 0. */
+  readonly make: (chance: FuzzRandom, number: number) => Uint8Array;
+  /** How many valid inputs are made and then damaged, if the default is too few. */
+  readonly validInputs?: number;
   /** Decodes bytes. Some decoders refuse bytes by returning undefined. @throws DecodeError */
   readonly decode: (bytes: Uint8Array) => unknown;
 }

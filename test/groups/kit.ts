@@ -1,8 +1,9 @@
 import { fail, ok } from "node:assert/strict";
 import { type Env, LIMITS, VirtualWorld } from "../../src/env/index.ts";
 import { checkGroupRule, GroupRoles } from "../../src/groups/access/index.ts";
+import { chunksOf, HASH_BYTES } from "../../src/groups/bonds/frame-codecs.ts";
+import type { SnapshotFrame } from "../../src/groups/bonds/frames.ts";
 import { SharedLinks } from "../../src/groups/bonds/shared-links.ts";
-import { chunksOf, HASH_BYTES, type SnapshotFrame } from "../../src/groups/bonds/snapshot-frames.ts";
 import type { MemberStatus } from "../../src/groups/bonds/status.ts";
 import { memberId } from "../../src/groups/entries/member-id.ts";
 import { hash, type PeerId, type UniqueId } from "../../src/identity/index.ts";

@@ -20,13 +20,11 @@ export interface BeatFrame extends Beat<SeatOffer> {
   readonly wantsReply: boolean;
 }
 
-export const BEAT_FRAME = 70;
 /** The position in this list is the number on the wire. */
 const CHANGE_TYPES = ["offer", "release", "leave"] as const;
 const BINDING_BYTES = 8;
 
-/** @returns the frame's number */
-export function writeBeatFrame(writer: ByteWriter, frame: BeatFrame): number {
+export function writeBeatFrame(writer: ByteWriter, frame: BeatFrame): void {
   writer.varint(frame.from).varint(frame.to).varint(frame.number).varint(frame.echo).bool(frame.wantsReply);
   writer.varint(frame.changes.length);
   for (const change of frame.changes) {
@@ -35,7 +33,6 @@ export function writeBeatFrame(writer: ByteWriter, frame: BeatFrame): number {
     writer.id(change.offer.group).fixed(change.offer.binding);
     writeLogPosition(writer, change.offer.last);
   }
-  return BEAT_FRAME;
 }
 
 /** Later versions may append fields. @throws DecodeError */

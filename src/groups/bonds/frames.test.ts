@@ -1,5 +1,8 @@
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { FuzzRandom } from "../../../test/fuzz/fuzz-random.ts";
+import { BOND_VALUES } from "../../../test/fuzz/group-targets.ts";
+import { rowsOf, validPayload } from "../../../test/fuzz/table-targets.ts";
 import { batchOf, commandsOf } from "../../../test/groups/fixtures.ts";
 import {
   arbitraryCommands,
@@ -24,7 +27,16 @@ import fc from "../../../test/property.ts";
 import { LIMITS } from "../../env/index.ts";
 import { DecodeError } from "../../wire/index.ts";
 import { memberId } from "../entries/index.ts";
-import { type BondFrame, decodeFrame, decodeHello, encodeFrame, encodeHello, FRAME } from "./frames.ts";
+import {
+  BOND_FRAMES,
+  type BondFrame,
+  decodeFrame,
+  decodeHello,
+  encodeFrame,
+  encodeHello,
+  FRAME,
+  RELEASED_KIND_MAX,
+} from "./frames.ts";
 import { DISTANCE_MAX, LEFT_MAX, type MemberStatus } from "./status.ts";
 
 const status: fc.Arbitrary<MemberStatus> = fc
@@ -111,6 +123,11 @@ const entriesFrame = fc
 const places = fc.array(record({ index: arbitraryNumber, ordinal: arbitraryNumber }), { maxLength: 5 });
 
 const arbitraryMember = fc.tuple(arbitraryPeer, arbitraryStore).map(([peer, store]) => memberId(peer, store));
+
+/** One frame for each row of the table, so that a new row needs no arbitrary below. */
+const derived = rowsOf(BOND_FRAMES).map(
+  ([, row]) => decodeFrame(row.kind, validPayload(row, new FuzzRandom(row.kind), BOND_VALUES)) as BondFrame,
+);
 
 const frame: fc.Arbitrary<BondFrame> = fc.oneof(
   record({ type: fc.constant("status" as const), status }),
@@ -307,7 +324,7 @@ describe("frames of a bond", () => {
         const { kind, payload } = encodeFrame(value);
         deepEqual(shown(decodeFrame(kind, payload)), shown(value));
       }),
-      { numRuns: 1_000 },
+      { numRuns: 1_000 + derived.length, examples: derived.map((value): [BondFrame] => [value]) },
     );
     equal(seen.size, Object.keys(FRAME).length, "each kind was tried");
   });
@@ -383,6 +400,19 @@ describe("frames of a bond", () => {
     deepEqual(grown(time), time);
     throws(() => grown({ type: "read", request: 1 }), DecodeError);
     throws(() => grown({ type: "dissolve", incarnation: incarnation("x") }), DecodeError);
+  });
+
+  it("only `status`, `machine` and the kinds that 0.1.0 does not know are declared as extensible", () => {
+    for (const [type, { kind, mayGrow }] of rowsOf(BOND_FRAMES)) {
+      equal(mayGrow, kind > RELEASED_KIND_MAX || type === "status" || type === "machine", type);
+    }
+  });
+
+  it("a `remove-voter-reply` with an answer of a later version is skipped, unless it is truncated", () => {
+    const voter = new Uint8Array(64);
+    equal(decodeFrame(61, Uint8Array.of(...voter, 4, 0))?.type, "remove-voter-reply");
+    equal(decodeFrame(61, Uint8Array.of(...voter, 5, 0)), undefined);
+    throws(() => decodeFrame(61, Uint8Array.of(...voter, 5)), DecodeError);
   });
 
   it("the rules of a member are flags in the last byte of its status, which is 0 without `require`", () => {

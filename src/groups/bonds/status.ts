@@ -208,11 +208,11 @@ export function readStatus(reader: ByteReader): MemberStatus {
   };
 }
 
-export function writeOptionalId(writer: ByteWriter, id: UniqueId | undefined): void {
+function writeOptionalId(writer: ByteWriter, id: UniqueId | undefined): void {
   writer.bool(id !== undefined);
   if (id !== undefined) writer.id(id);
 }
 
-export function readOptionalId(reader: ByteReader): UniqueId | undefined {
+function readOptionalId(reader: ByteReader): UniqueId | undefined {
   return reader.bool() ? reader.id() : undefined;
 }

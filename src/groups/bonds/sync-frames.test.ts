@@ -1,8 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import type { IncarnationId } from "../../storage/index.ts";
-import { decodeFrame, encodeFrame } from "./frames.ts";
-import type { SyncFrame } from "./sync-frames.ts";
+import { decodeFrame, encodeFrame, type SyncFrame } from "./frames.ts";
 
 const incarnation = "ab".repeat(32) as IncarnationId;
 const data = Uint8Array.of(1, 2);

@@ -217,9 +217,15 @@ export const SAMPLES = byArea({
   inspection: INSPECTION,
 });
 
+/** The recording spells some types of frames in camel case. */
+function inCamelCase(kinds: Readonly<Record<string, number>>): Record<string, number> {
+  const renamed = (name: string): string => name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase());
+  return Object.fromEntries(Object.entries(kinds).map(([name, kind]) => [renamed(name), kind]));
+}
+
 export const CONSTANTS: Constants = {
   protocols: { service: service.SERVICE_PROTOCOL, relay: relay.RELAY_PROTOCOL },
-  "group frames": group.FRAME,
+  "group frames": { ...group.FRAME, ...inCamelCase(group.FRAME) },
   "group features": GROUP_FEATURE,
   "service messages": service.MESSAGE,
   "service failures": service.FAILURE,
