@@ -14,7 +14,7 @@ import {
 import { underSeeds } from "../../test/discovery/under-seeds.ts";
 import { LIMITS } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
-import { encodeNews, encodeSuspicion, encodeWant, FRAME } from "./gossip/messages.ts";
+import { encodeNews, FRAME, GOSSIP_FRAMES } from "./gossip/messages.ts";
 
 const story = (name: string, body: (bench: Bench) => Promise<void>): void => void test(name, underSeeds(body));
 
@@ -101,7 +101,7 @@ story("a node that receives a false suspicion finds the peer, and drops nothing"
   await bench.sleep(5_000);
   const [liar, , victim] = nodes as [TestNode, TestNode, TestNode];
   const { id, version } = liar.directory.get(victim.id) ?? assert.fail("it knows the victim");
-  for (const link of liar.endpoint.links) link.send(FRAME.suspect, encodeSuspicion({ id, version }));
+  for (const link of liar.endpoint.links) link.send(FRAME.suspect, GOSSIP_FRAMES.suspect.encode({ id, version }));
   await bench.sleep(20_000);
   for (const node of nodes) assert.equal(node.discovery.peers().length, 11);
 });
@@ -388,7 +388,7 @@ story("a peer that asks for unknown entries gets nothing, and nothing piles up f
   await bench.sleep(500);
   const [link] = bob.endpoint.links;
   const ids = range(200).map((number) => UniqueId.from(`nobody ${number}`) as PeerId);
-  link?.send(FRAME.want, encodeWant(ids));
+  link?.send(FRAME.want, GOSSIP_FRAMES.want.encode(ids));
   const before = bob.counters.framesReceived;
   await bench.sleep(20);
   assert.equal(bob.counters.framesReceived, before);

@@ -36,13 +36,12 @@ import {
 import {
   ClockDrift,
   DISCOVERY_PROTOCOL,
-  decodeDialBack,
-  decodeDialBackResult,
   decodeDiscoveryHello,
   encodeDiscoveryHello,
   encodeNews,
   FEATURES,
   FRAME,
+  GOSSIP_FRAMES,
   GossipRunner,
   type KeyConflict,
   LinkLimit,
@@ -330,8 +329,9 @@ export class DiscoveryDriver implements LinkTableOwner {
     if (this.isClosed) return;
     this.counters.framesReceived += 1;
     if (kind === FRAME.leave) this.#linkLimit.onAsked(link.remoteId);
-    else if (kind === FRAME.dialBack) this.#dialBacks.onRequest(link, decodeDialBack(payload));
-    else if (kind === FRAME.dialBackResult) this.#reachability.onResult(link, decodeDialBackResult(payload));
+    else if (kind === FRAME.dialBack) this.#dialBacks.onRequest(link, GOSSIP_FRAMES.dialBack.decode(payload));
+    else if (kind === FRAME.dialBackResult)
+      this.#reachability.onResult(link, GOSSIP_FRAMES.dialBackResult.decode(payload));
     this.#gossipRunner.onFrame(link, kind, payload);
     this.dialer.dialMissing();
   }

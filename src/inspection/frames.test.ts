@@ -4,16 +4,11 @@ import { LIMITS } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { DecodeError } from "../wire/index.ts";
 import {
-  decodeCircuit,
-  decodeGrant,
   decodeQuestion,
-  decodeRefused,
   decodeShown,
-  encodeCircuit,
-  encodeGrant,
   encodeQuestion,
-  encodeRefused,
   encodeShown,
+  INSPECTION_FRAMES,
   type Question,
   TOPIC,
 } from "./frames.ts";
@@ -43,7 +38,7 @@ test("questions have these bytes, since nodes of other versions read them", () =
 
 test("a reason that is too long is cut, so that its reader gets the refusal", () => {
   const reason = "Missing: bob, ".repeat(100);
-  const refusal = decodeRefused(encodeRefused({ id: 1, code: 503, reason }));
+  const refusal = INSPECTION_FRAMES.refused.decode(INSPECTION_FRAMES.refused.encode({ id: 1, code: 503, reason }));
   deepEqual(refusal, { id: 1, code: 503, reason: reason.slice(0, LIMITS.refusalReasonBytesMax) });
 });
 
@@ -72,7 +67,16 @@ test("the tickets of a visitor have these bytes, and are no larger than an entry
 test("the frames for circuits have these bytes, and may gain fields", () => {
   const target = GROUP as string as PeerId;
   const [id, grant] = [hex(UniqueId.toBytes(target)), { target, token: Uint8Array.of(1, 2), reason: "a" }];
-  deepEqual([hex(encodeCircuit(target)), hex(encodeGrant(grant))], [id, `${id}0201020161`]);
+  deepEqual(
+    [hex(INSPECTION_FRAMES.circuit.encode(target)), hex(INSPECTION_FRAMES.grant.encode(grant))],
+    [id, `${id}0201020161`],
+  );
   const longer = (bytes: Uint8Array): Uint8Array => Uint8Array.of(...bytes, 255);
-  deepEqual([decodeCircuit(longer(encodeCircuit(target))), decodeGrant(longer(encodeGrant(grant)))], [target, grant]);
+  deepEqual(
+    [
+      INSPECTION_FRAMES.circuit.decode(longer(INSPECTION_FRAMES.circuit.encode(target))),
+      INSPECTION_FRAMES.grant.decode(longer(INSPECTION_FRAMES.grant.encode(grant))),
+    ],
+    [target, grant],
+  );
 });

@@ -1,12 +1,58 @@
 import { decodeTickets, encodeTickets, type Ticket } from "../discovery/index.ts";
 import { LIMITS } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
-import { ByteReader, ByteWriter, cutText, DecodeError, type Link } from "../wire/index.ts";
+import {
+  ByteReader,
+  ByteWriter,
+  DecodeError,
+  exact,
+  extensible,
+  field,
+  kindsOf,
+  type Link,
+  type ValueOf,
+} from "../wire/index.ts";
 
 /** The protocol that inspection clients use to query a node. */
 export const INSPECTION_PROTOCOL = "mosaik/inspect/1";
-/** Unknown kinds are ignored, because a later version may add more. */
-export const INSPECTION_FRAME = { ask: 16, answer: 17, refused: 18, tickets: 19, circuit: 20, grant: 21 } as const;
+
+const TOKEN_BYTES_MAX = 64;
+const peer = field.id<PeerId>();
+
+/** Unknown kinds are ignored, because a later version may add more. A row with only a kind is encoded by hand below. */
+export const INSPECTION_FRAMES = {
+  /** See `encodeQuestion`. The topic decides which fields follow. */
+  ask: { kind: 16 },
+  /** A part of the answer to a question. */
+  answer: exact(17, {
+    id: field.varint(),
+    isLast: field.bool,
+    /** UTF-8 text of a JSON document, cut anywhere. A view of the payload. */
+    bytes: field.rest(),
+  }),
+  /** Rejects the question `id`. `code` is one of `REFUSAL`. */
+  refused: extensible(18, {
+    id: field.varint(),
+    code: field.varint(),
+    reason: field.truncatedText(LIMITS.refusalReasonBytesMax),
+  }),
+  /** See `encodeShown`. It wraps a discovery frame, and its size is limited as a whole. */
+  tickets: { kind: 19 },
+  /** Asks a relay for a circuit to this peer. */
+  circuit: extensible(20, peer),
+  /** A relay's answer to a request for a circuit. */
+  grant: extensible(21, {
+    target: peer,
+    /** Empty if the request is denied. */
+    token: field.bytes(TOKEN_BYTES_MAX),
+    /** Why the request is denied. */
+    reason: field.text(LIMITS.refusalReasonBytesMax),
+  }),
+};
+
+export const INSPECTION_FRAME = kindsOf(INSPECTION_FRAMES);
+
+export type Grant = ValueOf<typeof INSPECTION_FRAMES.grant.body>;
 
 /** The topics of a question. Each answer is a JSON document with a `version`. Later versions add fields and topics. */
 export const TOPIC = {
@@ -67,19 +113,6 @@ export interface ReadRequest {
   readonly known: number | undefined;
   /** Only for `TOPIC.jobs`. An empty `state` means each state, and `offset` and `limit` apply to each separately. */
   readonly page?: { readonly state: string; readonly offset: number; readonly limit: number } | undefined;
-}
-
-/** A part of the answer to a question: UTF-8 text of a JSON document, cut anywhere. */
-export interface AnswerPiece {
-  readonly id: number;
-  readonly isLast: boolean;
-  readonly bytes: Uint8Array;
-}
-
-export interface QuestionRefusal {
-  readonly id: number;
-  readonly code: number;
-  readonly reason: string;
 }
 
 /** The credentials that a client presents before its first request, and again after each renewal. */
@@ -146,60 +179,9 @@ function readRequest(reader: ByteReader): ReadRequest {
 export function* encodeAnswer(id: number, text: Uint8Array, { isEnd = true } = {}): Generator<Uint8Array> {
   const size = LIMITS.inspectionPieceBytes;
   for (let at = 0; at === 0 || at < text.length; at += size) {
-    yield encodePiece({ id, isLast: isEnd && at + size >= text.length, bytes: text.subarray(at, at + size) });
+    const isLast = isEnd && at + size >= text.length;
+    yield INSPECTION_FRAMES.answer.encode({ id, isLast, bytes: text.subarray(at, at + size) });
   }
-}
-
-function encodePiece({ id, isLast, bytes }: AnswerPiece): Uint8Array {
-  return new ByteWriter(bytes.length + 16).varint(id).bool(isLast).fixed(bytes).finish();
-}
-
-/** `bytes` is a view of the payload. @throws DecodeError */
-export function decodeAnswer(payload: Uint8Array): AnswerPiece {
-  const reader = new ByteReader(payload);
-  return { id: reader.varint(), isLast: reader.bool(), bytes: reader.rest() };
-}
-
-/** A reason that is longer than `LIMITS.refusalReasonBytesMax` is cut. */
-export function encodeRefused({ id, code, reason }: QuestionRefusal): Uint8Array {
-  return new ByteWriter(64).varint(id).varint(code).text(cutText(reason, LIMITS.refusalReasonBytesMax)).finish();
-}
-
-/** Fields that a later version appends are skipped. @throws DecodeError */
-export function decodeRefused(payload: Uint8Array): QuestionRefusal {
-  const reader = new ByteReader(payload);
-  return { id: reader.varint(), code: reader.varint(), reason: reader.text(LIMITS.refusalReasonBytesMax) };
-}
-
-/** A relay's answer to a request for a circuit. */
-export interface Grant {
-  readonly target: PeerId;
-  /** Empty if the request is denied. */
-  readonly token: Uint8Array;
-  /** Why the request is denied. */
-  readonly reason: string;
-}
-
-const TOKEN_BYTES_MAX = 64;
-
-export function encodeCircuit(target: PeerId): Uint8Array {
-  return new ByteWriter(32).id(target).finish();
-}
-
-/** Fields that a later version appends are skipped. @throws DecodeError */
-export function decodeCircuit(payload: Uint8Array): PeerId {
-  return new ByteReader(payload).id() as PeerId;
-}
-
-export function encodeGrant({ target, token, reason }: Grant): Uint8Array {
-  return new ByteWriter(80).id(target).bytes(token).text(reason).finish();
-}
-
-/** Fields that a later version appends are skipped. @throws DecodeError */
-export function decodeGrant(payload: Uint8Array): Grant {
-  const reader = new ByteReader(payload);
-  const [target, token] = [reader.id() as PeerId, reader.bytesCopy(TOKEN_BYTES_MAX)];
-  return { target, token, reason: reader.text(LIMITS.refusalReasonBytesMax) };
 }
 
 /** Joins the pieces of one answer and parses it. @throws DecodeError */

@@ -11,15 +11,12 @@ import {
 } from "../transport/index.ts";
 import { CLOSE, DecodeError, type Link, type LinkClose } from "../wire/index.ts";
 import {
-  decodeAnswer,
-  decodeGrant,
-  decodeRefused,
-  encodeCircuit,
   encodeQuestion,
   encodeShown,
   exportedFor,
   type Grant,
   INSPECTION_FRAME,
+  INSPECTION_FRAMES,
   INSPECTION_PROTOCOL,
   parseAnswer,
   type ReadRequest,
@@ -268,7 +265,7 @@ export class Visit {
   async circuitTo(target: PeerId, signal: AbortSignal): Promise<Circuit> {
     if (!this.isOpen) throw new DialError("unreachable", "the link has closed");
     const granted = new Promise<Omit<Grant, "target">>((resolve) => this.#circuits.set(target, resolve));
-    this.#link.send(INSPECTION_FRAME.circuit, encodeCircuit(target));
+    this.#link.send(INSPECTION_FRAME.circuit, INSPECTION_FRAMES.circuit.encode(target));
     const { token, reason } = await orAborted(granted, signal).finally(() => this.#circuits.delete(target));
     if (token.length === 0) throw new DialError("unreachable", reason);
     return { relay: this.id, address: this.address, token };
@@ -287,17 +284,17 @@ export class Visit {
   #onFrame(kind: number, payload: Uint8Array): void {
     const waiting = this.#waiting;
     if (kind === INSPECTION_FRAME.grant) {
-      const grant = decodeGrant(payload);
+      const grant = INSPECTION_FRAMES.grant.decode(payload);
       return this.#circuits.get(grant.target)?.(grant);
     }
     if (kind === INSPECTION_FRAME.refused) {
-      const { id, code, reason } = decodeRefused(payload);
+      const { id, code, reason } = INSPECTION_FRAMES.refused.decode(payload);
       if (id === waiting?.id)
         waiting.reject(new VisitError("refused", `rejected the request: ${code} ${reason}`, undefined, code));
       return;
     }
     if (kind !== INSPECTION_FRAME.answer) return;
-    const { id, isLast, bytes } = decodeAnswer(payload);
+    const { id, isLast, bytes } = INSPECTION_FRAMES.answer.decode(payload);
     if (waiting === undefined || id !== waiting.id)
       throw new DecodeError("received a response without a matching request");
     // Each chunk extends the timeout, so empty chunks could keep a response open forever.

@@ -6,10 +6,10 @@ import { createEndpoint, type Endpoint, MemoryNetwork, type Transport } from "..
 import { CLOSE, type Link, type LinkClose } from "../wire/index.ts";
 import { CollectionReader } from "./collection-reader.ts";
 import {
-  decodeAnswer,
   encodeQuestion,
   exportedFor,
   INSPECTION_FRAME,
+  INSPECTION_FRAMES,
   INSPECTION_PROTOCOL,
   REFUSAL,
   TOPIC,
@@ -216,7 +216,7 @@ check("ten answers a second, however many questions come", async ({ node, link, 
   await sleep(env, 2_050);
   equal(told, 21);
   deepEqual(
-    frames.map(([, payload]) => decodeAnswer(payload).id),
+    frames.map(([, payload]) => INSPECTION_FRAMES.answer.decode(payload).id),
     Array.from({ length: 21 }, (_, at) => at + 1),
   );
   const [first, second] = frames as [[number, Uint8Array, number], [number, Uint8Array, number]];
@@ -389,5 +389,5 @@ check("a large read takes as long as its reader", async ({ node, link, env }) =>
   ok(made > 0 && made < 60, `${made} parts while nobody reads`);
   slow.resume();
   await sleep(env, 2_000);
-  deepEqual([made, decodeAnswer(frames.at(-1)?.[1] as Uint8Array).isLast], [60, true]);
+  deepEqual([made, INSPECTION_FRAMES.answer.decode(frames.at(-1)?.[1] as Uint8Array).isLast], [60, true]);
 });

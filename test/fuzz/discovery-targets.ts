@@ -8,27 +8,21 @@ import {
 } from "../../src/discovery/catalog/entry.ts";
 import type { Departure, SignedEntry } from "../../src/discovery/catalog/types.ts";
 import {
-  decodeDialBack,
-  decodeDialBackResult,
   decodeDigest,
   decodeDiscoveryHello,
   decodeNews,
-  decodeSuspicion,
   decodeTickets,
-  decodeWant,
-  encodeDialBack,
-  encodeDialBackResult,
   encodeDigest,
   encodeDiscoveryHello,
   encodeNews,
-  encodeSuspicion,
   encodeTickets,
-  encodeWant,
+  GOSSIP_FRAMES,
 } from "../../src/discovery/gossip/messages.ts";
 import { decodePing, encodePing } from "../../src/discovery/round-trips/probes.ts";
 import { hash, type Identity, type PeerId, SIGNATURE_BYTES, type UniqueId } from "../../src/identity/index.ts";
 import { ByteReader } from "../../src/wire/index.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";
+import { rowTargets } from "./table-targets.ts";
 import { type FuzzTarget, IDENTITIES, id, text } from "./target.ts";
 
 const NETWORK = hash("fuzzed");
@@ -69,30 +63,12 @@ export const discoveryTargets: readonly FuzzTarget[] = [
       ),
     decode: (bytes) => decodeNews(bytes, NETWORK),
   },
-  { name: "want", make: (chance) => encodeWant(chance.list(10, () => id(chance) as PeerId)), decode: decodeWant },
-  {
-    name: "suspicion",
-    make: (chance) => {
-      const version = { startMs: chance.number(), updateMs: chance.number() };
-      return encodeSuspicion({ id: id(chance) as PeerId, version });
-    },
-    decode: decodeSuspicion,
-  },
+  ...rowTargets("gossip", GOSSIP_FRAMES),
   { name: "digest", make: (chance) => encodeDigest(ranges(chance)), decode: decodeDigest },
   {
     name: "tickets",
     make: (chance) => encodeTickets(entry(chance).entry.tickets),
     decode: decodeTickets,
-  },
-  {
-    name: "dial-back",
-    make: (chance) => encodeDialBack(chance.list(10, () => text(chance, 20))),
-    decode: decodeDialBack,
-  },
-  {
-    name: "dial-back-result",
-    make: (chance) => encodeDialBackResult(new Map(chance.list(10, () => [text(chance, 20), chance.isOneIn(2)]))),
-    decode: decodeDialBackResult,
   },
   { name: "ping", make: (chance) => encodePing(chance.below(256)), decode: decodePing },
   { name: "opening", make: (chance) => encodeDiscoveryHello(chance.number()), decode: decodeDiscoveryHello },

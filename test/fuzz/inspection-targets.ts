@@ -1,17 +1,10 @@
 import type { PeerId, UniqueId } from "../../src/identity/index.ts";
 import {
-  decodeAnswer,
-  decodeCircuit,
-  decodeGrant,
   decodeQuestion,
-  decodeRefused,
   decodeShown,
-  encodeAnswer,
-  encodeCircuit,
-  encodeGrant,
   encodeQuestion,
-  encodeRefused,
   encodeShown,
+  INSPECTION_FRAMES,
   parseAnswer,
   TOPIC,
 } from "../../src/inspection/frames.ts";
@@ -19,6 +12,7 @@ import { type GroupReport, readReport, type StreamReport } from "../../src/inspe
 import { readCollection, storedValue } from "../../src/inspection/read-collection.ts";
 import { readEvents } from "../../src/inspection/reported-events.ts";
 import type { FuzzRandom } from "./fuzz-random.ts";
+import { rowTargets } from "./table-targets.ts";
 import { type FuzzTarget, id, text } from "./target.ts";
 
 export const inspectionTargets: readonly FuzzTarget[] = [
@@ -73,23 +67,7 @@ export const inspectionTargets: readonly FuzzTarget[] = [
     make: (chance) => chance.bytes(chance.size(40)),
     decode: storedValue,
   },
-  {
-    name: "inspection-answer",
-    make: (chance) => [...encodeAnswer(chance.number(), chance.bytes(chance.size(200)))][0] as Uint8Array,
-    decode: decodeAnswer,
-  },
-  {
-    name: "inspection-refused",
-    make: (chance) => encodeRefused({ id: chance.number(), code: chance.below(1_000), reason: text(chance, 60) }),
-    decode: decodeRefused,
-  },
-  { name: "inspection-circuit", make: (chance) => encodeCircuit(id(chance) as PeerId), decode: decodeCircuit },
-  {
-    name: "inspection-grant",
-    make: (chance) =>
-      encodeGrant({ target: id(chance) as PeerId, token: chance.bytes(chance.size(64)), reason: text(chance, 60) }),
-    decode: decodeGrant,
-  },
+  ...rowTargets("inspection", INSPECTION_FRAMES),
   {
     name: "inspection-report",
     make: (chance) => Buffer.from(JSON.stringify(report(chance))),

@@ -9,13 +9,10 @@ import {
   decodeDigest,
   decodeDiscoveryHello,
   decodeNews,
-  decodeSuspicion,
-  decodeWant,
   encodeDigest,
   encodeDiscoveryHello,
   encodeNews,
-  encodeSuspicion,
-  encodeWant,
+  GOSSIP_FRAMES,
 } from "../gossip/messages.ts";
 import { Catalog, type Now } from "./catalog.ts";
 import { answerDigest, type DigestRange, openDigest, splitRanges } from "./digest.ts";
@@ -188,7 +185,7 @@ test("ranges and items that are not sorted are refused", () => {
 
 test("more than a frame may carry is refused before it is read", () => {
   const ids = Array.from({ length: LIMITS.frameEntriesMax + 1 }, () => idOf(1));
-  assert.throws(() => decodeWant(encodeWant(ids)), DecodeError);
+  assert.throws(() => GOSSIP_FRAMES.want.decode(GOSSIP_FRAMES.want.encode(ids)), DecodeError);
   const news = ids.map(() => ({ type: "entry", ageMs: 0, signed: signedOf(1) }) as const);
   assert.throws(() => decodeNews(encodeNews(news), NETWORK), DecodeError);
 });
@@ -204,9 +201,9 @@ test("messages come back as they were sent", () => {
     { type: "entry", ageMs: 5, bytes: signed.bytes, signature: signed.signature },
     { type: "departure", ageMs: 6, departure },
   ]);
-  assert.deepEqual(decodeWant(encodeWant([idOf(1), idOf(2)])), [idOf(1), idOf(2)]);
+  assert.deepEqual(GOSSIP_FRAMES.want.decode(GOSSIP_FRAMES.want.encode([idOf(1), idOf(2)])), [idOf(1), idOf(2)]);
   const suspicion = { id: idOf(1), version: { startMs: 1, updateMs: 2 } };
-  assert.deepEqual(decodeSuspicion(encodeSuspicion(suspicion)), suspicion);
+  assert.deepEqual(GOSSIP_FRAMES.suspect.decode(GOSSIP_FRAMES.suspect.encode(suspicion)), suspicion);
   assert.deepEqual(decodeDiscoveryHello(encodeDiscoveryHello(123_456)), { wallMs: 123_456, isJudging: false });
 });
 
@@ -218,15 +215,15 @@ test("random and mutated frames give a DecodeError and nothing else", () => {
     encodeDigest(openDigest(catalogOf(1))),
     encodeNews([{ type: "entry", ageMs: 0, signed: signedOf(1) }]),
     encodeNews([{ type: "departure", ageMs: 0, departure: signDeparture(NETWORK, 7, identityOf(4)) }]),
-    encodeWant([idOf(1), idOf(2)]),
-    encodeSuspicion({ id: idOf(1), version: { startMs: 1, updateMs: 2 } }),
+    GOSSIP_FRAMES.want.encode([idOf(1), idOf(2)]),
+    GOSSIP_FRAMES.suspect.encode({ id: idOf(1), version: { startMs: 1, updateMs: 2 } }),
   ];
   const attempt = (bytes: Uint8Array): void => {
     for (const decode of [
       decodeDigest,
-      decodeWant,
+      GOSSIP_FRAMES.want.decode,
       decodeDiscoveryHello,
-      decodeSuspicion,
+      GOSSIP_FRAMES.suspect.decode,
       (input: Uint8Array) => decodeNews(input, NETWORK),
     ]) {
       try {

@@ -22,13 +22,10 @@ import type { LinkTable, Neighbour } from "./link-table.ts";
 import {
   decodeDigest,
   decodeNews,
-  decodeSuspicion,
-  decodeWant,
   encodeDigest,
-  encodeSuspicion,
-  encodeWant,
   FEATURE,
   FRAME,
+  GOSSIP_FRAMES,
   type News,
   type Suspicion,
 } from "./messages.ts";
@@ -132,7 +129,7 @@ export class GossipRunner {
   suspect(id: PeerId): void {
     const entry = this.#catalog.get(id);
     if (entry === undefined) return;
-    const payload = encodeSuspicion({ id, version: entry.version });
+    const payload = GOSSIP_FRAMES.suspect.encode({ id, version: entry.version });
     const isLarge = this.#catalog.size > RELEASED_SUSPICIONS_MAX;
     for (const { link } of this.#links.all()) {
       if (!isLarge || (link.features & FEATURE.leave) !== 0) link.send(FRAME.suspect, payload);
@@ -143,8 +140,8 @@ export class GossipRunner {
   onFrame(link: Link, kind: number, payload: Uint8Array): void {
     if (kind === FRAME.news) this.#newsQueue.push(link, decodeNews(payload, this.#catalog.network));
     else if (kind === FRAME.digest) this.#onDigest(link, decodeDigest(payload));
-    else if (kind === FRAME.want) this.#onWant(link, decodeWant(payload));
-    else if (kind === FRAME.suspect) this.#onSuspicion(link, decodeSuspicion(payload));
+    else if (kind === FRAME.want) this.#onWant(link, GOSSIP_FRAMES.want.decode(payload));
+    else if (kind === FRAME.suspect) this.#onSuspicion(link, GOSSIP_FRAMES.suspect.decode(payload));
   }
 
   newsOf(id: PeerId): News | undefined {
@@ -215,7 +212,7 @@ export class GossipRunner {
   #sendWant(to: PeerId, ids: readonly PeerId[]): void {
     const link = this.#links.get(to)?.link;
     for (let first = 0; first < ids.length; first += LIMITS.frameEntriesMax) {
-      link?.send(FRAME.want, encodeWant(ids.slice(first, first + LIMITS.frameEntriesMax)));
+      link?.send(FRAME.want, GOSSIP_FRAMES.want.encode(ids.slice(first, first + LIMITS.frameEntriesMax)));
     }
   }
 

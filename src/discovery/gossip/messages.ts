@@ -1,11 +1,20 @@
 import { LIMITS } from "../../env/index.ts";
 import { type PeerId, SIGNATURE_BYTES, type UniqueId } from "../../identity/index.ts";
-import { ByteReader, ByteWriter, DecodeError } from "../../wire/index.ts";
+import {
+  ByteReader,
+  ByteWriter,
+  DecodeError,
+  exact,
+  extensible,
+  type Field,
+  field,
+  kindsOf,
+  type ValueOf,
+} from "../../wire/index.ts";
 import {
   type Departure,
   type DigestItem,
   type DigestRange,
-  type EntryVersion,
   readTickets,
   type SignedEntry,
   sortedTickets,
@@ -15,17 +24,43 @@ import {
 
 export const DISCOVERY_PROTOCOL = "mosaik/discovery/1";
 
-/** The frame kinds on a discovery link. Unknown kinds are ignored, because a newer peer may send more. */
-export const FRAME = {
-  news: 16,
-  digest: 17,
-  want: 18,
-  suspect: 19,
-  leave: 20,
-  dialBack: 21,
-  dialBackResult: 22,
-  tickets: 23,
-} as const;
+/** Whether the neighbour reached the asker, by address. Addresses that it could not check are left out. */
+export type DialBackResult = ReadonlyMap<string, boolean>;
+
+const peer = field.id<PeerId>();
+const address = field.text(LIMITS.addressBytesMax);
+const dialBackResult: Field<DialBackResult> = field.converted(
+  field.list(field.record({ address, isReached: field.bool }), LIMITS.addressesMax),
+  (result: DialBackResult) => Array.from(result, ([address, isReached]) => ({ address, isReached })),
+  (rows) => new Map(rows.map(({ address, isReached }) => [address, isReached])),
+);
+
+/** The frames on a discovery link. Unknown kinds are ignored, because a newer peer may send more. A row with only a kind is encoded by hand below. */
+export const GOSSIP_FRAMES = {
+  /** See `encodeNews`. The receiver gets a different type than the sender passes, because it has not verified the signatures yet. */
+  news: { kind: 16 },
+  /** See `encodeDigest`. Each range and item is checked against the one before it. */
+  digest: { kind: 17 },
+  /** Asks for the records of these peers. */
+  want: exact(18, field.list(peer, LIMITS.frameEntriesMax)),
+  /** A neighbour's hint that it has lost its link to a peer, and can no longer reach it. The receiver must check this itself. */
+  suspect: exact(19, {
+    id: peer,
+    /** The newest version that the sender knows. A receiver with a newer one ignores the hint. */
+    version: field.record({ startMs: field.varint(), updateMs: field.varint() }),
+  }),
+  /** Has no payload. See `FEATURE.leave`. */
+  leave: { kind: 20 },
+  /** Asks a neighbour to dial these addresses of ours. It dials only those that our signed entry has. */
+  dialBack: extensible(21, field.list(address, LIMITS.addressesMax)),
+  dialBackResult: extensible(22, dialBackResult),
+  /** See `encodeTickets`. The layout is that of the tickets in an entry. */
+  tickets: { kind: 23 },
+};
+
+export const FRAME = kindsOf(GOSSIP_FRAMES);
+
+export type Suspicion = ValueOf<typeof GOSSIP_FRAMES.suspect.body>;
 
 /** Bits of the hello. Each stands for a message that 0.1.0 peers do not know. */
 export const FEATURE = {
@@ -93,77 +128,6 @@ export function decodeNews(payload: Uint8Array, network: UniqueId): UnverifiedNe
   }
   reader.end();
   return list;
-}
-
-export function encodeWant(ids: readonly PeerId[]): Uint8Array {
-  const writer = new ByteWriter(4 + ids.length * 32).varint(ids.length);
-  for (const id of ids) writer.id(id);
-  return writer.finish();
-}
-
-/** @throws DecodeError */
-export function decodeWant(payload: Uint8Array): PeerId[] {
-  const reader = new ByteReader(payload);
-  const ids: PeerId[] = [];
-  for (let left = reader.count(LIMITS.frameEntriesMax, 32); left > 0; left--) ids.push(reader.id() as PeerId);
-  reader.end();
-  return ids;
-}
-
-/** A neighbour's hint that it has lost its link to a peer, and can no longer reach it. The receiver must check this itself. */
-export interface Suspicion {
-  readonly id: PeerId;
-  /** The newest version that the sender knows. A receiver with a newer one ignores the hint. */
-  readonly version: EntryVersion;
-}
-
-export function encodeSuspicion({ id, version }: Suspicion): Uint8Array {
-  return new ByteWriter(64).id(id).varint(version.startMs).varint(version.updateMs).finish();
-}
-
-/** @throws DecodeError */
-export function decodeSuspicion(payload: Uint8Array): Suspicion {
-  const reader = new ByteReader(payload);
-  const suspicion = { id: reader.id() as PeerId, version: { startMs: reader.varint(), updateMs: reader.varint() } };
-  reader.end();
-  return suspicion;
-}
-
-/** Asks a neighbour to dial these addresses of ours. It dials only those that our signed entry has. */
-export function encodeDialBack(addresses: readonly string[]): Uint8Array {
-  const writer = new ByteWriter(256).varint(addresses.length);
-  for (const address of addresses) writer.text(address);
-  return writer.finish();
-}
-
-/** Ignores further bytes, so that later versions can add fields. @throws DecodeError */
-export function decodeDialBack(payload: Uint8Array): string[] {
-  const reader = new ByteReader(payload);
-  const addresses: string[] = [];
-  for (let left = reader.count(LIMITS.addressesMax, 1); left > 0; left--) {
-    addresses.push(reader.text(LIMITS.addressBytesMax));
-  }
-  return addresses;
-}
-
-/** Whether the neighbour reached the asker, by address. Addresses that it could not check are left out. */
-export type DialBackResult = ReadonlyMap<string, boolean>;
-
-export function encodeDialBackResult(result: DialBackResult): Uint8Array {
-  const writer = new ByteWriter(256).varint(result.size);
-  for (const [address, isReached] of result) writer.text(address).bool(isReached);
-  return writer.finish();
-}
-
-/** Ignores further bytes, so that later versions can add fields. @throws DecodeError */
-export function decodeDialBackResult(payload: Uint8Array): DialBackResult {
-  const reader = new ByteReader(payload);
-  const result = new Map<string, boolean>();
-  for (let left = reader.count(LIMITS.addressesMax, 2); left > 0; left--) {
-    const address = reader.text(LIMITS.addressBytesMax);
-    result.set(address, reader.bool());
-  }
-  return result;
 }
 
 export function encodeDigest(ranges: readonly DigestRange[]): Uint8Array {

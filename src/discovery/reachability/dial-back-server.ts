@@ -2,7 +2,7 @@ import type { Scope } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import { DialError, parseAddress } from "../../transport/index.ts";
 import type { Link } from "../../wire/index.ts";
-import { encodeDialBackResult, FRAME } from "../gossip/index.ts";
+import { FRAME, GOSSIP_FRAMES } from "../gossip/index.ts";
 
 /** The time between two dials, for all askers together. */
 const EACH_MS = 1_000;
@@ -100,7 +100,7 @@ export class DialBackServer {
     const { link, result } = turn;
     turn.left -= 1;
     if (turn.left === 0 && result.size > 0 && link.isOpen) {
-      link.send(FRAME.dialBackResult, encodeDialBackResult(result));
+      link.send(FRAME.dialBackResult, GOSSIP_FRAMES.dialBackResult.encode(result));
     }
   }
 

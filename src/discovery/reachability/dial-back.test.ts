@@ -5,7 +5,7 @@ import { Problems, Scope, silentLogger, VirtualWorld } from "../../env/index.ts"
 import type { PeerId } from "../../identity/index.ts";
 import type { Link } from "../../wire/index.ts";
 import type { LinkTable, Neighbour } from "../gossip/link-table.ts";
-import { type DialBackResult, decodeDialBack, decodeDialBackResult, FEATURE, FRAME } from "../gossip/messages.ts";
+import { type DialBackResult, FEATURE, FRAME, GOSSIP_FRAMES } from "../gossip/messages.ts";
 import { DialBackServer } from "./dial-back-server.ts";
 import { Reachability } from "./reachability.ts";
 
@@ -59,7 +59,9 @@ inWorld(
     }
     ok(!dialled.includes("192.0.2.1:80"), "it has not signed that address");
     ok(dialled.length >= 30 && dialled.length <= 60, `${dialled.length} addresses in a minute`);
-    const answers = sent.filter(({ to }) => to === idOf(2)).map(({ payload }) => decodeDialBackResult(payload));
+    const answers = sent
+      .filter(({ to }) => to === idOf(2))
+      .map(({ payload }) => GOSSIP_FRAMES.dialBackResult.decode(payload));
     deepEqual(answers, [
       new Map([
         ["10.0.0.2:1", true],
@@ -123,7 +125,7 @@ inWorld("an answer does not tell what is at the address of a stranger", async (_
     let ms = 0;
     for (; sent.length <= i; ms += 100) await scope.sleep(100);
     timesMs.push(ms);
-    answers.push(decodeDialBackResult(sent[i]?.payload ?? new Uint8Array()));
+    answers.push(GOSSIP_FRAMES.dialBackResult.decode(sent[i]?.payload ?? new Uint8Array()));
   }
   deepEqual(answers, [new Map([[closed, false]]), new Map([[open, false]]), new Map([[silent, false]])]);
   equal(new Set(timesMs).size, 1, `${timesMs} ms`);
@@ -138,7 +140,7 @@ inWorld("a program at the asker's host that breaks off each time is not the aske
     await scope.sleep(15_000);
     equal(sent.length, answers);
   }
-  deepEqual(decodeDialBackResult(sent[0]?.payload ?? new Uint8Array()), new Map([[address, false]]));
+  deepEqual(GOSSIP_FRAMES.dialBackResult.decode(sent[0]?.payload ?? new Uint8Array()), new Map([[address, false]]));
 });
 
 inWorld("only who was asked is heard; who does not know the question is not asked", async (world, scope) => {
@@ -163,7 +165,7 @@ inWorld("only who was asked is heard; who does not know the question is not aske
     for (let i = 0; i < 9; i++) reachability.onResult(newer, nowhere);
   }
   deepEqual(new Set(sent.map(({ to, kind }) => `${to} ${kind}`)), new Set([`${idOf(2)} ${FRAME.dialBack}`]));
-  deepEqual(decodeDialBack(sent[0]?.payload ?? new Uint8Array()), told);
+  deepEqual(GOSSIP_FRAMES.dialBack.decode(sent[0]?.payload ?? new Uint8Array()), told);
   equal(messages().length, 1);
 
   while (sent.length < 3) await scope.sleep(100);

@@ -6,13 +6,11 @@ import type { RelayServer } from "../../relay/index.ts";
 import { DialError, type Endpoint } from "../../transport/index.ts";
 import { CLOSE, DecodeError, type Link } from "../../wire/index.ts";
 import {
-  decodeCircuit,
   decodeQuestion,
   decodeShown,
   encodeAnswer,
-  encodeGrant,
-  encodeRefused,
   INSPECTION_FRAME,
+  INSPECTION_FRAMES,
   INSPECTION_PROTOCOL,
   type Question,
   REFUSAL,
@@ -139,7 +137,7 @@ class Visitor {
 
   /** @throws DecodeError */
   onFrame(kind: number, payload: Uint8Array): void {
-    if (kind === INSPECTION_FRAME.circuit) return this.#onCircuit(decodeCircuit(payload));
+    if (kind === INSPECTION_FRAME.circuit) return this.#onCircuit(INSPECTION_FRAMES.circuit.decode(payload));
     if (kind !== INSPECTION_FRAME.ask && kind !== INSPECTION_FRAME.tickets) return;
     if (this.#reading !== undefined) throw new DecodeError("received a request before the previous one was answered");
     if (kind === INSPECTION_FRAME.tickets) return this.#onTickets(payload);
@@ -162,7 +160,10 @@ class Visitor {
   #onCircuit(target: PeerId): void {
     if (!this.#isJudged) throw new DecodeError("received a request for a circuit before admission");
     if (!this.#entry.gate.lets(this.#link)) return;
-    this.#isSlow = !this.#link.send(INSPECTION_FRAME.grant, encodeGrant({ target, ...this.#circuitTo(target) }));
+    this.#isSlow = !this.#link.send(
+      INSPECTION_FRAME.grant,
+      INSPECTION_FRAMES.grant.encode({ target, ...this.#circuitTo(target) }),
+    );
     if (this.#isSlow) this.#link.pause();
   }
 
@@ -288,7 +289,7 @@ class Visitor {
   }
 
   #refuse(id: number, code: number, reason: string): void {
-    this.#link.send(INSPECTION_FRAME.refused, encodeRefused({ id, code, reason }));
+    this.#link.send(INSPECTION_FRAME.refused, INSPECTION_FRAMES.refused.encode({ id, code, reason }));
   }
 
   #goOn(): void {

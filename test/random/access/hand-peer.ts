@@ -1,8 +1,8 @@
 import {
   DISCOVERY_PROTOCOL,
   encodeNews,
-  encodeWant,
   FRAME,
+  GOSSIP_FRAMES,
   LocalEntry,
   PROBE_PROTOCOL,
 } from "../../../src/discovery/index.ts";
@@ -109,7 +109,8 @@ export class HandPeer {
   #speak(link: Link): Promise<LinkClose> {
     link.start({ onFrame: () => {}, onClose: () => {} });
     if (link.protocol !== DISCOVERY_PROTOCOL) return link.closed;
-    const want = (): boolean => link.send(FRAME.want, encodeWant(this.#members.map(({ peerId }) => peerId)));
+    const want = (): boolean =>
+      link.send(FRAME.want, GOSSIP_FRAMES.want.encode(this.#members.map(({ peerId }) => peerId)));
     if (this.#stage.random.chance(1, 2)) want();
     link.send(FRAME.news, encodeNews([{ type: "entry", ageMs: 0, signed: this.#local.signed }]));
     want();

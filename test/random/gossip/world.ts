@@ -2,11 +2,10 @@ import { createHash } from "node:crypto";
 import {
   decodeDigest,
   decodeNews,
-  decodeWant,
   encodeDigest,
   encodeNews,
-  encodeWant,
   FRAME,
+  GOSSIP_FRAMES,
   type GossipEffect,
   type News,
   signDeparture,
@@ -217,7 +216,7 @@ export class GossipWorld {
         }
         return;
       case "want":
-        return this.#send(node, effect.to, FRAME.want, encodeWant(effect.ids));
+        return this.#send(node, effect.to, FRAME.want, GOSSIP_FRAMES.want.encode(effect.ids));
       case "digest":
         return this.#send(node, effect.to, FRAME.digest, encodeDigest(effect.ranges));
       case "rival":
@@ -295,7 +294,7 @@ export class GossipWorld {
   #receive(node: GossipNode, { gossip }: Life, from: PeerId, kind: number, payload: Uint8Array): void {
     const now = node.now(this.nowUs);
     if (kind === FRAME.digest) return this.#apply(node, gossip.onDigest(from, decodeDigest(payload), now));
-    if (kind === FRAME.want) return this.#apply(node, gossip.onWant(from, decodeWant(payload), now));
+    if (kind === FRAME.want) return this.#apply(node, gossip.onWant(from, GOSSIP_FRAMES.want.decode(payload), now));
     for (const news of decodeNews(payload, NETWORK)) {
       this.#apply(node, gossip.take(from, news, gossip.judge(news, now), now));
     }

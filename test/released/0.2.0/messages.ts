@@ -193,13 +193,17 @@ const DISCOVERY = {
     gossip.encodeDigest,
     gossip.decodeDigest,
   ),
-  want: exact([id("bob")], gossip.encodeWant, gossip.decodeWant),
-  suspect: exact({ id: id("bob"), version: ENTRY.version }, gossip.encodeSuspicion, gossip.decodeSuspicion),
-  "dial-back": growing(ENTRY.addresses, gossip.encodeDialBack, gossip.decodeDialBack),
+  want: exact([id("bob")], gossip.GOSSIP_FRAMES.want.encode, gossip.GOSSIP_FRAMES.want.decode),
+  suspect: exact(
+    { id: id("bob"), version: ENTRY.version },
+    gossip.GOSSIP_FRAMES.suspect.encode,
+    gossip.GOSSIP_FRAMES.suspect.decode,
+  ),
+  "dial-back": growing(ENTRY.addresses, gossip.GOSSIP_FRAMES.dialBack.encode, gossip.GOSSIP_FRAMES.dialBack.decode),
   "dial-back-result": growing(
     new Map(ENTRY.addresses.map((address, at) => [address, at === 0])),
-    gossip.encodeDialBackResult,
-    gossip.decodeDialBackResult,
+    gossip.GOSSIP_FRAMES.dialBackResult.encode,
+    gossip.GOSSIP_FRAMES.dialBackResult.decode,
   ),
   tickets: growing(TICKETS, gossip.encodeTickets, gossip.decodeTickets),
 };
@@ -277,9 +281,13 @@ const INSPECTION = {
   answer: exact(
     { id: 2, isLast: true, bytes: BYTES },
     ({ id, bytes }) => Buffer.concat([...inspection.encodeAnswer(id, bytes)]),
-    inspection.decodeAnswer,
+    inspection.INSPECTION_FRAMES.answer.decode,
   ),
-  refusal: growing({ id: 2, code: 410, reason: "not here" }, inspection.encodeRefused, inspection.decodeRefused),
+  refusal: growing(
+    { id: 2, code: 410, reason: "not here" },
+    inspection.INSPECTION_FRAMES.refused.encode,
+    inspection.INSPECTION_FRAMES.refused.decode,
+  ),
   tickets: growing({ tickets: TICKETS, tags: ["ops"] }, inspection.encodeShown, inspection.decodeShown),
 };
 

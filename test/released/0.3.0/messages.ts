@@ -200,8 +200,12 @@ const INSPECTION = {
     inspection.encodeQuestion,
     inspection.decodeQuestion,
   ),
-  circuit: growing(peer, inspection.encodeCircuit, inspection.decodeCircuit),
-  grant: growing({ target: peer, token, reason: "" }, inspection.encodeGrant, inspection.decodeGrant),
+  circuit: growing(peer, inspection.INSPECTION_FRAMES.circuit.encode, inspection.INSPECTION_FRAMES.circuit.decode),
+  grant: growing(
+    { target: peer, token, reason: "" },
+    inspection.INSPECTION_FRAMES.grant.encode,
+    inspection.INSPECTION_FRAMES.grant.decode,
+  ),
 };
 
 export const SAMPLES = byArea({
