@@ -22,6 +22,7 @@ export type {
 export { Peer } from "./discovery/index.ts";
 export {
   type Conditions,
+  type Deadline,
   type ErrorCode,
   type ErrorDetails,
   type GroupState,
@@ -35,6 +36,7 @@ export {
   type ProblemCode,
   type Receipt,
   type RecoverRefusal,
+  Rejection,
   type RemoveRefusal,
   type SnapshotRefusal,
   type Subscription,
@@ -50,7 +52,6 @@ export {
   type CommandResults,
   type Consistency,
   command,
-  type Deadline,
   defineMachine,
   defineStateMachine,
   type Group,
@@ -71,7 +72,6 @@ export {
   type QueryOf,
   type QueryResult,
   type RecoverOptions,
-  Rejection,
   type ReplicaWhen,
   type Reset,
   type RoleOptions,

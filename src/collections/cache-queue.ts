@@ -1,5 +1,4 @@
-import { type Env, LIMITS, mosaikError, type Timer } from "../env/index.ts";
-import { checkTimeout } from "../groups/index.ts";
+import { checkTimeout, type Env, LIMITS, mosaikError, type Timer } from "../env/index.ts";
 import { BATCH_BYTES_MAX } from "./send-many.ts";
 
 /** A quarter of the proposer's window, which leaves room for other writes. */

@@ -3,6 +3,7 @@ import {
   bindMethods,
   checkSynchronous,
   checkWait,
+  type Deadline,
   type MosaikError,
   type Options,
   type Receipt,
@@ -11,7 +12,7 @@ import {
   type Wait,
   waitForClose,
 } from "../env/index.ts";
-import type { Deadline, Group, GroupWhen, NotAsync } from "../groups/index.ts";
+import type { Group, GroupWhen, NotAsync } from "../groups/index.ts";
 import { type CollectionDefinition, openCollection } from "./definition.ts";
 import type { Access } from "./member/access.ts";
 import type { CollectionsMember } from "./member/collections-member.ts";

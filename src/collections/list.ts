@@ -1,5 +1,5 @@
-import { badOption, kindOf, type Options, type Subscription, type Wait } from "../env/index.ts";
-import type { Deadline, Reset } from "../groups/index.ts";
+import { badOption, type Deadline, kindOf, type Options, type Subscription, type Wait } from "../env/index.ts";
+import type { Reset } from "../groups/index.ts";
 import { type CollectionDefinition, defineCollection, unknownIn } from "./definition.ts";
 import { ListChanges } from "./list-changes.ts";
 import type { Access } from "./member/access.ts";

@@ -1,5 +1,4 @@
-import { allowUnhandled, badOption, kindOf, LIMITS, type Options, type Wait } from "../env/index.ts";
-import type { Deadline } from "../groups/index.ts";
+import { allowUnhandled, badOption, type Deadline, kindOf, LIMITS, type Options, type Wait } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import type { Schema } from "../wire/index.ts";
 import { type CollectionDefinition, defineCollection, unknownIn } from "./definition.ts";

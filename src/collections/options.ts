@@ -1,5 +1,5 @@
-import { badOption, kindOf, type Options, type Wait } from "../env/index.ts";
-import type { Deadline, Positioned } from "../groups/index.ts";
+import { badOption, type Deadline, kindOf, type Options, type Wait } from "../env/index.ts";
+import type { Positioned } from "../groups/index.ts";
 import type { Codec, Schema } from "../wire/index.ts";
 import type { Lease } from "./lease.ts";
 import { LIFETIME_MS_MAX, type LifetimeChange } from "./state/index.ts";

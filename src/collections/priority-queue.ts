@@ -1,5 +1,5 @@
-import { badOption, checkFields, kindOf, type Options, type Subscription } from "../env/index.ts";
-import type { Deadline, Reset } from "../groups/index.ts";
+import { badOption, checkFields, type Deadline, kindOf, type Options, type Subscription } from "../env/index.ts";
+import type { Reset } from "../groups/index.ts";
 import type { Schema } from "../wire/index.ts";
 import { type CollectionDefinition, defineCollection, unknownIn } from "./definition.ts";
 import { type Key, parseKey } from "./keys.ts";

@@ -1,5 +1,5 @@
-import { atEndOfTurn, MosaikError, orAborted, type Timer } from "../env/index.ts";
-import { checkTimeout, type Positioned } from "../groups/index.ts";
+import { atEndOfTurn, checkTimeout, MosaikError, orAborted, type Timer } from "../env/index.ts";
+import type { Positioned } from "../groups/index.ts";
 import type { Access } from "./member/access.ts";
 import type { LeaseOptions, Written } from "./options.ts";
 import type { Operation, WriteAnswer } from "./state/index.ts";

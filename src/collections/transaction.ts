@@ -1,12 +1,13 @@
 import {
   checkNotPromise,
   checkSynchronous,
+  type Deadline,
   LIMITS,
   type MosaikError,
   mosaikError,
   withAnySignal,
 } from "../env/index.ts";
-import type { Deadline, NotAsync } from "../groups/index.ts";
+import type { NotAsync } from "../groups/index.ts";
 import { viewOf } from "./definition.ts";
 import type { Access, Request } from "./member/access.ts";
 import type { TransactionDraft } from "./member/draft.ts";

@@ -1,5 +1,4 @@
-import { badOption, checkCallOptions, kindOf, type Options } from "../env/index.ts";
-import type { Deadline } from "../groups/index.ts";
+import { badOption, checkCallOptions, type Deadline, kindOf, type Options } from "../env/index.ts";
 import type { Key } from "./keys.ts";
 import { type Lease, LeaseProof } from "./lease.ts";
 import type { Access, Request } from "./member/access.ts";

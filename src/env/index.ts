@@ -38,6 +38,7 @@ export {
   checkNotPromise,
   checkSpelling,
   checkSynchronous,
+  checkTimeout,
   kindOf,
   parseNumber,
 } from "./options/checks.ts";
@@ -53,11 +54,12 @@ export {
   Problems,
 } from "./problems.ts";
 export { bindMethods, requireCalls, showAs } from "./public-objects.ts";
-export type { Conditions, Handle, OneOrMore, Options, Wait } from "./public-types.ts";
+export type { Conditions, Deadline, Handle, OneOrMore, Options, Wait } from "./public-types.ts";
 export { onOtherHost } from "./real/other-host.ts";
 export { hashSeed, hostName, isNodeRuntime, memoryBytes, realEnv, utcText } from "./real/real-env.ts";
 export { type RunningEnv, runningEnv } from "./real/running-env.ts";
 export { TIMER_MS_MAX } from "./real/system-timer.ts";
+export { isRejection, Rejection } from "./rejection.ts";
 export { VERSION } from "./version.ts";
 export { EventQueue, type TimedEvent } from "./virtual/event-queue.ts";
 export { replaySeed, SeededRandom } from "./virtual/seeded-random.ts";

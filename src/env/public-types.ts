@@ -9,6 +9,12 @@ export type Wait = Options<{
   /** Cancels the wait. The call then rejects with the signal's reason. */
   signal: AbortSignal;
 }>;
+/** How long a call may take. */
+export type Deadline = Wait &
+  Options<{
+    /** The call fails after this many milliseconds. Cheaper than `AbortSignal.timeout`. Default: the `timeoutMs` of `join`. */
+    timeoutMs: number;
+  }>;
 /** One value, or a list of them. */
 export type OneOrMore<T> = T | readonly T[];
 /** One wait function per condition. */

@@ -4,6 +4,7 @@ import {
   badOption,
   bindMethods,
   checkCallOptions,
+  checkTimeout,
   checkWait,
   isClosedOrAborted,
   kindOf,
@@ -17,7 +18,6 @@ import {
   waitForClose,
   whenAborted,
 } from "../env/index.ts";
-import { checkTimeout } from "../groups/index.ts";
 import type { PeerId } from "../identity/index.ts";
 import { COUNT_FIELDS, OnlineState } from "../matching/index.ts";
 import { type CallTrace, callTracer, type Span, validTraceContext } from "../tracing/index.ts";

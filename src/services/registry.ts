@@ -3,6 +3,8 @@ import {
   allowUnhandled,
   badOption,
   checkFields,
+  checkTimeout,
+  type Deadline,
   type Handle,
   isSignal,
   kindOf,
@@ -13,7 +15,6 @@ import {
   waitForClose,
   whenAborted,
 } from "../env/index.ts";
-import { checkTimeout, type Deadline } from "../groups/index.ts";
 import { hash, type PeerId, UniqueId } from "../identity/index.ts";
 import { ConnectionCap, checkCount, localLinks, type PeerLink, RULE_FIELDS } from "../matching/index.ts";
 import { type Endpoint, LinkRefused, type ProtocolHandler } from "../transport/index.ts";

@@ -1,6 +1,5 @@
 import type { AdmissionRule } from "../discovery/index.ts";
-import { CallMap, ConditionWaits, isError, LIMITS, MosaikError, Scope } from "../env/index.ts";
-import { isRejection } from "../groups/index.ts";
+import { CallMap, ConditionWaits, isError, isRejection, LIMITS, MosaikError, Scope } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import type { PeerLink } from "../matching/index.ts";
 import { CapturedContext, handlerTracer, traceHandler, validTraceContext } from "../tracing/index.ts";

@@ -1,6 +1,5 @@
 import type { AdmissionRule, Peer, PeerCount } from "../discovery/index.ts";
-import type { Handle, Options, Wait } from "../env/index.ts";
-import type { Deadline } from "../groups/index.ts";
+import type { Deadline, Handle, Options, Wait } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
 
 /** The result of `defineService`. Callers pass `In` and get `Reply`. The handler receives `Request` and returns `ReplyIn`. */

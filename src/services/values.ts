@@ -1,5 +1,4 @@
-import { LIMITS, MosaikError, mosaikError } from "../env/index.ts";
-import type { Rejection } from "../groups/index.ts";
+import { LIMITS, MosaikError, mosaikError, type Rejection } from "../env/index.ts";
 import { cutText, encodeMessagePack, encodeMessagePackPooled, type PlainIssue, tryValidate } from "../wire/index.ts";
 import type { ServiceRuntime } from "./define.ts";
 

@@ -2,7 +2,8 @@ import { deepEqual, equal, throws } from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import { test } from "node:test";
-import { type ApplyContext, defineMachine, defineStateMachine, Rejection } from "../groups/index.ts";
+import { Rejection } from "../env/index.ts";
+import { type ApplyContext, defineMachine, defineStateMachine } from "../groups/index.ts";
 import { checkMachine } from "./index.ts";
 
 interface Shop {

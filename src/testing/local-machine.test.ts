@@ -1,6 +1,7 @@
 import { deepEqual, equal, notEqual, throws } from "node:assert/strict";
 import { test } from "node:test";
-import { defineMachine, defineStateMachine, Rejection } from "../groups/index.ts";
+import { Rejection } from "../env/index.ts";
+import { defineMachine, defineStateMachine } from "../groups/index.ts";
 import { localMachine } from "./index.ts";
 
 const Tasks = defineMachine("tasks", {

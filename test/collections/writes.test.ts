@@ -12,8 +12,7 @@ import {
   type On,
 } from "../../src/collections/index.ts";
 import { type Acquire, KIND } from "../../src/collections/state/index.ts";
-import { LIMITS, MosaikError, type Receipt } from "../../src/env/index.ts";
-import type { Deadline } from "../../src/groups/index.ts";
+import { type Deadline, LIMITS, MosaikError, type Receipt } from "../../src/env/index.ts";
 import { type PeerId, UniqueId } from "../../src/identity/index.ts";
 import { localCollections } from "../../src/testing/index.ts";
 import { type Nodes, scenario } from "../groups/nodes.ts";

@@ -10,7 +10,7 @@ import {
 } from "../../src/collections/state/index.ts";
 import { captureState, restoreState } from "../../src/collections/state/snapshot.ts";
 import { writeCodec } from "../../src/collections/state/write.ts";
-import { Rejection } from "../../src/groups/index.ts";
+import { Rejection } from "../../src/env/index.ts";
 import { runtimeOf } from "../../src/groups/machine/index.ts";
 import { UniqueId } from "../../src/identity/index.ts";
 import { ByteReader, ByteWriter } from "../../src/wire/index.ts";

@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { inspect } from "node:util";
-import { LIMITS, MosaikError } from "../../src/env/index.ts";
-import { defineMachine, type Group, Rejection } from "../../src/groups/index.ts";
+import { LIMITS, MosaikError, Rejection } from "../../src/env/index.ts";
+import { defineMachine, type Group } from "../../src/groups/index.ts";
 import { type Counters, type Nodes, scenario } from "./nodes.ts";
 
 const NAMES = ["ada", "bob", "cyd"];

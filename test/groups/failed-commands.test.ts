@@ -1,12 +1,11 @@
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
-import { MosaikError, mosaikError } from "../../src/env/index.ts";
+import { MosaikError, mosaikError, Rejection } from "../../src/env/index.ts";
 import {
   type AnyMachine,
   type ApplyContext,
   defineMachine,
   defineStateMachine,
   type Group,
-  Rejection,
 } from "../../src/groups/index.ts";
 import type { UniqueId } from "../../src/identity/index.ts";
 import { memoryStorageFactory, SimDisk, type Storage, type StorageFactory } from "../../src/storage/index.ts";

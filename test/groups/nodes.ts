@@ -1,6 +1,6 @@
 import { equal, match, ok } from "node:assert/strict";
 import { test } from "node:test";
-import { type Logger, SimulationError, silentLogger, VirtualWorld } from "../../src/env/index.ts";
+import { type Logger, Rejection, SimulationError, silentLogger, VirtualWorld } from "../../src/env/index.ts";
 import {
   type AnyMachine,
   defineMachine,
@@ -9,7 +9,6 @@ import {
   type NoMachine,
   type OpenOptions,
   type PendingRestores,
-  Rejection,
   type RoleOptions,
 } from "../../src/groups/index.ts";
 import { hashBytes, Identity } from "../../src/identity/index.ts";

@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import { MosaikError, type Receipt } from "../../src/env/index.ts";
-import { defineMachine, Rejection } from "../../src/groups/index.ts";
+import { MosaikError, type Receipt, Rejection } from "../../src/env/index.ts";
+import { defineMachine } from "../../src/groups/index.ts";
 import { type Counters, counted, type Nodes, scenario } from "./nodes.ts";
 
 const NAMES = ["ada", "bob", "cyd"];

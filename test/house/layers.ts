@@ -20,7 +20,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   relay: 2.5,
   streams: 3,
   groups: 3,
-  services: 3.5,
+  services: 3,
   collections: 4,
   inspection: 4,
   operate: 4,

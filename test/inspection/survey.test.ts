@@ -1,8 +1,10 @@
 // A visitor looks at whole nodes on virtual time while they crash and come back.
+
 import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type CollectionGroup, defineLocks, defineMap } from "../../src/collections/index.ts";
-import { defineMachine, groupIdOf, Rejection } from "../../src/groups/index.ts";
+import { Rejection } from "../../src/env/index.ts";
+import { defineMachine, groupIdOf } from "../../src/groups/index.ts";
 import { hashBytes, Identity, Secret, UniqueId } from "../../src/identity/index.ts";
 import {
   CollectionReader,

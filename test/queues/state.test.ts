@@ -1,4 +1,5 @@
 // Random commands for the replicated state of queues, sent through the real codec. To repeat a failure, call `play` with only its seed.
+
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
@@ -18,7 +19,7 @@ import {
 import * as q from "../../src/collections/state/queue/index.ts";
 import { restoreState } from "../../src/collections/state/snapshot.ts";
 import { writeCodec } from "../../src/collections/state/write.ts";
-import { Rejection } from "../../src/groups/index.ts";
+import { Rejection } from "../../src/env/index.ts";
 import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
 import { Replicas } from "../collections/replicas.ts";
 import { FuzzRandom } from "../fuzz/fuzz-random.ts";

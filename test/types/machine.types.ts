@@ -1,5 +1,7 @@
 // What the compiler must infer, and what it must refuse. Checked by tsc; nothing here runs.
+
 import { z } from "zod";
+import { Rejection } from "../../src/env/index.ts";
 import {
   type AnyMachine,
   type Applied,
@@ -13,7 +15,6 @@ import {
   type Positioned,
   type QueryOf,
   type QueryResult,
-  Rejection,
 } from "../../src/groups/machine/index.ts";
 
 type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;

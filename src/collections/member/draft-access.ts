@@ -1,5 +1,5 @@
-import { MosaikError, type Subscription, wrongCall } from "../../env/index.ts";
-import { checkTimeout, type Deadline, type Positioned } from "../../groups/index.ts";
+import { checkTimeout, type Deadline, MosaikError, type Subscription, wrongCall } from "../../env/index.ts";
+import type { Positioned } from "../../groups/index.ts";
 import type { Note } from "../state/index.ts";
 import type { Access, Request } from "./access.ts";
 import type { TransactionDraft } from "./draft.ts";

@@ -1,5 +1,4 @@
-import { type MosaikError, mosaikError } from "../../env/index.ts";
-import { Rejection } from "../../groups/index.ts";
+import { type MosaikError, mosaikError, Rejection } from "../../env/index.ts";
 import { KINDS, type Kind, type Refusal } from "../state/index.ts";
 import type { FullBacklog } from "../state/queue/index.ts";
 

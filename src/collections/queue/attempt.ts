@@ -3,12 +3,12 @@ import {
   backoffMs,
   checkSynchronous,
   isBranded,
+  isRejection,
   MosaikError,
   mosaikError,
   type Timer,
   wrongCall,
 } from "../../env/index.ts";
-import { isRejection } from "../../groups/index.ts";
 import type { Access } from "../member/access.ts";
 import {
   type AttemptOutcome,

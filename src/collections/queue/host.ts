@@ -1,6 +1,7 @@
 import {
   atEndOfTurn,
   ConditionWaits,
+  type Deadline,
   type Env,
   LIMITS,
   type Logger,
@@ -9,7 +10,6 @@ import {
   orAborted,
   tryWithin,
 } from "../../env/index.ts";
-import type { Deadline } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Heartbeat } from "../member/heartbeat.ts";
 import { type CollectionsState, type ItemChange, KIND, type Operation, type WriteAnswer } from "../state/index.ts";

@@ -1,6 +1,5 @@
 import { inspect } from "node:util";
-import { isError, LIMITS, type MosaikError, mosaikError } from "../../env/index.ts";
-import { isRejection } from "../../groups/index.ts";
+import { isError, isRejection, LIMITS, type MosaikError, mosaikError } from "../../env/index.ts";
 import { decodeMessagePack } from "../../wire/index.ts";
 import type { StoredFailure } from "../state/queue/index.ts";
 import { bytesOf, textOfValue } from "../values.ts";

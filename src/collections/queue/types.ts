@@ -1,5 +1,4 @@
-import type { Handle, Options, Subscription, Wait } from "../../env/index.ts";
-import type { Deadline } from "../../groups/index.ts";
+import type { Deadline, Handle, Options, Subscription, Wait } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Lease } from "../lease.ts";
 import type { ReplicatedList } from "../list.ts";

@@ -3,6 +3,7 @@ import {
   checkCallOptions,
   checkFields,
   checkSynchronous,
+  type Deadline,
   type Handle,
   kindOf,
   type Options,
@@ -11,7 +12,6 @@ import {
   type Wait,
   wrongCall,
 } from "../../env/index.ts";
-import type { Deadline } from "../../groups/index.ts";
 import { type CollectionDefinition, defineCollection, followedListOf } from "../definition.ts";
 import type { EntryChange } from "../entry-changes.ts";
 import type { Access, Request } from "../member/access.ts";

@@ -1,4 +1,5 @@
-import { type ApplyContext, Rejection } from "../../groups/index.ts";
+import { Rejection } from "../../env/index.ts";
+import type { ApplyContext } from "../../groups/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
 import { keptOutcome } from "./answers.ts";

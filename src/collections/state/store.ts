@@ -1,4 +1,4 @@
-import { Rejection } from "../../groups/index.ts";
+import { Rejection } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
 import type { Key } from "../keys.ts";
 import { type Client, type Clients, newClient } from "./clients.ts";

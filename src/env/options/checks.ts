@@ -58,6 +58,13 @@ export function parseNumber(value: unknown): unknown {
   return typeof value === "string" && /^\s*\d+(\.\d+)?\s*$/.test(value) ? Number(value) : value;
 }
 
+/** Validates a `timeoutMs` option. @throws `bad-option` */
+export function checkTimeout(given: unknown): number {
+  const timeoutMs = parseNumber(given);
+  if (typeof timeoutMs === "number" && timeoutMs > 0) return timeoutMs;
+  throw badOption("timeoutMs", "must be a positive number of milliseconds, or `Infinity` for no timeout");
+}
+
 /** Describes an invalid value for an error message. Omits the content of strings, which may be secrets. */
 export function kindOf(value: unknown): string {
   if (value === undefined || value === null || typeof value === "number" || typeof value === "boolean")

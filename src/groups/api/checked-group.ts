@@ -4,6 +4,7 @@ import {
   bindMethods,
   checkCallOptions,
   checkWait,
+  type Deadline,
   kindOf,
   type MosaikError,
   nearestName,
@@ -30,7 +31,7 @@ import type {
 } from "../machine/index.ts";
 import type { GroupMember, Reset } from "../member/index.ts";
 import { GroupHandle } from "./group.ts";
-import type { Consistency, Deadline, GroupWhen, RecoverOptions } from "./types.ts";
+import type { Consistency, GroupWhen, RecoverOptions } from "./types.ts";
 
 type Work = (leadership: { readonly term: number; readonly signal: AbortSignal }) => void | Promise<void>;
 type QueryOptions = Deadline & Options<{ consistency: Consistency }>;

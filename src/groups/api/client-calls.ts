@@ -1,12 +1,13 @@
 import {
   allowUnhandled,
   badOption,
+  checkTimeout,
+  type Deadline,
   type Env,
   LIMITS,
   MosaikError,
   mosaikError,
   type Options,
-  parseNumber,
   type Receipt,
   whenAborted,
   withTimeout,
@@ -32,7 +33,7 @@ import {
   writeRefused,
 } from "../requests/index.ts";
 import { type BatchOutcome, decodeReceipt, type ReceiptParts } from "../sessions/index.ts";
-import type { Consistency, Deadline } from "./types.ts";
+import type { Consistency } from "./types.ts";
 
 /** Turns the application's calls into commands and reads, and their outcomes into results and errors. */
 export class ClientCalls {
@@ -383,13 +384,6 @@ function traceNameOf({ traceName, commandNames }: MachineRuntime, value: unknown
 }
 
 type Final = Exclude<BatchOutcome, { readonly type: "pending" }>;
-
-/** @throws `bad-option` */
-export function checkTimeout(given: unknown): number {
-  const timeoutMs = parseNumber(given);
-  if (typeof timeoutMs === "number" && timeoutMs > 0) return timeoutMs;
-  throw badOption("timeoutMs", "must be a positive number of milliseconds, or `Infinity` for no timeout");
-}
 
 function tooLarge(message: string, values: readonly unknown[]): MosaikError {
   return mosaikError("too-large", message, {

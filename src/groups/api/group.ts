@@ -1,5 +1,6 @@
 import {
   badOption,
+  type Deadline,
   explainTimeout,
   type GroupState,
   type MosaikError,
@@ -31,7 +32,7 @@ import { noResult, resultOf, resultsOf } from "../requests/index.ts";
 import { ClientCalls } from "./client-calls.ts";
 import { checkGroupUpdate } from "./join-options.ts";
 import { watchUse } from "./signal-use.ts";
-import type { Consistency, Deadline, Group, GroupUpdate, GroupWhen, Member, RecoverOptions } from "./types.ts";
+import type { Consistency, Group, GroupUpdate, GroupWhen, Member, RecoverOptions } from "./types.ts";
 import { mayStayUnhandledIn } from "./unhandled-errors.ts";
 
 /** A handle to this node's member of a group. The member closes with its last handle. */

@@ -1,6 +1,7 @@
 import type { Credentials, Standing } from "../../discovery/index.ts";
 import {
   badOption,
+  checkTimeout,
   kindOf,
   LIMITS,
   MosaikError,
@@ -22,7 +23,6 @@ import { LeaderSpreader } from "../leading/index.ts";
 import { type AnyMachine, type MachineRuntime, type NoMachine, noMachine, runtimeOf } from "../machine/index.ts";
 import { GroupMember, inspectMember, type JoinOptions } from "../member/index.ts";
 import { CheckedGroup } from "./checked-group.ts";
-import { checkTimeout } from "./client-calls.ts";
 import { groupIdOf } from "./group-id.ts";
 import {
   checkJoinFields,

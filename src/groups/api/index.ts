@@ -1,12 +1,10 @@
 /** The public API of groups: `groups.join`, the `Group` handle, its types and options, and the translation of calls into commands and reads. */
 
 export { CallPacker } from "./call-packer.ts";
-export { checkTimeout } from "./client-calls.ts";
 export { groupIdOf } from "./group-id.ts";
 export { type GroupCode, GroupRegistry, type JoinedMember, THIS_CODE } from "./groups.ts";
 export type {
   Consistency,
-  Deadline,
   Group,
   GroupStatus,
   Groups,

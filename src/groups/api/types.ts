@@ -1,5 +1,6 @@
 import type {
   Conditions,
+  Deadline,
   GroupState,
   Handle,
   OneOrMore,
@@ -24,13 +25,6 @@ import type {
   QueryResult,
 } from "../machine/index.ts";
 import type { Reset } from "../member/index.ts";
-
-/** How long a call may take. */
-export type Deadline = Wait &
-  Options<{
-    /** The call fails after this many milliseconds. Cheaper than `AbortSignal.timeout`. Default: the `timeoutMs` of `join`. */
-    timeoutMs: number;
-  }>;
 
 /**
  * The consistency of a query. `strong` (the default) is linearizable: it sees every write that resolved on any member

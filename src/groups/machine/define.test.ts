@@ -2,7 +2,7 @@ import { deepEqual, equal, match, ok, throws } from "node:assert/strict";
 import { describe, test } from "node:test";
 import { z } from "zod";
 import { decodeCommand, encodeCommand } from "../../../test/groups/fixtures.ts";
-import { LIMITS, MosaikError } from "../../env/index.ts";
+import { isRejection, LIMITS, MosaikError, Rejection } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import { DecodeError, messagePack } from "../../wire/index.ts";
 import {
@@ -12,10 +12,8 @@ import {
   command,
   defineMachine,
   defineStateMachine,
-  isRejection,
   type MachineInstance,
   noMachine,
-  Rejection,
   runtimeOf,
 } from "./index.ts";
 

@@ -4,6 +4,7 @@ import {
   checkName,
   checkNotPromise,
   checkSynchronous,
+  isRejection,
   kindOf,
   LIMITS,
   mosaikError,
@@ -20,7 +21,6 @@ import { Overlay } from "./overlay/overlay.ts";
 import { findUnstorable, isSurelyPlain, type UnstorableValue } from "./overlay/unstorable-values.ts";
 import { fromPlainChunks, PlainStateBuilder, plainChunks } from "./plain/plain-chunks.ts";
 import { copyOf } from "./plain/plain-copy.ts";
-import { isRejection } from "./rejection.ts";
 import {
   attachRuntime,
   type CopyFailure,

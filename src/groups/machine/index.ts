@@ -28,7 +28,6 @@ export {
 } from "./determinism.ts";
 export { type ChunkCollector, ChunkList, PlainPieces, PlainStateBuilder } from "./plain/plain-chunks.ts";
 export { copyOf } from "./plain/plain-copy.ts";
-export { isRejection, Rejection } from "./rejection.ts";
 export {
   attachRuntime,
   type CommandOutcome,

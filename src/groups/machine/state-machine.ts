@@ -1,6 +1,5 @@
-import { badOption, checkFields, checkName, checkSynchronous, kindOf } from "../../env/index.ts";
+import { badOption, checkFields, checkName, checkSynchronous, kindOf, type Rejection } from "../../env/index.ts";
 import { type Codec, checkCodec, inlineCodec, messagePack } from "../../wire/index.ts";
-import type { Rejection } from "./rejection.ts";
 import { attachRuntime, checkVersion, makeRuntime } from "./runtime.ts";
 import { signatureOf } from "./signature.ts";
 import { checkSync, type StateSync, type SyncHandlers } from "./state-sync.ts";

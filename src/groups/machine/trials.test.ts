@@ -1,6 +1,7 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, test } from "node:test";
 import { decodeCommand, encodeCommand } from "../../../test/groups/fixtures.ts";
+import { Rejection } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import {
   type AnyMachine,
@@ -9,7 +10,6 @@ import {
   defineMachine,
   defineStateMachine,
   type MachineInstance,
-  Rejection,
   runtimeOf,
 } from "./index.ts";
 

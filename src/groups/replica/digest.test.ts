@@ -1,6 +1,6 @@
 import { equal, notEqual } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { Rejection } from "../machine/index.ts";
+import { Rejection } from "../../env/index.ts";
 import { digestOf } from "./digest.ts";
 
 const of = (result: unknown): number | undefined => digestOf({ type: "applied", result });

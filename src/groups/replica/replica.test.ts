@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { batchOf, encodeCommand } from "../../../test/groups/fixtures.ts";
 import { incarnation, peer, store } from "../../../test/groups/kit.ts";
 import fc from "../../../test/property.ts";
+import { Rejection } from "../../env/index.ts";
 import { hash, type UniqueId } from "../../identity/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import {
@@ -20,14 +21,7 @@ import {
   encodeVersion,
 } from "../entries/entries.ts";
 import { memberId } from "../entries/member-id.ts";
-import {
-  type AnyMachine,
-  type ApplyContext,
-  defineMachine,
-  defineStateMachine,
-  Rejection,
-  runtimeOf,
-} from "../machine/index.ts";
+import { type AnyMachine, type ApplyContext, defineMachine, defineStateMachine, runtimeOf } from "../machine/index.ts";
 import { FailedCommands } from "./failed-commands.ts";
 import { type AppliedBatch, type MachineFailure, Replica, type ReplicaEvents } from "./replica.ts";
 

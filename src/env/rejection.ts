@@ -1,4 +1,4 @@
-import { isBranded } from "../../env/index.ts";
+import { isBranded } from "./errors.ts";
 
 const BRAND = Symbol.for("mosaik.rejection");
 
