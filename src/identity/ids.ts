@@ -47,3 +47,8 @@ export function hashBytes(...parts: readonly (string | Uint8Array)[]): Uint8Arra
 export function hash(...parts: readonly (string | Uint8Array)[]): UniqueId {
   return bytesToHex(hashBytes(...parts)) as UniqueId;
 }
+
+/** The id of the group, stream or service with this name in a network. */
+export function idOfName(network: UniqueId, name: string): UniqueId {
+  return UniqueId.derive(network, hashBytes(name));
+}

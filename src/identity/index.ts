@@ -5,7 +5,7 @@
  * on the peer's address. The id of a network, group or stream is a hash of its name, so no registry is needed. Objects
  * that hold a secret or a private key never print it.
  */
-export { hash, hashBytes, ID_BYTES, type PeerId, UniqueId } from "./ids.ts";
+export { hash, hashBytes, ID_BYTES, idOfName, type PeerId, UniqueId } from "./ids.ts";
 export { Identity, SIGNATURE_BYTES, verifySignature } from "./keys.ts";
 export { countPemBlocks, flawOfKeyText, isPem, pemBlocks } from "./pem.ts";
 export { flawOfTokenText, parseKeyJson, savedText, savedToken, unquotedText } from "./saved-text.ts";

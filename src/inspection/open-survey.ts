@@ -1,7 +1,6 @@
 import { checkBootstrap } from "../discovery/index.ts";
 import { type Logger, type OneOrMore, realEnv, silentLogger } from "../env/index.ts";
-import { groupIdOf } from "../groups/index.ts";
-import { Identity, secretsOf, UniqueId } from "../identity/index.ts";
+import { Identity, idOfName, secretsOf, UniqueId } from "../identity/index.ts";
 import { tlsTransport } from "../transport/index.ts";
 import { CollectionReader } from "./collection-reader.ts";
 import type { NodeSearch } from "./node-search.ts";
@@ -58,9 +57,9 @@ export function openSurvey(target: SurveyTarget): OpenSurvey {
   return {
     surveyor,
     present: (sources, tags) => visitor.present(sources, tags),
-    groupId: (name) => groupIdOf(id, name),
+    groupId: (name) => idOfName(id, name),
     reader: (group, own) =>
-      new CollectionReader(env, surveyor, groupIdOf(id, group), secretsOf(own)[0], isPatient ? timeoutMs : undefined),
+      new CollectionReader(env, surveyor, idOfName(id, group), secretsOf(own)[0], isPatient ? timeoutMs : undefined),
     close: () => visitor.close(),
   };
 }

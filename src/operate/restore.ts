@@ -1,6 +1,6 @@
 import { isError, MosaikError, realEnv, Scope } from "../env/index.ts";
-import { checkExport, groupIdOf } from "../groups/index.ts";
-import { UniqueId } from "../identity/index.ts";
+import { checkExport } from "../groups/index.ts";
+import { idOfName, UniqueId } from "../identity/index.ts";
 import { groupsIn, hasBegun, realFileSystem } from "../storage/index.ts";
 import type { OperatedNode } from "./group-tasks.ts";
 import { OperatorError } from "./messages.ts";
@@ -19,7 +19,7 @@ export function findForRestore({ groups, networkId }: OperatedNode, name: string
   const joined = groups.members.find((one) => one.name === name);
   joined?.member.roles.assertOwn("vote", `restore group \`${name}\``);
   return {
-    id: groupIdOf(networkId, name),
+    id: idOfName(networkId, name),
     hasBegun: joined?.member.incarnation !== undefined,
     isRestoring: joined?.member.founder.restore.isWaiting === true,
   };
@@ -66,7 +66,7 @@ export async function checkRoomFor(
   const files = realFileSystem();
   const isEmpty = found === undefined && (await groupsIn(files, dataDir)).length === 0;
   if (isEmpty) return;
-  const id = found?.id ?? groupIdOf(UniqueId.from(networkOf()), group);
+  const id = found?.id ?? idOfName(UniqueId.from(networkOf()), group);
   if (found?.hasBegun !== true && !(await hasBegun(files, dataDir, id))) return;
   const text = `group \`${group}\` already exists in ${dataDir}, and a restore never overwrites a group`;
   throw new OperatorError("group-exists", `${text}: stop all its nodes, and move their data directories away first`);

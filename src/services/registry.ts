@@ -15,7 +15,7 @@ import {
   waitForClose,
   whenAborted,
 } from "../env/index.ts";
-import { hash, type PeerId, UniqueId } from "../identity/index.ts";
+import { idOfName, type PeerId, type UniqueId } from "../identity/index.ts";
 import { ConnectionCap, checkCount, localLinks, type PeerLink, RULE_FIELDS } from "../matching/index.ts";
 import { type Endpoint, LinkRefused, type ProtocolHandler } from "../transport/index.ts";
 import { CLOSE } from "../wire/index.ts";
@@ -126,7 +126,7 @@ export class ServiceRegistry implements Services {
 
   /** The id under which servers announce a service. */
   idOf(name: string): UniqueId {
-    return UniqueId.derive(this.#o.networkId, UniqueId.toBytes(hash(name)));
+    return idOfName(this.#o.networkId, name);
   }
 
   /** Plain JSON for debugging. */

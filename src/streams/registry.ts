@@ -1,5 +1,5 @@
 import { badOption, LIMITS, type MosaikError, mosaikError, Scope } from "../env/index.ts";
-import { hash, type PeerId, UniqueId } from "../identity/index.ts";
+import { idOfName, type PeerId, UniqueId } from "../identity/index.ts";
 import { ConnectionCap, localLinks, type PeerLink } from "../matching/index.ts";
 import { LinkRefused, type ProtocolHandler } from "../transport/index.ts";
 import { CLOSE, encodeMessagePack } from "../wire/index.ts";
@@ -230,7 +230,7 @@ export class StreamRegistry implements Streams {
   }
 
   #idOf(name: string): UniqueId {
-    return UniqueId.derive(this.#networkId, UniqueId.toBytes(hash(name)));
+    return idOfName(this.#networkId, name);
   }
 
   #assertOpen(): void {

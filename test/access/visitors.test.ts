@@ -3,8 +3,7 @@ import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/
 import { defineMap } from "../../src/collections/index.ts";
 import type { TicketSource } from "../../src/discovery/index.ts";
 import { LIMITS, silentLogger } from "../../src/env/index.ts";
-import { groupIdOf } from "../../src/groups/index.ts";
-import { hashBytes, Identity, secretsOf, UniqueId } from "../../src/identity/index.ts";
+import { hashBytes, Identity, idOfName, secretsOf, UniqueId } from "../../src/identity/index.ts";
 import type { Network, PeerId } from "../../src/index.ts";
 import { encodeQuestion, encodeShown, INSPECTION_FRAME } from "../../src/inspection/frames.ts";
 import {
@@ -52,7 +51,7 @@ class Guests {
     const { env, identity } = parts;
     const surveyor = new Surveyor({ env, visitor, addresses: [ADA], patienceMs: 1_500, timeoutMs: 5_000 });
     const visit = () => visitor.visit(undefined, [ADA], never());
-    const reader = new CollectionReader(env, surveyor, groupIdOf(NETWORK, "stock"), undefined);
+    const reader = new CollectionReader(env, surveyor, idOfName(NETWORK, "stock"), undefined);
     return {
       ...{ id: identity.peerId, surveyor, visit },
       ask: async (topic: number = TOPIC.report) => (await visit()).ask(topic),

@@ -2,8 +2,7 @@
 import { deepEqual, doesNotMatch, equal, match, ok, rejects } from "node:assert/strict";
 import { it } from "node:test";
 import { statusText } from "../../src/cli/commands/status-text.ts";
-import { groupIdOf } from "../../src/groups/index.ts";
-import { hashBytes, Identity, secretsOf, UniqueId } from "../../src/identity/index.ts";
+import { hashBytes, Identity, idOfName, secretsOf, UniqueId } from "../../src/identity/index.ts";
 import { defineMap, type NetworkOptions } from "../../src/index.ts";
 import { CollectionReader, pictureOf, Surveyor, Visitor } from "../../src/inspection/index.ts";
 import { type SimulatedNode, Simulation } from "../../src/sim/simulation.ts";
@@ -28,7 +27,7 @@ async function start(simulation: Simulation, options: NetworkOptions, addresses:
   const network = relay.network.id;
   const visitor = new Visitor({ env, identity, transport, network, secrets: secretsOf(options.secret) });
   const surveyor = new Surveyor({ env, visitor, addresses, patienceMs: 1_500, timeoutMs: 5_000 });
-  const reader = new CollectionReader(env, surveyor, groupIdOf(network, "stock"), undefined);
+  const reader = new CollectionReader(env, surveyor, idOfName(network, "stock"), undefined);
   return { simulation, relay, ada, bob, groups, visitor, surveyor, reader };
 }
 

@@ -4,8 +4,8 @@ import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type CollectionGroup, defineLocks, defineMap } from "../../src/collections/index.ts";
 import { Rejection } from "../../src/env/index.ts";
-import { defineMachine, groupIdOf } from "../../src/groups/index.ts";
-import { hashBytes, Identity, Secret, UniqueId } from "../../src/identity/index.ts";
+import { defineMachine } from "../../src/groups/index.ts";
+import { hashBytes, Identity, idOfName, Secret, UniqueId } from "../../src/identity/index.ts";
 import {
   CollectionReader,
   type Picture,
@@ -66,7 +66,7 @@ function check(title: string, story: (looking: Looking) => Promise<void>, seeds 
           surveyor,
           patient: (timeoutMs) => {
             const own = new Surveyor({ env, visitor, addresses, patienceMs: 1_500, timeoutMs, isPatient: true });
-            const reader = new CollectionReader(env, own, groupIdOf(network, "stock"), undefined, timeoutMs);
+            const reader = new CollectionReader(env, own, idOfName(network, "stock"), undefined, timeoutMs);
             return { surveyor: own, reader };
           },
           look,

@@ -1,5 +1,5 @@
 import { badOption, checkName, kindOf, type OneOrMore } from "../../env/index.ts";
-import { hash, type PeerId, UniqueId } from "../../identity/index.ts";
+import { idOfName, type PeerId, UniqueId } from "../../identity/index.ts";
 import type { PeerEntry } from "../catalog/index.ts";
 import { asList } from "./options.ts";
 
@@ -109,7 +109,7 @@ export function makePeer(
   };
   const { network } = entry;
   const test = (kind: ActivityKind, name: string): boolean =>
-    network !== undefined && entry[kind]?.includes(UniqueId.derive(network, UniqueId.toBytes(hash(name)))) === true;
+    network !== undefined && entry[kind]?.includes(idOfName(network, name)) === true;
   return Object.freeze(Object.defineProperty(peer, ADVERTISES, { value: test }));
 }
 

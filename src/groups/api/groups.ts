@@ -10,7 +10,7 @@ import {
   type Problems,
   SharedTimers,
 } from "../../env/index.ts";
-import { type PeerId, type Secret, secretsOf, type UniqueId } from "../../identity/index.ts";
+import { idOfName, type PeerId, type Secret, secretsOf, type UniqueId } from "../../identity/index.ts";
 import { memoryStorageFactory, type StorageFactory } from "../../storage/index.ts";
 import type { ProtocolHandler } from "../../transport/index.ts";
 import { CLOSE, type Hello, type Link } from "../../wire/index.ts";
@@ -23,7 +23,6 @@ import { LeaderSpreader } from "../leading/index.ts";
 import { type AnyMachine, type MachineRuntime, type NoMachine, noMachine, runtimeOf } from "../machine/index.ts";
 import { GroupMember, inspectMember, type JoinOptions } from "../member/index.ts";
 import { CheckedGroup } from "./checked-group.ts";
-import { groupIdOf } from "./group-id.ts";
 import {
   checkJoinFields,
   discardOf,
@@ -283,7 +282,7 @@ export class GroupRegistry implements Groups {
       spreader: this.#spreader,
       groupCount: () => this.#joined.size,
       name,
-      groupId: groupIdOf(this.#context.networkId, name),
+      groupId: idOfName(this.#context.networkId, name),
       runtime,
       support: { format: this.#code.logFormat, version, commands: commandNames, ...(signature && { signature }) },
       settleMs: this.#code.settleMs,

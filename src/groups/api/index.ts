@@ -1,7 +1,6 @@
 /** The public API of groups: `groups.join`, the `Group` handle, its types and options, and the translation of calls into commands and reads. */
 
 export { CallPacker } from "./call-packer.ts";
-export { groupIdOf } from "./group-id.ts";
 export { type GroupCode, GroupRegistry, type JoinedMember, THIS_CODE } from "./groups.ts";
 export type {
   Consistency,

@@ -1,7 +1,7 @@
 import type { NetworkGate } from "../../discovery/index.ts";
 import { type EventLog, LIMITS, type LoggedEvent, type Logger, type Scope } from "../../env/index.ts";
-import { groupIdOf, type JoinedMember } from "../../groups/index.ts";
-import { type PeerId, UniqueId } from "../../identity/index.ts";
+import type { JoinedMember } from "../../groups/index.ts";
+import { idOfName, type PeerId, UniqueId } from "../../identity/index.ts";
 import type { CountingEndpoint } from "../../transport/index.ts";
 import { TOPIC } from "../frames.ts";
 import { History } from "../history.ts";
@@ -85,7 +85,7 @@ function eventsOf(node: Answering, since: number): readonly object[] {
   const { network } = node.directory.self;
   return node.events.since(since).map((event: LoggedEvent) => {
     if (event.group === undefined) return event;
-    const group = groupIdOf(network, event.group);
+    const group = idOfName(network, event.group);
     if (shown.has(event.group)) return { ...event, group };
     // The group is hidden, or this node has left it and it may have been hidden.
     const { number, atMs, type } = event;

@@ -1,7 +1,7 @@
 import type { PeerDirectory, PeerEntry } from "../../discovery/index.ts";
 import { type Clock, type KeyedProblem, type Problems, VERSION } from "../../env/index.ts";
-import { type GroupRegistry, groupIdOf, type JoinedMember, type KnownVoters, peerOf } from "../../groups/index.ts";
-import { type PeerId, UniqueId } from "../../identity/index.ts";
+import { type GroupRegistry, type JoinedMember, type KnownVoters, peerOf } from "../../groups/index.ts";
+import { idOfName, type PeerId, UniqueId } from "../../identity/index.ts";
 import type { RelayServer } from "../../relay/index.ts";
 import type { ServiceRegistry } from "../../services/index.ts";
 import type { Link } from "../../wire/index.ts";
@@ -87,7 +87,7 @@ function reportProblem(
   network: UniqueId,
 ): ReportedProblem {
   if (group === undefined) return { code, key, message, sinceMs };
-  const id = groupIdOf(network, group);
+  const id = idOfName(network, group);
   // The message would reveal the group's name.
   const hidden = `group ${UniqueId.short(id)}, which only its members may see, has a problem`;
   const told = isSecret ? `${hidden} (\`${code}\`): \`status()\` on a member has the details` : message;

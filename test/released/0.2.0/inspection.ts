@@ -1,6 +1,5 @@
 import { silentLogger } from "../../../src/env/index.ts";
-import { groupIdOf } from "../../../src/groups/index.ts";
-import { hashBytes, Identity, secretsOf, UniqueId } from "../../../src/identity/index.ts";
+import { hashBytes, Identity, idOfName, secretsOf, UniqueId } from "../../../src/identity/index.ts";
 import { defineLocks, defineMap, defineStream, type PeerId } from "../../../src/index.ts";
 import { TOPIC, Visitor } from "../../../src/inspection/index.ts";
 import { issueJwt, jwtValidator } from "../../../src/tickets/index.ts";
@@ -29,7 +28,7 @@ export async function inspect(nodes: Nodes) {
   await client.present([tickets]);
   const visit = await client.visit(undefined, [ADDRESS], new AbortController().signal);
   const request = {
-    group: groupIdOf(NETWORK, "shop"),
+    group: idOfName(NETWORK, "shop"),
     proof: new Uint8Array(0),
     key: undefined,
     isCurrent: true,

@@ -8,7 +8,6 @@ import { GROUP_PROTOCOL } from "../../../src/groups/bonds/bonds.ts";
 import * as group from "../../../src/groups/bonds/frames.ts";
 import { GROUP_FEATURE } from "../../../src/groups/bonds/shared-links.ts";
 import * as noOps from "../../../src/groups/entries/no-op-records.ts";
-import { groupIdOf } from "../../../src/groups/index.ts";
 import { ChunkList } from "../../../src/groups/machine/plain/plain-chunks.ts";
 import * as snapshots from "../../../src/groups/replica/snapshot-format.ts";
 import * as sessions from "../../../src/groups/sessions/index.ts";
@@ -16,6 +15,7 @@ import {
   hash,
   hashBytes,
   Identity,
+  idOfName,
   type PeerId,
   Secret,
   SecretProofs,
@@ -331,7 +331,7 @@ export const CONSTANTS: Constants = {
   "inspection topics": inspection.TOPIC,
   "inspection refusals": inspection.REFUSAL,
   derived: {
-    "group id": groupIdOf(network, "orders"),
+    "group id": idOfName(network, "orders"),
     "proofs of secrets": Buffer.from(new SecretProofs(ADA.peerId, secrets).proveAll(hashBytes("exported"))).toString(
       "hex",
     ),

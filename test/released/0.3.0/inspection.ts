@@ -1,6 +1,5 @@
 import { silentLogger } from "../../../src/env/index.ts";
-import { groupIdOf } from "../../../src/groups/index.ts";
-import { hashBytes, Identity, secretsOf, UniqueId } from "../../../src/identity/index.ts";
+import { hashBytes, Identity, idOfName, secretsOf, UniqueId } from "../../../src/identity/index.ts";
 import { defineService } from "../../../src/index.ts";
 import { TOPIC, Visitor } from "../../../src/inspection/index.ts";
 import type { Nodes } from "../../groups/nodes.ts";
@@ -22,7 +21,7 @@ export async function inspect(nodes: Nodes) {
   const client = new Visitor({ env, identity, transport, network, secrets: secretsOf(secret), logger: silentLogger });
   const visit = await client.visit(undefined, ["10.0.0.1:7000"], new AbortController().signal);
   const request = {
-    ...{ group: groupIdOf(network, "office"), proof: new Uint8Array(0), collection: "mail" },
+    ...{ group: idOfName(network, "office"), proof: new Uint8Array(0), collection: "mail" },
     ...{ isCurrent: true, known: undefined, page: { state: "", offset: 0, limit: 10 } },
   };
   const documents = {
