@@ -27,7 +27,7 @@ import {
   silentLogger,
 } from "../env/index.ts";
 import { ID_BYTES, type Secret, secretsOf } from "../identity/index.ts";
-import { parseAddress } from "../transport/index.ts";
+import { isLoopback, parseAddress } from "../transport/index.ts";
 
 /** The options of `Network.create`. Each may be `undefined`, so `process.env.NAME` can be passed directly. */
 export type NetworkOptions = Options<{
@@ -270,7 +270,7 @@ export function checkNetworkUpdate(change: NetworkUpdate): CheckedUpdate {
 export function checkListen(options: Pick<CheckedOptions, "secrets" | "require" | "listen">, insecure: unknown): void {
   const { listen } = options;
   const { host } = checkAddress("listen", listen);
-  if (keepsStrangersOut(options) || insecure === true || isLoopback(host)) return;
+  if (keepsStrangersOut(options) || insecure === true || isLocalHost(host)) return;
   const given = insecure === undefined ? "" : ` (got ${kindOf(insecure)})`;
   const message = `\`${listen}\` is reachable from other hosts; set a \`secret\`, or \`insecure: true\`${given}`;
   throw mosaikError("insecure-listen", message, { details: { address: listen } });
@@ -285,7 +285,7 @@ export function checkSearches({
   for (const { kind } of checkBootstrap(bootstrap).filter(isRendezvous)) {
     if (kind === "dht" && secrets.length === 0)
       throw badOption("bootstrap", "has `dht`, which needs a `secret`; generate one with `mosaik secret`");
-    if (kind === "mdns" && isLoopback(checkAddress("listen", listen).host)) {
+    if (kind === "mdns" && isLocalHost(checkAddress("listen", listen).host)) {
       const fix = secrets.length === 0 ? "set a `secret`, and omit `listen`" : "omit `listen`, or use `0.0.0.0:0`";
       throw badOption("bootstrap", `has \`mdns\`, but this node listens only on loopback (${listen}); ${fix}`);
     }
@@ -323,7 +323,7 @@ export function warnOfOptions(
   const elsewhere = bootstrap.filter((text) => {
     if (typeof text === "function") return true;
     const address = parseAddress(text.slice(text.indexOf("@") + 1));
-    return address === undefined || !isLoopback(address.host);
+    return address === undefined || !isLocalHost(address.host);
   });
   if (!keepsStrangersOut({ secrets, require }) && listen === undefined && elsewhere.length > 0) {
     const reason =
@@ -446,6 +446,6 @@ function splitTags(value: OneOrMore<string> | undefined): unknown {
   return texts.map((text) => (typeof text === "string" ? text.trim() : text)).filter((text) => text !== "");
 }
 
-function isLoopback(host: string): boolean {
-  return host === "localhost" || host === "::1" || /^127(\.\d{1,3}){3}$/.test(host);
+function isLocalHost(host: string): boolean {
+  return host === "localhost" || isLoopback(host);
 }

@@ -9,7 +9,15 @@
  * An `Endpoint` turns connections into links. It proves the network's secret, rejects unauthenticated peers with a
  * close code, and passes each link to its protocol's handler. All links of a network go through its one endpoint.
  */
-export { formatAddress, type HostAndPort, isInSubnet, parseAddress, parsePeerAddress } from "./address.ts";
+export {
+  formatAddress,
+  type HostAndPort,
+  isInSubnet,
+  isLoopback,
+  isLoopbackAddress,
+  parseAddress,
+  parsePeerAddress,
+} from "./address.ts";
 export type { TransportLimits } from "./admission.ts";
 export type { DatagramOptions, DatagramSocket, Datagrams, HostInterface } from "./datagram-types.ts";
 export { provesIdAt } from "./dial-back.ts";

@@ -8,18 +8,10 @@ import {
   type Timer,
 } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import { type Address, DialError, type PeerAddress } from "../../transport/index.ts";
+import { type Address, DialError, isLoopbackAddress, type PeerAddress } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import { type BootstrapOption, isRendezvous, type RendezvousItem } from "../options/index.ts";
-import {
-  type BootstrapItem,
-  type BootstrapSource,
-  isLoopback,
-  isOurselves,
-  keyOf,
-  newItem,
-  newSource,
-} from "./bootstrap-items.ts";
+import { type BootstrapItem, type BootstrapSource, isOurselves, keyOf, newItem, newSource } from "./bootstrap-items.ts";
 import { describeFailure, problemText, unreachedText, withoutListenText } from "./bootstrap-texts.ts";
 import { type FoundAddress, findAddresses, type Resolve } from "./find-addresses.ts";
 import { isRefusedWith, UNDECIDED_RETRY_MS } from "./refusals.ts";
@@ -318,7 +310,7 @@ export class BootstrapAddresses {
     }
     const told = this.#init.peersByAddress();
     for (const source of sources) {
-      const peer = isLoopback(source.address) ? undefined : told.get(source.address);
+      const peer = isLoopbackAddress(source.address) ? undefined : told.get(source.address);
       if (!source.hasAnswered && !source.isSelf && peer !== undefined) this.#answered(bootstrap, source, peer);
     }
   }
@@ -489,7 +481,7 @@ export class BootstrapAddresses {
         const isIdle = source.timer === undefined && !source.isDialling;
         const owner = owners.get(source.address);
         // A loopback address in the entry of another peer means that peer's host.
-        const isOwned = owner !== undefined && (!isLoopback(source.address) || owner === source.peer);
+        const isOwned = owner !== undefined && (!isLoopbackAddress(source.address) || owner === source.peer);
         if (isIdle && !isOwned) candidates.push([bootstrap, source]);
       }
     }

@@ -1,6 +1,6 @@
 import type { Timer } from "../../env/index.ts";
 import type { PeerId } from "../../identity/index.ts";
-import type { Address } from "../../transport/index.ts";
+import { isLoopbackAddress } from "../../transport/index.ts";
 import type { BootstrapOption } from "../options/index.ts";
 import type { FoundAddress } from "./find-addresses.ts";
 import type { Rendezvous } from "./rendezvous.ts";
@@ -85,16 +85,11 @@ export function newSource({ address, id }: FoundAddress): BootstrapSource {
 export function isOurselves({ sources, rendezvous }: BootstrapItem): boolean {
   const all = [...sources.values()];
   if (rendezvous !== undefined) return rendezvous.isSettled && all.every(({ isSelf, isSilent }) => isSelf || isSilent);
-  const isLocal = all.some(({ isSelf, address }) => isSelf && isLoopback(address));
+  const isLocal = all.some(({ isSelf, address }) => isSelf && isLoopbackAddress(address));
   return all.length > 0 && all.every((source) => source.isSelf || (isLocal && isRefusedHere(source)));
 }
 
 /** Whether nothing answers at this loopback address. */
 function isRefusedHere({ address, failures, hasAnswered }: BootstrapSource): boolean {
-  return isLoopback(address) && failures > 0 && !hasAnswered;
-}
-
-/** Whether the address means the host that uses it. */
-export function isLoopback(address: Address): boolean {
-  return address.startsWith("127.") || address.startsWith("[::1]");
+  return isLoopbackAddress(address) && failures > 0 && !hasAnswered;
 }

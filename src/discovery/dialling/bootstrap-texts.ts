@@ -1,8 +1,8 @@
 import { isError } from "../../env/index.ts";
-import { DialError, LinkRefused } from "../../transport/index.ts";
+import { DialError, isLoopbackAddress, LinkRefused } from "../../transport/index.ts";
 import { CLOSE } from "../../wire/index.ts";
 import { isRendezvous } from "../options/index.ts";
-import { type BootstrapItem, isLoopback } from "./bootstrap-items.ts";
+import type { BootstrapItem } from "./bootstrap-items.ts";
 import { isRefusedWith } from "./refusals.ts";
 
 export function problemText({ item, text }: BootstrapItem, cause: unknown): string {
@@ -31,7 +31,7 @@ export function withoutListenText({ item, text }: BootstrapItem, cause: unknown)
 /** For a search that has found nodes, but cannot connect to any. */
 export function unreachedText({ item, sources }: BootstrapItem): string {
   const all = [...new Set([...sources.values()].map(({ address }) => address))];
-  const remote = all.filter((address) => !isLoopback(address));
+  const remote = all.filter((address) => !isLoopbackAddress(address));
   const what = `it cannot connect to the announced nodes (${(remote.length > 0 ? remote : all).slice(0, 3).join(", ")})`;
   const relay = "or start a relay that all nodes can reach";
   if (!isRendezvous(item) || item.kind !== "dht") return `${what}: check their firewalls, ${relay}`;

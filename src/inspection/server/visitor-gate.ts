@@ -1,7 +1,6 @@
-import { isIPv4 } from "node:net";
 import { bareCredentials, type Credentials, type NetworkGate, type Standing } from "../../discovery/index.ts";
 import { type Clock, LIMITS, type ProblemReporter, type Scope } from "../../env/index.ts";
-import { parseAddress, RefusedPeers } from "../../transport/index.ts";
+import { isLoopbackAddress, RefusedPeers } from "../../transport/index.ts";
 import { CLOSE, type Link } from "../../wire/index.ts";
 import type { ShownTickets } from "../frames.ts";
 
@@ -47,7 +46,7 @@ export class VisitorGate {
 
   /** Whether a visitor may come from this address at all. */
   isOpenTo(address: string): boolean {
-    return this.#o.needsProof() || isLoopback(address);
+    return this.#o.needsProof() || isLoopbackAddress(address);
   }
 
   /** Holds a new link until `judge` admits it. Returns false if there is no rule to wait for. */
@@ -111,9 +110,4 @@ export async function decideOn(
     if (standing.type !== "undecided" || clock.monotonicUs() >= endUs) return standing;
     await scope.sleep(UNDECIDED.againMs);
   }
-}
-
-function isLoopback(address: string): boolean {
-  const host = parseAddress(address)?.host;
-  return host === "::1" || (host !== undefined && isIPv4(host) && host.startsWith("127."));
 }

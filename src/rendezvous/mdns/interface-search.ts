@@ -1,5 +1,11 @@
 import { isError, Scope } from "../../env/index.ts";
-import { type DatagramSocket, type HostAndPort, type HostInterface, isInSubnet } from "../../transport/index.ts";
+import {
+  type DatagramSocket,
+  type HostAndPort,
+  type HostInterface,
+  isInSubnet,
+  isLoopback,
+} from "../../transport/index.ts";
 import type { SearchOptions } from "../types.ts";
 import { decodePacket, encodeQuery, isSameName } from "./packets.ts";
 import { type Instance, type ServiceRecords, TTL_SECONDS } from "./records.ts";
@@ -70,7 +76,7 @@ export class InterfaceSearch {
     const { env, via, own } = this.#init;
     if (this.failure === undefined) return false;
     if (own === undefined) return true;
-    const isLan = via.isVirtual !== true && !isLoopback(via);
+    const isLan = via.isVirtual !== true && !isLoopback(via.address);
     return !isLan && nowMs(env) - this.#heardMs >= TTL_SECONDS * 1_000;
   }
 
@@ -178,7 +184,7 @@ export class InterfaceSearch {
     const isNear = isInSubnet(from.host, via);
     // Linux passes the packets of other interfaces to every socket. A sender in none of our subnets may be on a point-to-point link.
     // It gets no unicast response, because it may also be beyond the link (RFC 6762, section 11).
-    if (!isNear && (from.port !== GROUP.port || isLoopback(via) || isInAnySubnet(from.host))) return;
+    if (!isNear && (from.port !== GROUP.port || isLoopback(via.address) || isInAnySubnet(from.host))) return;
     const packet = decodePacket(bytes);
     if (packet === undefined) return;
     if (!packet.isResponse) this.#responder?.onQuery(packet, from);
@@ -214,8 +220,4 @@ export class InterfaceSearch {
     if (!this.#isAsking && this.failure === undefined) this.#askAfter(START.gapMs);
     onChange();
   }
-}
-
-function isLoopback({ address }: HostInterface): boolean {
-  return address.startsWith("127.");
 }

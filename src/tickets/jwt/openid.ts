@@ -1,7 +1,8 @@
 // Finds and fetches an issuer's published keys (OpenID Connect Discovery 1.0, section 4).
-import { isIPv4 } from "node:net";
+
 import { TicketObjection } from "../../discovery/index.ts";
 import { badOption } from "../../env/index.ts";
+import { isLoopback } from "../../transport/index.ts";
 import { bodyOf } from "../host/https.ts";
 import { type Pod, readPod } from "../host/pod.ts";
 import { getThroughProxy } from "../host/proxy.ts";
@@ -35,7 +36,7 @@ export async function findKeysUrl(issuer: string, get: GetJson, signal: AbortSig
   }
   if (named !== issuer)
     throw new TicketObjection(`the issuer identifies itself as ${named.slice(0, 120)}, but the rule expects ${issuer}`);
-  if (!isSafeUrl(url, isLoopback(new URL(issuer))))
+  if (!isSafeUrl(url, isLocalUrl(new URL(issuer))))
     throw new TicketObjection(`the \`jwks_uri\` of ${issuer} is not an https URL`);
   return url;
 }
@@ -84,9 +85,9 @@ function isSafeUrl(text: string, allowsLoopback: boolean): boolean {
   if (!URL.canParse(text)) return false;
   const url = new URL(text);
   if (url.username !== "" || url.password !== "") return false;
-  return url.protocol === "https:" || (url.protocol === "http:" && allowsLoopback && isLoopback(url));
+  return url.protocol === "https:" || (url.protocol === "http:" && allowsLoopback && isLocalUrl(url));
 }
 
-function isLoopback({ hostname }: URL): boolean {
-  return hostname === "localhost" || hostname === "[::1]" || (isIPv4(hostname) && hostname.startsWith("127."));
+function isLocalUrl({ hostname }: URL): boolean {
+  return hostname === "localhost" || hostname === "[::1]" || isLoopback(hostname);
 }

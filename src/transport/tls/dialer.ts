@@ -2,7 +2,7 @@ import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls, type SecureContext, type TLSSocket } from "node:tls";
 import { type Env, LIMITS } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
-import { formatAddress, type HostAndPort, parseAddress } from "../address.ts";
+import { formatAddress, type HostAndPort, isLoopback, parseAddress } from "../address.ts";
 import { withDeadline } from "../dialing.ts";
 import type { CircuitRoute } from "../splices.ts";
 import { type Address, DialError, type HostProbe, type Protocol } from "../types.ts";
@@ -254,8 +254,4 @@ function openTls(options: DialerOptions, target: DialTarget, tcp: Tcp, remoteAdd
 function bindTo(bindHost: string | undefined, host: string): { readonly localAddress?: string } {
   if (bindHost === undefined || isIP(bindHost) !== isIP(host)) return {};
   return isLoopback(bindHost) && !isLoopback(host) ? {} : { localAddress: bindHost };
-}
-
-function isLoopback(host: string): boolean {
-  return host.startsWith("127.") || host === "::1";
 }
