@@ -589,7 +589,7 @@ export class DiscoveryDriver implements LinkTableOwner {
 
   #now(): Now {
     const { clock } = this.#init.env;
-    return { wallMs: clock.wallMs(), monotonicMs: Math.floor(clock.monotonicUs() / 1_000) };
+    return { wallMs: clock.wallMs(), monotonicMs: Math.floor(clock.monotonicMs()) };
   }
 }
 

@@ -1,9 +1,22 @@
-/** A clock. All times are integers. */
+/** A clock. All times are integers, except for `monotonicMs`. */
 export interface Clock {
   /** Unix time in milliseconds, from the system clock, which may jump. For times that people or other hosts read. */
   wallMs(): number;
   /** Microseconds since an arbitrary start. Never goes back. For durations and deadlines. */
   monotonicUs(): number;
+  /** `monotonicUs` in milliseconds, with a fraction. */
+  monotonicMs(): number;
+}
+
+/** Builds a clock from its two sources of time. */
+export function clockOf({ wallMs, monotonicUs }: Omit<Clock, "monotonicMs">): Clock {
+  return {
+    wallMs,
+    monotonicUs,
+    monotonicMs(): number {
+      return this.monotonicUs() / 1_000;
+    },
+  };
 }
 
 /** A source of random numbers: the operating system in production, a seeded generator in the simulator. */

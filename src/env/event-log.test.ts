@@ -1,8 +1,9 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
+import { clockOf } from "./env.ts";
 import { EventLog, LIMITS, Problems, silentLogger } from "./index.ts";
 
-const clock = { wallMs: () => 1_000, monotonicUs: () => 0 };
+const clock = clockOf({ wallMs: () => 1_000, monotonicUs: () => 0 });
 
 test("events are numbered, and told from a number on", () => {
   const events = new EventLog(clock);

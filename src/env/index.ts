@@ -8,7 +8,7 @@
 
 export { AssertionError, assert } from "./assert.ts";
 export { CallMap } from "./call-map.ts";
-export type { Clock, Env, Random, Timer } from "./env.ts";
+export { type Clock, clockOf, type Env, type Random, type Timer } from "./env.ts";
 export {
   badOption,
   type ErrorCode,

@@ -1,5 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
+import { clockOf } from "./env.ts";
 import { diagnosisOf, LIMITS, type Logger, Problems, silentLogger } from "./index.ts";
 
 /** Problems on a clock that the test moves, and their log. */
@@ -11,7 +12,7 @@ function bench(): { problems: Problems; lines: string[]; pass(ms: number): void 
     warn: (_fields, message) => lines.push(`warn ${message}`),
     info: (_fields, message) => lines.push(`info ${message}`),
   };
-  const problems = new Problems({ wallMs: () => 1_000_000 + nowMs, monotonicUs: () => nowMs * 1_000 }, logger);
+  const problems = new Problems(clockOf({ wallMs: () => 1_000_000 + nowMs, monotonicUs: () => nowMs * 1_000 }), logger);
   return { problems, lines, pass: (ms) => void (nowMs += ms) };
 }
 

@@ -109,7 +109,7 @@ export class CollectionReader {
   }
 
   get #nowMs(): number {
-    return this.#env.clock.monotonicUs() / 1_000;
+    return this.#env.clock.monotonicMs();
   }
 
   /** When a read that starts now gives up. Undefined without a timeout. */

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import { LIMITS } from "../env/index.ts";
+import { clockOf, LIMITS } from "../env/index.ts";
 import { UniqueId } from "../identity/index.ts";
 import { History } from "./history.ts";
 
@@ -8,7 +8,7 @@ const id = UniqueId.from("orders");
 
 test("the history of a group has its last points, the oldest first, and a rate", () => {
   let nowMs = 0;
-  const history = new History({ wallMs: () => nowMs, monotonicUs: () => nowMs * 1_000 });
+  const history = new History(clockOf({ wallMs: () => nowMs, monotonicUs: () => nowMs * 1_000 }));
   const calls = { sumSeconds: 0, buckets: [[Number.POSITIVE_INFINITY, 0]] };
   const member = { state: "online", position: 0, figures: { calls } };
   const note = (): void => history.note([{ id, member }] as never);

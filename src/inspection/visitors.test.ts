@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { test } from "node:test";
-import { type Env, LIMITS, Problems, Scope, silentLogger, VirtualWorld } from "../env/index.ts";
+import { clockOf, type Env, LIMITS, Problems, Scope, silentLogger, VirtualWorld } from "../env/index.ts";
 import { hashBytes, Identity, Secret, UniqueId } from "../identity/index.ts";
 import { createEndpoint, type Endpoint, MemoryNetwork, type Transport } from "../transport/index.ts";
 import { CLOSE, type Link, type LinkClose } from "../wire/index.ts";
@@ -79,7 +79,7 @@ function check(title: string, story: (bench: Bench) => Promise<void>): void {
           const endpoint = endpointOf(address, secret);
           const scope = new Scope(env, (cause) => bugs.push(cause));
           const { clock: real } = env;
-          const clock = { wallMs: () => real.wallMs(), monotonicUs: () => real.monotonicUs() + busyUs };
+          const clock = clockOf({ wallMs: () => real.wallMs(), monotonicUs: () => real.monotonicUs() + busyUs });
           const onBug = (cause: unknown): void => void bugs.push(cause);
           const gate = {
             admission: NO_RULE,

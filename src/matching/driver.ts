@@ -64,7 +64,7 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
 
   /** The clock of the core. */
   get nowMs(): number {
-    return this.#o.context.env.clock.monotonicUs() / 1_000;
+    return this.#o.context.env.clock.monotonicMs();
   }
 
   /** Call it after each event. It performs effects until there are none, and sets the next timer. */

@@ -16,7 +16,7 @@ export class Alarm {
   }
 
   get nowMs(): number {
-    return this.#clock.monotonicUs() / 1_000;
+    return this.#clock.monotonicMs();
   }
 
   /** Makes sure that `onDue` is called at this time or earlier. */

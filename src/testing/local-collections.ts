@@ -9,6 +9,7 @@ import {
 } from "../collections/index.ts";
 import {
   ConditionWaits,
+  clockOf,
   type Env,
   EventQueue,
   mosaikError,
@@ -136,7 +137,7 @@ class Local implements LocalCollections {
   #env(): Env {
     const wallMs = (): number => this.#log.timeMs;
     return {
-      clock: { wallMs, monotonicUs: () => wallMs() * 1_000 },
+      clock: clockOf({ wallMs, monotonicUs: () => wallMs() * 1_000 }),
       random: new SeededRandom(1, "local-collections"),
       after: (delayMs, run) => {
         const timer = { timeUs: (wallMs() + delayMs) * 1_000, sequence: this.#sequence++, run };

@@ -1,13 +1,13 @@
 import { deepEqual, match } from "node:assert/strict";
 import { test } from "node:test";
-import { Problems, silentLogger } from "../env/index.ts";
+import { clockOf, Problems, silentLogger } from "../env/index.ts";
 import { hash, type PeerId } from "../identity/index.ts";
 import { DialError } from "./types.ts";
 import { UnreachablePeers } from "./unreachable-peers.ts";
 
 test("a live but unreachable peer is reported with its address, until there is a link", () => {
   let nowMs = 0;
-  const clock = { wallMs: () => nowMs, monotonicUs: () => nowMs * 1_000 };
+  const clock = clockOf({ wallMs: () => nowMs, monotonicUs: () => nowMs * 1_000 });
   const problems = new Problems(clock, silentLogger);
   const messages = (): string[] => problems.all.map(({ message }) => message);
   const unreached = new UnreachablePeers(clock, problems);

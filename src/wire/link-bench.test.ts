@@ -1,6 +1,6 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type Env, LIMITS, type Timer } from "../env/index.ts";
+import { clockOf, type Env, LIMITS, type Timer } from "../env/index.ts";
 import { hashBytes, type PeerId, UniqueId } from "../identity/index.ts";
 import type { ByteStream, ByteStreamHandlers } from "./byte-stream.ts";
 import { encodeHello } from "./control-frames.ts";
@@ -25,7 +25,7 @@ export class FakeWorld implements Env {
   #nowUs = 0;
   #order = 0;
 
-  readonly clock = { wallMs: () => Math.floor(this.#nowUs / 1000), monotonicUs: () => this.#nowUs };
+  readonly clock = clockOf({ wallMs: () => Math.floor(this.#nowUs / 1000), monotonicUs: () => this.#nowUs });
   readonly random = { uint32: () => 0, below: () => 0, bytes: (length: number) => new Uint8Array(length) };
 
   after(delayMs: number, callback: () => void): Timer {

@@ -1,6 +1,6 @@
 /** A store on a simulated file system, beside a model that never crashes. */
 import { deepEqual, ok } from "node:assert/strict";
-import { type Env, realEnv, SeededRandom } from "../../src/env/index.ts";
+import { clockOf, type Env, realEnv, SeededRandom } from "../../src/env/index.ts";
 import { hash } from "../../src/identity/index.ts";
 import type { Entry, HardState, MemberId } from "../../src/raft/index.ts";
 import { ChunkedBytes } from "../../src/storage/chunked-bytes.ts";
@@ -68,7 +68,7 @@ export const STORY: readonly Operation[] = [
 export function seededEnv(seed: number): Env {
   const random = new SeededRandom(seed);
   let nowUs = 0;
-  const clock = { wallMs: () => nowUs / 1_000, monotonicUs: () => (nowUs += 10_000) };
+  const clock = clockOf({ wallMs: () => nowUs / 1_000, monotonicUs: () => (nowUs += 10_000) });
   return { ...realEnv(), random, clock };
 }
 

@@ -1,5 +1,5 @@
 import { TicketObjection } from "../../src/discovery/index.ts";
-import type { RunningEnv } from "../../src/env/index.ts";
+import { clockOf, type RunningEnv } from "../../src/env/index.ts";
 
 /** Returns the status, or `rejected: REASON`, or `undecided: REASON`. */
 export function verdictOf(verifying: Promise<{ readonly status: string }>): Promise<string> {
@@ -17,7 +17,7 @@ export function manualEnv(startMs: number): RunningEnv & { advance(ms: number): 
   let nowMs = startMs;
   const timers = new Set<{ readonly dueMs: number; readonly run: () => void }>();
   return {
-    clock: { wallMs: () => nowMs, monotonicUs: () => (nowMs - startMs) * 1_000 },
+    clock: clockOf({ wallMs: () => nowMs, monotonicUs: () => (nowMs - startMs) * 1_000 }),
     after(delayMs, run) {
       const timer = { dueMs: nowMs + delayMs, run };
       timers.add(timer);

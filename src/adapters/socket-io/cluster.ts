@@ -4,7 +4,7 @@ import type { PeerId } from "../../identity/index.ts";
 import { internalsOf, type Network, type NodeInternals } from "../../network/index.ts";
 import { type ClusterMessage, type Data, type SocketEnvelope, TYPE } from "./protocol.ts";
 import { type RecoveryOptions, SessionRecovery } from "./recovery.ts";
-import { monotonicMs, throttledWarn, type Warn } from "./reporter.ts";
+import { throttledWarn, type Warn } from "./reporter.ts";
 import { Requests, type ServerRequest, TIMEOUT_MS } from "./requests.ts";
 import { Roster } from "./roster.ts";
 import { packEnvelope, SocketTransport } from "./transport.ts";
@@ -66,7 +66,7 @@ export class Cluster {
     const warn = throttledWarn(env, logger);
     this.id = Buffer.from(env.random.bytes(6)).toString("base64url");
     this.warn = warn;
-    this.#openedMs = monotonicMs(env);
+    this.#openedMs = env.clock.monotonicMs();
     this.#updatedMs = this.#openedMs;
     this.#requests = new Requests(env, (callback) => this.call(callback));
     this.#roster = new Roster({ self: network.peerId, warn, onGone: (...gone) => this.#requests.onGone(...gone) });
@@ -176,7 +176,7 @@ export class Cluster {
   #mustHold(needsAllServers: boolean): boolean {
     if (this.#isStopped) return false;
     if (this.#held.length > 0 || this.#onStarted !== undefined) return true;
-    const nowMs = monotonicMs(this.#node.env);
+    const nowMs = this.#node.env.clock.monotonicMs();
     if (!needsAllServers && nowMs > this.#openedMs + STARTUP_MS) return false;
     if (needsAllServers || nowMs >= this.#updatedMs + 1) this.#updateRoster();
     return !this.#roster.isSettled;
@@ -202,7 +202,7 @@ export class Cluster {
 
   #updateRoster(): void {
     // The clock is read first, so that a link never appears younger than a message that it carried.
-    const nowMs = monotonicMs(this.#node.env);
+    const nowMs = this.#node.env.clock.monotonicMs();
     this.#activeMs += Math.min(nowMs - this.#updatedMs, 2 * CHECK_BUSY_MS);
     this.#updatedMs = nowMs;
     const { consumer, producer } = this.#transport;
@@ -217,7 +217,7 @@ export class Cluster {
   }
 
   #checkWithin(delayMs: number): void {
-    const atMs = monotonicMs(this.#node.env) + delayMs;
+    const atMs = this.#node.env.clock.monotonicMs() + delayMs;
     if (this.#isStopped || this.#checkAtMs <= atMs) return;
     this.#timer?.cancel();
     this.#checkAtMs = atMs;
@@ -228,7 +228,7 @@ export class Cluster {
   }
 
   #check(): void {
-    const nowMs = monotonicMs(this.#node.env);
+    const nowMs = this.#node.env.clock.monotonicMs();
     this.#updateRoster();
     this.#transport.sweep();
     if (this.#isStopped) return;
@@ -255,7 +255,7 @@ export class Cluster {
     const { nsp, type, data } = message;
     const isOld = recorded === undefined;
     const isNew = !this.#roster.has(server);
-    this.#roster.onMessage(server, from, message, isOld, monotonicMs(this.#node.env));
+    this.#roster.onMessage(server, from, message, isOld, this.#node.env.clock.monotonicMs());
     if (isNew) this.#checkWithin(0);
     if (isNew && isOld) this.#heartbeatAtMs = 0;
     this.recovery?.onMessage(server, recorded, message);
@@ -273,7 +273,7 @@ export class Cluster {
   async #close(): Promise<void> {
     // socket.io has just run the `disconnect` listeners, which often ask the other servers who is still online.
     if (this.#requests.awaitsServers) {
-      const untilMs = monotonicMs(this.#node.env) + TIMEOUT_MS;
+      const untilMs = this.#node.env.clock.monotonicMs() + TIMEOUT_MS;
       await new Promise<void>((done) => (this.#draining = { untilMs, done }));
     }
     this.#release();

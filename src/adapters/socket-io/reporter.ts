@@ -5,15 +5,11 @@ export type Warn = (message: string, fields?: object) => undefined;
 
 const REPEAT_AFTER_MS = 60_000;
 
-export function monotonicMs(env: Env): number {
-  return env.clock.monotonicUs() / 1_000;
-}
-
 /** Logs each message at most once a minute, because most causes repeat with every broadcast. */
 export function throttledWarn(env: Env, logger: Logger): Warn {
   const quietUntilMs = new Map<string, number>();
   return (message, fields = {}) => {
-    const nowMs = monotonicMs(env);
+    const nowMs = env.clock.monotonicMs();
     if (nowMs < (quietUntilMs.get(message) ?? nowMs)) return;
     quietUntilMs.set(message, nowMs + REPEAT_AFTER_MS);
     logger.warn({ ...fields }, `socket.io: ${message}`);

@@ -162,7 +162,7 @@ export abstract class QueueTask implements HostedTask {
   }
 
   protected get nowMs(): number {
-    return this.host.o.env.clock.monotonicUs() / 1_000;
+    return this.host.o.env.clock.monotonicMs();
   }
 }
 

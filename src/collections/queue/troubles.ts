@@ -80,7 +80,7 @@ export class WorkerTroubles {
   }
 
   get #nowMs(): number {
-    return this.#clock.monotonicUs() / 1_000;
+    return this.#clock.monotonicMs();
   }
 }
 

@@ -198,7 +198,7 @@ export class Standings {
   }
 
   get #nowMs(): number {
-    return this.#init.env.clock.monotonicUs() / 1_000;
+    return this.#init.env.clock.monotonicMs();
   }
 
   #prepare(): Preparation {

@@ -31,7 +31,7 @@ class Bench {
     const env = world.env("node");
     const scope = new Scope(env, (cause) => world.fail(cause));
     this.#scope = scope;
-    this.nowMs = () => Math.floor(env.clock.monotonicUs() / 1_000);
+    this.nowMs = () => Math.floor(env.clock.monotonicMs());
     this.peers = peers;
     new BootstrapAddresses({
       env,

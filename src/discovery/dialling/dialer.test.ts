@@ -15,7 +15,7 @@ function dialerOf(world: VirtualWorld, count: number, init: Pick<DialerInit, "di
     selfId: idOf(2_000),
     neighboursMax: 6,
     unreachableAfterMs: 10_000,
-    nowMs: () => env.clock.monotonicUs() / 1_000,
+    nowMs: () => env.clock.monotonicMs(),
     entries: () => entries,
     peerCount: () => entries.length,
     entryOf: (id) => entries.find((entry) => entry.id === id),

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { entryOf, idOf } from "../../../test/discovery/fixtures.ts";
-import { Problems, silentLogger, VirtualWorld } from "../../env/index.ts";
+import { clockOf, Problems, silentLogger, VirtualWorld } from "../../env/index.ts";
 import type { Link } from "../../wire/index.ts";
 import type { PeerEntry } from "../catalog/types.ts";
 import { ClockDrift } from "./clock-drift.ts";
@@ -44,7 +44,7 @@ test("an entry that was refused for its clock does not end the problem; a new on
 test("the offset follows a clock that is set or drifts while the link is up", () => {
   let nowMs = 1_000_000;
   let entry: PeerEntry | undefined;
-  const clock = { wallMs: () => nowMs, monotonicUs: () => nowMs * 1_000 };
+  const clock = clockOf({ wallMs: () => nowMs, monotonicUs: () => nowMs * 1_000 });
   const problems = new Problems(clock, silentLogger);
   const clocks = new ClockDrift({ problems, wallMs: clock.wallMs, entryOf: () => entry });
   /** The neighbour signs an entry 45 s later, and `sweep` sees it after a second. */

@@ -26,7 +26,7 @@ class Bench {
     this.#table = new LinkTable({
       selfId: idOf(SELF),
       scope: this.#scope,
-      nowMs: () => Math.floor(env.clock.monotonicUs() / 1_000),
+      nowMs: () => Math.floor(env.clock.monotonicMs()),
       owner: {
         newsOf: () => ({ type: "entry", ageMs: 0, signed: signedOf(SELF) }),
         onUp: () => {},

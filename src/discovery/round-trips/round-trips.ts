@@ -142,7 +142,7 @@ export class RoundTrips {
   }
 
   get #nowMs(): number {
-    return Math.floor(this.#init.env.clock.monotonicUs() / 1_000);
+    return Math.floor(this.#init.env.clock.monotonicMs());
   }
 
   /** Recomputes which peers need their round trip measured. */

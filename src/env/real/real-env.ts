@@ -3,7 +3,7 @@ import { hostname } from "node:os";
 import { performance } from "node:perf_hooks";
 import { memoryUsage, versions } from "node:process";
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:timers";
-import type { Env } from "../env.ts";
+import { type Clock, clockOf, type Env } from "../env.ts";
 import { SystemTimer, type TimerFunctions } from "./system-timer.ts";
 
 // Test suites mock timers and clocks, but a network in the background must keep running. These functions are therefore
@@ -43,10 +43,10 @@ export function hashSeed(): readonly [number, number] {
 }
 
 /** One object for all nodes of the process, because `Slices` identifies an event loop by its clock. */
-const clock: Env["clock"] = {
+const clock: Clock = clockOf({
   wallMs: () => wallMs(),
   monotonicUs: () => Math.floor(system.monotonicMs() * 1000),
-};
+});
 
 /** The environment of a real process: system clock, timers, randomness and thread pool. */
 export function realEnv(): Env {

@@ -1,5 +1,5 @@
 import { assert } from "../assert.ts";
-import type { Clock, Env, Timer } from "../env.ts";
+import { type Clock, clockOf, type Env, type Timer } from "../env.ts";
 import type { TimedEvent } from "./event-queue.ts";
 import type { SeededRandom } from "./seeded-random.ts";
 
@@ -138,13 +138,13 @@ export class VirtualNode {
 
   #makeEnv(): Env {
     const life = this.#processNumber;
-    const clock: Clock = {
+    const clock: Clock = clockOf({
       wallMs: () => {
         this.#wallReads++;
         return EPOCH_MS + Math.floor(this.#localUs() / 1000) + this.#wallOffsetMs;
       },
       monotonicUs: () => this.#localUs(),
-    };
+    });
     return {
       clock,
       random: this.#random.fork(`life/${life}`),

@@ -155,7 +155,7 @@ export class Scope {
 
 /** The delay until the multiple of `intervalMs` that is closest to one interval from now. */
 export function alignedDelayMs(clock: Clock, intervalMs: number): number {
-  const nowMs = clock.monotonicUs() / 1_000;
+  const nowMs = clock.monotonicMs();
   return (Math.round(nowMs / intervalMs) + 1) * intervalMs - nowMs;
 }
 

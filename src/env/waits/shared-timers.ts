@@ -19,7 +19,7 @@ export class SharedTimers implements Pick<Env, "after"> {
 
   /** Like `Env.after`. The callback must not throw, because later ones would not run. */
   after(delayMs: number, callback: () => void): Timer {
-    const atMs = Math.floor(this.#env.clock.monotonicUs() / 1_000 + delayMs);
+    const atMs = Math.floor(this.#env.clock.monotonicMs() + delayMs);
     const due = this.#due.get(atMs) ?? this.#begin(atMs, delayMs);
     const own = (): void => callback();
     due.callbacks.add(own);

@@ -1,11 +1,12 @@
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { describe, it } from "node:test";
+import { clockOf } from "../env.ts";
 import { Slices } from "./slices.ts";
 
 /** An event loop whose clock advances only by what the test does. */
 class Loop {
   nowUs = 0;
-  readonly clock = { monotonicUs: () => this.nowUs, wallMs: () => 0 };
+  readonly clock = clockOf({ monotonicUs: () => this.nowUs, wallMs: () => 0 });
 
   /** Runs one slice of endless work. @returns its steps */
   slice(slices: Slices, stepUs: number, pauseMs = 0): number {

@@ -111,7 +111,7 @@ export class PairHeartbeat {
   }
 
   get #nowMs(): number {
-    return this.#o.env.clock.monotonicUs() / 1_000;
+    return this.#o.env.clock.monotonicMs();
   }
 
   get #silentAtMs(): number {

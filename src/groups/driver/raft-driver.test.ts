@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { peer, store } from "../../../test/groups/kit.ts";
-import { type Env, mosaikError } from "../../env/index.ts";
+import { clockOf, type Env, mosaikError } from "../../env/index.ts";
 import { UniqueId } from "../../identity/index.ts";
 import type { Envelope, MemberId, RaftMessage } from "../../raft/index.ts";
 import type { IncarnationId, Storage, StorageWrite } from "../../storage/index.ts";
@@ -35,7 +35,11 @@ class Bench {
       return { cancel: () => {} };
     };
     this.driver = new RaftDriver({
-      env: { clock: { monotonicUs: () => 0 }, random: { below: () => 0 }, after } as unknown as Env,
+      env: {
+        clock: clockOf({ monotonicUs: () => 0, wallMs: () => 0 }),
+        random: { below: () => 0 },
+        after,
+      } as unknown as Env,
       self: ADA,
       storage: { write } as unknown as Storage,
       hardState: { term: 1, votedFor: undefined },

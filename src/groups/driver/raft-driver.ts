@@ -355,7 +355,7 @@ export class RaftDriver {
   }
 
   get #nowMs(): number {
-    return this.#env.clock.monotonicUs() / 1_000;
+    return this.#env.clock.monotonicMs();
   }
 
   #flush(): void {

@@ -1,5 +1,6 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
+import { clockOf } from "../../env/index.ts";
 import type { MemberId } from "../../raft/index.ts";
 import type { Bond } from "../bonds/index.ts";
 import { TICK_MS, type Timing } from "../driver/index.ts";
@@ -12,7 +13,7 @@ const TIMING = { heartbeatIntervalMs: 150, electionTimeoutMs: 1_000, electionFac
 /** The seconds in which a leader takes the voter for silent. @param answers - the seconds in which it answered */
 function silentSeconds(answers: readonly number[], until: number): readonly number[] {
   let second = 0;
-  const voters = new SilentVoters({ monotonicUs: () => second * 1_000_000, wallMs: () => 0 }, TIMING);
+  const voters = new SilentVoters(clockOf({ monotonicUs: () => second * 1_000_000, wallMs: () => 0 }), TIMING);
   const found: number[] = [];
   for (; second <= until; second++) {
     const last = answers.filter((answer) => answer <= second).at(-1) ?? 0;

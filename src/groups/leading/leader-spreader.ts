@@ -77,7 +77,7 @@ export class LeaderSpreader {
   }
 
   get #nowMs(): number {
-    return this.#env.clock.monotonicUs() / 1_000;
+    return this.#env.clock.monotonicMs();
   }
 
   #cancel(): void {

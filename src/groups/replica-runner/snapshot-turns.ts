@@ -74,7 +74,7 @@ export class SnapshotTurns implements WritingTurns {
   }
 
   get #nowMs(): number {
-    return this.#o.env.clock.monotonicUs() / 1_000;
+    return this.#o.env.clock.monotonicMs();
   }
 
   #set(isWriting: boolean): void {

@@ -1,6 +1,6 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
-import type { Scope } from "../../env/index.ts";
+import { clockOf, type Scope } from "../../env/index.ts";
 import { Durations } from "../../metrics/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import { Applier } from "./applier.ts";
@@ -25,7 +25,7 @@ function setUp(entryUs = 0) {
   };
   const told: number[] = [];
   const applier = new Applier({
-    clock: { monotonicUs: () => time.nowUs, wallMs: () => 0 },
+    clock: clockOf({ monotonicUs: () => time.nowUs, wallMs: () => 0 }),
     replica: replica as unknown as Replica,
     scope,
     snapshotter: { isDue: () => false } as unknown as Snapshotter,

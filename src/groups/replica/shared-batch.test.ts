@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { batchOf, encodeCommand } from "../../../test/groups/fixtures.ts";
 import { incarnation, peer, store } from "../../../test/groups/kit.ts";
 import fc from "../../../test/property.ts";
-import { LIMITS, Rejection, type Scope } from "../../env/index.ts";
+import { clockOf, LIMITS, Rejection, type Scope } from "../../env/index.ts";
 import { hash } from "../../identity/index.ts";
 import { Durations } from "../../metrics/index.ts";
 import { ENTRY_NOOP, type Entry } from "../../raft/index.ts";
@@ -79,7 +79,7 @@ function play(
     return rebuilt;
   };
   const applier = new Applier({
-    clock: { monotonicUs: () => 0, wallMs: () => 0 },
+    clock: clockOf({ monotonicUs: () => 0, wallMs: () => 0 }),
     replica,
     scope: { after: (_ms: number, callback: () => void) => later.push(callback) } as unknown as Scope,
     snapshotter: snapshotter as unknown as Snapshotter,

@@ -2,7 +2,7 @@ import { equal, ok } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { it } from "node:test";
 import { incarnation } from "../../../test/groups/kit.ts";
-import { Scope, VirtualWorld } from "../../env/index.ts";
+import { clockOf, Scope, VirtualWorld } from "../../env/index.ts";
 import { ChunkList } from "../machine/index.ts";
 import { encodeSnapshot } from "../replica/snapshot-format.ts";
 import { SessionTable } from "../sessions/session-table.ts";
@@ -39,7 +39,7 @@ for (const [what, size] of [
     const env = world.env("ada");
     // Each look at the clock takes ten microseconds.
     let nowUs = 0;
-    const clock = { monotonicUs: () => (nowUs += 10), wallMs: () => 0 };
+    const clock = clockOf({ monotonicUs: () => (nowUs += 10), wallMs: () => 0 });
     const scope = new Scope(env, (cause) => world.fail(cause));
     let [taken, takenBefore, longest, isOver] = [0, 0, 0, false];
     const turn = (): void => {

@@ -71,7 +71,7 @@ export class Neighborhood {
   }
 
   async lookUp(context: LookupContext): Promise<LookupResult> {
-    const nowMs = context.clock.monotonicUs() / 1_000;
+    const nowMs = context.clock.monotonicMs();
     const skipped = new Map([...this.#skipped].filter(([, { untilMs }]) => untilMs > nowMs));
     // A node that answered the previous lookup may just have lost packets.
     const recent = new Set(this.#closest.map(addressOf));

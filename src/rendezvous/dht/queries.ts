@@ -100,7 +100,7 @@ export class Queries {
   /** Returns how long the next query to this destination must wait. */
   #reserveAt(to: HostAndPort, isUrgent: boolean): number {
     const { queries, windowMs } = PER_DESTINATION;
-    const nowMs = this.#env.clock.monotonicUs() / 1_000;
+    const nowMs = this.#env.clock.monotonicMs();
     for (const [address, times] of this.#sendTimes) {
       if (Math.max(...times) + windowMs > nowMs) break;
       this.#sendTimes.delete(address);
@@ -116,7 +116,7 @@ export class Queries {
 
   /** Returns how long the next query to any destination must wait. */
   #reserve(): number {
-    const nowMs = this.#env.clock.monotonicUs() / 1_000;
+    const nowMs = this.#env.clock.monotonicMs();
     this.#nextSendMs = Math.max(this.#nextSendMs, nowMs - BURST * SPACING_MS) + SPACING_MS;
     return this.#nextSendMs - nowMs;
   }

@@ -226,6 +226,6 @@ export class DhtSearch implements Rendezvous {
   }
 
   #nowMs(): number {
-    return this.#options.env.clock.monotonicUs() / 1_000;
+    return this.#options.env.clock.monotonicMs();
   }
 }

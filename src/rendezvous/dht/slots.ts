@@ -38,7 +38,7 @@ export class SlotTable {
   }
 
   add(slot: number, { sequence, value }: Item, record: DhtRecord): SlotEntry {
-    const entry = { slot, sequence, value, record, seenMs: this.#env.clock.monotonicUs() / 1_000 };
+    const entry = { slot, sequence, value, record, seenMs: this.#env.clock.monotonicMs() };
     const entries = [...(this.#entries[slot] ?? []), entry].sort((a, b) => b.sequence - a.sequence);
     this.#entries[slot] = entries.slice(0, ENTRIES_PER_SLOT_MAX);
     return entry;
@@ -96,6 +96,6 @@ export class SlotTable {
   }
 
   #knownForMs({ seenMs }: SlotEntry): number {
-    return this.#env.clock.monotonicUs() / 1_000 - seenMs;
+    return this.#env.clock.monotonicMs() - seenMs;
   }
 }

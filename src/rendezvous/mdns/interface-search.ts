@@ -9,7 +9,7 @@ import {
 import type { SearchOptions } from "../types.ts";
 import { decodePacket, encodeQuery, isSameName } from "./packets.ts";
 import { type Instance, type ServiceRecords, TTL_SECONDS } from "./records.ts";
-import { GROUP, nowMs, Responder, spreadMs } from "./responder.ts";
+import { GROUP, Responder, spreadMs } from "./responder.ts";
 
 /** Multicast loses packets, so a new socket announces this often, and a search is settled after this many unanswered queries in a row. */
 const START = { rounds: 3, gapMs: 1_000 };
@@ -77,7 +77,7 @@ export class InterfaceSearch {
     if (this.failure === undefined) return false;
     if (own === undefined) return true;
     const isLan = via.isVirtual !== true && !isLoopback(via.address);
-    return !isLan && nowMs(env) - this.#heardMs >= TTL_SECONDS * 1_000;
+    return !isLan && env.clock.monotonicMs() - this.#heardMs >= TTL_SECONDS * 1_000;
   }
 
   /** Opens the socket, or replaces one that does not work. A socket stays bound to an interface that was removed and created again. */
@@ -113,7 +113,7 @@ export class InterfaceSearch {
     if (this.#isAsking || this.failure !== undefined) return;
     const gapMs = Math.min(QUERY_GAP_MS.max, (1 + foundCount()) * QUERY_GAP_MS.perNode);
     // Somebody else's query replaces ours only while nodes respond, because only our own rounds can settle the search.
-    if (nowMs(env) - Math.min(this.#askedMs, this.#heardMs) >= gapMs) this.#ask();
+    if (env.clock.monotonicMs() - Math.min(this.#askedMs, this.#heardMs) >= gapMs) this.#ask();
   }
 
   async close(): Promise<void> {
@@ -132,7 +132,7 @@ export class InterfaceSearch {
     const round: Round = { hasReturned: false, isAnswered: false, error: undefined };
     this.#round = round;
     this.#isAsking = true;
-    this.#askedMs = nowMs(this.#init.env);
+    this.#askedMs = this.#init.env.clock.monotonicMs();
     if (this.#announcementsLeft > 0) {
       this.#announcementsLeft -= 1;
       this.#responder?.announce(0);
@@ -200,7 +200,7 @@ export class InterfaceSearch {
       const isOurs = packet.questions.some(
         ({ type, name }) => type === "PTR" && isSameName(name, service.question.name),
       );
-      if (isOurs) this.#askedMs = nowMs(env);
+      if (isOurs) this.#askedMs = env.clock.monotonicMs();
       // Masquerading replaces the sender with the interface's first address.
       if (isOurs && isOwnAddress(from.host) && this.#round !== undefined) this.#round.hasReturned = true;
     }
@@ -210,7 +210,7 @@ export class InterfaceSearch {
   #onHeard(instance: Instance): void {
     const { env, onInstance, onChange } = this.#init;
     const wasSettled = this.isSettled || this.isIgnored;
-    this.#heardMs = nowMs(env);
+    this.#heardMs = env.clock.monotonicMs();
     // A reader forms no group, so its search ends after the first rounds.
     if (this.#init.own === undefined) return onInstance(instance);
     this.#quietRounds = 0;

@@ -15,10 +15,6 @@ export function spreadMs({ random }: Env): number {
   return 20 + random.below(101);
 }
 
-export function nowMs({ clock }: Env): number {
-  return clock.monotonicUs() / 1_000;
-}
-
 interface ResponderInit {
   readonly env: Env;
   readonly scope: Scope;
@@ -43,11 +39,14 @@ export class Responder {
   /** A call that comes too soon after the last packet is delayed and not dropped, because a node that has just started missed that packet. */
   announce(delayMs: number): void {
     const { env, scope, records, send } = this.#init;
-    this.#pending ??= scope.after(Math.max(delayMs, this.#multicastMs + MULTICAST_GAP_MS - nowMs(env)), () => {
-      this.#pending = undefined;
-      this.#multicastMs = nowMs(env);
-      send(encodeResponse({ answers: [...records] }), GROUP);
-    });
+    this.#pending ??= scope.after(
+      Math.max(delayMs, this.#multicastMs + MULTICAST_GAP_MS - env.clock.monotonicMs()),
+      () => {
+        this.#pending = undefined;
+        this.#multicastMs = env.clock.monotonicMs();
+        send(encodeResponse({ answers: [...records] }), GROUP);
+      },
+    );
   }
 
   onQuery(query: MdnsPacket, from: HostAndPort): void {
@@ -82,10 +81,10 @@ export class Responder {
 
   #answerLegacy({ id, questions: [question] }: MdnsPacket, from: HostAndPort): void {
     const { env, records, send } = this.#init;
-    if (question === undefined || nowMs(env) - this.#legacyMs < LEGACY.gapMs) return;
+    if (question === undefined || env.clock.monotonicMs() - this.#legacyMs < LEGACY.gapMs) return;
     const answers = this.#answersTo(question);
     if (answers.length === 0) return;
-    this.#legacyMs = nowMs(env);
+    this.#legacyMs = env.clock.monotonicMs();
     const additionals = records.filter((one) => ["SRV", "TXT", "A"].includes(one.type) && !answers.includes(one));
     const plain = (record: Answer): Answer => ({ ...record, ttl: LEGACY.ttlSeconds, flush: false }) as Answer;
     const questions = [{ name: question.name, type: question.type }];

@@ -5,7 +5,6 @@ import { type Address, formatAddress, type HostInterface, isInSubnet, parseAddre
 import type { SearchOptions } from "../types.ts";
 import { InterfaceSearch, MANY_NODES } from "./interface-search.ts";
 import { type Instance, ServiceRecords, TTL_SECONDS } from "./records.ts";
-import { nowMs } from "./responder.ts";
 
 /** In a large network a new node is reported after 1 to 2 s. Gossip has usually introduced it by then, so not all nodes dial it. */
 const REPORT_DELAY_MS = 1_000;
@@ -55,7 +54,7 @@ export class MdnsSearch implements Rendezvous {
 
   refresh(): void {
     if (this.#scope.isClosed) return;
-    const expiredMs = nowMs(this.#options.env) - TTL_SECONDS * 1_000;
+    const expiredMs = this.#options.env.clock.monotonicMs() - TTL_SECONDS * 1_000;
     const count = this.#heard.size;
     for (const [key, { heardMs }] of this.#heard) if (heardMs <= expiredMs) this.#heard.delete(key);
     const hasChanged = this.#followInterfaces();
@@ -144,9 +143,9 @@ export class MdnsSearch implements Rendezvous {
     const { env } = this.#options;
     const key = `${instance.id}@${formatAddress(instance.host, instance.port)}`;
     const known = this.#heard.get(key);
-    if (known !== undefined) known.heardMs = nowMs(env);
+    if (known !== undefined) known.heardMs = env.clock.monotonicMs();
     if (known !== undefined || this.#heard.size >= LIMITS.mdnsAddressesMax || this.#isLocalDuplicate(instance)) return;
-    this.#heard.set(key, { ...instance, heardMs: nowMs(env) });
+    this.#heard.set(key, { ...instance, heardMs: env.clock.monotonicMs() });
     if (this.found.length < MANY_NODES) return this.#report();
     this.#reporting ??= this.#scope.after(REPORT_DELAY_MS + env.random.below(REPORT_DELAY_MS), () => this.#report());
   }

@@ -1,10 +1,11 @@
 import { equal } from "node:assert/strict";
 import { test } from "node:test";
+import { clockOf } from "../../env/index.ts";
 import { TickShare } from "./tick-share.ts";
 
 function setUp() {
   const time = { ms: 1_000 };
-  const share = new TickShare({ wallMs: () => time.ms, monotonicUs: () => time.ms * 1_000 });
+  const share = new TickShare(clockOf({ wallMs: () => time.ms, monotonicUs: () => time.ms * 1_000 }));
   /** A job runs for `tookMs`, and its result then waits for `lateMs`. */
   const finish = (tookMs: number, lateMs: number): void => {
     const queuedAtUs = time.ms * 1_000;

@@ -56,13 +56,13 @@ export class CollateralCache {
       flawOfTime(held, isAdmitted ? Math.min(atMs, held.untilMs - 1) : atMs);
     const isValid = this.#held !== undefined && flawOfTime(this.#held, atMs) === undefined;
     const isUsable = this.#held !== undefined && flawOf(this.#held) === undefined;
-    if (nowMs(env) >= this.#retryMs && (!isValid || nowMs(env) >= this.#renewMs)) {
+    if (env.clock.monotonicMs() >= this.#retryMs && (!isValid || env.clock.monotonicMs() >= this.#renewMs)) {
       this.#running ??= this.#renew(env, atMs).finally(() => {
         this.#running = undefined;
       });
     }
     const running = this.#running;
-    const isOutage = this.#failure !== undefined && nowMs(env) < this.#retryMs + OUTAGE_MS;
+    const isOutage = this.#failure !== undefined && env.clock.monotonicMs() < this.#retryMs + OUTAGE_MS;
     // On a quiet node the old collateral may be weeks old, so a new peer waits for the revocations since then.
     if (!isUsable || !(isAdmitted || isOutage)) await running;
     else if (running !== undefined && !isOutage)
@@ -88,21 +88,17 @@ export class CollateralCache {
       if (next.id !== this.#held?.id) await this.#supply.authenticate(next);
       this.#held = next;
       this.#failure = undefined;
-      this.#renewMs = nowMs(env) + Math.min(RENEW_MS, (next.untilMs - atMs) / 2);
+      this.#renewMs = env.clock.monotonicMs() + Math.min(RENEW_MS, (next.untilMs - atMs) / 2);
     } catch (cause) {
       // Any other error comes from the application's function, and its message may hold a secret.
       const why = TicketObjection.is(cause) ? cause.message : `the collateral for FMSPC ${fmspc} cannot be fetched`;
       this.#failure = undecided(why, cause);
     }
-    this.#retryMs = nowMs(env) + RETRY_MS;
+    this.#retryMs = env.clock.monotonicMs() + RETRY_MS;
   }
 }
 
 function flawOfTime({ fromMs, untilMs }: DatedCollateral, atMs: number): string | undefined {
   if (atMs >= untilMs) return `the collateral expired at ${utcText(untilMs)}`;
   return atMs < fromMs - EARLY_MS_MAX ? `the collateral is not valid before ${utcText(fromMs)}` : undefined;
-}
-
-function nowMs(env: RunningEnv): number {
-  return env.clock.monotonicUs() / 1_000;
 }

@@ -36,7 +36,7 @@ class Scene {
   }
 
   get nowMs(): number {
-    return this.#env.clock.monotonicUs() / 1_000;
+    return this.#env.clock.monotonicMs();
   }
 
   sleep(ms: number): Promise<void> {

@@ -50,14 +50,15 @@ export class IssuerKeys {
   refreshIfOld(env: RunningEnv): Promise<void> | undefined {
     this.#beginIfOld(env);
     const running = this.#running;
-    if (running === undefined || this.#isAway || nowMs(env) - this.#fetchedMs < KEYS_AGE_MS_MAX) return undefined;
+    if (running === undefined || this.#isAway || env.clock.monotonicMs() - this.#fetchedMs < KEYS_AGE_MS_MAX)
+      return undefined;
     return tryWithin(env, { timeoutMs: REFRESH_WAIT_MS }, (signal) => orAborted(running, signal)).catch(() => {});
   }
 
   #beginIfOld(env: RunningEnv): void {
-    const isDue = nowMs(env) - this.#fetchedMs >= KEYS_AGE_MS_MAX && this.#pauseMs(env) <= 0;
+    const isDue = env.clock.monotonicMs() - this.#fetchedMs >= KEYS_AGE_MS_MAX && this.#pauseMs(env) <= 0;
     if (!isDue || this.#running !== undefined || this.#waiting !== undefined) return;
-    this.#demandedMs = nowMs(env);
+    this.#demandedMs = env.clock.monotonicMs();
     this.#keysUrl = undefined;
     // A failure leaves the old keys, and a later token tries again.
     this.#fetch(env).catch(() => {});
@@ -79,14 +80,14 @@ export class IssuerKeys {
   }
 
   #pauseMs(env: RunningEnv): number {
-    return Math.min(this.#demandedMs + FETCH_INTERVAL_MS - nowMs(env), FETCH_INTERVAL_MS);
+    return Math.min(this.#demandedMs + FETCH_INTERVAL_MS - env.clock.monotonicMs(), FETCH_INTERVAL_MS);
   }
 
   #fetchInTurn(env: RunningEnv): Promise<void> {
     if (this.#waiting !== undefined) return this.#waiting;
     const begin = (): Promise<void> => {
       this.#waiting = undefined;
-      this.#demandedMs = nowMs(env);
+      this.#demandedMs = env.clock.monotonicMs();
       return this.#fetch(env);
     };
     const pauseMs = this.#pauseMs(env);
@@ -114,7 +115,7 @@ export class IssuerKeys {
         this.#keysUrl ??= await orAborted(findKeysUrl(this.#issuer, get, signal), signal);
         this.#keys = await orAborted(fetchKeys(this.#keysUrl, get, signal), signal);
       });
-      this.#fetchedMs = nowMs(env);
+      this.#fetchedMs = env.clock.monotonicMs();
       this.#isAway = false;
       const { usable, skipped } = this.#keys;
       const why = skipped[0] === undefined ? "its JWKS is empty" : `the first one ${skipped[0].flaw}`;
@@ -127,8 +128,4 @@ export class IssuerKeys {
       throw new TicketObjection(reason, { isUndecided: true, cause });
     }
   }
-}
-
-function nowMs(env: RunningEnv): number {
-  return env.clock.monotonicUs() / 1_000;
 }
