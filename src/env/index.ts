@@ -31,6 +31,7 @@ export { LIMITS } from "./limits.ts";
 export { LinkedList, type ListNode } from "./linked-list.ts";
 export { guardedLogger, type Logger, silentLogger } from "./logging/logger.ts";
 export { stderrLogger } from "./logging/stderr-logger.ts";
+export { Throttle } from "./logging/throttle.ts";
 export { checkCallOptions, checkWait, isSignal, waitForClose } from "./options/call-options.ts";
 export {
   checkFields,

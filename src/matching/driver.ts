@@ -5,7 +5,7 @@ import {
   type Standing,
   type TicketValidator,
 } from "../discovery/index.ts";
-import type { Env, Logger, Scope, Timer } from "../env/index.ts";
+import { type Env, type Logger, type Scope, Throttle, type Timer } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
 import { LinkRefused } from "../transport/index.ts";
 import { CLOSE, type LinkClose } from "../wire/index.ts";
@@ -56,7 +56,7 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
   #timer: Timer | undefined;
   #isSettling = false;
   #isOver = false;
-  #nextWarningMs = Number.NEGATIVE_INFINITY;
+  #warnings: Throttle | undefined;
 
   constructor(options: MatchingDriverOptions<Effect>) {
     this.#o = options;
@@ -124,8 +124,8 @@ export class MatchingDriver<Effect extends { readonly type: string }> {
 
   /** Otherwise an outage of a key or collateral server would look like a lack of peers. */
   #warnUndecided(reason: string): void {
-    if (this.nowMs < this.#nextWarningMs) return;
-    this.#nextWarningMs = this.nowMs + WARN_EVERY_MS;
+    this.#warnings ??= new Throttle(this.#o.context.env.clock, WARN_EVERY_MS);
+    if (this.#warnings.pass("undecided") === undefined) return;
     const { end, ...name } = this.#o.whose;
     this.#o.context.logger.warn({ ...name, reason }, `a ${end} cannot validate tickets, so new peers have to wait`);
   }

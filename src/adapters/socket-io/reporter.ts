@@ -1,4 +1,4 @@
-import type { Env, Logger } from "../../env/index.ts";
+import { type Env, type Logger, Throttle } from "../../env/index.ts";
 
 /** Logs a warning. `message` must not contain variable data, which goes in `fields`. */
 export type Warn = (message: string, fields?: object) => undefined;
@@ -7,11 +7,8 @@ const REPEAT_AFTER_MS = 60_000;
 
 /** Logs each message at most once a minute, because most causes repeat with every broadcast. */
 export function throttledWarn(env: Env, logger: Logger): Warn {
-  const quietUntilMs = new Map<string, number>();
+  const throttle = new Throttle(env.clock, REPEAT_AFTER_MS);
   return (message, fields = {}) => {
-    const nowMs = env.clock.monotonicMs();
-    if (nowMs < (quietUntilMs.get(message) ?? nowMs)) return;
-    quietUntilMs.set(message, nowMs + REPEAT_AFTER_MS);
-    logger.warn({ ...fields }, `socket.io: ${message}`);
+    if (throttle.pass(message) !== undefined) logger.warn({ ...fields }, `socket.io: ${message}`);
   };
 }

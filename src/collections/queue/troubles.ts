@@ -1,4 +1,4 @@
-import { type Clock, LIMITS, type Logger } from "../../env/index.ts";
+import { type Clock, LIMITS, type Logger, Throttle } from "../../env/index.ts";
 import type { JobRecord, QueueCollection } from "../state/queue/index.ts";
 
 const WARN_EVERY_MS = 10_000;
@@ -21,8 +21,7 @@ interface Postponed {
 export class WorkerTroubles {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** By message. */
-  readonly #warnings = new Map<string, { readonly atMs: number; skipped: number }>();
+  readonly #warnings: Throttle;
   readonly #noRoom = new Map<string, Postponed>();
   /** When `#noRoom` became full. The jobs that it cannot hold are taken to have waited since then. */
   #fullSinceMs: number | undefined;
@@ -30,17 +29,14 @@ export class WorkerTroubles {
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
     this.#logger = logger;
+    this.#warnings = new Throttle(clock, WARN_EVERY_MS);
   }
 
   /** Logs each message as a warning at most once in a while, and otherwise for debugging. */
   warn(fields: object, message: string): void {
-    const last = this.#warnings.get(message);
-    if (last !== undefined && this.#nowMs - last.atMs < WARN_EVERY_MS) {
-      last.skipped++;
-      return this.#logger.debug(fields, message);
-    }
-    this.#warnings.set(message, { atMs: this.#nowMs, skipped: 0 });
-    this.#logger.warn(last?.skipped ? { ...fields, notLogged: last.skipped } : fields, message);
+    const passed = this.#warnings.pass(message);
+    if (passed === undefined) return this.#logger.debug(fields, message);
+    this.#logger.warn(passed.skipped > 0 ? { ...fields, notLogged: passed.skipped } : fields, message);
   }
 
   /** Ends a job's wait for room. */
