@@ -23,6 +23,11 @@ export interface GroupRolesOptions {
   readonly rule: CheckedRule;
   readonly directory: Pick<PeerDirectory, "watch">;
   readonly problems: ProblemReporter;
+  /**
+   * Identifies maintenance commands, such as key expiry. A voter may send them without the `write` role, because no
+   * other member would. Undefined if the state machine has none.
+   */
+  readonly isUpkeep?: ((command: unknown) => boolean) | undefined;
   /** Called when a peer, or this node, has gained or lost a role. */
   readonly onChange: (peer: PeerId) => void;
 }
@@ -40,11 +45,7 @@ interface Candidate {
  * A role without a rule has no watch, so a group without `require` costs nothing.
  */
 export class GroupRoles {
-  /**
-   * Identifies maintenance commands, such as key expiry. A voter may send them without the `write` role, because no
-   * other member would. Undefined if the state machine has none.
-   */
-  isUpkeep: ((command: unknown) => boolean) | undefined;
+  readonly isUpkeep: GroupRolesOptions["isUpkeep"];
   readonly #o: GroupRolesOptions;
   readonly #watches: Partial<Record<GroupRole, RuleWatch>> = {};
   #rule: CheckedRule;
@@ -53,6 +54,7 @@ export class GroupRoles {
 
   constructor(options: GroupRolesOptions) {
     this.#o = options;
+    this.isUpkeep = options.isUpkeep;
     this.#rule = options.rule;
     this.#bits = bitsOf(options.rule);
     for (const role of GROUP_ROLES) if (this.has(role)) this.#open(role, options.rule[role]);

@@ -1,6 +1,6 @@
 /** Access control: which nodes may join a group, write and vote, according to this node's `require`. */
 
-export { GroupRoles, notAllowed } from "./group-roles.ts";
+export { GroupRoles, type GroupRolesOptions, notAllowed } from "./group-roles.ts";
 export {
   assertSameRule,
   type CheckedRule,

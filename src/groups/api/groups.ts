@@ -21,7 +21,7 @@ import { KnownVoters } from "../context/index.ts";
 import { LOG_FORMAT } from "../entries/index.ts";
 import { LeaderSpreader } from "../leading/index.ts";
 import { type AnyMachine, type MachineRuntime, type NoMachine, noMachine, runtimeOf } from "../machine/index.ts";
-import { GroupMember, inspectMember, type JoinOptions } from "../member/index.ts";
+import { GroupMember, inspectMember, type JoinOptions, type MemberHooks } from "../member/index.ts";
 import { CheckedGroup } from "./checked-group.ts";
 import {
   checkJoinFields,
@@ -148,9 +148,18 @@ export class GroupRegistry implements Groups {
     name: string,
     options: RoleOptions & OpenOptions & Options<{ machine: M }>,
   ): Group<M> {
+    return this.joinWith(name, options, {});
+  }
+
+  /** Like `join`, for the library's own state machines. @param hooks - used only if this call creates the member */
+  joinWith<M extends AnyMachine>(
+    name: string,
+    options: RoleOptions & OpenOptions & Options<{ machine: M }>,
+    hooks: MemberHooks,
+  ): Group<M> {
     if (this.#isClosed) throw mosaikError("closed", "the network is closed");
     checkJoinFields(options);
-    const memberOptions = this.#memberOptions(name, options);
+    const memberOptions = this.#memberOptions(name, options, hooks);
     const timeoutMs = checkTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     const known = this.#joined.get(memberOptions.groupId);
     if (known !== undefined && !known.isRetired && !known.member.isClosed) {
@@ -265,7 +274,11 @@ export class GroupRegistry implements Groups {
     if (this.#joined.get(joined.options.groupId) === joined) this.#joined.delete(joined.options.groupId);
   }
 
-  #memberOptions(name: string, options: RoleOptions & OpenOptions & Options<{ machine: AnyMachine }>): JoinOptions {
+  #memberOptions(
+    name: string,
+    options: RoleOptions & OpenOptions & Options<{ machine: AnyMachine }>,
+    hooks: MemberHooks,
+  ): JoinOptions {
     checkGroupName(name);
     const isObserver = options.leadership === "observer";
     const runtime = runtimeOf(options.machine ?? noMachine);
@@ -280,6 +293,7 @@ export class GroupRegistry implements Groups {
       timers: this.#timers,
       sharedLinks: this.#sharedLinks,
       spreader: this.#spreader,
+      hooks,
       groupCount: () => this.#joined.size,
       name,
       groupId: idOfName(this.#context.networkId, name),

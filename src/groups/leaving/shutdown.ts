@@ -19,6 +19,8 @@ export interface ShutdownOptions {
   readonly bonds: Bonds;
   readonly leaveProtocol: LeaveProtocol;
   readonly storage: () => Storage | undefined;
+  /** Wraps `leave`. Collections use it to stop their workers while the member leaves. */
+  readonly aroundLeave?: ((leave: () => Promise<void>, signal: AbortSignal | undefined) => Promise<void>) | undefined;
   /** Ends all pending calls and the store's work. @param cause - undefined after a graceful shutdown */
   readonly onEnd: (cause: MosaikError | undefined) => void;
 }
@@ -42,8 +44,6 @@ export class Shutdown {
   readonly released = new Promise<void>((resolve) => {
     this.#resolveReleased = resolve;
   });
-  /** Collections replace this, to stop their workers while the member leaves. */
-  aroundLeave = (leave: () => Promise<void>, _signal: AbortSignal | undefined): Promise<void> => leave();
 
   constructor(options: ShutdownOptions) {
     this.#o = options;
@@ -78,7 +78,8 @@ export class Shutdown {
   /** Gives up membership and this node's copy, then closes. @throws `last-voter`, `group-offline`: the member stays */
   leave(timeoutMs: number, signal?: AbortSignal): Promise<void> {
     this.#rejoined.clear();
-    return this.aroundLeave(() => this.#leave(timeoutMs, signal), signal);
+    const leave = (): Promise<void> => this.#leave(timeoutMs, signal);
+    return this.#o.aroundLeave?.(leave, signal) ?? leave();
   }
 
   async #leave(timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {

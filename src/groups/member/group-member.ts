@@ -43,12 +43,14 @@ import { MemberFigures, type NoLeaderReason, Proposer, ReadRequests } from "../r
 import { exportState } from "../restoring/index.ts";
 import { LeaderRoute } from "./leader-route.ts";
 import { MemberEvents } from "./member-events.ts";
+import type { MemberHooks } from "./member-hooks.ts";
 import { Ticker } from "./ticker.ts";
 
 export type JoinOptions = MemberOptions & {
   /** Reports the group's problems when inspection clients must not see its name. */
   readonly hiddenProblems: GroupProblems;
   readonly spreader: LeaderSpreader;
+  readonly hooks: MemberHooks;
   /** The application supplied the storage factory. */
   readonly isCustomStorage: boolean;
   /** Resolves when this node's previous member of the group has closed. The store is opened only then. */
@@ -112,7 +114,7 @@ export class GroupMember implements OwningMember {
   constructor(given: JoinOptions) {
     const options = { ...given, problems: this.#makeProblems(given) };
     this.#o = options;
-    this.roles = new GroupRoles({ ...options, onChange: (peer) => this.#onStandingChange(peer) });
+    this.roles = new GroupRoles({ ...options, ...given.hooks, onChange: (peer) => this.#onStandingChange(peer) });
     const { env, selfId, groupId, directory, logger, support } = options;
     this.#advertisedId = options.isObserver ? observersOf(groupId) : groupId;
     this.events = new MemberEvents(logger, options.name, this);
@@ -133,7 +135,7 @@ export class GroupMember implements OwningMember {
     const nowUs = (): number => env.clock.monotonicUs();
     this.figures = new MemberFigures(nowUs);
     const drawKey = (): string => Buffer.from(env.random.bytes(16)).toString("hex");
-    this.proposer = new Proposer(drawKey, nowUs, () => this.offline);
+    this.proposer = new Proposer(drawKey, nowUs, () => this.offline, given.hooks.mayUseReserve);
     this.reads = new ReadRequests(
       nowUs,
       () => this.#raftNode?.replica.index ?? 0,
@@ -159,6 +161,7 @@ export class GroupMember implements OwningMember {
     this.voterRemoval = new VoterRemoval(context, this);
     this.shutdown = new Shutdown({
       ...context,
+      aroundLeave: given.hooks.aroundLeave,
       isDurable: options.storage.isDurable,
       leaveProtocol: this.leaveProtocol,
       storage: () => this.#storage,

@@ -2,3 +2,4 @@
 export { GroupMember, type JoinOptions } from "./group-member.ts";
 export { inspectMember } from "./inspect.ts";
 export type { Reset, Watch } from "./member-events.ts";
+export type { MemberHooks } from "./member-hooks.ts";
