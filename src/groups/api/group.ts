@@ -1,15 +1,21 @@
 import {
+  allowUnhandled,
   badOption,
+  bindMethods,
+  checkCallOptions,
+  checkWait,
   type Deadline,
   explainTimeout,
   type GroupState,
+  kindOf,
   type MosaikError,
   mosaikError,
-  type Options,
-  orAborted,
   type Receipt,
+  requireCalls,
   type Subscription,
+  showAs,
   type Wait,
+  waitForClose,
   whenAborted,
   whenAnyAborted,
   withAnySignal,
@@ -29,11 +35,37 @@ import type {
 } from "../machine/index.ts";
 import type { GroupMember, Reset, Watch } from "../member/index.ts";
 import { noResult, resultOf, resultsOf } from "../requests/index.ts";
+import {
+  addHints,
+  CALL,
+  checkPeer,
+  checkPosition,
+  mistakeIn,
+  mistakeInMany,
+  NO_OPTIONS,
+  type QueryOptions,
+  WAIT,
+} from "./call-checks.ts";
 import { ClientCalls } from "./client-calls.ts";
 import { checkGroupUpdate } from "./join-options.ts";
 import { watchUse } from "./signal-use.ts";
-import type { Consistency, Group, GroupUpdate, GroupWhen, Member, RecoverOptions } from "./types.ts";
+import type { Group, GroupUpdate, GroupWhen, Member, RecoverOptions } from "./types.ts";
 import { mayStayUnhandledIn } from "./unhandled-errors.ts";
+
+type Work = (leadership: { readonly term: number; readonly signal: AbortSignal }) => void | Promise<void>;
+
+const RECOVER = [...WAIT, "acceptDataLoss", "force"];
+
+export interface HandleOptions {
+  readonly member: GroupMember;
+  readonly options: MemberOptions;
+  /** The state machine that this `join` passed. */
+  readonly machine: AnyMachine;
+  /** The timeout of a call that sets none. */
+  readonly timeoutMs: number;
+  /** Called when the handle closes. */
+  readonly release: () => Promise<void>;
+}
 
 /** A handle to this node's member of a group. The member closes with its last handle. */
 export class GroupHandle<M extends AnyMachine> implements Group<M> {
@@ -51,7 +83,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   #resolveClosed: (cause: MosaikError | undefined) => void = () => {};
   #closing: Promise<void> | undefined;
 
-  constructor(member: GroupMember, options: MemberOptions, timeoutMs: number, release: () => Promise<void>) {
+  constructor({ member, options, machine, timeoutMs, release }: HandleOptions) {
     this.#member = member;
     this.#release = release;
     this.#timeoutMs = timeoutMs;
@@ -75,7 +107,14 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
       this.#resolveClosed = resolve;
     });
     void member.shutdown.closed.then((cause) => this.#resolveClosed(cause));
-    this.when = this.#conditions();
+    this.when = requireCalls(this.#conditions());
+    bindMethods(this);
+    showAs(this, () => {
+      const { name, state, isLeader, leader, position, voters, votersConnected } = this;
+      return { name, state, isLeader, leader, position, voters, votersConnected };
+    });
+    addHints(this, "execute", machine.commands);
+    addHints(this, "query", machine.queries);
   }
 
   get state(): GroupState {
@@ -127,53 +166,71 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   /** See `groups/index.ts` for the full path of a command. */
-  execute<const X extends CommandOf<M>>(command: X, options: Deadline = {}): Promise<Positioned<CommandResult<M, X>>> {
+  execute<const X extends CommandOf<M>>(
+    command: X,
+    options: Deadline = NO_OPTIONS,
+    ...more: readonly unknown[]
+  ): Promise<Positioned<CommandResult<M, X>>> {
+    const mistake = options === NO_OPTIONS ? undefined : mistakeIn("execute", command, options, more);
+    if (mistake !== undefined) return Promise.reject(mistake);
     return this.#calls.submit([command], options, resultOf) as Promise<Positioned<CommandResult<M, X>>>;
   }
 
   executeMany<const X extends readonly CommandOf<M>[]>(
     commands: X,
-    options: Deadline = {},
+    options: Deadline = NO_OPTIONS,
   ): Promise<Positioned<CommandResults<M, X>>> {
+    const mistake = mistakeInMany("executeMany", commands, options);
+    if (mistake !== undefined) return Promise.reject(mistake);
     return this.#calls.submit(commands, options, resultsOf) as Promise<Positioned<CommandResults<M, X>>>;
   }
 
-  feed(command: CommandOf<M>, options: Deadline = {}): Promise<Positioned<void>> {
-    return this.#calls.submit([command], options, noResult);
+  feed(command: CommandOf<M>, options: Deadline = NO_OPTIONS, ...more: readonly unknown[]): Promise<Positioned<void>> {
+    const mistake = options === NO_OPTIONS ? undefined : mistakeIn("feed", command, options, more);
+    return mistake === undefined ? this.#calls.submit([command], options, noResult) : Promise.reject(mistake);
   }
 
-  feedMany(commands: readonly CommandOf<M>[], options: Deadline = {}): Promise<Positioned<void>> {
-    return this.#calls.submit(commands, options, noResult);
+  feedMany(commands: readonly CommandOf<M>[], options: Deadline = NO_OPTIONS): Promise<Positioned<void>> {
+    const mistake = mistakeInMany("feedMany", commands, options);
+    return mistake === undefined ? this.#calls.submit(commands, options, noResult) : Promise.reject(mistake);
   }
 
   query<const X extends QueryOf<M>>(
     query: X,
-    options: Deadline & Options<{ consistency: Consistency }> = {},
+    options: QueryOptions = NO_OPTIONS,
+    ...more: readonly unknown[]
   ): Promise<Positioned<QueryResult<M, X>>> {
+    const mistake = options === NO_OPTIONS ? undefined : mistakeIn("query", query, options, more);
+    if (mistake !== undefined) return Promise.reject(mistake);
     return this.#calls.query(query, options) as Promise<Positioned<QueryResult<M, X>>>;
   }
 
   outcomeOf(receipt: Receipt, options: Deadline = {}): Promise<Positioned<unknown> | undefined> {
-    return this.#calls.outcomeOf(receipt, options);
+    return this.#checked(options, CALL, () => this.#calls.outcomeOf(receipt, options));
   }
 
-  watch({ signal }: Wait = {}): Subscription<Applied<M> | Reset> {
+  watch(options: Wait = {}): Subscription<Applied<M> | Reset> {
+    checkCallOptions(options, WAIT);
     this.#assertOpen();
-    const watch = this.#member.events.watch(signal, (ended) => this.#watches.delete(ended));
+    const watch = this.#member.events.watch(options.signal, (ended) => this.#watches.delete(ended));
     if (!watch.isEnded) this.#watches.add(watch);
     return watch as Subscription<Applied<M> | Reset>;
   }
 
-  async transferLeadership(to?: PeerId, { signal }: Wait = {}): Promise<void> {
-    this.#assertOpen();
-    signal?.throwIfAborted();
-    await this.#whileOpen(signal, (either) => this.#member.leaveProtocol.transfer(to, this.#timeoutMs, either));
+  transferLeadership(to?: PeerId, options: Wait = {}): Promise<void> {
+    return this.#checked(options, WAIT, () => {
+      checkPeer("to", to);
+      return this.#whileOpen(options, (signal) => this.#member.leaveProtocol.transfer(to, this.#timeoutMs, signal));
+    });
   }
 
-  async removeVoter(voter: PeerId, { signal }: Wait = {}): Promise<void> {
-    this.#assertOpen();
-    signal?.throwIfAborted();
-    await this.#whileOpen(signal, (either) => this.#member.voterRemoval.run(voter, this.#timeoutMs, either));
+  removeVoter(voter: PeerId, options: Wait = {}): Promise<void> {
+    return this.#checked(options, WAIT, () => {
+      if (voter === undefined)
+        throw badOption("voter", "is missing: call `removeVoter(peer)` with the ID of the lost peer");
+      checkPeer("voter", voter);
+      return this.#whileOpen(options, (signal) => this.#member.voterRemoval.run(voter, this.#timeoutMs, signal));
+    });
   }
 
   async update(change: GroupUpdate): Promise<void> {
@@ -183,26 +240,68 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     await this.#member.update(secrets, rule);
   }
 
-  async leave({ signal }: Wait = {}): Promise<void> {
-    this.#assertOpen();
-    signal?.throwIfAborted();
-    await this.#member.shutdown.leave(this.#timeoutMs, signal);
-    await this.close();
+  leave(options: Wait = {}): Promise<void> {
+    return this.#checked(options, WAIT, async () => {
+      const { signal } = options;
+      this.#assertOpen();
+      signal?.throwIfAborted();
+      await this.#member.shutdown.leave(this.#timeoutMs, signal);
+      await this.close();
+    });
   }
 
-  async recover({ acceptDataLoss, force, signal }: RecoverOptions): Promise<void> {
-    this.#assertOpen();
-    if (acceptDataLoss !== true)
-      throw badOption(
-        "acceptDataLoss",
-        "must be true, because recovery discards any write that only the lost members had",
-      );
-    signal?.throwIfAborted();
-    const { recovery } = this.#member.founder;
-    await this.#whileOpen(signal, (either) => recovery.run(force === true ? "all" : "none", this.#timeoutMs, either));
+  recover(options: RecoverOptions): Promise<void> {
+    return this.#checked(options, RECOVER, () => {
+      this.#assertOpen();
+      if (options?.acceptDataLoss !== true)
+        throw badOption(
+          "acceptDataLoss",
+          "must be true, because recovery discards any write that only the lost members had",
+        );
+      const { recovery } = this.#member.founder;
+      const force = options.force === true ? "all" : "none";
+      return this.#whileOpen(options, (signal) => recovery.run(force, this.#timeoutMs, signal));
+    });
   }
 
-  async *export({ signal }: Wait = {}): AsyncGenerator<Uint8Array, void, void> {
+  export(options: Wait = {}): AsyncGenerator<Uint8Array, void, void> {
+    checkCallOptions(options, WAIT);
+    return this.#export(options.signal);
+  }
+
+  whileLeader(work: Work, options: Wait = {}): Promise<void> {
+    return this.#checked(options, WAIT, () => {
+      // Otherwise the mistake would only surface when this node first becomes leader, perhaps months later.
+      if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
+      return this.#member.spreading.holdDuring(() => this.#whileLeader(work, options));
+    });
+  }
+
+  close(options?: Wait): Promise<void> {
+    if (this.#closing === undefined) {
+      this.#closing = this.#release().then(() => this.#resolveClosed(undefined));
+      // Ends the waits on this handle, even if other handles keep the member open.
+      this.#ended.abort(mosaikError("closed", "this handle is closed"));
+      for (const watch of [...this.#watches]) watch.end();
+      this.#member.conditions.notify();
+    }
+    return allowUnhandled(waitForClose(this.#closing, options), options?.signal);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** Validates the options, then starts the method synchronously. All errors become rejections. */
+  #checked<T>(options: Wait | undefined, known: readonly string[], work: () => Promise<T>): Promise<T> {
+    const begun = (async () => {
+      checkCallOptions(options, known);
+      return work();
+    })();
+    return allowUnhandled(begun, options?.signal);
+  }
+
+  async *#export(signal: AbortSignal | undefined): AsyncGenerator<Uint8Array, void, void> {
     this.#assertOpen();
     signal?.throwIfAborted();
     const controller = new AbortController();
@@ -214,10 +313,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     }
   }
 
-  async whileLeader(
-    work: (leadership: { readonly term: number; readonly signal: AbortSignal }) => void | Promise<void>,
-    options: Wait = {},
-  ): Promise<void> {
+  async #whileLeader(work: Work, options: Wait): Promise<void> {
     for (;;) {
       const term = await this.#until(() => this.#leasedTerm(), options.signal).catch(endOfGroup);
       if (term === undefined) return;
@@ -231,22 +327,9 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     }
   }
 
-  close({ signal }: Wait = {}): Promise<void> {
-    if (this.#closing === undefined) {
-      this.#closing = this.#release().then(() => this.#resolveClosed(undefined));
-      // Ends the waits on this handle, even if other handles keep the member open.
-      this.#ended.abort(mosaikError("closed", "this handle is closed"));
-      for (const watch of [...this.#watches]) watch.end();
-      this.#member.conditions.notify();
-    }
-    return orAborted(this.#closing, signal);
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close();
-  }
-
-  #whileOpen<T>(signal: AbortSignal | undefined, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  #whileOpen<T>({ signal }: Wait, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    this.#assertOpen();
+    signal?.throwIfAborted();
     return withAnySignal([signal, this.#ended.signal], task);
   }
 
@@ -261,11 +344,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   /** Runs the leader's work. @returns true if it was aborted before it finished */
-  async #lead(
-    term: number,
-    work: (leadership: { readonly term: number; readonly signal: AbortSignal }) => void | Promise<void>,
-    signal: AbortSignal | undefined,
-  ): Promise<boolean> {
+  async #lead(term: number, work: Work, signal: AbortSignal | undefined): Promise<boolean> {
     const lost = new AbortController();
     const ended = new AbortController();
     const watch = this.#until(() => (this.#leasedTerm() === term ? undefined : true), ended.signal).then(
@@ -304,24 +383,40 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     throw mosaikError("closed", "this handle is closed");
   }
 
+  /** The waits validate their arguments, because waiting for something impossible would hang forever. */
   #conditions(): GroupWhen {
     const member = this.#member;
-    const whether = (probe: () => boolean) => (options?: Wait) =>
-      this.#until(() => (probe() ? true : undefined), options?.signal).then(() => undefined);
+    const wait = <T>(options: Wait | undefined, work: (signal: AbortSignal | undefined) => Promise<T>): Promise<T> =>
+      this.#checked(options, WAIT, () => {
+        checkWait(options);
+        return work(options?.signal);
+      });
+    const whether = (isMet: () => boolean) => (signal: AbortSignal | undefined) =>
+      this.#until(() => (isMet() ? true : undefined), signal).then(() => undefined);
+    const condition = (isMet: () => boolean) => (options?: Wait) => wait(options, whether(isMet));
     return {
-      online: whether(() => member.state === "online"),
-      offline: whether(() => member.state !== "online"),
-      noQuorum: whether(() => member.state === "no-quorum"),
-      isLeader: whether(() => member.isLeader),
-      isFollower: whether(() => member.leader !== this.#selfId),
-      leaderElected: (options) => this.#until(() => member.leader, options?.signal),
-      leaderChanged: (options) => {
-        const before = member.leader;
-        return this.#until(() => (member.leader === before ? undefined : member.leader), options?.signal);
-      },
-      leaderIs: (peer, options) => whether(() => member.leader === peer)(options),
-      rival: (options) => this.#until(() => member.events.rivals[0], options?.signal),
-      reaches: (position, options) => whether(() => member.position >= position)(options),
+      online: condition(() => member.state === "online"),
+      offline: condition(() => member.state !== "online"),
+      noQuorum: condition(() => member.state === "no-quorum"),
+      isLeader: condition(() => member.isLeader),
+      isFollower: condition(() => member.leader !== this.#selfId),
+      leaderElected: (options) => wait(options, (signal) => this.#until(() => member.leader, signal)),
+      leaderChanged: (options) =>
+        wait(options, (signal) => {
+          const before = member.leader;
+          return this.#until(() => (member.leader === before ? undefined : member.leader), signal);
+        }),
+      leaderIs: (peer, options) =>
+        wait(options, (signal) => {
+          checkPeer("leaderIs", peer);
+          return whether(() => member.leader === peer)(signal);
+        }),
+      rival: (options) => wait(options, (signal) => this.#until(() => member.events.rivals[0], signal)),
+      reaches: (position, options) =>
+        wait(options, (signal) => {
+          checkPosition("reaches", position);
+          return whether(() => member.position >= position)(signal);
+        }),
     };
   }
 

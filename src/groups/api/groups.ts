@@ -22,7 +22,7 @@ import { LOG_FORMAT } from "../entries/index.ts";
 import { LeaderSpreader } from "../leading/index.ts";
 import { type AnyMachine, type MachineRuntime, type NoMachine, noMachine, runtimeOf } from "../machine/index.ts";
 import { GroupMember, inspectMember, type JoinOptions, type MemberHooks } from "../member/index.ts";
-import { CheckedGroup } from "./checked-group.ts";
+import { GroupHandle } from "./group.ts";
 import {
   checkJoinFields,
   discardOf,
@@ -253,7 +253,7 @@ export class GroupRegistry implements Groups {
       joined.handles--;
       if (joined.handles === 0) await this.#closeMember(joined);
     };
-    return new CheckedGroup(joined.member, joined.options, timeoutMs, release, machine as M);
+    return new GroupHandle<M>({ member: joined.member, options: joined.options, machine, timeoutMs, release });
   }
 
   /** Warns if a module was hot-reloaded with different code, because the first state machine stays in use. */

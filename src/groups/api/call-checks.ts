@@ -1,0 +1,118 @@
+import {
+  badOption,
+  checkCallOptions,
+  type Deadline,
+  kindOf,
+  type MosaikError,
+  nearestName,
+  type Options,
+  wrongCall,
+} from "../../env/index.ts";
+import { UniqueId } from "../../identity/index.ts";
+import type { Consistency } from "./types.ts";
+
+// Checks of the arguments of `Group` methods, for JavaScript callers. Their errors show the correct call.
+
+export type QueryOptions = Deadline & Options<{ consistency: Consistency }>;
+
+/** The default for the options of frequent calls. It needs no validation. */
+export const NO_OPTIONS = Object.freeze({});
+export const WAIT = ["signal"];
+export const CALL = [...WAIT, "timeoutMs"];
+const QUERY = [...CALL, "consistency"];
+/** Property names that other libraries probe for. An object with `then`, for example, would be mistaken for a promise. */
+const TELLING = ["then", "toJSON", "toString", "valueOf", "inspect", "nodeType", "asymmetricMatch"];
+
+/** Adds methods that suggest the correct call for `group.add(1)`, a style that other client libraries use. */
+export function addHints(group: object, method: "execute" | "query", handlers: object): void {
+  const what = method === "execute" ? "command" : "query";
+  for (const name of Object.keys(handlers)) {
+    if (name in group || TELLING.includes(name)) continue;
+    const value = (): never => {
+      throw wrongCall(name, `\`${name}\` is a ${what}: write \`group.${method}({ ${name}: ... })\``);
+    };
+    Object.defineProperty(group, name, { value, enumerable: false, configurable: true, writable: true });
+  }
+}
+
+export function mistakeIn(
+  method: "execute" | "feed" | "query",
+  value: unknown,
+  options: unknown,
+  more: readonly unknown[],
+): MosaikError | undefined {
+  // `commands.map(group.execute, group)` passes an index and the array too.
+  if (more.length > 0) return undefined;
+  if (!isOptions(options, typeof value === "string"))
+    return wrongCall("options", adviceOnSecond(method, value, options));
+  return caught(() => {
+    checkCallOptions(options, method === "query" ? QUERY : CALL);
+    if (method === "query") checkConsistency((options as QueryOptions).consistency);
+  });
+}
+
+/** True for an options object. @param isNamed - the first argument is a name, so the second may be meant as its input */
+function isOptions(options: unknown, isNamed: boolean): boolean {
+  if (typeof options !== "object" || options === null || Array.isArray(options)) return false;
+  if (!isNamed) return true;
+  const fields = Object.keys(options);
+  // Applications pass one object to several calls, so unknown fields are allowed next to known ones.
+  return fields.length === 0 || fields.some((field) => QUERY.includes(field) || isNearlyOption(field));
+}
+
+function isNearlyOption(field: string): boolean {
+  return nearestName(field, QUERY) !== undefined;
+}
+
+/** The hint for a call whose second argument is not an options object. */
+function adviceOnSecond(method: string, value: unknown, options: unknown): string {
+  if (typeof options === "function") return `callbacks are not supported: write \`await group.${method}(...)\``;
+  if (options === "weak" || options === "strong") return `write \`{ consistency: "${options}" }\``;
+  if (typeof value === "string")
+    return `pass the name and its input as one object: write \`${method}({ ${value}: ... })\``;
+  if (typeof options === "number") return `pass a timeout as \`{ timeoutMs: ${options} }\``;
+  return `options must be an object such as \`{ timeoutMs: 5_000 }\`, got ${kindOf(options)}`;
+}
+
+export function mistakeInMany(
+  method: "executeMany" | "feedMany",
+  commands: unknown,
+  options: unknown,
+): MosaikError | undefined {
+  // A value without a length would look like an empty list and be dropped silently.
+  if (!Array.isArray(commands)) {
+    return wrongCall("commands", `\`${method}\` needs an array, got ${kindOf(commands)}: write \`${method}([...])\``);
+  }
+  return options === NO_OPTIONS ? undefined : caught(() => checkCallOptions(options, CALL));
+}
+
+function caught(check: () => void): MosaikError | undefined {
+  try {
+    check();
+    return undefined;
+  } catch (cause) {
+    return cause as MosaikError;
+  }
+}
+
+function checkConsistency(consistency: unknown): void {
+  if (consistency === undefined || consistency === "strong" || consistency === "weak") return;
+  const position = (consistency as { readonly atLeast?: unknown } | null)?.atLeast;
+  if (Number.isSafeInteger(position) && (position as number) >= 0) return;
+  const found = position === undefined ? kindOf(consistency) : `${kindOf(position)} for \`atLeast\``;
+  const meant = typeof consistency === "string" ? nearestName(consistency, ["strong", "weak"]) : undefined;
+  const advice = meant === undefined ? "" : `; did you mean \`${meant}\`?`;
+  throw badOption("consistency", `must be \`strong\`, \`weak\` or \`{ atLeast: position }\`, got ${found}${advice}`);
+}
+
+export function checkPeer(option: string, peer: unknown): void {
+  if (peer === undefined || UniqueId.is(peer)) return;
+  const isWait = typeof peer === "object" && peer !== null && "signal" in peer;
+  const fix = isWait ? "; options are the second argument: `(undefined, { signal })`" : "";
+  throw badOption(option, `must be a peer ID (64 hex digits), got ${kindOf(peer)}${fix}`);
+}
+
+export function checkPosition(option: string, position: unknown): void {
+  if (Number.isFinite(Number(position)) && typeof position !== "object") return;
+  throw badOption(option, `must be a \`position\` returned by \`execute\`, got ${kindOf(position)}`);
+}
