@@ -1,4 +1,4 @@
-import type { Subscription, Wait } from "../env/index.ts";
+import { logUnknownOptions, type Subscription, type Wait } from "../env/index.ts";
 import { type CollectionDefinition, defineCollection, unknownIn } from "./definition.ts";
 import { Entries } from "./entries.ts";
 import type { MapEntry } from "./map.ts";
@@ -90,6 +90,7 @@ class OnceView<V, In> implements Once<V, In> {
   }
 
   async value(options: Wait = {}): Promise<V> {
+    logUnknownOptions(options, ["signal"], { method: "value", logger: this.#access.logger });
     const stored = await this.#access.until(() => this.entries.get(ONLY), options);
     return this.values.decode(stored.value);
   }

@@ -1,4 +1,4 @@
-import { badOption, checkFields, checkName, type Options } from "../env/index.ts";
+import { badOption, checkFields, checkName, logIgnoredOption, type Options } from "../env/index.ts";
 import type { Access } from "./member/access.ts";
 import { readsOf, type WriteMethods } from "./read-only.ts";
 import type { Kind } from "./state/index.ts";
@@ -71,7 +71,7 @@ export function openCollection<C>(
   if (options !== undefined) checkFields(options, "options", ["readOnly"]);
   if (access.isReady) access.checkKind(definition.name, parts.kind);
   access.onOpened?.(definition.name, parts);
-  for (const option of parts.ignored ?? []) access.logIgnored(`define…("${definition.name}")`, option);
+  for (const option of parts.ignored ?? []) logIgnoredOption(access.logger, `define…("${definition.name}")`, option);
   const view = parts.view(access);
   ORIGINS.set(view, { parts, owner: access.owner });
   return options?.readOnly === true ? (readsOf(view, parts.writes?.names) as C) : view;

@@ -35,7 +35,7 @@ import {
   asBoolean,
   asNumber,
   CONDITIONAL,
-  checkOptions,
+  checkMethodOptions,
   failing,
   ifPositionOf,
   KEYED_SPELLING,
@@ -239,7 +239,7 @@ export class Entries<K extends Key, V, In> {
     first?: EntryChange,
   ): Subscription<T> {
     const { name, kind } = this.#parts;
-    checkOptions(this.#access, METHOD.watch, options);
+    checkMethodOptions(this.#access, METHOD.watch, options);
     const { initial, where, signal } = options;
     const isWanted = where === undefined ? () => true : (key: Key) => where(key as K);
     // Also throws if this member cannot serve reads yet.

@@ -4,6 +4,7 @@ import {
   checkSynchronous,
   checkWait,
   type Deadline,
+  logUnknownOptions,
   type MosaikError,
   type Options,
   type Receipt,
@@ -20,7 +21,7 @@ import type { LeaseOptions, Written } from "./options.ts";
 import type { ReadsOf } from "./read-only.ts";
 import type { CollectionsMachine } from "./state/index.ts";
 import { type On, transact } from "./transaction.ts";
-import { DEADLINE, logUnknownOptions } from "./writes.ts";
+import { DEADLINE } from "./writes.ts";
 
 /** A handle to a group of collections. It has all features of a `Group` except custom commands, which need a group with a custom state machine. */
 export interface CollectionGroup
@@ -132,9 +133,10 @@ class Handle implements CollectionGroup {
   }
 
   sync(options: Deadline = {}): Promise<void> {
-    logUnknownOptions(this.#access, { name: "sync", takes: [...DEADLINE, "atLeast"] }, options);
+    logUnknownOptions(options, [...DEADLINE, "atLeast"], { method: "sync", logger: this.#access.logger });
+    const { signal, timeoutMs } = { ...options };
     const read = this.#group
-      .query("nothing", { ...options, consistency: "strong" })
+      .query("nothing", { signal, timeoutMs, consistency: "strong" })
       .then(() => this.#member.onSynced());
     return this.#access.allowUnhandled(read, options);
   }
@@ -145,7 +147,7 @@ class Handle implements CollectionGroup {
   }
 
   outcomeOf(receipt: Receipt, options?: Deadline): ReturnType<Group["outcomeOf"]> {
-    logUnknownOptions(this.#access, { name: "outcomeOf", takes: DEADLINE }, options);
+    logUnknownOptions(options, DEADLINE, { method: "outcomeOf", logger: this.#access.logger });
     return this.#member.outcomeOf(receipt, options);
   }
   whileLeader(...input: Parameters<Group["whileLeader"]>): Promise<void> {
@@ -175,14 +177,17 @@ class Handle implements CollectionGroup {
   }
   close(options?: Wait): Promise<void> {
     this.#closing ??= this.#release().then(() => this.#group.close());
-    return allowUnhandled(waitForClose(this.#closing, options), options?.signal);
+    return allowUnhandled(
+      waitForClose(this.#closing, options, { method: "group.close", logger: this.#access.logger }),
+      options?.signal,
+    );
   }
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
   async #matches(condition: () => boolean, wait: Wait): Promise<void> {
-    checkWait(wait);
+    checkWait(wait, { method: "group.when.matches", logger: this.#access.logger });
     checkSynchronous("condition", condition);
     await this.#member.until(() => condition() || undefined, wait);
   }

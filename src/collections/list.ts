@@ -20,7 +20,7 @@ import {
   ALL_OPTIONS,
   asNumber,
   CONDITIONAL,
-  checkOptions,
+  checkMethodOptions,
   DEADLINE,
   LEASED,
   type Method,
@@ -208,7 +208,7 @@ class ListView<V, In> implements ReplicatedList<V, In> {
   }
 
   watch(options: Wait & Options<{ since: number }> = {}): Subscription<ListChange<V> | Reset> {
-    checkOptions(this.#access, METHOD.watch, options);
+    checkMethodOptions(this.#access, METHOD.watch, options);
     const { since, signal } = options;
     if (since !== undefined && !(Number.isSafeInteger(since) && since >= 0)) {
       throw badOption("since", `must be the \`position\` of a change, or 0, got ${kindOf(since)}`);

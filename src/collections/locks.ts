@@ -9,7 +9,7 @@ import type { HeldLease, LockRequest } from "./member/claim.ts";
 import { type KeyOptions, leaseMsOf } from "./options.ts";
 import { writeMethods } from "./read-only.ts";
 import { KIND, type LockCollection } from "./state/index.ts";
-import { checkOptions, type Method, NO_OPTIONS, ownedBy } from "./writes.ts";
+import { checkMethodOptions, type Method, NO_OPTIONS, ownedBy } from "./writes.ts";
 
 /**
  * Distributed locks, one per key. A lock is created when it is acquired, and leaves no state behind after its release.
@@ -129,7 +129,7 @@ class LocksView<K extends Key> implements Locks<K> {
 
   /** @throws `bad-option` */
   #request(key: K, options: Options<{ leaseMs: number }>, method: Method): LockRequest {
-    checkOptions(this.#access, method, options);
+    checkMethodOptions(this.#access, method, options);
     const leaseMs = leaseMsOf(options.leaseMs ?? LEASE_MS);
     return { collection: this.#name, key: parseKey(this.#name, this.#keys, key), leaseMs, permits: this.#permits };
   }

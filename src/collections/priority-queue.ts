@@ -24,7 +24,7 @@ import {
   asBoolean,
   asNumber,
   CONDITIONAL,
-  checkOptions,
+  checkMethodOptions,
   LEASED,
   type Method,
   NO_OPTIONS,
@@ -218,7 +218,7 @@ class PriorityQueueView<K extends Key, V, In> implements PriorityQueue<K, V, In>
   }
 
   watch(options: WatchOptions<K> = {}): Subscription<PriorityQueueChange<K, V> | Reset> {
-    checkOptions(this.#access, METHOD.watch, options);
+    checkMethodOptions(this.#access, METHOD.watch, options);
     const { initial, where = () => true, signal } = options;
     if (initial !== undefined && typeof initial !== "boolean")
       throw badOption("initial", `must be a boolean, got ${kindOf(initial)}`);

@@ -3,7 +3,7 @@ import type { Positioned } from "../groups/index.ts";
 import type { Access } from "./member/access.ts";
 import type { LeaseOptions, Written } from "./options.ts";
 import type { Operation, WriteAnswer } from "./state/index.ts";
-import { checkOptions, encodedBytesMax, leaseNotesOf, type Method } from "./writes.ts";
+import { checkMethodOptions, encodedBytesMax, leaseNotesOf, type Method } from "./writes.ts";
 
 /** The size of one command. Other commands get through between two of them. */
 const OPERATIONS_MAX = 4_096;
@@ -38,7 +38,7 @@ export function sendMany<T, R>(
 ): Written<R> {
   access.assertAlone(method.name);
   const work = async (): Written<R> => {
-    checkOptions(access, method, options);
+    checkMethodOptions(access, method, options);
     const batch = new Batch(access, options, send);
     try {
       const { position, result } = await drain(items, batch, prepare(), options.signal);

@@ -1,4 +1,4 @@
-import { badOption, checkCallOptions, type Deadline, kindOf, type Options } from "../env/index.ts";
+import { badOption, checkOptions, type Deadline, kindOf, logIgnoredOption, type Options } from "../env/index.ts";
 import type { Key } from "./keys.ts";
 import { type Lease, LeaseProof } from "./lease.ts";
 import type { Access, Request } from "./member/access.ts";
@@ -31,28 +31,28 @@ export const KEYED_SPELLING = [...CONDITIONAL, "ttlMs", "leaseMs"];
 export const NO_OPTIONS = Object.freeze({});
 
 /** An option works, is rejected because only other methods take it, or is logged as unknown. @throws `bad-option` */
-export function checkOptions(access: Access, method: Method, options: unknown): void {
+export function checkMethodOptions(access: Access, method: Method, options: unknown): void {
   const { name, takes, tolerates, spelling } = method;
   if (typeof options !== "object" || options === null) {
     // Maps, sets and cells have always rejected this.
     if (spelling === KEYED_SPELLING || options === null) {
       throw badOption("options", `must be an object, such as \`{ timeoutMs: 5_000 }\`, got ${kindOf(options)}`);
     }
-    checkCallOptions(options, takes);
-    access.logIgnored(name, "options");
+    checkOptions(options, takes, { method: name, logger: access.logger });
+    logIgnoredOption(access.logger, name, "options");
     return;
   }
   if (options === NO_OPTIONS) return;
   if (hasOnlyPlainOptions(options, takes)) return;
-  const fields = Object.keys(options);
-  checkCallOptions(options, spelling ?? fields);
-  for (const field of fields) {
-    if (takes.includes(field) || Reflect.get(options, field) === undefined) continue;
-    if (ALL_OPTIONS.includes(field) && tolerates?.includes(field) !== true) {
-      throw badOption(field, `is not supported by \`${name}\`, which takes \`${takes.join("`, `")}\``);
-    }
-    access.logIgnored(access.isDraft ? `on(…).${name}` : name, field);
-  }
+  checkOptions(options, takes, {
+    method: access.isDraft ? `on(…).${name}` : name,
+    logger: access.logger,
+    spelling: spelling ?? Object.keys(options),
+    checkUnknown: (option) => {
+      if (!ALL_OPTIONS.includes(option) || tolerates?.includes(option) === true) return;
+      throw badOption(option, `is not supported by \`${name}\`, which takes \`${takes.join("`, `")}\``);
+    },
+  });
 }
 
 /** The usual case, such as `{ ttlMs }`: there are options, the method takes all of them, and none is a signal, which would need a check. */
@@ -65,14 +65,6 @@ function hasOnlyPlainOptions(options: Deadline, takes: readonly string[]): boole
   return count > 0 && options.signal === undefined;
 }
 
-/** For methods that have never rejected an option: logs those that the method does not take. */
-export function logUnknownOptions(access: Access, { name, takes }: Method, options: unknown): void {
-  if (typeof options !== "object" || options === null) return;
-  for (const [field, value] of Object.entries(options)) {
-    if (value !== undefined && !takes.includes(field)) access.logIgnored(name, field);
-  }
-}
-
 /** What a method writes. `ifPosition` applies to the operation's key, or to its whole collection if it has none. */
 export interface Step<R> extends Pick<Request<R>, "resultOf" | "otherwise" | "values" | "isTake"> {
   readonly operation: Operation & { readonly key?: Key };
@@ -82,7 +74,7 @@ export interface Step<R> extends Pick<Request<R>, "resultOf" | "otherwise" | "va
 export function write<R>(access: Access, method: Method, options: WriteOptions, build: () => Step<R>): Written<R> {
   let step: Step<R>;
   try {
-    checkOptions(access, method, options);
+    checkMethodOptions(access, method, options);
     step = build();
   } catch (error) {
     return failedWrite(access, options, error);
@@ -111,7 +103,7 @@ function failedWrite(access: Access, options: WriteOptions, error: unknown): Wri
 }
 
 export function requestOf<R>(access: Access, method: Method, options: WriteOptions, build: () => Step<R>): Request<R> {
-  checkOptions(access, method, options);
+  checkMethodOptions(access, method, options);
   return requestOfStep(access, options, build());
 }
 
@@ -141,7 +133,7 @@ export function computedRequestOf<R>(
   let compute: (() => Request<R>) | undefined;
   return () => {
     if (compute === undefined) {
-      checkOptions(access, method, options);
+      checkMethodOptions(access, method, options);
       compute = prepare();
     }
     // Each attempt builds a new request, so it is completed in place. A spread would take several microseconds.

@@ -2,8 +2,9 @@ import {
   allowUnhandled,
   badOption,
   bindMethods,
-  checkCallOptions,
+  checkOptions,
   LIMITS,
+  type Logger,
   mosaikError,
   type OneOrMore,
   requireCalls,
@@ -99,9 +100,11 @@ export class PublicDiscovery implements Discovery {
   readonly #local: LocalEntry;
   readonly #driver: DiscoveryDriver;
   readonly #directory: Directory;
+  readonly #logger: Logger;
   readonly #subscriptions = new Set<SubscriptionQueue<PeerEvent>>();
 
-  constructor(init: { local: LocalEntry; driver: DiscoveryDriver; directory: Directory }) {
+  constructor(init: { local: LocalEntry; driver: DiscoveryDriver; directory: Directory; logger: Logger }) {
+    this.#logger = init.logger;
     this.#local = init.local;
     this.#driver = init.driver;
     this.#directory = init.directory;
@@ -117,12 +120,12 @@ export class PublicDiscovery implements Discovery {
   }
 
   peers(rule: PeerRule = {}): Peer[] {
-    checkPeerRule(rule, []);
+    checkPeerRule(rule, [], { method: "discovery.peers", logger: this.#logger });
     return this.#fitting(rule);
   }
 
   events(options: PeerRule & Wait = {}): Subscription<PeerEvent> {
-    checkPeerRule(options, ["signal"]);
+    checkPeerRule(options, ["signal"], { method: "discovery.events", logger: this.#logger });
     const fitting = new Map(this.#fitting(options).map((peer) => [peer.id, peer]));
     const release = this.#measureFor(options);
     const unsubscribe = this.#directory.onChange((change) => {
@@ -151,7 +154,7 @@ export class PublicDiscovery implements Discovery {
 
   advertise(change: Advertisement): void {
     this.#requireOpen();
-    checkAdvertisement(change);
+    checkAdvertisement(change, this.#logger);
     const { entry } = this.#local;
     const removed = new Set(checkTags(change.removeTags, "removeTags"));
     const added = checkTags(change.addTags, "addTags");
@@ -169,7 +172,7 @@ export class PublicDiscovery implements Discovery {
 
   async #dial(addresses: OneOrMore<string>, options: Wait): Promise<void> {
     this.#requireOpen();
-    checkCallOptions(options, ["signal"]);
+    checkOptions(options, ["signal"], { method: "discovery.dial", logger: this.#logger });
     const targets = parseAddresses(addresses, "addresses");
     // The text is empty, for example from an empty environment variable. Resolving would look as if a peer had answered.
     if (targets.length === 0 && !Array.isArray(addresses)) throw badOption("addresses", "has no address");
@@ -214,7 +217,7 @@ export class PublicDiscovery implements Discovery {
   #found(rule: PeerCount & Wait): Promise<Peer[]> {
     const { signal, minimumOf = 1 } = rule;
     return new Promise((resolve, reject) => {
-      checkPeerRule(rule, ["signal", "minimumOf"]);
+      checkPeerRule(rule, ["signal", "minimumOf"], { method: "discovery.when.found", logger: this.#logger });
       const found = this.#fitting(rule);
       if (this.#driver.isClosed) return reject(closed());
       if (signal?.aborted === true) return reject(signal.reason);

@@ -32,7 +32,15 @@ export { LinkedList, type ListNode } from "./linked-list.ts";
 export { guardedLogger, type Logger, silentLogger } from "./logging/logger.ts";
 export { stderrLogger } from "./logging/stderr-logger.ts";
 export { Throttle } from "./logging/throttle.ts";
-export { checkCallOptions, checkWait, isSignal, waitForClose } from "./options/call-options.ts";
+export {
+  checkOptions,
+  checkWait,
+  isSignal,
+  type LogUnknown,
+  logIgnoredOption,
+  logUnknownOptions,
+  waitForClose,
+} from "./options/call-options.ts";
 export {
   checkFields,
   checkName,

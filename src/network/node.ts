@@ -11,7 +11,7 @@ import {
   allowUnhandled,
   bindMethods,
   type Conditions,
-  checkCallOptions,
+  checkOptions,
   checkWait,
   type Env,
   EventLog,
@@ -321,7 +321,7 @@ export class Node {
   }
 
   #sleep(ms: number, wait: Wait): Promise<void> {
-    checkCallOptions(wait, ["signal"]);
+    checkOptions(wait, ["signal"], { method: "clock.sleep", logger: this.#options.logger });
     return allowUnhandled(this.#scope.sleep(ms, wait.signal), wait.signal);
   }
 
@@ -429,7 +429,10 @@ export class Node {
   close(wait: Wait = {}): Promise<void> {
     this.#closing ??= this.#close(undefined);
     const signal = giveUpOnAbort(wait, this.#closing, () => this.#services.giveUp());
-    return allowUnhandled(waitForClose(this.#closing, wait), signal);
+    return allowUnhandled(
+      waitForClose(this.#closing, wait, { method: "network.close", logger: this.#options.logger }),
+      signal,
+    );
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -437,7 +440,7 @@ export class Node {
   }
 
   async #whenReady(wait: Wait): Promise<void> {
-    checkWait(wait);
+    checkWait(wait, { method: "network.when.ready", logger: this.#options.logger });
     const { signal } = wait;
     if (this.#closing !== undefined) throw mosaikError("closed", "the network is closed");
     const groups = this.#groups.members.map(({ member }) =>

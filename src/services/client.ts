@@ -3,12 +3,13 @@ import {
   allowUnhandled,
   badOption,
   bindMethods,
-  checkCallOptions,
+  checkOptions,
   checkTimeout,
   checkWait,
   isClosedOrAborted,
   kindOf,
   LIMITS,
+  type Logger,
   MosaikError,
   mosaikError,
   requireCalls,
@@ -72,14 +73,15 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
       connected: () => this.servers.map((peer) => ({ peer })),
       measure: () => this.#dispatcher.links.measure(),
     });
+    const { logger } = context;
     const { subscribed, offline } = this.#onlineState.when;
     const online = async (rule: PeerCount & Wait): Promise<void> => {
       if (typeof rule === "number") throw badOption("rule", `must be an object: \`{ minimumOf: ${rule} }\``);
-      checkCallOptions(rule, ["signal", ...COUNT_FIELDS]);
+      checkOptions(rule, ["signal", ...COUNT_FIELDS], { method: "client.when.online", logger });
       await subscribed(rule);
     };
     const untilOffline = async (wait: Wait): Promise<void> => {
-      checkWait(wait);
+      checkWait(wait, { method: "client.when.offline", logger });
       await offline(wait);
     };
     this.when = requireCalls({
@@ -166,7 +168,7 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
     end: OutgoingCall["end"],
     span: Span<CallTrace> | undefined,
   ): OutgoingCall {
-    if (options !== undefined) checkOptions(options);
+    if (options !== undefined) checkCall(options, this.#context.logger);
     const timeoutMs = options?.timeoutMs === undefined ? this.#timeoutMs : checkTimeout(options.timeoutMs);
     const { service } = this.#context;
     const { open, openBytes } = this.#dispatcher;
@@ -199,7 +201,10 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
 
   close(wait: Wait = {}): Promise<void> {
     this.#closing ??= this.#close();
-    return allowUnhandled(waitForClose(this.#closing, wait), wait?.signal);
+    return allowUnhandled(
+      waitForClose(this.#closing, wait, { method: "client.close", logger: this.#context.logger }),
+      wait?.signal,
+    );
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -223,9 +228,9 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
 }
 
 /** @throws `bad-option` */
-function checkOptions(options: NonNullable<CallOptions>): void {
+function checkCall(options: NonNullable<CallOptions>, logger: Logger): void {
   if (typeof options === "number") throw badOption("options", `must be an object: \`{ timeoutMs: ${options} }\``);
-  checkCallOptions(options, CALL_OPTIONS);
+  checkOptions(options, CALL_OPTIONS, { method: "client.call", logger });
   const to: unknown = options?.to;
   if (to === undefined || (typeof to === "string" && /^[0-9a-f]{64}$/.test(to))) return;
   throw badOption("to", `must be a peer id, such as \`client.servers[0].id\`, got ${kindOf(to)}`);

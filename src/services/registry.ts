@@ -185,7 +185,7 @@ export class ServiceRegistry implements Services {
     await this.#scope.close();
   }
 
-  #handleOf(server: Server, { id, service }: ServiceContext): Handle {
+  #handleOf(server: Server, { id, service, logger }: ServiceContext): Handle {
     let resolveClosed: (cause: undefined) => void;
     const closed = new Promise<undefined>((resolve) => {
       resolveClosed = resolve;
@@ -204,7 +204,10 @@ export class ServiceRegistry implements Services {
     const close = (wait: Wait = {}): Promise<void> => {
       closing ??= shutDown();
       const signal = giveUpOnAbort(wait, closing, () => server.giveUp());
-      return allowUnhandled(waitForClose(this.#limit(closing, server, wait), wait), signal);
+      return allowUnhandled(
+        waitForClose(this.#limit(closing, server, wait), wait, { method: "server.close", logger }),
+        signal,
+      );
     };
     return { closed, close, [Symbol.asyncDispose]: () => close() };
   }

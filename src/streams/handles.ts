@@ -2,8 +2,10 @@ import {
   allowUnhandled,
   badOption,
   bindMethods,
-  checkCallOptions,
+  checkOptions,
   isSignal,
+  type Logger,
+  type LogUnknown,
   type MosaikError,
   mosaikError,
   OpenWaits,
@@ -20,15 +22,8 @@ import type { LocalProducer } from "./producer.ts";
 import type { ProducerCallbacks } from "./producer-callbacks.ts";
 import type { Channel, Consumer, Message, Producer, StreamWhen } from "./types.ts";
 
-/** Checks the options of a call, and returns their signal. @throws `bad-option` */
-function signalOf(options: Wait | undefined, more: readonly string[] = []): AbortSignal | undefined {
-  if (options === undefined) return undefined;
-  const known = ["signal", ...more];
-  if (Object(options) !== options)
-    throw badOption("options", `must be an object with any of these fields: ${known.join(", ")}`);
-  checkCallOptions(options, known);
-  return options.signal;
-}
+const WAIT = ["signal"];
+const COUNT = [...WAIT, ...COUNT_FIELDS];
 
 /** The producer or consumer behind a handle. It ends automatically when its network closes. */
 interface HandleOwner {
@@ -45,22 +40,30 @@ abstract class HandleBase {
   readonly when: StreamWhen;
   protected readonly waits = new OpenWaits();
   readonly #onlineState: OnlineState;
+  readonly #policyOf: (method: string) => LogUnknown;
   #resolve: (cause: MosaikError | undefined) => void = () => {};
   #closing: Promise<void> | undefined;
 
-  constructor(whole: HandleOwner) {
+  constructor(whole: HandleOwner, role: "producer" | "consumer", logger: Logger) {
+    this.#policyOf = (method) => ({ method: `${role}.${method}`, logger });
     this.#onlineState = whole.onlineState;
     const { when } = whole.onlineState;
     this.when = requireCalls({
-      online: (options) => this.call(options, (signal) => this.#until(signal, when.online)),
-      offline: (options) => this.call(options, (signal) => this.#untilOrClosed(signal, when.offline)),
+      online: (options) => this.call("when.online", options, (signal) => this.#until(signal, when.online)),
+      offline: (options) => this.call("when.offline", options, (signal) => this.#untilOrClosed(signal, when.offline)),
       subscribed: (rule) =>
-        this.call(rule, (signal) => this.#until(signal, (wait) => when.subscribed({ ...rule, ...wait })), COUNT_FIELDS),
+        this.call(
+          "when.subscribed",
+          rule,
+          (signal) => this.#until(signal, (wait) => when.subscribed({ ...rule, ...wait })),
+          COUNT,
+        ),
       unsubscribed: (rule) =>
         this.call(
+          "when.unsubscribed",
           rule,
           (signal) => this.#untilOrClosed(signal, (wait) => when.unsubscribed({ ...rule, ...wait })),
-          COUNT_FIELDS,
+          COUNT,
         ),
     });
     this.closed = new Promise((resolve) => {
@@ -86,7 +89,7 @@ abstract class HandleBase {
         this.#resolve(undefined),
       );
     }
-    return allowUnhandled(waitForClose(this.#closing, options), options?.signal);
+    return allowUnhandled(waitForClose(this.#closing, options, this.#policyOf("close")), options?.signal);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -95,15 +98,28 @@ abstract class HandleBase {
 
   /**
    * Checks the options of a call and runs it. The work starts synchronously, and every error becomes a rejection.
-   * @param more - names of options besides `signal`
    */
   protected call<T>(
+    method: string,
     options: Wait | undefined,
     work: (signal: AbortSignal | undefined) => Promise<T>,
-    more?: readonly string[],
+    known?: readonly string[],
   ): Promise<T> {
-    const begun = (async () => work(signalOf(options, more)))();
+    const begun = (async () => work(this.signalOf(method, options, known)))();
     return allowUnhandled(begun, options?.signal);
+  }
+
+  /** Checks the options of a call, and returns their signal. @throws `bad-option` */
+  protected signalOf(
+    method: string,
+    options: Wait | undefined,
+    known: readonly string[] = WAIT,
+  ): AbortSignal | undefined {
+    if (options === undefined) return undefined;
+    if (Object(options) !== options)
+      throw badOption("options", `must be an object with any of these fields: ${known.join(", ")}`);
+    checkOptions(options, known, this.#policyOf(method));
+    return options.signal;
   }
 
   protected abstract end(signal: AbortSignal | undefined): Promise<void>;
@@ -133,10 +149,11 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   /** @param release - called when the handle is closed */
   constructor(
     node: LocalProducer,
+    logger: Logger,
     functions: ProducerCallbacks,
     release: (signal: AbortSignal | undefined) => Promise<void>,
   ) {
-    super(node);
+    super(node, "producer", logger);
     this.#node = node;
     this.#functions = functions;
     this.#release = release;
@@ -152,7 +169,7 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
   }
 
   sendMany(values: Iterable<In> | AsyncIterable<In>, options?: Wait): Promise<void> {
-    return this.call(options, (signal) =>
+    return this.call("sendMany", options, (signal) =>
       sendTracer.isActive ? this.#traceSendMany(values, signal) : this.#sendMany(values, signal),
     );
   }
@@ -183,7 +200,7 @@ export class ProducerHandle<In> extends HandleBase implements Producer<In> {
 
   #sendOne(value: In, options: Wait | undefined, span?: Span<SendTrace>): Promise<void> {
     try {
-      const waiting = this.#send(value, signalOf(options), this.#functions.keep, span);
+      const waiting = this.#send(value, this.signalOf("send", options), this.#functions.keep, span);
       if (waiting !== undefined) {
         if (span !== undefined) waiting.then(span.succeed, span.fail);
         return allowUnhandled(waiting, options?.signal);
@@ -261,8 +278,8 @@ export class ConsumerHandle<Out> extends HandleBase implements Consumer<Out> {
   readonly #node: LocalConsumer;
   readonly #release: () => Promise<void>;
 
-  constructor(node: LocalConsumer, release: () => Promise<void>) {
-    super(node);
+  constructor(node: LocalConsumer, logger: Logger, release: () => Promise<void>) {
+    super(node, "consumer", logger);
     this.#node = node;
     this.#release = release;
     bindMethods(this);
@@ -276,7 +293,7 @@ export class ConsumerHandle<Out> extends HandleBase implements Consumer<Out> {
     // A value that has arrived already needs no wait.
     const here = options === undefined ? this.#node.inbox.take() : undefined;
     if (here !== undefined) return Promise.resolve(here.value as Out);
-    return this.call(options, async (signal) => {
+    return this.call("receive", options, async (signal) => {
       const message = await this.#node.inbox.read(signal);
       if (message === undefined) throw this.closedError();
       return message.value as Out;
@@ -289,7 +306,7 @@ export class ConsumerHandle<Out> extends HandleBase implements Consumer<Out> {
   }
 
   messages(options: Wait & { readonly keepOpen?: boolean | undefined } = {}): AsyncIterable<Message<Out>> {
-    const signal = signalOf(options, ["keepOpen"]);
+    const signal = this.signalOf("messages", options, [...WAIT, "keepOpen"]);
     const { keepOpen = false } = options;
     return { [Symbol.asyncIterator]: () => this.#iterator((message) => message as Message<Out>, signal, keepOpen) };
   }

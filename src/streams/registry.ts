@@ -118,7 +118,7 @@ export class StreamRegistry implements Streams {
     const context = { ...this.#context, counters: this.#figures.begin(runtime.name) };
     const node = new LocalConsumer({ context, stream: this.#idOf(runtime.name), runtime, options: checked, criteria });
     this.#consumers.add(node);
-    return new ConsumerHandle<Out>(node, async () => {
+    return new ConsumerHandle<Out>(node, context.logger, async () => {
       await node.close();
       if (this.#consumers.delete(node)) this.#figures.end(runtime.name);
     });
@@ -214,7 +214,7 @@ export class StreamRegistry implements Streams {
     const onProblem = (cause: unknown): void =>
       this.#context.logger.warn({ cause, stream: runtime.name }, "a stream's `matches` threw");
     const functions = new ProducerCallbacks({ runtime, undelivered, onProblem });
-    return new ProducerHandle<In>(produced.node, functions, async (signal) => {
+    return new ProducerHandle<In>(produced.node, this.#context.logger, functions, async (signal) => {
       produced.handles--;
       if (produced.handles > 0 && require.where !== undefined) produced.node.release(require.where);
       if (produced.handles === 0) await this.#closeProduced(this.#idOf(produced.runtime.name), produced, signal);

@@ -32,6 +32,9 @@ export class DraftAccess implements Access {
   get queues(): Access["queues"] {
     return this.#access.queues;
   }
+  get logger(): Access["logger"] {
+    return this.#access.logger;
+  }
   get owner(): object {
     return this.#access.owner;
   }
@@ -39,7 +42,6 @@ export class DraftAccess implements Access {
   checkKind: Access["checkKind"] = (name, kind) => this.#access.checkKind(name, kind);
   draft: Access["draft"] = (work) => this.#access.draft(work);
   allowUnhandled: Access["allowUnhandled"] = (call, wait) => this.#access.allowUnhandled(call, wait);
-  logIgnored: Access["logIgnored"] = (method, option) => this.#access.logIgnored(method, option);
   read: Access["read"] = (name, kind, key) => this.#access.read(name, kind, key);
   peek: Access["peek"] = (name) => this.#draft.find(name);
   isWriting: Access["isWriting"] = () => false;

@@ -64,7 +64,7 @@ export abstract class QueueTask implements HostedTask {
   open(): Handle {
     this.host.add(this, true);
     const close = async (options: Wait = {}): Promise<void> => {
-      checkWait(options);
+      checkWait(options, { method: `${this.role}.close`, logger: this.host.o.logger });
       await this.drain(options?.signal);
     };
     const handle = { closed: this.closed, close, [Symbol.asyncDispose]: () => close() };

@@ -1,7 +1,7 @@
 import {
   badOption,
-  checkCallOptions,
   checkFields,
+  checkOptions,
   checkSynchronous,
   type Deadline,
   type Handle,
@@ -102,10 +102,8 @@ const FIELDS = {
 };
 
 /** Queues are new, so unlike other collections they reject every unknown option. @throws `bad-option` */
-function checkOptions(options: unknown, known: readonly string[]): void {
-  if (options === NO_OPTIONS) return;
-  checkCallOptions(options, known);
-  checkFields(options, "options", known, ELSEWHERE);
+function checkStrictly(options: unknown, known: readonly string[]): void {
+  if (options !== NO_OPTIONS) checkOptions(options, known, { elsewhere: ELSEWHERE });
 }
 
 class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, In> {
@@ -146,7 +144,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
   }
 
   jobs(state: JobState, options: Options<{ offset: number }> = NO_OPTIONS): Iterable<JobInfo<V, Result, Progress>> {
-    checkOptions(options, ["offset"]);
+    checkStrictly(options, ["offset"]);
     const offset = countOf("offset", options.offset ?? 0, 0);
     stateOf(state);
     // Also throws if this member cannot serve reads yet.
@@ -155,7 +153,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
   }
 
   watch(options: WatchOptions<string> = NO_OPTIONS): Subscription<JobChange<V, Result, Progress>> {
-    checkOptions(options, ["signal", "initial", "where"]);
+    checkStrictly(options, ["signal", "initial", "where"]);
     const { initial = false, where = () => true, signal } = options;
     if (typeof initial !== "boolean") throw badOption("initial", `must be a boolean, got ${kindOf(initial)}`);
     checkSynchronous("where", where);
@@ -177,7 +175,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
   ): Written<JobName & { readonly isNew: boolean }> {
     const request = (): Request<JobName & { readonly isNew: boolean }> => {
       if (more.length > 0) throw wrongCall("add", "jobs have no name: write `add(value, options)`");
-      checkOptions(options, FIELDS.add);
+      checkStrictly(options, FIELDS.add);
       const operation = this.#addition(this.#newJob(value, options), "");
       const { collection: queue, job } = operation;
       return {
@@ -191,7 +189,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
 
   addMany(jobs: Parameters<Queue<V, Result, Progress, In>["addMany"]>[0], options: Wait = NO_OPTIONS): Written<number> {
     const prepare = () => {
-      checkOptions(options, ["signal"]);
+      checkStrictly(options, ["signal"]);
       return (item: { readonly value: In } & JobOptions): AddJob => {
         checkFields(item, "each of `jobs`", FIELDS.item, ELSEWHERE);
         return this.#addition(this.#newJob(item.value, item), "");
@@ -206,7 +204,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
     const access = this.#access;
     access.assertAlone("run");
     const work = async (): Promise<unknown> => {
-      checkOptions(options, FIELDS.run);
+      checkStrictly(options, FIELDS.run);
       const added = this.#newJob(value, options);
       const { signal } = options;
       return QueueRuns.of(access.queues, this.name).wait(added.job.id, signal, (caller) =>
@@ -252,14 +250,14 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
 
   schedule(id: string, next: unknown, value: In, options: Pick<JobOptions, "key" | "priority"> = NO_OPTIONS): Handle {
     this.#access.assertAlone("schedule");
-    checkOptions(options, ["key", "priority"]);
+    checkStrictly(options, ["key", "priority"]);
     const { job } = this.#newJob(value, { ...options, id: textOf("id", id) });
     return new QueueSchedule(this.#access.queues, this.name, job, nextTimeOf(next)).open();
   }
 
   follow(list: object, options: NonNullable<Parameters<Queue<V>["follow"]>[1]> = NO_OPTIONS): Handle {
     this.#access.assertAlone("follow");
-    checkOptions(options, ["since", "where", "key"]);
+    checkStrictly(options, ["since", "where", "key"]);
     const { name, lengthMax, codec } = followedListOf(list, this.#access);
     if (codec !== this.#parts.codec) throw badOption("list", "must have the same `codec` as the queue");
     const { since = 0, where, key } = options;
@@ -282,7 +280,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
 
   #write(options: Deadline, build: () => Operation): Written {
     const request = (): Request<boolean> => {
-      checkOptions(options, DEADLINE);
+      checkStrictly(options, DEADLINE);
       return { operations: [build()], resultOf: asBoolean };
     };
     return this.#access.write(request, options ?? {});
@@ -290,7 +288,7 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
 
   /** Stops after as many jobs as there were at first, so that a busy producer cannot keep it going. */
   async #clear(options: Wait & Options<{ state: JobState }>): Promise<number> {
-    checkOptions(options, ["signal", "state"]);
+    checkStrictly(options, ["signal", "state"]);
     const { signal } = options;
     const operations = [clearQueue(this.name, options.state === undefined ? undefined : stateOf(options.state))];
     const request = { operations, resultOf: (answer: unknown) => answer as [number, number] };

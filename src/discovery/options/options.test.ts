@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { entryOf, identityOf } from "../../../test/discovery/fixtures.ts";
-import { LIMITS, MosaikError } from "../../env/index.ts";
+import { LIMITS, MosaikError, silentLogger } from "../../env/index.ts";
 import { type PeerId, UniqueId } from "../../identity/index.ts";
 import { checkAdvertisement, checkAttributes, checkBootstrap, checkPeerRule, checkTags } from "./options.ts";
 import { fits, makePeer } from "./peer.ts";
@@ -68,15 +68,20 @@ test("a rule that would choose all peers by mistake is refused with the right on
     [{ minimumOf: Number("three") }, /must be a number of peers, got NaN/],
     [AbortSignal.abort(), /write `\{ signal \}`/],
   ];
-  for (const [rule, message] of rows) assert.throws(() => checkPeerRule(rule, more), { code: "bad-option", message });
-  for (const rule of [undefined, {}, { tags: "eu", minimumOf: 2, other: 1 }]) checkPeerRule(rule, more);
+  for (const [rule, message] of rows)
+    assert.throws(() => checkPeerRule(rule, more, { method: "peers", logger: silentLogger }), {
+      code: "bad-option",
+      message,
+    });
+  for (const rule of [undefined, {}, { tags: "eu", minimumOf: 2, other: 1 }])
+    checkPeerRule(rule, more, { method: "peers", logger: silentLogger });
 });
 
 test("an advertisement that would change nothing is refused", () => {
   for (const change of ["eu", undefined, { tag: "eu" }, { tags: ["eu"] }]) {
-    assert.throws(() => checkAdvertisement(change), { code: "bad-option" });
+    assert.throws(() => checkAdvertisement(change, silentLogger), { code: "bad-option" });
   }
-  checkAdvertisement({ addTags: "eu", other: 1 });
+  checkAdvertisement({ addTags: "eu", other: 1 }, silentLogger);
 });
 
 test("a peer is an immutable snapshot", () => {

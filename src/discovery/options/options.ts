@@ -1,10 +1,13 @@
 import {
   badOption,
-  checkCallOptions,
   checkFields,
+  checkOptions,
   checkSpelling,
   kindOf,
   LIMITS,
+  type Logger,
+  type LogUnknown,
+  logUnknownOptions,
   type OneOrMore,
 } from "../../env/index.ts";
 import { type Address, type PeerAddress, parseAddress, parsePeerAddress } from "../../transport/index.ts";
@@ -62,24 +65,25 @@ export function checkAttributes(value: unknown, option = "attributes"): Readonly
  * @param more - the fields that are allowed besides those of a `PeerRule`
  * @throws `bad-option`
  */
-export function checkPeerRule(rule: unknown, more: readonly string[]): void {
+export function checkPeerRule(rule: unknown, more: readonly string[], policy: LogUnknown): void {
   if (typeof rule === "function") throw badOption("rule", "must be an object; pass a function as `{ where }`");
   if (typeof rule === "string") throw badOption("rule", "must be an object: write `{ tags: ... }`");
   if (typeof rule === "number" && more.includes("minimumOf")) {
     throw badOption("rule", `must be an object: write \`{ minimumOf: ${rule} }\``);
   }
-  checkCallOptions(rule, ["tags", "maxRttMs", "where", ...more]);
+  checkOptions(rule, ["tags", "maxRttMs", "where", ...more], policy);
   const minimumOf: unknown = typeof rule === "object" && rule !== null ? Reflect.get(rule, "minimumOf") : undefined;
   if (minimumOf === undefined || Number(minimumOf) >= 0) return;
   throw badOption("minimumOf", `must be a number of peers, got ${kindOf(minimumOf)}`);
 }
 
 /** Checks the argument of `advertise`. @throws `bad-option` */
-export function checkAdvertisement(change: unknown): void {
+export function checkAdvertisement(change: unknown, logger: Logger): void {
   const known = ["addTags", "removeTags", "attributes"];
   checkSpelling(change, "change", known);
   // An object whose fields are all unknown would change nothing, so it is rejected.
   if (!Object.keys(change as object).some((field) => known.includes(field))) checkFields(change, "change", known);
+  logUnknownOptions(change, known, { method: "discovery.advertise", logger });
 }
 
 /** Returns the addresses of other nodes, for example from a cloud, a registry or a database. */

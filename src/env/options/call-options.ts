@@ -1,20 +1,74 @@
 import { badOption, wrongCall } from "../errors.ts";
+import { type Logger, silentLogger } from "../logging/logger.ts";
 import type { Wait } from "../public-types.ts";
 import { orAborted } from "../waits/abort.ts";
-import { kindOf } from "./checks.ts";
+import { checkFields, kindOf } from "./checks.ts";
 import { nearestName } from "./spelling.ts";
 
+/** Unknown options are logged once. This is for released methods, because applications pass one object to several calls. */
+export interface LogUnknown {
+  readonly method: string;
+  readonly logger: Logger;
+  /** The names whose likely misspellings are rejected. Default: all known options. */
+  readonly spelling?: readonly string[];
+  /** Called before an unknown option is logged. It throws to reject that option. */
+  readonly checkUnknown?: (option: string) => void;
+}
+
+/** Unknown options are rejected, and so is anything but an object. This is for new methods. */
+export interface RejectUnknown {
+  /** Options of other calls, each with a hint about where it belongs. */
+  readonly elsewhere: Readonly<Record<string, string>>;
+}
+
 /**
- * Validates the options of a call. Obvious mistakes are rejected, because the call would otherwise run without the
- * limit that the caller expects.
+ * Validates the options of a public method. Obvious mistakes are always rejected, because the call would otherwise run
+ * without the limit that the caller expects. `policy` decides about other unknown options.
  *
- * Other unknown fields are ignored, because applications pass one object to several calls. Non-objects are ignored too,
- * because `promise.then(group.when.online)` passes one.
+ * `LogUnknown` accepts non-objects, because `promise.then(group.when.online)` passes one. Frequent methods should skip
+ * this call if they got no options, so that they do not allocate a policy.
  *
  * @throws `bad-option` for a callback or signal in place of the options, for a `signal` that is not an AbortSignal, and
  *   for a misspelled field if the options have no known field
  */
-export function checkCallOptions(options: unknown, known: readonly string[]): void {
+export function checkOptions(options: unknown, known: readonly string[], policy: LogUnknown | RejectUnknown): void {
+  if ("elsewhere" in policy) {
+    rejectMistakes(options, known);
+    checkFields(options, "options", known, policy.elsewhere);
+  } else {
+    rejectMistakes(options, policy.spelling ?? known);
+    logUnknownOptions(options, known, policy);
+  }
+}
+
+/** The logging part of `checkOptions`, for methods that have never rejected a mistake, or that have dedicated checks. */
+export function logUnknownOptions(options: unknown, known: readonly string[], policy: LogUnknown): void {
+  if (typeof options !== "object" || options === null) return;
+  for (const field of Object.keys(options)) {
+    if (known.includes(field) || Reflect.get(options, field) === undefined) continue;
+    policy.checkUnknown?.(field);
+    logIgnoredOption(policy.logger, policy.method, field);
+  }
+}
+
+/** Option names come from the application, so the number and the length of those that are remembered need a bound. */
+const LOGGED_MAX = 256;
+const NAME_LENGTH_MAX = 128;
+/** What has been logged. Each node has a dedicated logger object, so this is per node, and is freed with the node. */
+const LOGGED = new WeakMap<Logger, Set<string>>();
+
+/** Logs that a method ignores an option, once per node. */
+export function logIgnoredOption(logger: Logger, method: string, name: string): void {
+  if (logger === silentLogger) return;
+  const logged = LOGGED.get(logger) ?? new Set<string>();
+  const option = name.slice(0, NAME_LENGTH_MAX);
+  const id = `${method} ${option}`;
+  if (logged.size === LOGGED_MAX || logged.has(id)) return;
+  LOGGED.set(logger, logged.add(id));
+  logger.warn({ method, option }, `\`${method}\` ignores the option \`${option}\`: remove it, or check its spelling`);
+}
+
+function rejectMistakes(options: unknown, known: readonly string[]): void {
   if (typeof options === "function") throw wrongCall("options", NO_CALLBACK);
   if (typeof options !== "object" || options === null) return;
   if (isSignal(options)) throw badOption("signal", "must be passed in an options object: write `{ signal }`");
@@ -36,24 +90,28 @@ export function checkCallOptions(options: unknown, known: readonly string[]): vo
   }
 }
 
-/** Like `checkCallOptions`, for a wait. Rejects a number, because the caller means a timeout and waits take none. */
-export function checkWait(options: unknown): void {
+/** Like `checkOptions`, for a wait. Rejects a number, because the caller means a timeout and waits take none. */
+export function checkWait(options: unknown, policy: LogUnknown): void {
   if (typeof options === "number") {
     throw wrongCall(
       "options",
       `expected an options object, got a number: to set a timeout, pass \`{ signal: AbortSignal.timeout(${options}) }\``,
     );
   }
-  checkCallOptions(options, ["signal"]);
+  checkOptions(options, ["signal"], policy);
 }
 
 /**
  * Awaits a `close` that has already started. Invalid options are reported only after the close has finished, and
  * `timeoutMs` has no effect.
  */
-export async function waitForClose(closing: Promise<void>, options: Wait | undefined): Promise<void> {
+export async function waitForClose(
+  closing: Promise<void>,
+  options: Wait | undefined,
+  policy: LogUnknown,
+): Promise<void> {
   try {
-    checkCallOptions(options, ["signal", "timeoutMs"]);
+    checkOptions(options, ["signal", "timeoutMs"], policy);
   } catch (mistake) {
     await closing;
     throw mistake;

@@ -1,8 +1,9 @@
 import {
   badOption,
-  checkCallOptions,
+  checkOptions,
   type Deadline,
   kindOf,
+  type Logger,
   type MosaikError,
   nearestName,
   type Options,
@@ -40,13 +41,14 @@ export function mistakeIn(
   value: unknown,
   options: unknown,
   more: readonly unknown[],
+  logger: Logger,
 ): MosaikError | undefined {
   // `commands.map(group.execute, group)` passes an index and the array too.
   if (more.length > 0) return undefined;
   if (!isOptions(options, typeof value === "string"))
     return wrongCall("options", adviceOnSecond(method, value, options));
   return caught(() => {
-    checkCallOptions(options, method === "query" ? QUERY : CALL);
+    checkOptions(options, method === "query" ? QUERY : CALL, { method: `group.${method}`, logger });
     if (method === "query") checkConsistency((options as QueryOptions).consistency);
   });
 }
@@ -78,12 +80,15 @@ export function mistakeInMany(
   method: "executeMany" | "feedMany",
   commands: unknown,
   options: unknown,
+  logger: Logger,
 ): MosaikError | undefined {
   // A value without a length would look like an empty list and be dropped silently.
   if (!Array.isArray(commands)) {
     return wrongCall("commands", `\`${method}\` needs an array, got ${kindOf(commands)}: write \`${method}([...])\``);
   }
-  return options === NO_OPTIONS ? undefined : caught(() => checkCallOptions(options, CALL));
+  return options === NO_OPTIONS
+    ? undefined
+    : caught(() => checkOptions(options, CALL, { method: `group.${method}`, logger }));
 }
 
 function caught(check: () => void): MosaikError | undefined {

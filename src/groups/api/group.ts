@@ -2,12 +2,14 @@ import {
   allowUnhandled,
   badOption,
   bindMethods,
-  checkCallOptions,
+  checkOptions,
   checkWait,
   type Deadline,
   explainTimeout,
   type GroupState,
   kindOf,
+  type Logger,
+  type LogUnknown,
   type MosaikError,
   mosaikError,
   type Receipt,
@@ -63,6 +65,8 @@ export interface HandleOptions {
   readonly machine: AnyMachine;
   /** The timeout of a call that sets none. */
   readonly timeoutMs: number;
+  /** Receives the warnings about unknown options. */
+  readonly logger: Logger;
   /** Called when the handle closes. */
   readonly release: () => Promise<void>;
 }
@@ -77,15 +81,17 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   readonly #calls: ClientCalls;
   readonly #timeoutMs: number;
   readonly #selfId: PeerId;
+  readonly #logger: Logger;
   readonly #release: () => Promise<void>;
   readonly #ended = new AbortController();
   readonly #watches = new Set<Watch>();
   #resolveClosed: (cause: MosaikError | undefined) => void = () => {};
   #closing: Promise<void> | undefined;
 
-  constructor({ member, options, machine, timeoutMs, release }: HandleOptions) {
+  constructor({ member, options, machine, timeoutMs, logger, release }: HandleOptions) {
     this.#member = member;
     this.#release = release;
+    this.#logger = logger;
     this.#timeoutMs = timeoutMs;
     this.#selfId = options.selfId;
     this.id = options.groupId;
@@ -171,7 +177,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     options: Deadline = NO_OPTIONS,
     ...more: readonly unknown[]
   ): Promise<Positioned<CommandResult<M, X>>> {
-    const mistake = options === NO_OPTIONS ? undefined : mistakeIn("execute", command, options, more);
+    const mistake = options === NO_OPTIONS ? undefined : mistakeIn("execute", command, options, more, this.#logger);
     if (mistake !== undefined) return Promise.reject(mistake);
     return this.#calls.submit([command], options, resultOf) as Promise<Positioned<CommandResult<M, X>>>;
   }
@@ -180,18 +186,18 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     commands: X,
     options: Deadline = NO_OPTIONS,
   ): Promise<Positioned<CommandResults<M, X>>> {
-    const mistake = mistakeInMany("executeMany", commands, options);
+    const mistake = mistakeInMany("executeMany", commands, options, this.#logger);
     if (mistake !== undefined) return Promise.reject(mistake);
     return this.#calls.submit(commands, options, resultsOf) as Promise<Positioned<CommandResults<M, X>>>;
   }
 
   feed(command: CommandOf<M>, options: Deadline = NO_OPTIONS, ...more: readonly unknown[]): Promise<Positioned<void>> {
-    const mistake = options === NO_OPTIONS ? undefined : mistakeIn("feed", command, options, more);
+    const mistake = options === NO_OPTIONS ? undefined : mistakeIn("feed", command, options, more, this.#logger);
     return mistake === undefined ? this.#calls.submit([command], options, noResult) : Promise.reject(mistake);
   }
 
   feedMany(commands: readonly CommandOf<M>[], options: Deadline = NO_OPTIONS): Promise<Positioned<void>> {
-    const mistake = mistakeInMany("feedMany", commands, options);
+    const mistake = mistakeInMany("feedMany", commands, options, this.#logger);
     return mistake === undefined ? this.#calls.submit(commands, options, noResult) : Promise.reject(mistake);
   }
 
@@ -200,17 +206,17 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
     options: QueryOptions = NO_OPTIONS,
     ...more: readonly unknown[]
   ): Promise<Positioned<QueryResult<M, X>>> {
-    const mistake = options === NO_OPTIONS ? undefined : mistakeIn("query", query, options, more);
+    const mistake = options === NO_OPTIONS ? undefined : mistakeIn("query", query, options, more, this.#logger);
     if (mistake !== undefined) return Promise.reject(mistake);
     return this.#calls.query(query, options) as Promise<Positioned<QueryResult<M, X>>>;
   }
 
   outcomeOf(receipt: Receipt, options: Deadline = {}): Promise<Positioned<unknown> | undefined> {
-    return this.#checked(options, CALL, () => this.#calls.outcomeOf(receipt, options));
+    return this.#checked("outcomeOf", options, CALL, () => this.#calls.outcomeOf(receipt, options));
   }
 
   watch(options: Wait = {}): Subscription<Applied<M> | Reset> {
-    checkCallOptions(options, WAIT);
+    checkOptions(options, WAIT, this.#policyOf("watch"));
     this.#assertOpen();
     const watch = this.#member.events.watch(options.signal, (ended) => this.#watches.delete(ended));
     if (!watch.isEnded) this.#watches.add(watch);
@@ -218,14 +224,14 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   transferLeadership(to?: PeerId, options: Wait = {}): Promise<void> {
-    return this.#checked(options, WAIT, () => {
+    return this.#checked("transferLeadership", options, WAIT, () => {
       checkPeer("to", to);
       return this.#whileOpen(options, (signal) => this.#member.leaveProtocol.transfer(to, this.#timeoutMs, signal));
     });
   }
 
   removeVoter(voter: PeerId, options: Wait = {}): Promise<void> {
-    return this.#checked(options, WAIT, () => {
+    return this.#checked("removeVoter", options, WAIT, () => {
       if (voter === undefined)
         throw badOption("voter", "is missing: call `removeVoter(peer)` with the ID of the lost peer");
       checkPeer("voter", voter);
@@ -241,7 +247,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   leave(options: Wait = {}): Promise<void> {
-    return this.#checked(options, WAIT, async () => {
+    return this.#checked("leave", options, WAIT, async () => {
       const { signal } = options;
       this.#assertOpen();
       signal?.throwIfAborted();
@@ -251,7 +257,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   recover(options: RecoverOptions): Promise<void> {
-    return this.#checked(options, RECOVER, () => {
+    return this.#checked("recover", options, RECOVER, () => {
       this.#assertOpen();
       if (options?.acceptDataLoss !== true)
         throw badOption(
@@ -265,12 +271,12 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   export(options: Wait = {}): AsyncGenerator<Uint8Array, void, void> {
-    checkCallOptions(options, WAIT);
+    checkOptions(options, WAIT, this.#policyOf("export"));
     return this.#export(options.signal);
   }
 
   whileLeader(work: Work, options: Wait = {}): Promise<void> {
-    return this.#checked(options, WAIT, () => {
+    return this.#checked("whileLeader", options, WAIT, () => {
       // Otherwise the mistake would only surface when this node first becomes leader, perhaps months later.
       if (typeof work !== "function") throw badOption("work", `must be a function, got ${kindOf(work)}`);
       return this.#member.spreading.holdDuring(() => this.#whileLeader(work, options));
@@ -285,17 +291,21 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
       for (const watch of [...this.#watches]) watch.end();
       this.#member.conditions.notify();
     }
-    return allowUnhandled(waitForClose(this.#closing, options), options?.signal);
+    return allowUnhandled(waitForClose(this.#closing, options, this.#policyOf("close")), options?.signal);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
+  #policyOf(method: string): LogUnknown {
+    return { method: `group.${method}`, logger: this.#logger };
+  }
+
   /** Validates the options, then starts the method synchronously. All errors become rejections. */
-  #checked<T>(options: Wait | undefined, known: readonly string[], work: () => Promise<T>): Promise<T> {
+  #checked<T>(method: string, options: Wait | undefined, known: readonly string[], work: () => Promise<T>): Promise<T> {
     const begun = (async () => {
-      checkCallOptions(options, known);
+      checkOptions(options, known, this.#policyOf(method));
       return work();
     })();
     return allowUnhandled(begun, options?.signal);
@@ -386,34 +396,38 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   /** The waits validate their arguments, because waiting for something impossible would hang forever. */
   #conditions(): GroupWhen {
     const member = this.#member;
-    const wait = <T>(options: Wait | undefined, work: (signal: AbortSignal | undefined) => Promise<T>): Promise<T> =>
-      this.#checked(options, WAIT, () => {
-        checkWait(options);
+    const wait = <T>(
+      name: string,
+      options: Wait | undefined,
+      work: (signal: AbortSignal | undefined) => Promise<T>,
+    ): Promise<T> =>
+      this.#checked(`when.${name}`, options, WAIT, () => {
+        checkWait(options, this.#policyOf(`when.${name}`));
         return work(options?.signal);
       });
     const whether = (isMet: () => boolean) => (signal: AbortSignal | undefined) =>
       this.#until(() => (isMet() ? true : undefined), signal).then(() => undefined);
-    const condition = (isMet: () => boolean) => (options?: Wait) => wait(options, whether(isMet));
+    const condition = (name: string, isMet: () => boolean) => (options?: Wait) => wait(name, options, whether(isMet));
     return {
-      online: condition(() => member.state === "online"),
-      offline: condition(() => member.state !== "online"),
-      noQuorum: condition(() => member.state === "no-quorum"),
-      isLeader: condition(() => member.isLeader),
-      isFollower: condition(() => member.leader !== this.#selfId),
-      leaderElected: (options) => wait(options, (signal) => this.#until(() => member.leader, signal)),
+      online: condition("online", () => member.state === "online"),
+      offline: condition("offline", () => member.state !== "online"),
+      noQuorum: condition("noQuorum", () => member.state === "no-quorum"),
+      isLeader: condition("isLeader", () => member.isLeader),
+      isFollower: condition("isFollower", () => member.leader !== this.#selfId),
+      leaderElected: (options) => wait("leaderElected", options, (signal) => this.#until(() => member.leader, signal)),
       leaderChanged: (options) =>
-        wait(options, (signal) => {
+        wait("leaderChanged", options, (signal) => {
           const before = member.leader;
           return this.#until(() => (member.leader === before ? undefined : member.leader), signal);
         }),
       leaderIs: (peer, options) =>
-        wait(options, (signal) => {
+        wait("leaderIs", options, (signal) => {
           checkPeer("leaderIs", peer);
           return whether(() => member.leader === peer)(signal);
         }),
-      rival: (options) => wait(options, (signal) => this.#until(() => member.events.rivals[0], signal)),
+      rival: (options) => wait("rival", options, (signal) => this.#until(() => member.events.rivals[0], signal)),
       reaches: (position, options) =>
-        wait(options, (signal) => {
+        wait("reaches", options, (signal) => {
           checkPosition("reaches", position);
           return whether(() => member.position >= position)(signal);
         }),

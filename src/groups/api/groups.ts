@@ -4,6 +4,7 @@ import {
   checkTimeout,
   kindOf,
   LIMITS,
+  type Logger,
   MosaikError,
   mosaikError,
   type Options,
@@ -148,17 +149,23 @@ export class GroupRegistry implements Groups {
     name: string,
     options: RoleOptions & OpenOptions & Options<{ machine: M }>,
   ): Group<M> {
-    return this.joinWith(name, options, {});
+    return this.joinWith(name, options, {}, this.#context.logger);
   }
 
-  /** Like `join`, for the library's own state machines. @param hooks - used only if this call creates the member */
+  /**
+   * Like `join`, for the library's own state machines.
+   *
+   * @param hooks - used only if this call creates the member
+   * @param logger - receives the warnings about unknown options
+   */
   joinWith<M extends AnyMachine>(
     name: string,
     options: RoleOptions & OpenOptions & Options<{ machine: M }>,
     hooks: MemberHooks,
+    logger: Logger,
   ): Group<M> {
     if (this.#isClosed) throw mosaikError("closed", "the network is closed");
-    checkJoinFields(options);
+    checkJoinFields(options, logger);
     const memberOptions = this.#memberOptions(name, options, hooks);
     const timeoutMs = checkTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     const known = this.#joined.get(memberOptions.groupId);
@@ -167,7 +174,7 @@ export class GroupRegistry implements Groups {
       assertSame(name, known.options, memberOptions);
       if (options.require !== undefined) assertSameRule(name, known.member.roles.rule, memberOptions.rule);
       this.#compareCode(name, known.machine, options.machine);
-      return this.#handle(known, timeoutMs, options.machine);
+      return this.#handle(known, timeoutMs, logger, options.machine);
     }
     if (known === undefined && this.#joined.size >= LIMITS.groupsPerNetworkMax) {
       throw mosaikError("overloaded", `a node can join at most ${LIMITS.groupsPerNetworkMax} groups`, {
@@ -193,7 +200,7 @@ export class GroupRegistry implements Groups {
     joined.onGone = this.#context.onJoined?.(describe(joined));
     void joined.member.shutdown.released.then(() => this.#forget(joined));
     void joined.member.shutdown.closed.then(() => joined.onGone?.());
-    return this.#handle(joined, timeoutMs, options.machine);
+    return this.#handle(joined, timeoutMs, logger, options.machine);
   }
 
   /** Announces that all handles of a group will close shortly, after some last commands. A `join` no longer shares their member. */
@@ -245,7 +252,12 @@ export class GroupRegistry implements Groups {
     return Promise.all([...this.#joined.values()].map(({ member }) => member.shutdown.released));
   }
 
-  #handle<M extends AnyMachine>(joined: Joined, timeoutMs: number, machine: AnyMachine = noMachine): Group<M> {
+  #handle<M extends AnyMachine>(
+    joined: Joined,
+    timeoutMs: number,
+    logger: Logger,
+    machine: AnyMachine = noMachine,
+  ): Group<M> {
     joined.handles++;
     const onClosed = joined.member.shutdown.onJoined();
     const release = async (): Promise<void> => {
@@ -253,7 +265,7 @@ export class GroupRegistry implements Groups {
       joined.handles--;
       if (joined.handles === 0) await this.#closeMember(joined);
     };
-    return new GroupHandle<M>({ member: joined.member, options: joined.options, machine, timeoutMs, release });
+    return new GroupHandle<M>({ member: joined.member, options: joined.options, machine, timeoutMs, logger, release });
   }
 
   /** Warns if a module was hot-reloaded with different code, because the first state machine stays in use. */

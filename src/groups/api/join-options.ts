@@ -1,4 +1,14 @@
-import { badOption, checkFields, checkSpelling, kindOf, LIMITS, nearestName, parseNumber } from "../../env/index.ts";
+import {
+  badOption,
+  checkFields,
+  checkSpelling,
+  kindOf,
+  LIMITS,
+  type Logger,
+  logUnknownOptions,
+  nearestName,
+  parseNumber,
+} from "../../env/index.ts";
 import { type Secret, secretsOf, UniqueId } from "../../identity/index.ts";
 import type { IncarnationId } from "../../storage/index.ts";
 import { type CheckedRule, checkGroupRule } from "../access/index.ts";
@@ -30,7 +40,7 @@ const TUNING =
 const RELUCTANT_FACTOR = 3;
 
 /** Rejects misspelled options and those that belong to a different call. @throws `bad-option` */
-export function checkJoinFields(options: unknown): void {
+export function checkJoinFields(options: unknown, logger: Logger): void {
   if (options === undefined)
     throw badOption(
       "expect",
@@ -39,6 +49,7 @@ export function checkJoinFields(options: unknown): void {
   checkFields(options, "options", JOIN_OPTIONS, ELSEWHERE);
   const { tuning } = options as OpenOptions;
   if (tuning !== undefined) checkSpelling(tuning, "tuning", TUNING);
+  logUnknownOptions(tuning, TUNING, { method: "join", logger });
 }
 
 /** Validates the whole change first, so that an invalid one has no effect. @throws `bad-option` */
