@@ -1,6 +1,7 @@
 import {
   allowUnhandled,
   bindMethods,
+  Closer,
   checkSynchronous,
   checkWait,
   type Deadline,
@@ -11,7 +12,6 @@ import {
   requireCalls,
   showAs,
   type Wait,
-  waitForClose,
 } from "../env/index.ts";
 import type { Group, GroupWhen, NotAsync } from "../groups/index.ts";
 import { type CollectionDefinition, openCollection } from "./definition.ts";
@@ -71,7 +71,7 @@ class Handle implements CollectionGroup {
   readonly #member: CollectionsMember;
   readonly #access: Access;
   readonly #release: () => Promise<void>;
-  #closing: Promise<void> | undefined;
+  readonly #closer: Closer;
   readonly when: CollectionGroup["when"];
 
   constructor(
@@ -84,6 +84,7 @@ class Handle implements CollectionGroup {
     this.#group = group;
     this.#member = member;
     this.#release = release;
+    this.#closer = new Closer({ method: "group.close", logger: this.#access.logger });
     const matches = (condition: () => boolean, wait: Wait = {}): Promise<void> =>
       this.#access.allowUnhandled(this.#matches(condition, wait), wait);
     this.when = requireCalls({ ...group.when, matches });
@@ -176,11 +177,7 @@ class Handle implements CollectionGroup {
     return this.#group.recover(options);
   }
   close(options?: Wait): Promise<void> {
-    this.#closing ??= this.#release().then(() => this.#group.close());
-    return allowUnhandled(
-      waitForClose(this.#closing, options, { method: "group.close", logger: this.#access.logger }),
-      options?.signal,
-    );
+    return this.#closer.close(options, () => this.#release().then(() => this.#group.close()));
   }
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();

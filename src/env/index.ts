@@ -8,6 +8,7 @@
 
 export { AssertionError, assert } from "./assert.ts";
 export { CallMap } from "./call-map.ts";
+export { Closer } from "./closer.ts";
 export { type Clock, clockOf, type Env, type Random, type Timer } from "./env.ts";
 export {
   badOption,
@@ -39,7 +40,6 @@ export {
   type LogUnknown,
   logIgnoredOption,
   logUnknownOptions,
-  waitForClose,
 } from "./options/call-options.ts";
 export {
   checkFields,

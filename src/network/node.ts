@@ -10,6 +10,7 @@ import {
 import {
   allowUnhandled,
   bindMethods,
+  Closer,
   type Conditions,
   checkOptions,
   checkWait,
@@ -28,7 +29,6 @@ import {
   Scope,
   showAs,
   type Wait,
-  waitForClose,
 } from "../env/index.ts";
 import {
   type GroupCode,
@@ -135,16 +135,14 @@ export class Node {
   readonly #options: CheckedOptions;
   /** What adapters have to finish before the node is ready. */
   readonly #startups = new Set<Promise<void>>();
-  #resolveClosed: (cause: MosaikError | undefined) => void = () => {};
-  #closing: Promise<void> | undefined;
+  readonly #closer: Closer;
 
   constructor(name: string, options: CheckedOptions, tickets: readonly Ticket[], world: World) {
     const { env, identity, storage, probe } = world;
     const { logger } = options;
     const onBug = (cause: unknown): void => this.#fail(cause);
-    this.closed = new Promise((resolve) => {
-      this.#resolveClosed = resolve;
-    });
+    this.#closer = new Closer({ method: "network.close", logger });
+    this.closed = this.#closer.closed;
     this.#world = world;
     this.#options = options;
     this.#rememberedVoters = new RememberedVoters(world.notes);
@@ -374,7 +372,7 @@ export class Node {
     const groups = this.#groups.status();
     return {
       ready: this.#isReady,
-      closing: this.#closing !== undefined,
+      closing: this.#closer.isClosing,
       peers: this.#discovery.directory.peers().length,
       addresses: this.#endpoint.addresses,
       groups,
@@ -383,7 +381,7 @@ export class Node {
   }
 
   get #isReady(): boolean {
-    const isOpen = this.#closing === undefined;
+    const isOpen = !this.#closer.isClosing;
     return isOpen && this.#streams.areOnline && this.#groups.members.every(({ member }) => member.isInService);
   }
 
@@ -421,18 +419,15 @@ export class Node {
   }
 
   async update(change: NetworkUpdate): Promise<void> {
-    if (this.#closing !== undefined) throw mosaikError("closed", "the network is closed");
+    if (this.#closer.isClosing) throw mosaikError("closed", "the network is closed");
     await this.#updates.update(change);
   }
 
   /** Transfers leadership, announces the departure, and flushes all links. */
   close(wait: Wait = {}): Promise<void> {
-    this.#closing ??= this.#close(undefined);
-    const signal = giveUpOnAbort(wait, this.#closing, () => this.#services.giveUp());
-    return allowUnhandled(
-      waitForClose(this.#closing, wait, { method: "network.close", logger: this.#options.logger }),
-      signal,
-    );
+    const closing = this.#closer.start(() => this.#close(undefined));
+    giveUpOnAbort(wait, closing, () => this.#services.giveUp());
+    return this.#closer.wait(wait, closing);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -442,7 +437,7 @@ export class Node {
   async #whenReady(wait: Wait): Promise<void> {
     checkWait(wait, { method: "network.when.ready", logger: this.#options.logger });
     const { signal } = wait;
-    if (this.#closing !== undefined) throw mosaikError("closed", "the network is closed");
+    if (this.#closer.isClosing) throw mosaikError("closed", "the network is closed");
     const groups = this.#groups.members.map(({ member }) =>
       member.conditions
         .until(() => (member.isReady ? true : undefined), signal)
@@ -459,7 +454,7 @@ export class Node {
     const error = MosaikError.is(cause)
       ? cause
       : mosaikError("closed", "the network stopped because of a bug in mosaik", { cause });
-    this.#closing ??= this.#close(error);
+    void this.#closer.start(() => this.#close(error), error);
   }
 
   /** True if this node is a voter, and alone in all its groups. Otherwise a delay could keep it from leaving one before it is killed. */
@@ -491,7 +486,6 @@ export class Node {
     const { releasing } = this.#groups;
     // A group that gave up on the disk has waited already.
     await endsWithin(this.#world.env, releasing === undefined ? LIMITS.closeDiskWaitMs : 0, this.#release(releasing));
-    this.#resolveClosed(cause);
   }
 
   /** Unlocks the data directory, but not while a write to a store may still be in flight. */

@@ -3,6 +3,7 @@ import {
   allowUnhandled,
   badOption,
   bindMethods,
+  Closer,
   checkOptions,
   checkTimeout,
   checkWait,
@@ -16,7 +17,6 @@ import {
   Scope,
   showAs,
   type Wait,
-  waitForClose,
   whenAborted,
 } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
@@ -51,7 +51,7 @@ export interface ClientReport {
 
 /** The result of `connect`. It validates calls and hands them to its `Dispatcher`. */
 export class LocalClient implements ServiceClient<unknown, unknown> {
-  readonly closed: Promise<undefined>;
+  readonly closed: Promise<MosaikError | undefined>;
   readonly when: ServiceClient<unknown, unknown>["when"];
   readonly #context: ServiceContext;
   readonly #timeoutMs: number;
@@ -59,8 +59,7 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
   readonly #dispatcher: Dispatcher;
   readonly #onlineState: OnlineState;
   #nextId = 1;
-  #closing: Promise<void> | undefined;
-  #resolveClosed: (cause: undefined) => void = () => {};
+  readonly #closer: Closer;
 
   constructor(context: ServiceContext, { require, timeoutMs }: ClientOptions) {
     this.#context = context;
@@ -88,9 +87,8 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
       online: (rule: PeerCount & Wait = {}) => allowUnhandled(online(rule), rule?.signal),
       offline: (wait: Wait = {}) => allowUnhandled(untilOffline(wait), wait?.signal),
     });
-    this.closed = new Promise((resolve) => {
-      this.#resolveClosed = resolve;
-    });
+    this.#closer = new Closer({ method: "client.close", logger });
+    this.closed = this.#closer.closed;
     bindMethods(this);
     showAs(this, () => LocalClient.inspect(this));
   }
@@ -140,7 +138,7 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
       counters.callsFailed++;
       const code = MosaikError.is(result) ? result.code : "aborted";
       counters.callErrors.set(code, (counters.callErrors.get(code) ?? 0) + 1);
-      // As with commands, a call that the application itself ended, or that hit a limit, is no unhandled rejection.
+      // A call that the application itself ended, or that hit a limit, is no unhandled rejection. Commands differ: see `allowUnhandled`.
       const isAborted = options?.signal?.aborted === true;
       const isEnded = isAborted || this.#scope.isClosed || isClosedOrAborted(result, undefined);
       if (isEnded || MosaikError.is(result, "overloaded")) promise.catch(() => {});
@@ -200,11 +198,7 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
   }
 
   close(wait: Wait = {}): Promise<void> {
-    this.#closing ??= this.#close();
-    return allowUnhandled(
-      waitForClose(this.#closing, wait, { method: "client.close", logger: this.#context.logger }),
-      wait?.signal,
-    );
+    return this.#closer.close(wait, () => this.#close());
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -217,7 +211,6 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
     for (const call of this.#dispatcher.calls) this.#dispatcher.abandon(call, "the client was closed", () => error);
     this.#onlineState.close();
     await Promise.all([tasks, this.#dispatcher.links.close()]);
-    this.#resolveClosed(undefined);
   }
 
   #closedError(): MosaikError {

@@ -1,7 +1,7 @@
 import { checkRule } from "../discovery/index.ts";
 import {
-  allowUnhandled,
   badOption,
+  Closer,
   checkFields,
   checkTimeout,
   type Deadline,
@@ -12,7 +12,6 @@ import {
   mosaikError,
   Scope,
   type Wait,
-  waitForClose,
   whenAborted,
 } from "../env/index.ts";
 import { idOfName, type PeerId, type UniqueId } from "../identity/index.ts";
@@ -44,15 +43,14 @@ export interface ServiceFigures extends Readonly<ServiceCounters> {
 
 const NOT_SERVED = { code: CLOSE.streamNotFound, reason: "this node does not serve this service" };
 
-/** Calls `giveUp` if the signal of a `close` aborts before `closing` resolves. Returns that signal, if it is valid. */
-export function giveUpOnAbort(wait: Wait, closing: Promise<void>, giveUp: () => void): AbortSignal | undefined {
+/** Calls `giveUp` if the signal of a `close` aborts before `closing` resolves. */
+export function giveUpOnAbort(wait: Wait, closing: Promise<void>, giveUp: () => void): void {
   const signal = isSignal(wait?.signal) ? wait.signal : undefined;
   if (signal?.aborted === true) giveUp();
   else {
     const stop = whenAborted(signal, giveUp);
     closing.then(stop, stop);
   }
-  return signal;
 }
 
 /** Opens the servers and clients of a network on this node, and passes incoming links to the servers. */
@@ -186,10 +184,7 @@ export class ServiceRegistry implements Services {
   }
 
   #handleOf(server: Server, { id, service, logger }: ServiceContext): Handle {
-    let resolveClosed: (cause: undefined) => void;
-    const closed = new Promise<undefined>((resolve) => {
-      resolveClosed = resolve;
-    });
+    const closer = new Closer({ method: "server.close", logger });
     const shutDown = async (): Promise<void> => {
       this.#serving.delete(id);
       const draining = server.drain("all");
@@ -198,18 +193,13 @@ export class ServiceRegistry implements Services {
       await server.close();
       this.#servers.delete(server);
       this.#end(service.name);
-      resolveClosed(undefined);
     };
-    let closing: Promise<void> | undefined;
     const close = (wait: Wait = {}): Promise<void> => {
-      closing ??= shutDown();
-      const signal = giveUpOnAbort(wait, closing, () => server.giveUp());
-      return allowUnhandled(
-        waitForClose(this.#limit(closing, server, wait), wait, { method: "server.close", logger }),
-        signal,
-      );
+      const closing = closer.start(shutDown);
+      giveUpOnAbort(wait, closing, () => server.giveUp());
+      return closer.wait(wait, this.#limit(closing, server, wait));
     };
-    return { closed, close, [Symbol.asyncDispose]: () => close() };
+    return { closed: closer.closed, close, [Symbol.asyncDispose]: () => close() };
   }
 
   /** Unlike other handles, a server has no bound on its `close`, so it obeys the `timeoutMs` that they all accept. */

@@ -2,6 +2,7 @@ import {
   allowUnhandled,
   badOption,
   bindMethods,
+  Closer,
   checkOptions,
   isSignal,
   type Logger,
@@ -12,7 +13,6 @@ import {
   orAborted,
   requireCalls,
   type Wait,
-  waitForClose,
   whenAborted,
 } from "../env/index.ts";
 import { COUNT_FIELDS, type OnlineState } from "../matching/index.ts";
@@ -41,8 +41,7 @@ abstract class HandleBase {
   protected readonly waits = new OpenWaits();
   readonly #onlineState: OnlineState;
   readonly #policyOf: (method: string) => LogUnknown;
-  #resolve: (cause: MosaikError | undefined) => void = () => {};
-  #closing: Promise<void> | undefined;
+  readonly #closer: Closer;
 
   constructor(whole: HandleOwner, role: "producer" | "consumer", logger: Logger) {
     this.#policyOf = (method) => ({ method: `${role}.${method}`, logger });
@@ -66,11 +65,10 @@ abstract class HandleBase {
           COUNT,
         ),
     });
-    this.closed = new Promise((resolve) => {
-      this.#resolve = resolve;
-    });
+    this.#closer = new Closer(this.#policyOf("close"));
+    this.closed = this.#closer.closed;
     void whole.closed.then((cause) => {
-      this.#resolve(cause);
+      this.#closer.onEnded(cause);
       this.waits.endAll(cause ?? this.closedError());
     });
   }
@@ -79,17 +77,14 @@ abstract class HandleBase {
     return !this.isClosed && this.#onlineState.isOnline;
   }
   get isClosed(): boolean {
-    return this.#closing !== undefined;
+    return this.#closer.isClosing;
   }
 
   close(options?: Wait): Promise<void> {
-    if (this.#closing === undefined) {
+    return this.#closer.close(options, () => {
       this.waits.endAll(this.closedError());
-      this.#closing = this.end(isSignal(options?.signal) ? options.signal : undefined).then(() =>
-        this.#resolve(undefined),
-      );
-    }
-    return allowUnhandled(waitForClose(this.#closing, options, this.#policyOf("close")), options?.signal);
+      return this.end(isSignal(options?.signal) ? options.signal : undefined);
+    });
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,7 +1,5 @@
 import { badOption, wrongCall } from "../errors.ts";
 import { type Logger, silentLogger } from "../logging/logger.ts";
-import type { Wait } from "../public-types.ts";
-import { orAborted } from "../waits/abort.ts";
 import { checkFields, kindOf } from "./checks.ts";
 import { nearestName } from "./spelling.ts";
 
@@ -99,24 +97,6 @@ export function checkWait(options: unknown, policy: LogUnknown): void {
     );
   }
   checkOptions(options, ["signal"], policy);
-}
-
-/**
- * Awaits a `close` that has already started. Invalid options are reported only after the close has finished, and
- * `timeoutMs` has no effect.
- */
-export async function waitForClose(
-  closing: Promise<void>,
-  options: Wait | undefined,
-  policy: LogUnknown,
-): Promise<void> {
-  try {
-    checkOptions(options, ["signal", "timeoutMs"], policy);
-  } catch (mistake) {
-    await closing;
-    throw mistake;
-  }
-  return orAborted(closing, options?.signal);
 }
 
 const NO_CALLBACK = "callbacks are not supported: use `await` or `for await` on the return value";

@@ -2,6 +2,7 @@ import {
   allowUnhandled,
   badOption,
   bindMethods,
+  Closer,
   checkOptions,
   checkWait,
   type Deadline,
@@ -17,7 +18,6 @@ import {
   type Subscription,
   showAs,
   type Wait,
-  waitForClose,
   whenAborted,
   whenAnyAborted,
   withAnySignal,
@@ -85,8 +85,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   readonly #release: () => Promise<void>;
   readonly #ended = new AbortController();
   readonly #watches = new Set<Watch>();
-  #resolveClosed: (cause: MosaikError | undefined) => void = () => {};
-  #closing: Promise<void> | undefined;
+  readonly #closer: Closer;
 
   constructor({ member, options, machine, timeoutMs, logger, release }: HandleOptions) {
     this.#member = member;
@@ -109,10 +108,9 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
       assertOpen,
       mayStayUnhandled,
     });
-    this.closed = new Promise((resolve) => {
-      this.#resolveClosed = resolve;
-    });
-    void member.shutdown.closed.then((cause) => this.#resolveClosed(cause));
+    this.#closer = new Closer(this.#policyOf("close"));
+    this.closed = this.#closer.closed;
+    void member.shutdown.closed.then((cause) => this.#closer.onEnded(cause));
     this.when = requireCalls(this.#conditions());
     bindMethods(this);
     showAs(this, () => {
@@ -124,13 +122,13 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   get state(): GroupState {
-    return this.#closing === undefined ? this.#member.state : "closed";
+    return this.#closer.isClosing ? "closed" : this.#member.state;
   }
   get leader(): PeerId | undefined {
     return this.#member.leader;
   }
   get isLeader(): boolean {
-    return this.#closing === undefined && this.#member.isLeader;
+    return !this.#closer.isClosing && this.#member.isLeader;
   }
   get position(): number {
     return this.#member.position;
@@ -284,14 +282,15 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   close(options?: Wait): Promise<void> {
-    if (this.#closing === undefined) {
-      this.#closing = this.#release().then(() => this.#resolveClosed(undefined));
+    const wasOpen = !this.#closer.isClosing;
+    const closing = this.#closer.start(this.#release);
+    if (wasOpen) {
       // Ends the waits on this handle, even if other handles keep the member open.
       this.#ended.abort(mosaikError("closed", "this handle is closed"));
       for (const watch of [...this.#watches]) watch.end();
       this.#member.conditions.notify();
     }
-    return allowUnhandled(waitForClose(this.#closing, options, this.#policyOf("close")), options?.signal);
+    return this.#closer.wait(options, closing);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -381,7 +380,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   async #until<T>(probe: () => T | undefined, signal?: AbortSignal): Promise<T> {
     const found = await this.#member.conditions
       .until(() => {
-        if (this.#closing !== undefined) return { type: "closed" } as const;
+        if (this.#closer.isClosing) return { type: "closed" } as const;
         const value = probe();
         return value === undefined ? undefined : ({ type: "value", value } as const);
       }, signal)
@@ -435,7 +434,7 @@ export class GroupHandle<M extends AnyMachine> implements Group<M> {
   }
 
   #assertOpen(): void {
-    if (this.#closing === undefined) return;
+    if (!this.#closer.isClosing) return;
     throw mosaikError("closed", "this handle is closed", { outcome: "not-applied" });
   }
 }

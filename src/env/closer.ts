@@ -1,0 +1,61 @@
+import type { MosaikError } from "./errors.ts";
+import { checkOptions, type LogUnknown } from "./options/call-options.ts";
+import type { Handle, Wait } from "./public-types.ts";
+import { orAborted } from "./waits/abort.ts";
+import { allowUnhandled } from "./waits/allow-unhandled.ts";
+
+/**
+ * Implements `close` and `closed` for a public handle. It is a field of the handle and not its base class, so that applications
+ * see none of its methods.
+ */
+export class Closer {
+  readonly closed: Handle["closed"];
+  readonly #policy: LogUnknown;
+  #resolve: (cause: MosaikError | undefined) => void = () => {};
+  #closing: Promise<void> | undefined;
+
+  /** @param policy - for the options of `close` */
+  constructor(policy: LogUnknown) {
+    this.#policy = policy;
+    this.closed = new Promise((resolve) => {
+      this.#resolve = resolve;
+    });
+  }
+
+  /** True once the shutdown has started. */
+  get isClosing(): boolean {
+    return this.#closing !== undefined;
+  }
+
+  /** Starts the shutdown unless it has started, and waits for it. This is all that most `close` methods do. */
+  close(options: Wait | undefined, shutDown: () => Promise<void>): Promise<void> {
+    return this.wait(options, this.start(shutDown));
+  }
+
+  /** Runs `shutDown` on the first call, and then resolves `closed` with `cause`. Later calls return the same promise. */
+  start(shutDown: () => Promise<void>, cause?: MosaikError): Promise<void> {
+    this.#closing ??= shutDown().then(() => this.#resolve(cause));
+    return this.#closing;
+  }
+
+  /** Returns the result of a `close` call. Its signal ends only the wait, and `timeoutMs` has no effect. */
+  wait(options: Wait | undefined, closing: Promise<void>): Promise<void> {
+    return allowUnhandled(this.#wait(options, closing), options?.signal);
+  }
+
+  /** Resolves `closed`, because the resource behind the handle has ended. */
+  onEnded(cause: MosaikError | undefined): void {
+    this.#resolve(cause);
+  }
+
+  async #wait(options: Wait | undefined, closing: Promise<void>): Promise<void> {
+    try {
+      checkOptions(options, ["signal", "timeoutMs"], this.#policy);
+    } catch (mistake) {
+      // Invalid options must not leave the handle open, so they are reported after it has closed.
+      await closing;
+      throw mistake;
+    }
+    return orAborted(closing, options?.signal);
+  }
+}
