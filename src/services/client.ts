@@ -16,6 +16,7 @@ import {
   requireCalls,
   Scope,
   showAs,
+  silentLogger,
   type Wait,
   whenAborted,
 } from "../env/index.ts";
@@ -76,7 +77,8 @@ export class LocalClient implements ServiceClient<unknown, unknown> {
     const { subscribed, offline } = this.#onlineState.when;
     const online = async (rule: PeerCount & Wait): Promise<void> => {
       if (typeof rule === "number") throw badOption("rule", `must be an object: \`{ minimumOf: ${rule} }\``);
-      checkOptions(rule, ["signal", ...COUNT_FIELDS], { method: "client.when.online", logger });
+      // Nothing is logged, because `subscribed` rejects unknown fields.
+      checkOptions(rule, ["signal", ...COUNT_FIELDS], { method: "client.when.online", logger: silentLogger });
       await subscribed(rule);
     };
     const untilOffline = async (wait: Wait): Promise<void> => {

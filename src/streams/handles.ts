@@ -12,6 +12,7 @@ import {
   OpenWaits,
   orAborted,
   requireCalls,
+  silentLogger,
   type Wait,
   whenAborted,
 } from "../env/index.ts";
@@ -113,7 +114,8 @@ abstract class HandleBase {
     if (options === undefined) return undefined;
     if (Object(options) !== options)
       throw badOption("options", `must be an object with any of these fields: ${known.join(", ")}`);
-    checkOptions(options, known, this.#policyOf(method));
+    // `OnlineState` rejects the unknown fields of a count, so they must not be logged as ignored.
+    checkOptions(options, known, known === COUNT ? { method, logger: silentLogger } : this.#policyOf(method));
     return options.signal;
   }
 

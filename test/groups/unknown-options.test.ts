@@ -1,4 +1,4 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, rejects } from "node:assert/strict";
 import { defineCell, defineMap, defineQueue, defineService, defineStream } from "../../src/index.ts";
 import { Counter, type Nodes, scenario } from "./nodes.ts";
 
@@ -52,6 +52,7 @@ scenario(
     const { streams } = await nodes.start("ada");
     const Prices = defineStream<number>("prices");
     const [producer, consumer] = [streams.produce(Prices), streams.consume(Prices)];
+    await rejects(producer.when.subscribed(ODD), { code: "bad-option" });
     await expectOneWarningEach(nodes, {
       "producer.when.online": () => producer.when.online(ODD),
       "producer.send": () => producer.send(1, ODD),
@@ -71,9 +72,10 @@ scenario(
     const { services } = await nodes.start("ada");
     const Echo = defineService<number, number>("echo");
     const [server, client] = [services.serve(Echo, (request) => request), services.connect(Echo)];
+    await rejects(client.when.online(ODD), { code: "bad-option" });
     await expectOneWarningEach(nodes, {
       "client.call": async () => equal(await client.call(7, ODD), 7),
-      "client.when.online": () => client.when.online(ODD),
+      "client.when.offline": () => rejects(client.when.offline({ ...ODD, signal: AbortSignal.abort() })),
       "client.close": () => client.close(ODD),
       "server.close": () => server.close(ODD),
     });
