@@ -7,8 +7,6 @@ import {
 } from "../discovery/index.ts";
 import { type Env, type Logger, type Scope, Throttle, type Timer } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
-import { LinkRefused } from "../transport/index.ts";
-import { CLOSE, type LinkClose } from "../wire/index.ts";
 import type { Candidate } from "./candidate.ts";
 import type { TicketVerdict } from "./ticket-review.ts";
 
@@ -34,16 +32,26 @@ interface MatchingCore<Effect> {
   onVerdict(id: PeerId, version: EntryVersion, verdict: TicketVerdict, nowMs: number): void;
 }
 
+/** What matching needs from its node. */
+export interface MatchingContext {
+  readonly env: Env;
+  readonly logger: Logger;
+  readonly directory: PeerDirectory;
+  readonly onBug: (cause: unknown) => void;
+}
+
+/** Names the stream or service and the end in the log. */
+export type OwnerName =
+  | { readonly stream: string; readonly end: "producer" | "consumer" }
+  | { readonly service: string; readonly end: "server" | "client" };
+
 export interface MatchingDriverOptions<Effect> {
-  readonly context: { readonly env: Env; readonly logger: Logger; readonly onBug: (cause: unknown) => void };
+  readonly context: MatchingContext;
   /** Ends the timers of the driver. */
   readonly scope: Scope;
   readonly core: MatchingCore<Effect>;
   readonly validators: readonly TicketValidator[];
-  /** Names the stream or service and the end in the log, if a rule throws. */
-  readonly whose:
-    | { readonly stream: string; readonly end: "producer" | "consumer" }
-    | { readonly service: string; readonly end: "server" | "client" };
+  readonly whose: OwnerName;
   readonly perform: (effect: OwnerEffect<Effect>) => void;
 }
 
@@ -149,9 +157,4 @@ export function candidateOf(directory: PeerDirectory, id: PeerId): Candidate | u
   return entry === undefined || peer === undefined
     ? undefined
     : { peer, version: entry.version, tickets: entry.tickets, isTooFar: directory.isTooFar(id) };
-}
-
-/** The close code that stands for a failed dial. */
-export function closeOfDial(cause: unknown): Pick<LinkClose, "code" | "by"> {
-  return cause instanceof LinkRefused ? cause.close : { code: CLOSE.unexpectedClose, by: "none" };
 }

@@ -7,12 +7,16 @@
  * Each side checks a peer by its newest entry, its round trip and its tickets, and checks again when one of these changes.
  *
  * Both are pure: events go in, effects come out. `MatchingDriver` runs their timers and asks the ticket validators, which may be
- * slow. Its owner dials (within `ConnectionCap`, or with `localLinks` on the same node) and disconnects.
+ * slow.
+ *
+ * Streams and services use them through one class for each side. `DialingSide` follows the catalog and keeps the dials and links of a consumer
+ * (which connects within `ConnectionCap`, or with `localLinks` on the same node). `AcceptingSide` follows it for a producer.
  */
+export { AcceptingSide } from "./accepting-side.ts";
 export { type AdmissionDecision, type AdmissionEffect, type AdmissionOptions, ConsumerAdmission } from "./admission.ts";
 export type { Candidate } from "./candidate.ts";
 export { ConnectionCap } from "./connection-cap.ts";
-export { candidateOf, closeOfDial, MatchingDriver, type OwnerEffect } from "./driver.ts";
+export { type Dial, type DialClose, DialingSide } from "./dialing-side.ts";
 export { localLinks, type PeerLink } from "./local-link.ts";
 export { OnlineState } from "./online-state.ts";
 export { COUNT_FIELDS, checkCount, checkPeerCount, RULE_FIELDS } from "./options.ts";

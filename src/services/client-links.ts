@@ -1,13 +1,7 @@
-import { type AdmissionRule, asList, type Peer } from "../discovery/index.ts";
+import type { AdmissionRule, Peer } from "../discovery/index.ts";
 import { atEndOfTurn, CallMap, LIMITS, type Scope, type Timer } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
-import {
-  type AdmissionEffect,
-  ConsumerAdmission,
-  candidateOf,
-  MatchingDriver,
-  type PeerLink,
-} from "../matching/index.ts";
+import { AcceptingSide, type PeerLink } from "../matching/index.ts";
 import { CLOSE } from "../wire/index.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, MessageOutbox, MessageReader } from "./messages.ts";
@@ -51,39 +45,24 @@ export interface ClientLinksOptions {
 export class ClientLinks {
   readonly all = new Set<ClientLink>();
   readonly #o: ClientLinksOptions;
-  readonly #admission: ConsumerAdmission<ClientLink>;
-  readonly #driver: MatchingDriver<AdmissionEffect<ClientLink>>;
-  readonly #unsubscribe: readonly (() => void)[];
+  readonly #acceptor: AcceptingSide<ClientLink>;
   readonly #closing = new Set<Promise<void>>();
 
   constructor(options: ClientLinksOptions) {
     const { context, scope, require } = options;
-    const { directory } = context;
-    const validators = [...asList(require.ticket)];
-    const maxConsumers = LIMITS.serviceLinksMax;
     this.#o = options;
-    this.#admission = new ConsumerAdmission({ rule: require, needsTickets: validators.length > 0, maxConsumers });
-    this.#driver = new MatchingDriver({
-      ...{ context, scope, validators },
-      core: this.#admission,
+    this.#acceptor = new AcceptingSide({
+      ...{ context, scope, require },
       whose: { service: context.service.name, end: "server" },
-      perform: (effect) =>
-        effect.type === "admit" ? this.#admit(effect.key) : this.#revoke(effect.key, effect.code, effect.reason),
+      maxConsumers: LIMITS.serviceLinksMax,
+      onAdmitted: (client) => this.#admit(client),
+      onRevoked: (client, code, reason) => this.#revoke(client, code, reason),
+      onChange: (id) => this.#onPeer(id),
     });
-    this.#unsubscribe = [
-      directory.onChange(({ entry }) => this.#onPeer(entry.id)),
-      directory.onSelfChange(() => this.#onPeer(directory.selfId)),
-      directory.onRejudge(() => {
-        this.#admission.rejudge(this.#driver.nowMs);
-        this.#driver.settle();
-      }),
-      // Any peer may connect, and its round trip has to be known before it is admitted.
-      ...(require.maxRttMs === undefined ? [] : [directory.measure(() => true)]),
-    ];
   }
 
   add(link: PeerLink): void {
-    const { context, onFrame, onRoom } = this.#o;
+    const { onFrame, onRoom } = this.#o;
     const client: ClientLink = {
       link,
       outbox: new MessageOutbox(link),
@@ -104,10 +83,10 @@ export class ClientLinks {
       onSilent: () => true,
       onClose: () => this.#remove(client),
     });
-    const decision = this.#admission.enter(client, candidateOf(context.directory, link.remoteId), this.#driver.nowMs);
+    const decision = this.#acceptor.enter(client, link.remoteId);
     if (decision.type === "refuse") this.drain(client, decision.code, decision.reason);
     else if (decision.type === "admit") this.#admit(client);
-    this.#driver.settle();
+    this.#acceptor.settle();
   }
 
   /** Starts no more calls from this client, and closes its link once the running ones are answered. */
@@ -171,14 +150,13 @@ export class ClientLinks {
 
   /** Call it once all links are drained. Resolves when the clients have read their replies, or the time for that is up. */
   async close(): Promise<void> {
-    this.#driver.end();
-    for (const unsubscribe of this.#unsubscribe) unsubscribe();
+    this.#acceptor.stop();
     await Promise.all(this.#closing);
   }
 
   #admit(client: ClientLink): void {
     if (client.end !== undefined) return;
-    client.peer = this.#admission.peer(client.link.remoteId);
+    client.peer = this.#acceptor.peer(client.link.remoteId);
     client.outbox.add(MESSAGE.accept, 0, this.#o.concurrency);
   }
 
@@ -193,17 +171,12 @@ export class ClientLinks {
   #remove(client: ClientLink): void {
     client.stopWaiting?.();
     this.all.delete(client);
-    this.#admission.leave(client, this.#driver.nowMs);
-    this.#driver.settle();
+    this.#acceptor.leave(client);
     this.#o.onClosed(client);
   }
 
-  #onPeer(id: PeerId): void {
-    const candidate = candidateOf(this.#o.context.directory, id);
-    if (candidate === undefined) this.#admission.onGone(id, this.#driver.nowMs);
-    else this.#admission.onPeer(candidate, this.#driver.nowMs);
-    this.#driver.settle();
-    const peer = this.#admission.peer(id);
+  #onPeer(id: PeerId | undefined): void {
+    const peer = id === undefined ? undefined : this.#acceptor.peer(id);
     if (peer === undefined) return;
     for (const client of this.all) if (client.peer?.id === id) client.peer = peer;
   }

@@ -1,16 +1,8 @@
-import { type AdmissionRule, asList, type Peer } from "../discovery/index.ts";
-import { atEndOfTurn, CallMap, LIMITS, mosaikError, type Scope, type Timer } from "../env/index.ts";
+import type { AdmissionRule, Peer } from "../discovery/index.ts";
+import { atEndOfTurn, CallMap, LIMITS, type Scope, type Timer } from "../env/index.ts";
 import type { PeerId } from "../identity/index.ts";
-import {
-  candidateOf,
-  closeOfDial,
-  MatchingDriver,
-  type OwnerEffect,
-  type PeerLink,
-  ProducerSelection,
-  type ProducerSelectionEffect,
-} from "../matching/index.ts";
-import { CLOSE, type LinkClose } from "../wire/index.ts";
+import { type Dial, DialingSide, type PeerLink } from "../matching/index.ts";
+import { CLOSE } from "../wire/index.ts";
 import type { ServiceContext } from "./context.ts";
 import { MESSAGE, MessageOutbox, MessageReader } from "./messages.ts";
 import type { OutgoingCall } from "./outgoing-call.ts";
@@ -38,6 +30,11 @@ export interface ServerLink {
   failuresUntilMs: number;
 }
 
+interface ServerDial extends Dial {
+  /** Undefined while the dial is in flight. */
+  server: ServerLink | undefined;
+}
+
 export interface ServerLinksOptions {
   readonly context: ServiceContext;
   readonly scope: Scope;
@@ -61,67 +58,50 @@ export class ServerLinks {
   /** The servers that have admitted this client, and are neither draining nor unresponsive. */
   ready: readonly ServerLink[] = [];
   readonly #o: ServerLinksOptions;
-  readonly #selection: ProducerSelection;
-  readonly #driver: MatchingDriver<ProducerSelectionEffect>;
-  /** The dials and links, by peer. */
-  readonly #linked = new Map<PeerId, { readonly dial: AbortController; server?: ServerLink }>();
+  readonly #dialer: DialingSide<ServerDial>;
   /** Links that only wait for answers, so that their peers can be dialled again. Each has a timer that reviews it. */
   readonly #draining = new Map<ServerLink, Timer>();
-  readonly #unsubscribe: readonly (() => void)[];
   #stopMeasuring: (() => void) | undefined;
   #isUsed = true;
 
   constructor(options: ServerLinksOptions) {
     const { context, scope, require } = options;
-    const { directory, env } = context;
-    const validators = [...asList(require.ticket)];
     this.#o = options;
-    this.#selection = new ProducerSelection({
-      ...{ rule: require, needsTickets: validators.length > 0, maxProducers: undefined, prefer: undefined },
-      random: () => env.random.uint32() / 2 ** 32,
-    });
-    this.#driver = new MatchingDriver({
-      ...{ context, scope, validators },
-      core: this.#selection,
+    this.#dialer = new DialingSide<ServerDial>({
+      ...{ context, scope, require },
       whose: { service: context.service.name, end: "client" },
-      perform: (effect) => this.#perform(effect),
+      rechecksOnClose: true,
+      isAnnounced: context.isServedBy,
+      hasDetached: (id) => this.#drainingOf(id).length > 0,
+      measure: () => this.measure(),
+      extend: (dial) => ({ ...dial, server: undefined }),
+      connect: context.dial,
+      onLink: (dial, link) => this.#onLink(dial, link),
+      onEnded: (dial) => this.#onEnded(dial),
+      onChange: (id) => this.#onPeer(id),
     });
-    this.#unsubscribe = [
-      directory.onChange(({ entry }) => this.#onPeer(entry.id)),
-      directory.onRejudge(() => {
-        this.#selection.rejudge(this.#driver.nowMs);
-        this.#driver.settle();
-      }),
-      directory.onSelfChange(() => {
-        this.#selection.onSelfChanged(this.#driver.nowMs);
-        this.#onPeer(directory.selfId);
-      }),
-      ...(require.maxRttMs === undefined ? [] : [this.measure()]),
-    ];
     scope.every(MEASURE_MS, () => {
       if (!this.#isUsed) this.#endMeasuring();
       this.#isUsed = false;
     });
-    for (const { id } of directory.serving(context.id)) this.#look(id);
-    this.#look(directory.selfId);
-    this.#driver.settle();
+    this.#dialer.start(context.directory.serving(context.id));
   }
 
   get peers(): readonly Peer[] {
-    return this.ready.flatMap(({ id }) => this.#o.context.directory.peer(id) ?? this.#selection.peer(id) ?? []);
+    return this.ready.flatMap(({ id }) => this.#dialer.peer(id) ?? []);
   }
 
   /** Every known server, with or without a link. */
   inspect() {
-    return this.#selection.inspect().map((view) => {
-      const links = [this.#linked.get(view.peer)?.server, ...this.#drainingOf(view.peer)];
+    return this.#dialer.inspect().map((view) => {
+      const links = [this.#dialer.dials.get(view.peer)?.server, ...this.#drainingOf(view.peer)];
       return { ...view, open: links.reduce((sum, server) => sum + (server?.calls.size ?? 0), 0) };
     });
   }
 
   /** Whether the rule of either side keeps this client from a server. @param to - default: any server */
   isDenied(to: PeerId | undefined): boolean {
-    return this.#selection.inspect().some((view) => {
+    return this.#dialer.inspect().some((view) => {
       const isDenied = isRejected(view) || view.lastCode === CLOSE.streamNotAllowed;
       return isDenied && (to === undefined || to === view.peer);
     });
@@ -140,11 +120,10 @@ export class ServerLinks {
   }
 
   async close(): Promise<void> {
-    this.#driver.end();
-    for (const unsubscribe of this.#unsubscribe) unsubscribe();
+    this.#dialer.stop();
     this.#endMeasuring();
     await Promise.all([
-      ...[...this.#linked.keys()].map((id) => this.#disconnect(id, CLOSE.success, "the client is closed")),
+      ...this.#dialer.disconnectAll("the client is closed"),
       ...[...this.#draining.keys()].map((server) => this.#endDraining(server)),
     ]);
   }
@@ -154,77 +133,44 @@ export class ServerLinks {
     this.#stopMeasuring = undefined;
   }
 
-  #onPeer(id: PeerId): void {
-    this.#look(id);
-    this.#driver.settle();
-    const server = this.#linked.get(id)?.server;
+  #onPeer(id: PeerId | undefined): void {
+    const server = id === undefined ? undefined : this.#dialer.dials.get(id)?.server;
     if (server === undefined) return;
-    server.rttMs = this.#o.context.directory.peer(id)?.rttMs ?? server.rttMs;
+    server.rttMs = this.#o.context.directory.peer(server.id)?.rttMs ?? server.rttMs;
     this.#o.onChange();
   }
 
-  #look(id: PeerId): void {
-    const { directory, isServedBy } = this.#o.context;
-    const candidate = candidateOf(directory, id);
-    // A closing server withdraws its announcement before it has answered all calls, so it counts until its link ends.
-    const hasLink = this.#linked.has(id) || this.#drainingOf(id).length > 0;
-    if (!hasLink && !isServedBy(id)) this.#selection.onGone(id, this.#driver.nowMs);
-    else if (candidate === undefined) this.#selection.onLost(id, this.#driver.nowMs);
-    else this.#selection.onPeer(candidate, this.#driver.nowMs);
-  }
-
-  #perform(effect: OwnerEffect<ProducerSelectionEffect>): void {
-    if (effect.type === "disconnect") void this.#disconnect(effect.id, effect.code, effect.reason);
-    else if (effect.type === "introduce") this.#o.context.directory.introduce(effect.id);
-    else this.#connect(effect.id);
-  }
-
-  #connect(id: PeerId): void {
-    const { context, scope, onRoom } = this.#o;
-    const linked: { readonly dial: AbortController; server?: ServerLink } = { dial: new AbortController() };
-    const isCurrent = (): boolean => this.#linked.get(id) === linked;
-    const onClose = (close: Pick<LinkClose, "code">): void => {
-      if (linked.server !== undefined) void this.#endDraining(linked.server);
-      if (!isCurrent()) return;
-      this.#forget(id);
-      this.#selection.onClosed(id, close, this.#driver.nowMs);
-      this.#onPeer(id);
+  #onLink(dial: ServerDial, link: PeerLink): void {
+    const { context, onRoom } = this.#o;
+    const server: ServerLink = {
+      id: dial.id,
+      link,
+      outbox: new MessageOutbox(link),
+      calls: new CallMap(),
+      concurrency: 0,
+      granted: undefined,
+      rttMs: context.directory.peer(dial.id)?.rttMs ?? Number.POSITIVE_INFINITY,
+      lastCall: 0,
+      failures: 0,
+      failuresUntilMs: 0,
     };
-    const onLink = (link: PeerLink): void => {
-      const rttMs = context.directory.peer(id)?.rttMs ?? Number.POSITIVE_INFINITY;
-      const outbox = new MessageOutbox(link);
-      const server: ServerLink = {
-        id,
-        link,
-        outbox,
-        calls: new CallMap(),
-        concurrency: 0,
-        granted: undefined,
-        rttMs,
-        lastCall: 0,
-        failures: 0,
-        failuresUntilMs: 0,
-      };
-      linked.server = server;
-      const onFrame = (kind: number, payload: Uint8Array): void => {
+    dial.server = server;
+    const isInUse = (): boolean => this.#dialer.isCurrent(dial) || this.#draining.has(server);
+    link.start({
+      onFrame: (kind, payload) => {
         const message = new MessageReader(kind, payload);
-        while ((isCurrent() || this.#draining.has(server)) && message.next()) this.#onMessage(server, message);
+        while (isInUse() && message.next()) this.#onMessage(server, message);
         onRoom();
-      };
-      link.start({
-        onFrame,
-        // A link may drain while a message is being added to it.
-        onDrain: () => atEndOfTurn(onRoom),
-        onSilent: () => this.#onSilent(server),
-        onResponsive: () => this.#onResponsive(server),
-        onClose,
-      });
-      if (!isCurrent()) void link.close(CLOSE.cancelled, "no longer needed");
-    };
-    this.#linked.set(id, linked);
-    scope.spawn(() =>
-      context.dial(id, linked.dial.signal).then(onLink, (cause: unknown) => onClose(closeOfDial(cause))),
-    );
+      },
+      // A link may drain while a message is being added to it.
+      onDrain: () => atEndOfTurn(onRoom),
+      onSilent: () => this.#onSilent(server),
+      onResponsive: () => this.#onResponsive(server),
+      onClose: (close) => {
+        void this.#endDraining(server);
+        this.#dialer.onClosed(dial, close);
+      },
+    });
   }
 
   #onMessage(server: ServerLink, message: MessageReader): void {
@@ -233,8 +179,7 @@ export class ServerLinks {
       server.concurrency = message.number;
       this.ready = [...this.ready, server];
       if (this.#isUsed) this.use();
-      this.#selection.onAccepted(server.id, this.#driver.nowMs);
-      this.#driver.settle();
+      this.#dialer.onAccepted(server.id);
       this.#o.onChange();
       return;
     }
@@ -256,7 +201,7 @@ export class ServerLinks {
 
   #onResponsive(server: ServerLink): void {
     this.#o.onResponsive(server);
-    if (this.#linked.get(server.id)?.server !== server) return;
+    if (this.#dialer.dials.get(server.id)?.server !== server) return;
     this.ready = [...this.ready, server];
     this.#o.onChange();
     // Its frames come first, because it may be closing.
@@ -267,18 +212,16 @@ export class ServerLinks {
     return [...this.#draining.keys()].filter((server) => server.id === id);
   }
 
-  /** The selection now treats the link as closed, so it no longer disconnects it if the server stops matching. A timer does. */
+  /** The dialer now treats the link as closed, so it no longer disconnects it if the server stops matching. A timer does. */
   #beginDraining(server: ServerLink, code: number): void {
     if (this.#draining.has(server)) return;
     const review = (): void => {
-      const isTrusted = !this.#selection.inspect().some((view) => view.peer === server.id && isRejected(view));
+      const isTrusted = !this.#dialer.inspect().some((view) => view.peer === server.id && isRejected(view));
       if (!isAwaited(server) || !isTrusted) void this.#endDraining(server);
     };
     this.#draining.set(server, this.#o.scope.every(LIMITS.revokedCallsGraceMs, review));
-    this.#linked.delete(server.id);
     this.#retire(server);
-    this.#selection.onClosed(server.id, { code }, this.#driver.nowMs);
-    this.#onPeer(server.id);
+    this.#dialer.detach(server.id, code);
   }
 
   async #endDraining(server: ServerLink): Promise<void> {
@@ -286,7 +229,7 @@ export class ServerLinks {
     if (!this.#draining.delete(server)) return;
     const closed = server.link.close(CLOSE.success, "no longer needed");
     this.#o.onClosed(server);
-    this.#onPeer(server.id);
+    this.#dialer.refresh(server.id);
     await closed;
   }
 
@@ -295,17 +238,7 @@ export class ServerLinks {
     this.#o.onChange();
   }
 
-  /** Ends a link or a dial from this side. */
-  async #disconnect(id: PeerId, code: number, reason: string): Promise<void> {
-    const linked = this.#linked.get(id);
-    this.#forget(id);
-    linked?.dial.abort(mosaikError("closed", reason));
-    await linked?.server?.link.close(code, reason);
-  }
-
-  #forget(id: PeerId): void {
-    const server = this.#linked.get(id)?.server;
-    this.#linked.delete(id);
+  #onEnded({ server }: ServerDial): void {
     if (server === undefined) return;
     this.#retire(server);
     this.#o.onClosed(server);
@@ -318,6 +251,6 @@ function isAwaited({ calls }: ServerLink): boolean {
 }
 
 /** Whether this client's rule rejects a server. */
-function isRejected({ fit, tickets }: ReturnType<ProducerSelection["inspect"]>[number]): boolean {
+function isRejected({ fit, tickets }: ReturnType<DialingSide<Dial>["inspect"]>[number]): boolean {
   return fit === "unfit" || tickets === "refused";
 }

@@ -1,18 +1,9 @@
-import { asList, type Peer } from "../discovery/index.ts";
+import type { Peer } from "../discovery/index.ts";
 import { LIMITS, type MosaikError, mosaikError, Scope } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
-import {
-  candidateOf,
-  closeOfDial,
-  MatchingDriver,
-  OnlineState,
-  type OwnerEffect,
-  type PeerLink,
-  ProducerSelection,
-  type ProducerSelectionEffect,
-} from "../matching/index.ts";
+import { type Dial, type DialClose, DialingSide, OnlineState, type PeerLink } from "../matching/index.ts";
 import { LinkRefused } from "../transport/index.ts";
-import { CLOSE, DecodeError, type LinkClose, tryValidate, type Validated } from "../wire/index.ts";
+import { CLOSE, DecodeError, tryValidate, type Validated } from "../wire/index.ts";
 import type { StreamContext } from "./context.ts";
 import { type EncodedValue, readValue, type StreamRuntime } from "./define.ts";
 import { Inbox, InvalidValue, SavedProgress, StreamDecoder } from "./delivery/index.ts";
@@ -21,11 +12,8 @@ import type { CheckedConsumerOptions } from "./options.ts";
 import type { Channel } from "./types.ts";
 
 /** A producer that this consumer dials or is linked to. */
-interface ProducerLink {
-  readonly id: PeerId;
-  readonly controller: AbortController;
+interface ProducerLink extends Dial {
   readonly decoder: StreamDecoder;
-  link: PeerLink | undefined;
   /** When the producer admitted this consumer. */
   sinceUs: number | undefined;
 }
@@ -39,7 +27,7 @@ export interface LocalConsumerOptions {
 }
 
 /**
- * Receives the values of a consumer. It links to the producers that `ProducerSelection` selects, and puts their values into one
+ * Receives the values of a consumer. It links to the producers that its `DialingSide` selects, and puts their values into one
  * inbox.
  *
  * Backpressure: while the inbox is full, each link keeps at most one unfinished frame and is not read.
@@ -53,13 +41,9 @@ export class LocalConsumer {
   readonly #context: StreamContext;
   readonly #o: LocalConsumerOptions;
   readonly #scope: Scope;
-  readonly #selection: ProducerSelection;
-  readonly #driver: MatchingDriver<ProducerSelectionEffect>;
-  readonly #linked = new Map<PeerId, ProducerLink>();
+  readonly #dialer: DialingSide<ProducerLink>;
   /** How far the consumer has read the producers that it has no link with now. */
   readonly #progress = new SavedProgress();
-  readonly #unsubscribe: readonly (() => void)[];
-  #isClosed = false;
   #hasWarned = false;
   /** How many values the schema rejected in this tick. They use no inbox space, so they need a separate limit. */
   #refused = 0;
@@ -68,49 +52,37 @@ export class LocalConsumer {
   constructor(options: LocalConsumerOptions) {
     const { context, runtime, options: checked } = options;
     const { env, directory } = context;
-    const { require } = checked;
     this.#o = options;
     this.#context = context;
     this.#scope = new Scope(env, context.onBug);
-    const validators = [...asList(require.ticket)];
-    this.#selection = new ProducerSelection({
-      rule: require,
-      needsTickets: validators.length > 0,
-      maxProducers: checked.maxProducers,
-      prefer: checked.prefer,
-      random: () => env.random.uint32() / 2 ** 32,
-    });
-    this.#driver = new MatchingDriver({
+    const measure = (): (() => void) => directory.measure(({ streams }) => streams.includes(options.stream));
+    this.#dialer = new DialingSide({
       context,
       scope: this.#scope,
-      core: this.#selection,
-      validators,
       whose: { stream: runtime.name, end: "consumer" },
-      perform: (effect) => this.#perform(effect),
+      require: checked.require,
+      maxProducers: checked.maxProducers,
+      prefer: checked.prefer,
+      rechecksOnClose: false,
+      isAnnounced: (id) => this.#produces(id),
+      measure,
+      extend: (dial) => this.#withDecoder(dial),
+      connect: (id, signal) => this.#dial(id, signal),
+      onLink: (source, link) => this.#onLink(source, link),
+      onEnded: (source, close) => this.#onEnded(source, close),
+      onChange: () => this.onlineState.update(),
     });
     this.inbox = new Inbox(checked.maxQueued, () => this.#readOn());
-    const measure = (): (() => void) => directory.measure(({ streams }) => streams.includes(options.stream));
     this.onlineState = new OnlineState({
       whose: `the consumer of \`${runtime.name}\``,
       onlineWhen: checked.onlineWhen,
       connected: () => this.#accepted(),
       measure,
     });
-    this.#unsubscribe = [
-      directory.onChange(({ entry }) => this.#onPeer(entry.id)),
-      directory.onRejudge(() => this.#rejudge()),
-      directory.onSelfChange(() => {
-        this.#selection.onSelfChanged(this.#driver.nowMs);
-        this.#onPeer(directory.selfId);
-      }),
-      ...(require.maxRttMs === undefined ? [] : [measure()]),
-    ];
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
     });
-    for (const { id } of directory.producing(options.stream)) this.#look(id);
-    this.#look(directory.selfId);
-    this.#driver.settle();
+    this.#dialer.start(directory.producing(options.stream));
   }
 
   /** The name of the stream. */
@@ -140,7 +112,7 @@ export class LocalConsumer {
       stream: this.#o.stream,
       name: this.#o.runtime.name,
       queued: this.inbox.size,
-      producers: this.#selection.inspect(),
+      producers: this.#dialer.inspect(),
     };
   }
 
@@ -151,14 +123,10 @@ export class LocalConsumer {
   }
 
   async #close(): Promise<void> {
-    this.#isClosed = true;
-    this.#driver.end();
-    for (const unsubscribe of this.#unsubscribe) unsubscribe();
+    this.#dialer.stop();
     this.inbox.end();
     this.onlineState.close();
-    const closing = [...this.#linked.values()].map((source) =>
-      this.#end(source, CLOSE.success, "the consumer is closed"),
-    );
+    const closing = this.#dialer.disconnectAll("the consumer is closed");
     await Promise.all([...closing, this.#scope.close(mosaikError("closed", "the consumer is closed"))]);
     this.#resolveClosed(undefined);
   }
@@ -169,36 +137,13 @@ export class LocalConsumer {
     decoder: StreamDecoder;
     sinceUs: number;
   }> {
-    for (const { id, decoder, sinceUs } of this.#linked.values()) {
-      const peer = this.#context.directory.peer(id) ?? this.#selection.peer(id);
+    for (const { id, decoder, sinceUs } of this.#dialer.dials.values()) {
+      const peer = this.#dialer.peer(id);
       if (sinceUs !== undefined && peer !== undefined) yield { id, peer, decoder, sinceUs };
     }
   }
 
-  // ── Producers ──
-
-  #rejudge(): void {
-    this.#selection.rejudge(this.#driver.nowMs);
-    this.#driver.settle();
-    this.onlineState.update();
-  }
-
-  #onPeer(id: PeerId): void {
-    if (this.#isClosed) return;
-    this.#look(id);
-    this.#driver.settle();
-    this.onlineState.update();
-  }
-
-  #look(id: PeerId): void {
-    const candidate = candidateOf(this.#context.directory, id);
-    // A closing producer withdraws the stream from its entry first, and ends the link after its last value. So a linked
-    // producer counts until its link ends.
-    const isSource = this.#linked.has(id) || this.#produces(id);
-    if (!isSource) this.#selection.onGone(id, this.#driver.nowMs);
-    else if (candidate === undefined) this.#selection.onLost(id, this.#driver.nowMs);
-    else this.#selection.onPeer(candidate, this.#driver.nowMs);
-  }
+  // ── Links ──
 
   #produces(id: PeerId): boolean {
     const { directory } = this.#context;
@@ -206,42 +151,20 @@ export class LocalConsumer {
     return entry?.streams.includes(this.#o.stream) ?? false;
   }
 
-  #perform(effect: OwnerEffect<ProducerSelectionEffect>): void {
-    const { id } = effect;
-    if (effect.type === "connect") this.#connect(id);
-    else if (effect.type === "introduce") this.#context.directory.introduce(id);
-    else if (effect.type === "disconnect") {
-      const source = this.#linked.get(id);
-      if (source !== undefined) void this.#end(source, effect.code, effect.reason);
-      this.onlineState.update();
-    }
-  }
-
-  // ── Links ──
-
-  #connect(id: PeerId): void {
+  #withDecoder(dial: Dial): ProducerLink {
     const { runtime, options } = this.#o;
-    const source: ProducerLink = {
-      id,
-      controller: new AbortController(),
-      link: undefined,
+    const { id } = dial;
+    return {
+      ...dial,
       sinceUs: undefined,
       decoder: new StreamDecoder({
         from: id,
         read: (reader, bytes) => readValue(runtime, reader, bytes),
         validate: (value) => this.#validated(value),
         onInvalid: options.onInvalid,
-        before: this.#progress.of(id, this.#driver.nowMs),
+        before: this.#progress.of(id, this.#dialer.nowMs),
       }),
     };
-    this.#linked.set(id, source);
-    this.#scope.spawn(async () => {
-      try {
-        this.#adopt(source, await this.#dial(source));
-      } catch (cause) {
-        if (this.#linked.get(id) === source) this.#onClosed(source, closeOfDial(cause));
-      }
-    });
   }
 
   /** Logs the first value that does not match the schema. If none matches, the application would otherwise just wait. */
@@ -259,12 +182,11 @@ export class LocalConsumer {
     return checked;
   }
 
-  async #dial({ id, controller }: ProducerLink): Promise<PeerLink> {
+  async #dial(id: PeerId, signal: AbortSignal): Promise<PeerLink> {
     const { endpoint, directory, dialLocal, connectionCap } = this.#context;
     const { stream, runtime, criteria } = this.#o;
     const opening = { stream, codec: runtime.codec.name, criteria: criteria?.bytes, criteriaForm: criteria?.form ?? 1 };
     if (id === directory.selfId) return dialLocal(opening);
-    const { signal } = controller;
     const { payload, sections } = encodeConsumerHello(opening);
     const link = await connectionCap.run(id, signal, () => {
       const addresses = directory.get(id)?.addresses ?? [];
@@ -286,26 +208,22 @@ export class LocalConsumer {
     throw new LinkRefused({ ...close, by: "us" });
   }
 
-  #adopt(source: ProducerLink, link: PeerLink): void {
-    const isWanted = this.#linked.get(source.id) === source && !this.#isClosed;
-    source.link = link;
+  #onLink(source: ProducerLink, link: PeerLink): void {
     link.start({
       onFrame: (kind, payload) => this.#onFrame(source, kind, payload),
-      onClose: (close) => this.#onClosed(source, close),
+      onClose: (close) => this.#dialer.onClosed(source, close),
     });
-    if (!isWanted) void link.close(CLOSE.cancelled, "no longer needed");
   }
 
   #onFrame(source: ProducerLink, kind: number, payload: Uint8Array): void {
-    if (this.#linked.get(source.id) !== source) return;
+    if (!this.#dialer.isCurrent(source)) return;
     if (kind === STREAM_FRAME.values) {
       source.decoder.onValues(payload);
       this.#read(source);
     } else if (kind === STREAM_FRAME.accept) {
       source.decoder.onAccept(payload);
       source.sinceUs = this.#context.env.clock.monotonicUs();
-      this.#selection.onAccepted(source.id, this.#driver.nowMs);
-      this.#driver.settle();
+      this.#dialer.onAccepted(source.id);
       this.onlineState.update();
     } else if (kind < STREAM_FRAME.skippable) throw new DecodeError(`unexpected frame kind ${kind}`);
   }
@@ -363,14 +281,13 @@ export class LocalConsumer {
    * are read again.
    */
   #readOn(): void {
-    for (const source of [...this.#linked.values()]) {
+    for (const source of [...this.#dialer.dials.values()]) {
       if (!source.decoder.hasFrame) {
         source.link?.resume();
         continue;
       }
-      // Moves the source to the end, so that the next round starts with another one.
-      this.#linked.delete(source.id);
-      this.#linked.set(source.id, source);
+      // The next round starts with another source.
+      this.#dialer.moveToEnd(source);
       try {
         this.#read(source);
         if (!source.decoder.hasFrame && !this.#isResting) source.link?.resume();
@@ -383,27 +300,10 @@ export class LocalConsumer {
     }
   }
 
-  #onClosed(source: ProducerLink, close: Pick<LinkClose, "code" | "by">): void {
-    if (this.#linked.get(source.id) !== source) return;
-    this.#forget(source);
-    if (this.#isClosed) return;
-    const peer = UniqueId.short(source.id);
-    this.#context.logger.debug({ peer, stream: this.#o.runtime.name, ...close }, "a link to a producer ended");
-    this.#selection.onClosed(source.id, close, this.#driver.nowMs);
-    if (!this.#produces(source.id)) this.#look(source.id);
-    this.#driver.settle();
-    this.onlineState.update();
-  }
-
-  /** Ends a link from this side, or its dial. */
-  #end(source: ProducerLink, code: number, reason: string): Promise<void> {
-    this.#forget(source);
-    source.controller.abort(mosaikError("closed", reason));
-    return source.link?.close(code, reason) ?? Promise.resolve();
-  }
-
-  #forget({ id, decoder }: ProducerLink): void {
-    this.#linked.delete(id);
-    if (decoder.progress !== undefined) this.#progress.keep(id, decoder.progress, this.#driver.nowMs);
+  #onEnded({ id, decoder }: ProducerLink, close: DialClose | undefined): void {
+    if (decoder.progress !== undefined) this.#progress.keep(id, decoder.progress, this.#dialer.nowMs);
+    if (close === undefined) return;
+    const fields = { peer: UniqueId.short(id), stream: this.#o.runtime.name, ...close };
+    this.#context.logger.debug(fields, "a link to a producer ended");
   }
 }

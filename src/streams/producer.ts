@@ -1,15 +1,7 @@
-import { asList, type Peer } from "../discovery/index.ts";
+import type { Peer } from "../discovery/index.ts";
 import { atEndOfTurn, LIMITS, type MosaikError, mosaikError, Scope, whenAborted } from "../env/index.ts";
 import { type PeerId, UniqueId } from "../identity/index.ts";
-import {
-  type AdmissionEffect,
-  ConsumerAdmission,
-  candidateOf,
-  MatchingDriver,
-  OnlineState,
-  type OwnerEffect,
-  type PeerLink,
-} from "../matching/index.ts";
+import { AcceptingSide, OnlineState, type PeerLink } from "../matching/index.ts";
 import { type AcceptDecision, CLOSE, DecodeError, decodeMessagePack } from "../wire/index.ts";
 import type { StreamContext } from "./context.ts";
 import type { StreamRuntime } from "./define.ts";
@@ -37,7 +29,6 @@ interface Criteria {
 
 /** The link of one consumer. */
 interface ConsumerLink {
-  readonly key: number;
   readonly id: PeerId;
   readonly link: PeerLink;
   readonly criteria: Criteria | undefined;
@@ -58,7 +49,7 @@ type Refusal = { readonly refuse: number; readonly reason: string };
 const NOTHING = new Uint8Array(0);
 
 /**
- * Sends the values of a producer. `ConsumerAdmission` decides which consumers it serves, and `Fanout` distributes the values
+ * Sends the values of a producer. Its `AcceptingSide` decides which consumers it serves, and `Fanout` distributes the values
  * to them. All handles of the producer share it.
  */
 export class LocalProducer {
@@ -66,13 +57,10 @@ export class LocalProducer {
   readonly #context: StreamContext;
   readonly #o: LocalProducerOptions;
   readonly #scope: Scope;
-  readonly #admission: ConsumerAdmission<number>;
-  readonly #driver: MatchingDriver<AdmissionEffect<number>>;
+  readonly #acceptor: AcceptingSide<ConsumerLink>;
   readonly #fanout: Fanout<unknown>;
   readonly #sends = new SendQueue<WaitingValue>();
-  readonly #clients = new Map<number, ConsumerLink>();
-  readonly #unsubscribe: readonly (() => void)[];
-  #nextKey = 1;
+  readonly #clients = new Set<ConsumerLink>();
   #isServeScheduled = false;
   /** Whether a value was rejected since `#sends` was last empty. One overload causes one warning in the log. */
   #isRefusing = false;
@@ -96,26 +84,15 @@ export class LocalProducer {
     this.#o = options;
     this.#context = context;
     this.#scope = new Scope(env, context.onBug);
-    const validators = [...asList(require.ticket)];
     const { where, ...rest } = require;
     if (where !== undefined) this.#wheres.push(where);
     // Compared with `true`, because an async `where` returns a promise, which must not admit the peer.
     const fitsAll = (peer: Peer): boolean => this.#wheres.every((fits) => (fits(peer) as unknown) === true);
-    const rule = where === undefined ? rest : { ...rest, where: fitsAll };
-    this.#admission = new ConsumerAdmission({ rule, needsTickets: validators.length > 0, maxConsumers });
-    this.#driver = new MatchingDriver({
-      context,
-      scope: this.#scope,
-      core: this.#admission,
-      validators,
-      whose: { stream: runtime.name, end: "producer" },
-      perform: (effect) => this.#perform(effect),
-    });
     this.#fanout = new Fanout({
       limits: { maxQueued, maxQueuedBytes, lagging },
       isSelective: runtime.matches !== undefined,
       drawToken: () => Buffer.from(env.random.bytes(16)).toString("hex"),
-      nowMs: () => this.#driver.nowMs,
+      nowMs: () => this.#nowMs,
       onProblem: (cause) => context.logger.warn({ cause, stream: runtime.name }, "a stream's `undelivered` threw"),
       onGathered: () => atEndOfTurn(() => this.#flush()),
     });
@@ -125,13 +102,16 @@ export class LocalProducer {
       connected: () => this.#served(),
       measure: () => directory.measure(() => true),
     });
-    this.#unsubscribe = [
-      directory.onChange(({ entry }) => this.#onPeer(entry.id)),
-      directory.onSelfChange(() => this.#onPeer(directory.selfId)),
-      directory.onRejudge(() => this.#rejudge()),
-      // Any peer may connect, and its round trip has to be known before it is admitted.
-      ...(require.maxRttMs === undefined ? [] : [directory.measure(() => true)]),
-    ];
+    this.#acceptor = new AcceptingSide({
+      context,
+      scope: this.#scope,
+      whose: { stream: runtime.name, end: "producer" },
+      require: where === undefined ? rest : { ...rest, where: fitsAll },
+      maxConsumers,
+      onAdmitted: (client) => this.#admit(client),
+      onRevoked: (client, code, reason) => this.#putOut(client, code, reason),
+      onChange: () => this.#onPresence(),
+    });
     this.#scope.every(LIMITS.streamLaneKeptMs, () => this.#fanout.sweep());
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
@@ -155,7 +135,7 @@ export class LocalProducer {
   }
 
   inspect(): object {
-    const consumers = [...this.#clients.values()].map(({ id, subscriber }) => ({
+    const consumers = [...this.#clients].map(({ id, subscriber }) => ({
       peer: id,
       isAdmitted: subscriber !== undefined,
       queued: subscriber?.queue.queued ?? 0,
@@ -169,7 +149,7 @@ export class LocalProducer {
   /** Adds the `require.where` of another handle. Consumers that do not match it are removed. */
   restrict(where: Where): void {
     this.#wheres.push(where);
-    for (const id of new Set([...this.#clients.values()].map((client) => client.id))) this.#onPeer(id);
+    for (const id of new Set([...this.#clients].map((client) => client.id))) this.#acceptor.refresh(id);
   }
 
   /** Removes the `require.where` of a handle that was closed. */
@@ -244,18 +224,17 @@ export class LocalProducer {
   async #close(signal: AbortSignal | undefined): Promise<void> {
     const { directory } = this.#context;
     this.#end = mosaikError("closed", "the producer is closed", { outcome: "not-applied" });
-    this.#driver.end();
+    this.#acceptor.stop();
     directory.withdrawStream(this.#o.stream);
-    for (const unsubscribe of this.#unsubscribe) unsubscribe();
     this.#sends.end(this.#end);
     this.#fanout.flush();
-    const drainedByMs = this.#driver.nowMs + LIMITS.streamDrainTimeoutMs;
+    const drainedByMs = this.#nowMs + LIMITS.streamDrainTimeoutMs;
     await this.#drained(signal);
     this.onlineState.close();
     // The rest of the time goes to the links, so that consumers can read what the links still hold.
-    const leftMs = signal?.aborted === true ? 0 : drainedByMs - this.#driver.nowMs;
+    const leftMs = signal?.aborted === true ? 0 : drainedByMs - this.#nowMs;
     const timeoutMs = Math.max(LIMITS.closeTimeoutMs, leftMs);
-    const closing = [...this.#clients.values()].map(({ link }) =>
+    const closing = [...this.#clients].map(({ link }) =>
       link.close(CLOSE.gracefulShutdown, "the producer is closed", timeoutMs),
     );
     await Promise.all([...closing, this.#scope.close(this.#end)]);
@@ -264,8 +243,7 @@ export class LocalProducer {
 
   /** Resolves when all queues are empty, after `LIMITS.streamDrainTimeoutMs`, or when `signal` aborts. */
   #drained(signal: AbortSignal | undefined): Promise<void> {
-    const isEmpty = (): boolean =>
-      [...this.#clients.values()].every(({ subscriber }) => subscriber?.queue.isEmpty ?? true);
+    const isEmpty = (): boolean => [...this.#clients].every(({ subscriber }) => subscriber?.queue.isEmpty ?? true);
     return new Promise((resolve) => {
       const done = (): void => {
         timer.cancel();
@@ -292,14 +270,13 @@ export class LocalProducer {
     criteriaOf(opening);
     if (this.#end !== undefined) return this.#refused(CLOSE.gracefulShutdown, "the producer is closed");
     if (opening.codec !== name) return this.#refused(CLOSE.streamMismatch, `the producer uses codec ${name}`);
-    if (candidateOf(this.#context.directory, from) === undefined)
+    if (!this.#acceptor.isKnown(from))
       return this.#refused(CLOSE.unknownPeer, "the producer has not discovered this peer yet");
     return { payload: NOTHING, sections: OUR_SECTIONS };
   }
 
   onLink(link: PeerLink, opening: ConsumerHello, abilities: Abilities): void {
     const client: ConsumerLink = {
-      key: this.#nextKey++,
       id: link.remoteId,
       link,
       criteria: criteriaOf(opening),
@@ -316,16 +293,16 @@ export class LocalProducer {
     });
     const judgement =
       this.#end === undefined
-        ? this.#admission.enter(client.key, candidateOf(this.#context.directory, client.id), this.#driver.nowMs)
+        ? this.#acceptor.enter(client, client.id)
         : ({ type: "refuse", code: CLOSE.gracefulShutdown, reason: "the producer is closed" } as const);
     if (judgement.type === "refuse") {
       const { refuse, reason } = this.#refused(judgement.code, judgement.reason);
       void link.close(refuse, reason);
       return;
     }
-    this.#clients.set(client.key, client);
+    this.#clients.add(client);
     if (judgement.type === "admit") this.#admit(client);
-    this.#driver.settle();
+    this.#acceptor.settle();
   }
 
   #refused(refuse: number, reason: string): Refusal {
@@ -335,7 +312,7 @@ export class LocalProducer {
 
   #admit(client: ConsumerLink): void {
     this.#fanout.afterOffer(() => {
-      if (this.#clients.get(client.key) === client) this.#letIn(client);
+      if (this.#clients.has(client)) this.#letIn(client);
     });
   }
 
@@ -384,7 +361,7 @@ export class LocalProducer {
 
   #putOut(client: ConsumerLink, code: number, reason: string): void {
     this.#fanout.afterOffer(() => {
-      if (this.#clients.get(client.key) !== client) return;
+      if (!this.#clients.has(client)) return;
       this.#context.counters.consumersRejected++;
       this.#remove(client);
       void client.link.close(code, reason);
@@ -396,8 +373,7 @@ export class LocalProducer {
   }
 
   #forget(client: ConsumerLink): void {
-    if (!this.#clients.delete(client.key)) return;
-    this.#admission.leave(client.key, this.#driver.nowMs);
+    if (!this.#clients.delete(client)) return;
     if (client.subscriber !== undefined) {
       this.#fanout.leave(client.subscriber);
       const { items, bytes, missed } = client.subscriber.queue;
@@ -406,7 +382,7 @@ export class LocalProducer {
       counters.bytesSent += bytes;
       counters.itemsDropped += missed;
     }
-    this.#driver.settle();
+    this.#acceptor.leave(client);
     this.#onPresence();
     this.#onMoved();
   }
@@ -418,33 +394,14 @@ export class LocalProducer {
   }
 
   *#served(): Iterable<{ readonly peer: Peer; readonly subscriber: Subscriber; readonly sinceUs: number }> {
-    for (const { id, subscriber, sinceUs } of this.#clients.values()) {
-      const peer = this.#context.directory.peer(id) ?? this.#admission.peer(id);
+    for (const { id, subscriber, sinceUs } of this.#clients) {
+      const peer = this.#context.directory.peer(id) ?? this.#acceptor.peer(id);
       if (subscriber !== undefined && peer !== undefined) yield { peer, subscriber, sinceUs };
     }
   }
 
-  // ── Admission ──
-
-  #rejudge(): void {
-    this.#admission.rejudge(this.#driver.nowMs);
-    this.#driver.settle();
-    this.#onPresence();
-  }
-
-  #onPeer(id: PeerId): void {
-    const candidate = candidateOf(this.#context.directory, id);
-    if (candidate === undefined) this.#admission.onGone(id, this.#driver.nowMs);
-    else this.#admission.onPeer(candidate, this.#driver.nowMs);
-    this.#driver.settle();
-    this.#onPresence();
-  }
-
-  #perform(effect: OwnerEffect<AdmissionEffect<number>>): void {
-    const client = this.#clients.get(effect.key);
-    if (client === undefined) return;
-    if (effect.type === "admit") this.#admit(client);
-    else this.#putOut(client, effect.code, effect.reason);
+  get #nowMs(): number {
+    return this.#context.env.clock.monotonicUs() / 1_000;
   }
 }
 
