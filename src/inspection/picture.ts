@@ -4,13 +4,18 @@ import { nodeNames } from "./node-names.ts";
 import type { GroupReport, NodeReport, ReportedProblem } from "./node-report.ts";
 import { type PictureAdmission, pictureAdmissions } from "./picture-access.ts";
 import { type PictureCollections, pictureCollections } from "./picture-collections.ts";
-import { type PictureRelayedLink, pictureRelayedLinks, relayIds } from "./picture-relays.ts";
 import { type PictureRotation, pictureRotation } from "./picture-rotation.ts";
 import { type PictureService, pictureServices } from "./picture-services.ts";
 import { type PictureStream, pictureStreams } from "./picture-streams.ts";
 import { problemKind } from "./problem-kinds.ts";
 import type { ReportedEvent } from "./reported-events.ts";
 import type { ReceivedReport, Survey, Unasked } from "./survey.ts";
+
+/** Two nodes that have at least one link through a relay. All three are given by name. */
+export interface PictureRelayedLink {
+  readonly between: readonly [string, string];
+  readonly relay: string;
+}
 
 /** `down`: a group cannot accept writes. `degraded`: something needs attention. `unknown`: no node could be queried. */
 export type NetworkVerdict = "well" | "degraded" | "down" | "unknown";
@@ -484,4 +489,26 @@ function listed(names: readonly string[]): string {
 
 function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
+}
+
+/** The ids of the nodes that relay, including those that did not answer. */
+function relayIds(reports: readonly NodeReport[]): ReadonlySet<string> {
+  const all = reports.flatMap((report) => [report, ...report.peers]);
+  return new Set(all.filter(({ isRelay }) => isRelay === true).map(({ id }) => id));
+}
+
+/** Merges the relayed links that both ends report. @param isShown - whether a node is in the picture */
+function pictureRelayedLinks(
+  reports: readonly NodeReport[],
+  nameOf: (id: string) => string,
+  isShown: (id: string) => boolean,
+): readonly PictureRelayedLink[] {
+  const links = new Map<string, PictureRelayedLink>();
+  for (const { id: by, peers } of reports.filter(({ id }) => isShown(id))) {
+    for (const { id, relayedBy = [] } of peers.filter((peer) => isShown(peer.id))) {
+      const between = [nameOf(by), nameOf(id)].sort() as [string, string];
+      for (const relay of relayedBy.map(nameOf)) links.set(JSON.stringify([between, relay]), { between, relay });
+    }
+  }
+  return [...links].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, link]) => link);
 }

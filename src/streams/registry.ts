@@ -4,7 +4,7 @@ import { ConnectionCap, localLinks, type PeerLink } from "../matching/index.ts";
 import { LinkRefused, type ProtocolHandler } from "../transport/index.ts";
 import { CLOSE, encodeMessagePack } from "../wire/index.ts";
 import { LocalConsumer } from "./consumer.ts";
-import type { StreamContext, StreamCounters } from "./context.ts";
+import { newStreamCounters, type StreamContext, type StreamCounters } from "./context.ts";
 import { type EncodedValue, runtimeOf, type StreamRuntime } from "./define.ts";
 import { ConsumerHandle, ProducerHandle } from "./handles.ts";
 import {
@@ -18,7 +18,6 @@ import { type CheckedProducerOptions, checkConsumerOptions, checkProducerOptions
 import { LocalProducer } from "./producer.ts";
 import { ProducerCallbacks } from "./producer-callbacks.ts";
 import { haveSameContent } from "./same-content.ts";
-import { StreamFigures } from "./stream-figures.ts";
 import type {
   Channel,
   Consumer,
@@ -338,4 +337,41 @@ function stillClosing(name: string): MosaikError {
     "closed",
     `the producer of \`${name}\` is still closing; await its close() before opening another`,
   );
+}
+
+/** Counts the activity of a node's streams. Open streams are counted one by one, and closed ones together. */
+class StreamFigures {
+  readonly #closed = newStreamCounters();
+  readonly #open = new Map<string, { readonly counters: StreamCounters; uses: number }>();
+
+  /** Returns the counters of a stream, for a producer or consumer that opens. */
+  begin(stream: string): StreamCounters {
+    const known = this.#open.get(stream) ?? { counters: newStreamCounters(), uses: 0 };
+    this.#open.set(stream, known);
+    known.uses++;
+    return known.counters;
+  }
+
+  /** Called once for each `begin`, when its producer or consumer counts nothing more. */
+  end(stream: string): void {
+    const known = this.#open.get(stream);
+    if (known === undefined || --known.uses > 0) return;
+    this.#open.delete(stream);
+    addTo(this.#closed, known.counters);
+  }
+
+  /** Returns a copy of the counters of each open stream, by its name. */
+  get each(): Map<string, StreamCounters> {
+    return new Map([...this.#open].map(([stream, { counters }]) => [stream, { ...counters }]));
+  }
+
+  get total(): StreamCounters {
+    const total = { ...this.#closed };
+    for (const { counters } of this.#open.values()) addTo(total, counters);
+    return total;
+  }
+}
+
+function addTo(total: StreamCounters, added: StreamCounters): void {
+  for (const name of Object.keys(total) as (keyof StreamCounters)[]) total[name] += added[name];
 }

@@ -13,12 +13,12 @@ import {
   wrongCall,
 } from "../../env/index.ts";
 import { type CollectionDefinition, defineCollection, followedListOf } from "../definition.ts";
-import type { EntryChange } from "../entry-changes.ts";
+import { changeBytes, type EntryChange, EntryChanges } from "../entry-changes.ts";
 import type { Access, Request } from "../member/access.ts";
 import type { ValueOptions, WatchOptions, Written } from "../options.ts";
 import { writeMethods } from "../read-only.ts";
 import { sendMany } from "../send-many.ts";
-import { KIND, type Operation } from "../state/index.ts";
+import { type ItemChange, KIND, type Operation } from "../state/index.ts";
 import {
   type AddJob,
   addToQueue,
@@ -33,6 +33,8 @@ import {
   type NewJob,
   pauseQueue,
   type QueueCollection,
+  type QueueRecord,
+  recordBytes,
   retryInQueue,
 } from "../state/queue/index.ts";
 import { Values } from "../values.ts";
@@ -40,7 +42,6 @@ import { asBoolean, DEADLINE, NO_OPTIONS } from "../writes.ts";
 import { jobBatchSender } from "./add-many.ts";
 import type { AttemptOwner } from "./attempt.ts";
 import { type FollowSettings, QueueFollower } from "./follower.ts";
-import { JobChanges } from "./job-changes.ts";
 import {
   checkFunction,
   countOf,
@@ -336,5 +337,21 @@ class QueueView<V, Result, Progress, In> implements Queue<V, Result, Progress, I
       Result,
       Progress
     >;
+  }
+}
+
+/** Buffers a queue's changes for one watcher. A job has a key, a value and a position, so it is buffered like an entry of a map. */
+class JobChanges<T> extends EntryChanges<T> {
+  override add(change: ItemChange): void {
+    const [before, after] = [change.before, change.after] as (QueueRecord | undefined)[];
+    if ((after ?? before)?.type !== "job") return;
+    // One of the jobs that it waits for has ended, which a reader cannot see.
+    const [old, now] = [before, after] as (JobRecord | undefined)[];
+    if (old?.state !== "blocked" || now?.state !== "blocked" || old.blockers === now.blockers) super.add(change);
+  }
+
+  override push(change: EntryChange, bytes?: number): void {
+    const job = (change.after ?? change.before) as unknown as JobRecord;
+    super.push(change, bytes ?? changeBytes("", "") + recordBytes(job));
   }
 }

@@ -6,7 +6,6 @@ import { type MemberStatus, NO_STORE, type RemovalAnswer } from "../bonds/index.
 import { TICK_MS } from "../driver/index.ts";
 import { memberId, peerOf } from "../entries/index.ts";
 import { decideMembership, type MembershipChange, votersTarget } from "./membership.ts";
-import { WrittenOff } from "./written-off.ts";
 
 /** A learner that lacks at most this many entries counts as caught up. */
 const CAUGHT_UP_ENTRIES = 1_000;
@@ -18,6 +17,9 @@ const HEARD_HEARTBEATS = 2;
 const MISSED_HEARTBEATS = 4;
 /** A voter without a disk is dead after being disconnected this long. Its process has either exited or will come back as a new member. */
 const GONE_TICKS = 1_000 / TICK_MS;
+
+/** An operator's node repeats its request more often than this. */
+const REQUEST_TICKS = 2_000 / TICK_MS;
 
 export interface VoterManagerTiming {
   readonly heartbeatTicks: number;
@@ -335,4 +337,31 @@ function byUse(a: GroupView["others"][number], b: GroupView["others"][number]): 
 
 function memberOf({ peer, status }: { readonly peer: PeerId; readonly status: MemberStatus }): MemberId {
   return memberId(peer, status.storeId);
+}
+
+/**
+ * Voters that an operator asked to remove.
+ * A request expires unless it is repeated, so that an interrupted command cannot remove a voter later. It is also dropped when the voter answers, and when the
+ * leader's term ends.
+ */
+class WrittenOff {
+  readonly #ticksLeft = new Map<MemberId, number>();
+
+  /** The caller has checked that this is a voter, so the map never outgrows the set of voters. */
+  note(voter: MemberId): void {
+    this.#ticksLeft.set(voter, REQUEST_TICKS);
+  }
+
+  forget(voter: MemberId): void {
+    this.#ticksLeft.delete(voter);
+  }
+
+  /** Counts ticks. @returns the voters whose requests are in force */
+  tick(count: number): readonly MemberId[] {
+    for (const [voter, ticks] of [...this.#ticksLeft]) {
+      if (ticks > count) this.#ticksLeft.set(voter, ticks - count);
+      else this.#ticksLeft.delete(voter);
+    }
+    return [...this.#ticksLeft.keys()];
+  }
 }

@@ -3,12 +3,18 @@ import { type Clock, type KeyedProblem, type Problems, VERSION } from "../../env
 import { type GroupRegistry, type JoinedMember, type KnownVoters, peerOf } from "../../groups/index.ts";
 import { idOfName, type PeerId, UniqueId } from "../../identity/index.ts";
 import type { RelayServer } from "../../relay/index.ts";
-import type { ServiceRegistry } from "../../services/index.ts";
+import type { ServiceFigures, ServiceRegistry } from "../../services/index.ts";
 import type { Link } from "../../wire/index.ts";
 import type { History } from "../history.ts";
-import type { CollectionsReport, GroupReport, NodeReport, PeerReport, ReportedProblem } from "../node-report.ts";
+import type {
+  CollectionsReport,
+  GroupReport,
+  NodeReport,
+  PeerReport,
+  ReportedProblem,
+  ServiceReport,
+} from "../node-report.ts";
 import { admittedBy, type ReportedAdmission, reportAdmission, type SecretHistory } from "./access-report.ts";
-import { reportServices } from "./service-report.ts";
 import type { ReportedStreams, StreamHistory } from "./stream-history.ts";
 
 const REPORT_VERSION = 1;
@@ -17,6 +23,10 @@ const PEERS_MAX = 1_024;
 
 /** Collections that are listed in a report, and locks: of one group, and of all groups together. */
 const LISTED = { ofGroup: 64, ofAll: 1_024 } as const;
+
+const SERVICES_MAX = 128;
+/** The errors that no server counts. */
+const UNANSWERED = ["no-reply", "no-server", "overloaded"];
 
 /** The collections of a group in numbers, without the times that a report has. */
 type CollectionsNumbers = Omit<CollectionsReport, "locks"> & {
@@ -154,4 +164,23 @@ function reportPeers({ directory, knownVoters, groups, admission, relay, links }
   for (const id of voters) add(id, directory.get(id));
   for (const { id } of directory.peers()) add(id, directory.get(id));
   return [...peers.values()];
+}
+
+/** The services of this node, once for each role that it has in them. */
+function reportServices(
+  figuresOfEach: ReadonlyMap<string, ServiceFigures>,
+): Pick<NodeReport, "services" | "serviceCount"> {
+  const all: ServiceReport[] = [];
+  for (const [name, figures] of figuresOfEach) {
+    const { servers, clients, running, sent, waiting } = figures;
+    if (servers.length > 0) {
+      const { handled: calls, handledFailed: failed } = figures;
+      all.push({ name, role: "server", calls, failed, inFlight: running, queued: 0 });
+    }
+    if (clients.length > 0) {
+      const failed = UNANSWERED.reduce((total, code) => total + (figures.callErrors.get(code) ?? 0), 0);
+      all.push({ name, role: "caller", calls: figures.calls, failed, inFlight: sent, queued: waiting });
+    }
+  }
+  return { services: all.slice(0, SERVICES_MAX), serviceCount: all.length };
 }

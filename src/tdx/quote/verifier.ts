@@ -1,3 +1,4 @@
+import { Buffer } from "node:buffer";
 import { TicketObjection } from "../../discovery/index.ts";
 import { badOption, kindOf, type RunningEnv, runningEnv } from "../../env/index.ts";
 import { type ParsedCertificate, readPemCertificates } from "../../tickets/certificates/index.ts";
@@ -5,9 +6,7 @@ import type { Measurements } from "../measurements.ts";
 import { type CollateralSource, type DatedCollateral, undecided } from "./collateral.ts";
 import { CollateralCache, type CollateralSupply } from "./collateral-cache.ts";
 import { checkServiceUrl, fetchCollateral } from "./collateral-service.ts";
-import { INTEL_ROOT } from "./intel-root.ts";
 import { parseQuote } from "./layout.ts";
-import { blankQuote, reasonForCollateral, reasonForQuote } from "./qvl-answers.ts";
 import { locateQvl } from "./qvl-package.ts";
 import { type QvlAnswer, QvlThread } from "./qvl-thread.ts";
 import { RecentValues } from "./recent.ts";
@@ -18,6 +17,43 @@ const VERDICT_MS_MIN = 12 * 3_600_000;
 const ANSWERS_MAX = 4_096;
 /** Far more than Intel has. Only a certificate under the root can add one. */
 const PLATFORMS_MAX = 256;
+
+/** dcap-qvl reports every fault as a plain `Error`. A message that is missing here still counts as a fault, and is quoted. */
+const QUOTE_REASONS: readonly (readonly [RegExp, string])[] = [
+  [/^Certificate is revoked/, "a certificate in the quote has been revoked"],
+  [
+    /^TCB status is invalid: Revoked/,
+    "the TCB level of the platform, its TDX module or its quoting enclave is revoked",
+  ],
+  [/^No matching TCB level/, "the platform is older than every TCB level that Intel lists"],
+  [/^Failed to evaluate the current TDX TCB/, "the updated TDX module matches no TCB level that Intel lists"],
+  [/^TDX module ISVSVN/, "the TDX module is older than every TCB level that Intel lists"],
+  [/^(No )?TDX module/, "the TDX module is not one that Intel lists"],
+  [/^QE ISVSVN/, "the quoting enclave is older than every TCB level that Intel lists"],
+  [/^QE (MRSIGNER|ISVPRODID|MISCSELECT|ATTRIBUTES)/, "the quoting enclave is not Intel's"],
+  // A debug guest does not get this far.
+  [/^Debug mode/, "the quoting enclave runs in debug mode"],
+  [/^Reserved bits/, "the guest has attributes that are not known"],
+];
+
+/** Intel SGX Root CA, valid until 2049. */
+const INTEL_ROOT = `-----BEGIN CERTIFICATE-----
+MIICjzCCAjSgAwIBAgIUImUM1lqdNInzg7SVUr9QGzknBqwwCgYIKoZIzj0EAwIw
+aDEaMBgGA1UEAwwRSW50ZWwgU0dYIFJvb3QgQ0ExGjAYBgNVBAoMEUludGVsIENv
+cnBvcmF0aW9uMRQwEgYDVQQHDAtTYW50YSBDbGFyYTELMAkGA1UECAwCQ0ExCzAJ
+BgNVBAYTAlVTMB4XDTE4MDUyMTEwNDUxMFoXDTQ5MTIzMTIzNTk1OVowaDEaMBgG
+A1UEAwwRSW50ZWwgU0dYIFJvb3QgQ0ExGjAYBgNVBAoMEUludGVsIENvcnBvcmF0
+aW9uMRQwEgYDVQQHDAtTYW50YSBDbGFyYTELMAkGA1UECAwCQ0ExCzAJBgNVBAYT
+AlVTMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEC6nEwMDIYZOj/iPWsCzaEKi7
+1OiOSLRFhWGjbnBVJfVnkY4u3IjkDYYL0MxO4mqsyYjlBalTVYxFP2sJBK5zlKOB
+uzCBuDAfBgNVHSMEGDAWgBQiZQzWWp00ifODtJVSv1AbOScGrDBSBgNVHR8ESzBJ
+MEegRaBDhkFodHRwczovL2NlcnRpZmljYXRlcy50cnVzdGVkc2VydmljZXMuaW50
+ZWwuY29tL0ludGVsU0dYUm9vdENBLmRlcjAdBgNVHQ4EFgQUImUM1lqdNInzg7SV
+Ur9QGzknBqwwDgYDVR0PAQH/BAQDAgEGMBIGA1UdEwEB/wQIMAYBAf8CAQEwCgYI
+KoZIzj0EAwIDSQAwRgIhAOW/5QkR+S9CiSDcNoowLuPRLsWGf/Yi7GSX94BgwTwg
+AiEA4J0lrHoMs+Xo5o/sX6O9QWxHRAvZUGOdRQ7cvqRXaqI=
+-----END CERTIFICATE-----
+`;
 
 /** Intel's verdict on the platform, the TDX module and the quoting enclave together. A revoked level is always rejected. */
 export type TcbStatus =
@@ -129,4 +165,32 @@ function fetcherOf(source: CollateralSource, root: ParsedCertificate): Collatera
     throw badOption("collateral", `must be an https URL or a function, got ${kindOf(source)}`);
   const base = checkServiceUrl(source);
   return (platform, signal) => fetchCollateral(base, root, platform, signal);
+}
+
+function reasonForQuote(error: string): string {
+  return QUOTE_REASONS.find(([pattern]) => pattern.test(error))?.[1] ?? `the quote is invalid: ${printable(error)}`;
+}
+
+/**
+ * dcap-qvl cannot verify collateral alone, but it does so before it looks at a quote's certificates. With this quote, which has none, it
+ * either names a fault of the collateral or complains about the missing certificates. No peer has any influence on that answer.
+ */
+function blankQuote(): Uint8Array {
+  const [signedBytes, proofBytes] = [632, 590];
+  const quote = Buffer.alloc(signedBytes + 4 + proofBytes);
+  quote.set([4, 0, 2, 0, 0x81]);
+  quote.writeUInt32LE(proofBytes, signedBytes);
+  quote.writeUInt32LE(proofBytes - 134, signedBytes + 134);
+  return quote;
+}
+
+/** Interprets the error for `blankQuote`. Returns undefined if the collateral is authentic. */
+function reasonForCollateral(error: string): string | undefined {
+  return error.startsWith("Unsupported DCAP PCK cert format")
+    ? undefined
+    : `the collateral is invalid: ${printable(error)}`;
+}
+
+function printable(text: string): string {
+  return text.replaceAll(/[^ -~]/g, "?");
 }
