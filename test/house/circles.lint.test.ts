@@ -1,6 +1,7 @@
 import { deepEqual } from "node:assert/strict";
 import { posix } from "node:path";
 import { test } from "node:test";
+import ts from "typescript";
 import { importsOf, isTest, parse, readSources, type Source } from "./source.ts";
 
 /** Folders of `src/` whose files and subfolders import each other in one direction only. */
@@ -24,6 +25,27 @@ function circlesIn(room: string, sources: readonly Source[]): readonly string[][
       arrows.set(from, (arrows.get(from) ?? new Set()).add(nodeOf(target)));
     }
   }
+  return circlesOf(arrows);
+}
+
+/** Finds files that load each other in a circle, wherever they are. One of them would run before the exports that it needs exist. */
+function loadingCircles(sources: readonly Source[]): readonly string[][] {
+  const loadedBy = (source: Source): readonly string[] =>
+    importsOf(source)
+      .filter(({ from, node }) => from.startsWith(".") && isLoaded(node))
+      .map(({ from }) => posix.join(posix.dirname(source.path), from));
+  return circlesOf(new Map(sources.map((source) => [source.path, new Set(loadedBy(source))])));
+}
+
+/** The compiler erases `import type { A }`, but keeps `import { type A }` as an import without names. */
+function isLoaded(node: ts.Node): boolean {
+  if (ts.isImportDeclaration(node)) return node.importClause?.isTypeOnly !== true;
+  if (ts.isExportDeclaration(node)) return !node.isTypeOnly;
+  return !ts.isImportTypeNode(node);
+}
+
+/** Each circle is the sorted list of the nodes that reach each other. */
+function circlesOf(arrows: ReadonlyMap<string, ReadonlySet<string>>): readonly string[][] {
   const reached = new Map([...arrows.keys()].map((node) => [node, reachedFrom(node, arrows)]));
   const isMutual = (a: string, b: string): boolean =>
     reached.get(a)?.has(b) === true && reached.get(b)?.has(a) === true;
@@ -63,4 +85,24 @@ test("finds a circle over several folders, and lets a folder's own files be", ()
   ];
   const sources = files.map(([path, text]) => parse(path, text));
   deepEqual(circlesIn("src/x", sources), [["src/x/a", "src/x/b", "src/x/c.ts"]]);
+});
+
+test("no source files load each other in a circle", () => {
+  deepEqual(loadingCircles(readSources("src")), []);
+});
+
+test("finds a circle of files through every import that runs, and through no erased one", () => {
+  const circlesWith = (text: string): readonly string[][] =>
+    loadingCircles([
+      parse("src/x/a.ts", 'import { b } from "./b.ts";'),
+      parse("src/x/b.ts", 'export { b } from "../y/c.ts";'),
+      parse("src/y/c.ts", text),
+      parse("src/y/d.ts", 'import { c } from "./c.ts";'),
+    ]);
+  const loading = ["import { a } from", "import { type A } from", "import * as a from", "import", "export * from"];
+  for (const text of [...loading.map((start) => `${start} "../x/a.ts";`), 'await import("../x/a.ts");'])
+    deepEqual(circlesWith(text), [["src/x/a.ts", "src/x/b.ts", "src/y/c.ts"]], text);
+  const erased = ["import type { A } from", "export type { A } from", "export type * from"];
+  for (const text of [...erased.map((start) => `${start} "../x/a.ts";`), 'type A = import("../x/a.ts").A;'])
+    deepEqual(circlesWith(text), [], text);
 });
