@@ -1,17 +1,16 @@
 // npm run bench -- NAME [--json] [--quick]: see bench/main.ts
 //
 // Measures the built package, because TypeScript compiled on the fly performs differently. Builds dist/ first if it is missing or older than src/.
-import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
-import { runTypeScript } from "./run.mjs";
+import { buildPackage, runTypeScript } from "./run.mjs";
 
 const args = process.argv.slice(2);
 const isElsewhere = args.some((argument) => argument === "--dist" || argument.startsWith("--dist="));
 
 ensureDependencies();
-if (!isElsewhere && !isBuilt()) build();
+if (!isElsewhere && !isBuilt()) buildPackage();
 await compileInternals();
 runTypeScript("bench/main.ts", args);
 
@@ -38,10 +37,4 @@ async function compileInternals() {
     target: "node20",
     logLevel: "error",
   });
-}
-
-function build() {
-  // The output of the build goes to standard error, since with --json standard output has only rows.
-  const { status } = spawnSync(process.execPath, [join(ROOT, "scripts", "build.mjs")], { stdio: ["ignore", 2, 2] });
-  if (status !== 0) process.exit(3);
 }

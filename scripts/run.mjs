@@ -1,5 +1,5 @@
 // Runs Node with TypeScript support from any folder, and exits with the child's exit code.
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { Compiled } from "./compile.mjs";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
@@ -54,6 +54,12 @@ export async function compile(sources) {
   } finally {
     if (isInterrupted) process.exit(3);
   }
+}
+
+/** Writes dist/, or exits. The output of the build goes to standard error, since with --json standard output has only rows. */
+export function buildPackage() {
+  const { status } = spawnSync(process.execPath, [join(ROOT, "scripts", "build.mjs")], { stdio: ["ignore", 2, 2] });
+  if (status !== 0) process.exit(3);
 }
 
 /** Turns signals into a normal exit, so that `exit` listeners can remove files and stop child processes. */

@@ -4,7 +4,6 @@
 // Exit codes: 0 all parts passed; 1 a part failed; 2 wrong usage, or a program that a part needs is not available; 3 a part could not run.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { ROOT } from "./ensure-dependencies.mjs";
 import { exitOnSignals } from "./run.mjs";
@@ -48,7 +47,8 @@ function parse() {
 async function runPart({ name, script, args, env }) {
   console.log(`test:full: ${name}`);
   const startMs = Date.now();
-  const child = spawn(process.execPath, [join(ROOT, "scripts", `${script}.mjs`), ...args], {
+  const command = script === "test" ? ["scripts/test.mjs"] : ["scripts/launch.mjs", script];
+  const child = spawn(process.execPath, [...command, ...args], {
     cwd: ROOT,
     stdio: "inherit",
     env: { ...process.env, ...env },

@@ -6,7 +6,10 @@ import { filesOfTier } from "./test-files.mjs";
 
 const RELEASES = readdirSync(join(ROOT, "test", "released")).filter((name) => /^\d+\.\d+\.\d+$/.test(name));
 
-/** @param minutes - an estimate for two slow cores, used to balance the shards */
+/**
+ * @param minutes - an estimate for two slow cores, used to balance the shards
+ * @param script - its name in package.json
+ */
 const part = (name, minutes, script, args, env = {}) => ({ name, minutes, script, args, env });
 const seeds = (name, minutes, ...args) => part(`seeds-${name}`, minutes, "sim", args);
 
@@ -43,18 +46,18 @@ export const PARTS = [
   seeds("jobs", 5, "--story=jobs", "--seeds=200"),
   fullTests("mixed-model", 1),
   part("mixed-seeds", 4, "sim", ["--story=mixed", "--seeds=100"]),
-  part("package-nodes", 10, "test-package", ["Node"]),
-  part("package-managers", 8, "test-package", ["from git", "from the pack"]),
-  part("package-projects", 3, "test-package", ["TypeScript", "Jest", "Vitest"]),
-  part("package-runtimes", 2, "test-package", ["runtime"]),
-  part("frameworks", 4, "test-package", ["frameworks"]),
-  part("pm2", 13, "test-package", ["pm2"]),
-  part("keyv", 2, "test-package", ["Keyv"]),
+  part("package-nodes", 10, "test:package", ["Node"]),
+  part("package-managers", 8, "test:package", ["from git", "from the pack"]),
+  part("package-projects", 3, "test:package", ["TypeScript", "Jest", "Vitest"]),
+  part("package-runtimes", 2, "test:package", ["runtime"]),
+  part("frameworks", 4, "test:package", ["frameworks"]),
+  part("pm2", 13, "test:package", ["pm2"]),
+  part("keyv", 2, "test:package", ["Keyv"]),
   part("fuzz", 3, "fuzz", []),
   part("torture", 4, "torture", ["--minutes", "3"]),
   part("torture-jobs", 3, "torture", ["--jobs", "100000"]),
   fullTests("tdx-boot", 3),
-  part("namespaces", 5, "test-namespaces", []),
+  part("namespaces", 5, "test:namespaces", []),
   ...RELEASES.map((version) => part(`upgrade-${version}`, 4, "upgrade", [version])),
 ];
 

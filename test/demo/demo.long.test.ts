@@ -8,7 +8,7 @@ import { ROOT } from "../root.ts";
 
 /** The exit code, and the last line of standard output. */
 async function demo(...options: string[]): Promise<{ code: number | null; last: Record<string, unknown> }> {
-  const { exitCode: code, stdout } = await endOf(spawnNode(["scripts/demo.mjs", "--json", ...options]));
+  const { exitCode: code, stdout } = await endOf(spawnNode(["scripts/launch.mjs", "demo", "--json", ...options]));
   const lines = stdout.trim().split("\n");
   for (const line of lines) JSON.parse(line);
   return { code, last: JSON.parse(lines.at(-1) ?? "{}") as Record<string, unknown> };
@@ -85,7 +85,7 @@ describe("the demo, with real processes", () => {
   });
 
   it("names a wrong option, and exits with 2", async () => {
-    const child = spawn(process.execPath, ["scripts/demo.mjs", "--fast"], {
+    const child = spawn(process.execPath, ["scripts/launch.mjs", "demo", "--fast"], {
       cwd: ROOT,
       stdio: "ignore",
     });

@@ -5,7 +5,9 @@ import { endOf, spawnNode } from "../children.ts";
 
 /** The exit code, and the last line of standard output. */
 async function demo(...options: string[]): Promise<{ code: number | null; last: Record<string, unknown> }> {
-  const { exitCode: code, stdout } = await endOf(spawnNode(["scripts/demo.mjs", "--shop", "--json", ...options]));
+  const { exitCode: code, stdout } = await endOf(
+    spawnNode(["scripts/launch.mjs", "demo", "--shop", "--json", ...options]),
+  );
   const lines = stdout.trim().split("\n");
   return { code, last: JSON.parse(lines.at(-1) ?? "{}") as Record<string, unknown> };
 }

@@ -87,7 +87,7 @@ test("`.ci/run` or `npm run test:full` runs every tier", () => {
 test("`.ci/run` or `npm run test:full` runs every trial of the package", () => {
   const names = [
     ...(/test:package -- (.*)/.exec(ci)?.[1]?.split(" ") ?? []),
-    ...parts.filter(({ script }) => script === "test-package").flatMap(({ args }) => args),
+    ...parts.filter(({ script }) => script === "test:package").flatMap(({ args }) => args),
   ];
   deepEqual(
     TRIALS.map(({ name }) => name).filter((trial) => !names.some((name) => trial.includes(name))),
