@@ -40,9 +40,12 @@ const NOTES = {
     "`machine` is the result of `defineMachine` or `defineStateMachine`. Without it, the group only elects a leader.",
 };
 
-/** @returns the path of each page in the repository, and its text */
-export function referencePages() {
-  const source = readPublicTypes();
+/**
+ * @param createProgram - returns the compiler's program for these paths in the repository
+ * @returns the path of each page in the repository, and its text
+ */
+export function referencePages(createProgram) {
+  const source = readPublicTypes(createProgram);
   return new Map(
     [
       ["docs/reference/options.md", optionsOf(source)],
@@ -60,19 +63,14 @@ function handWritten(path) {
   return text.slice(0, end);
 }
 
-function readPublicTypes() {
-  const { config } = ts.readConfigFile(join(ROOT, "tsconfig.json"), ts.sys.readFile);
-  const { options } = ts.parseJsonConfigFileContent(config, ts.sys, ROOT);
+function readPublicTypes(createProgram) {
   const extra = [
     "src/env/errors.ts",
     "src/metrics/names.ts",
     "src/metrics/released-names.ts",
     "src/groups/api/types.ts",
   ];
-  const program = ts.createProgram(
-    [...Object.values(ENTRIES), ...extra].map((path) => join(ROOT, path)),
-    options,
-  );
+  const program = createProgram([...Object.values(ENTRIES), ...extra]);
   const checker = program.getTypeChecker();
   const exportsOf = (path) => {
     const module = checker.getSymbolAtLocation(program.getSourceFile(join(ROOT, path)));

@@ -5,9 +5,10 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 // @ts-expect-error: a plain script has no types
 import { referencePages } from "../../scripts/reference.mjs";
+import { createProgram } from "../house/compiler.ts";
 import { ROOT } from "../root.ts";
 
-const pages: ReadonlyMap<string, string> = referencePages();
+const pages: ReadonlyMap<string, string> = referencePages(createProgram);
 
 describe("docs/reference", () => {
   for (const [path, text] of pages) {

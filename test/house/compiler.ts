@@ -3,6 +3,8 @@ import ts from "typescript";
 import { ROOT } from "../root.ts";
 
 const configuration = readConfiguration();
+/** The programs of a process share the files that they read from disk, so each is parsed once. */
+const parsed = new Map<string, ts.SourceFile | undefined>();
 
 function readConfiguration(): ts.ParsedCommandLine {
   const path = join(ROOT, "tsconfig.json");
@@ -29,7 +31,9 @@ export function createProgram(
   host.readFile = (path) => texts.get(path) ?? readFile(path);
   host.getSourceFile = (path, version, ...rest) => {
     const text = texts.get(path);
-    return text === undefined ? getSourceFile(path, version, ...rest) : ts.createSourceFile(path, text, version, true);
+    if (text !== undefined) return ts.createSourceFile(path, text, version, true);
+    if (!parsed.has(path)) parsed.set(path, getSourceFile(path, version, ...rest));
+    return parsed.get(path);
   };
   return ts.createProgram([...paths.map((path) => join(ROOT, path)), ...texts.keys()], settings, host);
 }

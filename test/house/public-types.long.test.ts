@@ -23,6 +23,8 @@ function declarationsOf(entries: readonly string[]): ts.Program {
   const virtual: Record<string, string> = {};
   const options = {
     noEmit: false,
+    // `npm run typecheck` reports errors, and emitting would only look for them again.
+    noCheck: true,
     declaration: true,
     emitDeclarationOnly: true,
     stripInternal: true,
