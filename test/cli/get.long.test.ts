@@ -13,6 +13,7 @@ import {
   Network,
 } from "../../src/index.ts";
 import { forkProgram, kill, linesOf, nextMessage } from "../children.ts";
+import { runMain } from "./in-process.ts";
 import { mosaik, startMosaik } from "./mosaik.ts";
 
 const SECRET = "a secret of this test only";
@@ -28,7 +29,7 @@ const env = {
   MOSAIK_BOOTSTRAP: service.status().addresses.join(),
   MOSAIK_SECRET: SECRET,
 };
-const get = (...args: string[]): ReturnType<typeof mosaik> => mosaik(["get", ...args], env);
+const get = (...args: string[]): ReturnType<typeof runMain> => runMain(["get", ...args], env);
 
 describe("mosaik get", () => {
   it("prints one value, and all of them", async () => {

@@ -2,9 +2,8 @@
 import { deepEqual, doesNotMatch, equal, match, ok } from "node:assert/strict";
 import { after, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { main } from "../../src/cli/main.ts";
-import type { EndSignals } from "../../src/cli/signals.ts";
 import { type Codec, defineMap, defineQueue, Network, type Queue, Rejection } from "../../src/index.ts";
+import { runMain, startMain } from "./in-process.ts";
 
 const SECRET = "a secret of this test only";
 const service = await Network.create("shop", { secret: SECRET, listen: "127.0.0.1:0", logger: false, nodeName: "ada" });
@@ -17,17 +16,8 @@ const variables = {
   MOSAIK_SECRET: SECRET,
 };
 
-function start(args: readonly string[], signal = new AbortController().signal) {
-  const printed = { stdout: "", stderr: "" };
-  const writer = (name: keyof typeof printed) => ({ write: (text: string) => (printed[name] += text) });
-  const signals = { asked: signal } as EndSignals;
-  return { printed, ended: main(args, { variables, stdout: writer("stdout"), stderr: writer("stderr"), signals }) };
-}
-
-async function mosaik(...args: readonly string[]) {
-  const { printed, ended } = start(args);
-  return { exitCode: await ended, ...printed };
-}
+const start = (args: readonly string[], signal?: AbortSignal) => startMain(args, variables, signal);
+const mosaik = (...args: readonly string[]) => runMain(args, variables);
 const json = async (...args: readonly string[]) => JSON.parse((await mosaik(...args, "--json")).stdout);
 
 /** Adds jobs that fail with this error, and leaves the queue without a worker. */

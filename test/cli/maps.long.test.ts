@@ -5,7 +5,7 @@ import { EXIT } from "../../src/cli/cli-command.ts";
 import { failureOf } from "../../src/cli/failure.ts";
 import { mosaikError } from "../../src/env/index.ts";
 import { defineList, defineMap, Network } from "../../src/index.ts";
-import { mosaik } from "./mosaik.ts";
+import { runMain } from "./in-process.ts";
 
 const SECRET = "a secret of this test only";
 const service = await Network.create("shop", { secret: SECRET, listen: "127.0.0.1:0", logger: false });
@@ -21,14 +21,14 @@ const env = {
 
 describe("mosaik set and delete", () => {
   it("write where the service reads, and print the position", async () => {
-    const written = await mosaik(["set", "shop/flags", "a", '{"on":true}', "--ttl", "1h"], env);
+    const written = await runMain(["set", "shop/flags", "a", '{"on":true}', "--ttl", "1h"], env);
     equal(written.exitCode, 0);
     await group.when.reaches(Number(written.stdout));
     const { value, position, expiresInMs = 0 } = flags.entry("a") ?? {};
     deepEqual([value, position], [{ on: true }, Number(written.stdout)]);
     match(String(expiresInMs), /^3\d{6}/);
 
-    const deleted = await mosaik(["delete", "shop/flags", "a", "--json"], env);
+    const deleted = await runMain(["delete", "shop/flags", "a", "--json"], env);
     const document = JSON.parse(deleted.stdout);
     await group.when.reaches(document.position);
     deepEqual([document.version, flags.has("a")], [1, false]);
@@ -41,9 +41,9 @@ describe("mosaik set and delete", () => {
       ["delete", "shop/flags", "b", "--if-position", String(position - 1)],
       ["delete", "shop/flags", "nothing"],
     ]) {
-      equal((await mosaik(args, env)).exitCode, 1, args.join(" "));
+      equal((await runMain(args, env)).exitCode, 1, args.join(" "));
     }
-    equal((await mosaik(["set", "shop/flags", "b", "2", "--if-position", String(position)], env)).exitCode, 0);
+    equal((await runMain(["set", "shop/flags", "b", "2", "--if-position", String(position)], env)).exitCode, 0);
   });
 
   it("reach a group that has a separate secret", async () => {
@@ -51,13 +51,13 @@ describe("mosaik set and delete", () => {
     const own = service.collections.join("own", { expect: 1, secret });
     await own.when.online();
     const args = ["set", "own/flags", "a", "1"];
-    equal((await mosaik(args, { ...env, MOSAIK_GROUP_SECRET: secret })).exitCode, 0);
-    equal((await mosaik([...args, "--timeout", "500ms"], env)).exitCode, 3);
+    equal((await runMain(args, { ...env, MOSAIK_GROUP_SECRET: secret })).exitCode, 0);
+    equal((await runMain([...args, "--timeout", "500ms"], env)).exitCode, 3);
   });
 
   it("end with 2 for what is no map", async () => {
     await group.collection(defineList<number>("list")).push(1);
-    for (const name of ["shop", "shop/list"]) equal((await mosaik(["set", name, "a", "1"], env)).exitCode, 2, name);
+    for (const name of ["shop", "shop/list"]) equal((await runMain(["set", name, "a", "1"], env)).exitCode, 2, name);
   });
 });
 

@@ -3,7 +3,8 @@ import { deepEqual, equal, match } from "node:assert/strict";
 import { once } from "node:events";
 import { after, it } from "node:test";
 import { defineLocks, defineMap, defineSet, type Key, Network } from "../../src/index.ts";
-import { kill } from "../children.ts";
+import { type Ended, kill } from "../children.ts";
+import { runMain } from "./in-process.ts";
 import { mosaik, startMosaik } from "./mosaik.ts";
 
 const service = await Network.create("shop", { listen: "127.0.0.1:0", logger: false });
@@ -11,7 +12,7 @@ after(() => service.close());
 const group = service.collections.join("shop", { expect: 1 });
 await group.when.online();
 const env = { MOSAIK_NETWORK: "shop", MOSAIK_BOOTSTRAP: service.status().addresses.join() };
-const run = (line: string): ReturnType<typeof mosaik> => mosaik(line.split(" "), env);
+const run = (line: string): Promise<Ended> => (line.startsWith("lock") ? mosaik : runMain)(line.split(" "), env);
 
 async function rejected(line: string, reason: RegExp): Promise<void> {
   const { exitCode, stderr } = await run(line);

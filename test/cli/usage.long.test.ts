@@ -6,6 +6,7 @@ import { COMMANDS } from "../../src/cli/commands/index.ts";
 import { helpText, overviewText } from "../../src/cli/help.ts";
 import { jsonText, plainText } from "../../src/cli/output.ts";
 import { endOf } from "../children.ts";
+import { runMain } from "./in-process.ts";
 import { mosaik, startMosaik } from "./mosaik.ts";
 
 describe("help", () => {
@@ -38,7 +39,7 @@ describe("wrong usage", () => {
   ];
   for (const [args, said] of rows) {
     it(`ends with 2: mosaik ${args.join(" ")}`, async () => {
-      const { exitCode, stdout, stderr } = await mosaik(args);
+      const { exitCode, stdout, stderr } = await runMain(args);
       equal(exitCode, 2);
       match(args.includes("--json") ? stdout : stderr, said);
     });
@@ -56,7 +57,7 @@ describe("wrong usage", () => {
 describe("--json", () => {
   for (const { name } of COMMANDS) {
     it(`gives one document for a call that lacks all else: mosaik ${name}`, async () => {
-      const { exitCode, stdout } = await mosaik([name, "--json"]);
+      const { exitCode, stdout } = await runMain([name, "--json"]);
       const { version, error } = JSON.parse(stdout);
       deepEqual([version, error?.code], [1, exitCode === 0 ? undefined : "usage"]);
     });
