@@ -1,26 +1,7 @@
-import { ok } from "node:assert/strict";
 import { test } from "node:test";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
-import {
-  type CollectionsState,
-  collectionsMachine,
-  KIND,
-  type Operation,
-  OwnKeys,
-} from "../../src/collections/state/index.ts";
-import * as queue from "../../src/collections/state/queue/index.ts";
-import { runtimeOf } from "../../src/groups/index.ts";
-import { type PeerId, UniqueId } from "../../src/identity/index.ts";
-import { ByteReader, ByteWriter } from "../../src/wire/index.ts";
+import { KIND, type Operation } from "../../src/collections/state/index.ts";
+import { compareWithHeap, ID, type Shape } from "./heap-kit.ts";
 
-setFlagsFromString("--expose-gc");
-// Otherwise unused code is collected during a measurement.
-setFlagsFromString("--no-flush-bytecode");
-const gc = runInNewContext("gc") as () => void;
-const ID = UniqueId.from("test");
-const COUNT = 6_000;
-const CLIENT = 2 ** 47;
 const TTL = { lifetime: { ttlMs: 9e4 } };
 const LEASE = { lifetime: { leaseMs: 9e4 } };
 const LONG = "k".repeat(800);
@@ -43,44 +24,6 @@ const lock = (collection: string, key: string, number: number) =>
     permits: 1,
     mayWait: true,
   }) as Operation;
-
-const NO_LIMIT = { running: 0, rate: undefined };
-const WORKER: queue.Enlistment = {
-  id: CLIENT,
-  peer: ID as PeerId,
-  leaseMs: 9e4,
-  concurrency: 1,
-  attempts: 1,
-  limit: NO_LIMIT,
-  limitPerKey: NO_LIMIT,
-  keepDoneMs: 9e6,
-  keepFailedMs: 9e6,
-  bytesMax: 0,
-};
-function job(i: number, more: Partial<queue.JobSpec> = {}, name = "jobs"): Operation {
-  const spec = {
-    id: `3w5e11264sgsf-${i}`,
-    value: "\x01",
-    lane: undefined,
-    priority: 0,
-    dueAtMs: 0,
-    after: [],
-    ...more,
-  };
-  return queue.addToQueue(name, { job: spec, replaces: false }, "", 0);
-}
-/** Each command adds a job, ends the one that the previous command took, and takes the new one. */
-const worked =
-  (outcome: queue.AttemptOutcome): Shape =>
-  (i) => {
-    const reports = [{ token: i - 1, index: 0, outcome, keepsSlot: false }];
-    const work = queue.workInQueue("jobs", { worker: WORKER.id, reports, step: "take", slotsMax: 1 });
-    return i === 1 ? queue.enlistWorker("jobs", WORKER) : [job(i), work];
-  };
-const failed = (detail: string): Shape =>
-  worked({ type: "failed", failure: { reason: "error", detail }, delayMs: 0, isFinal: true });
-
-type Shape = (i: number, count: number) => Operation | Operation[];
 
 const SHAPES: Record<string, Shape> = {
   "one map": (i) => put("map", `user-${i}`),
@@ -110,60 +53,10 @@ const SHAPES: Record<string, Shape> = {
   "one set of locks": (i) => lock("locks", `key-${i}`, i),
   "one lock with waiters": (i) => lock("locks", "key", i),
   "a set of locks per user": (i) => lock(`user-${i}`, "k", i),
-  "waiting jobs": (i) => job(i),
-  "jobs with a key each": (i) => job(i, { lane: `customer-${i}` }),
-  "blocked jobs": (i) => job(i, { after: [{ queue: "jobs", id: `3w5e11264sgsf-${i - 1}` }] }),
-  "done jobs": worked({ type: "done", result: "" }),
-  "failed jobs": failed("d".repeat(500)),
-  "failed jobs without details": failed(""),
-  "a job queue per user": (i) => job(i, {}, `user-${i}`),
 };
 
 /** These become large maps, whose entries are smaller. The count cannot follow, because it must also cover a lifetime that `touch` adds later. */
-const COMPACT = new Set(["one map", "numbers as keys", "one set"]);
+const COMPACT = ["one map", "numbers as keys", "one set"];
 
-function heapBytes(): number {
-  gc();
-  gc();
-  // The index of a large map is in typed arrays.
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  return heapUsed + arrayBuffers;
-}
-
-/** Applies the operations as a member does, from their bytes. */
-function filled(operationOf: Shape, count: number): CollectionsState {
-  const runtime = runtimeOf(collectionsMachine());
-  const machine = runtime.create();
-  const context = { term: 1, timeMs: 1.7e12, version: 2, groupId: ID, networkId: ID, random: () => 0 };
-  (machine.query("state") as CollectionsState).ownKeys = new OwnKeys(CLIENT);
-  const writer = new ByteWriter();
-  for (let call = 1; call <= count; call++) {
-    const operations = [operationOf(call, count)].flat();
-    const write = { client: CLIENT, call, settled: call - 1, first: call, doubtful: [], notes: [], operations };
-    runtime.writeCommand(writer, write);
-    const bytes = writer.finish();
-    const command = runtime.readCommand(new ByteReader(bytes), bytes.length);
-    machine.apply(command, Object.assign(context, { position: call, index: call }));
-  }
-  return machine.query("state") as CollectionsState;
-}
-
-test("the memory that counts toward maxBytes is within a factor of 1.5 of the heap, or about twice the heap of a compact map", () => {
-  // The first state warms up the code. A state stays reachable until its shape has been measured.
-  const states = [filled(SHAPES["one map"] as Shape, COUNT)];
-  const measure = (operationOf: Shape, count: number): number => {
-    const before = heapBytes();
-    const state = filled(operationOf, count);
-    states.push(state);
-    return (heapBytes() - before) / state.bytes;
-  };
-  // The heap occasionally varies by about 400 KB for unrelated reasons, so take the median of three, and make small states larger.
-  const ratios = Object.entries(SHAPES).map(([shape, operationOf]) => {
-    const count = filled(operationOf, COUNT).bytes < 1_500_000 ? 4 * COUNT : COUNT;
-    const [, ratio = 0] = [1, 2, 3].map(() => measure(operationOf, count)).sort((a, b) => a - b);
-    states.length = 0;
-    return { shape, ratio };
-  });
-  const wrong = ratios.filter(({ shape, ratio }) => ratio > 1.5 || ratio < (COMPACT.has(shape) ? 0.45 : 1 / 1.5));
-  ok(wrong.length === 0, JSON.stringify(wrong));
-});
+test("the memory that counts toward maxBytes is within a factor of 1.5 of the heap, or about twice the heap of a compact map", () =>
+  compareWithHeap(SHAPES, COMPACT));
