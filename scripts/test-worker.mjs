@@ -66,7 +66,9 @@ async function reportChanges(name, before) {
   const changed = [...before.keys()].filter((key) => after.get(key) !== before.get(key));
   if (changed.length === 0) return;
   await test(name, () => {
-    throw new Error(`${name} did not restore ${changed.join(", ")}. Restore it, or name the file *.long.test.ts`);
+    throw new Error(
+      `${name} did not restore ${changed.join(", ")}. Restore it, or make it a long test with its own process`,
+    );
   });
 }
 

@@ -1,7 +1,9 @@
-// npm test [-- [--lint | --long | --full] [--isolate] [--update] [node options] [files or folders]]
+// npm test [-- [--lint | --long | --full] [--timed | --untimed] [--isolate] [--update] [node options] [files or folders]]
 //
 // Without paths, runs one tier of test-files.mjs. With paths, runs the tests there, whatever their tier.
 //
+// --untimed  runs only the long tests that never wait for real time: see test-schedule.mjs
+// --timed    runs only the others
 // --isolate  gives every file its own process, to find out whether a failure comes from an earlier file
 // --update   rewrites the snapshots
 import { existsSync, writeFileSync } from "node:fs";
@@ -11,10 +13,12 @@ import { pathToFileURL } from "node:url";
 import { ensureDependencies, ROOT } from "./ensure-dependencies.mjs";
 import { compile, runNode } from "./run.mjs";
 import { filesAt, filesOfTier, tierOf } from "./test-files.mjs";
+import { SLOW_FILES, UNTIMED_BATCHES } from "./test-schedule.mjs";
 
 const TIER_FLAGS = ["--lint", "--long", "--full"];
-/** One more than there are cores, because some tests wait for real time. */
-const PROCESSES = availableParallelism() + 1;
+const OWN_FLAGS = [...TIER_FLAGS, "--timed", "--untimed", "--isolate", "--update"];
+const UNTIMED = UNTIMED_BATCHES.map((batch) => batch.map((name) => join(ROOT, name)));
+const SLOW = SLOW_FILES.map((name) => join(ROOT, name));
 /**
  * The tests keep all cores busy, so V8's background threads compete with them: collect garbage on the main thread, and optimize only very hot
  * functions. Later versions of Node do not have the option for that.
@@ -25,7 +29,9 @@ const V8_OPTIONS = [
 ];
 
 const given = process.argv.slice(2);
-const options = given.filter((one) => one.startsWith("-") && ![...TIER_FLAGS, "--isolate", "--update"].includes(one));
+const options = given.filter((one) => one.startsWith("-") && !OWN_FLAGS.includes(one));
+/** One more than there are cores, if some tests wait for real time. */
+const processes = availableParallelism() + (given.includes("--untimed") ? 0 : 1);
 const files = wantedFiles();
 
 ensureDependencies();
@@ -38,7 +44,7 @@ const compiled = needsSources ? undefined : await compile(files).catch(reportWhy
 const usesWorkers = compiled !== undefined && !options.some((one) => /^--test-(only|\w+-pattern|reporter)/.test(one));
 
 const defaults = {
-  "--test-concurrency": String(PROCESSES),
+  "--test-concurrency": String(processes),
   // Node 20 applies this to a whole process.
   "--test-timeout": "900000",
   "--test-reporter": compiled === undefined ? "spec" : import.meta.resolve("./test-reporter.mjs"),
@@ -79,13 +85,18 @@ function wantedFiles() {
     paths.length > 0
       ? paths.flatMap((path) => filesAt(resolve(path)))
       : (tiers.length > 0 ? tiers : ["quick"]).flatMap(filesOfTier);
-  if (found.length === 0) exitWithUsage("no *.test.ts file found");
-  return [...new Set(found)].sort();
+  const wanted = [...new Set(found)].filter((file) => !given.includes(isUntimed(file) ? "--timed" : "--untimed"));
+  if (wanted.length === 0) exitWithUsage("no *.test.ts file found");
+  return [...SLOW.filter((file) => wanted.includes(file)), ...wanted.filter((file) => !SLOW.includes(file)).sort()];
+}
+
+function isUntimed(file) {
+  return UNTIMED.some((batch) => batch.includes(file));
 }
 
 function exitWithUsage(message) {
   console.error(
-    `${message}\nusage: npm test -- [--lint | --long | --full] [--isolate] [--update] [node options] [PATH...]`,
+    `${message}\nusage: npm test -- [--lint | --long | --full] [--timed | --untimed] [--isolate] [--update] [node options] [PATH...]`,
   );
   process.exit(2);
 }
@@ -98,14 +109,15 @@ function reportWhy(error) {
 
 /**
  * Returns, for each process, the files that it may run. The quick tests are shared by several processes, each of which claims the next file when it is
- * free. The lint tests run in one process, which parses the sources once. Every other file has its own.
+ * free. The lint tests run in one process, which parses the sources once. Untimed tests run in their batches. Every other file has its own process.
  */
 function batches() {
   if (given.includes("--isolate")) return files.map((file) => [file]);
   const [quick, lint] = ["quick", "lint"].map((tier) => files.filter((file) => tierOf(file) === tier));
-  const others = files.filter((file) => !quick.includes(file) && !lint.includes(file));
-  const shared = quick.slice(0, PROCESSES).map((first) => [first, ...quick.slice(PROCESSES)]);
-  return [...shared, lint, ...others.map((file) => [file])].filter((batch) => batch.length > 0);
+  const others = files.filter((file) => !quick.includes(file) && !lint.includes(file) && !isUntimed(file));
+  const untimed = UNTIMED.map((batch) => batch.filter((file) => files.includes(file)));
+  const shared = quick.slice(0, processes).map((first) => [first, ...quick.slice(processes)]);
+  return [...shared, lint, ...untimed, ...others.map((file) => [file])].filter((batch) => batch.length > 0);
 }
 
 function writeWorkers() {
@@ -120,7 +132,7 @@ function writeWorker(batch, number) {
   const entries = batch.map((file) => ({
     name: relative(ROOT, file),
     url: pathToFileURL(compiled.pathOf(file)).href,
-    isShared: tierOf(file) === "quick",
+    isShared: tierOf(file) === "quick" || isUntimed(file),
   }));
   writeFileSync(
     path,

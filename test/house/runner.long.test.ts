@@ -35,6 +35,19 @@ test("a test that passes", () => {});
   "src/slow.long.test.ts": `import { test } from "node:test";
 test("a long test", () => {});
 `,
+  "src/first.long.test.ts": `import { test } from "node:test";
+test("a test that marks its process", () => void (process.title = "first"));
+`,
+  "src/after.long.test.ts": `import { equal } from "node:assert/strict";
+import { test } from "node:test";
+test("a test in the same process", () => equal(process.title, "first"));
+`,
+  "scripts/test-schedule.mjs": `export const UNTIMED_BATCHES = [["src/first.long.test.ts", "src/after.long.test.ts"]];
+export const SLOW_FILES = ["src/slow.long.test.ts"];
+`,
+  "src/quick.long.test.ts": `import { test } from "node:test";
+test("another long test", () => {});
+`,
   "src/broken.test.ts": "const = 1;\n",
   "src/endless.test.ts": `import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -68,10 +81,10 @@ async function run(names: readonly (keyof typeof FILES)[], options: RunOptions =
   const folder = mkdtempSync(join(tmpdir(), "mosaik-runner-"));
   try {
     for (const name of ["src", "test", "temporary"]) mkdirSync(join(folder, name));
-    for (const name of ["src/place.ts", ...names] as const) writeFileSync(join(folder, name), FILES[name]);
     for (const name of ["scripts", "package.json", "package-lock.json", "tsconfig.json"]) {
       cpSync(join(ROOT, name), join(folder, name), { recursive: true });
     }
+    for (const name of ["src/place.ts", ...names] as const) writeFileSync(join(folder, name), FILES[name]);
     symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"), "junction");
     const { NODE_TEST_CONTEXT: _, ...env } = process.env;
     const temporary = join(folder, "temporary");
@@ -95,6 +108,8 @@ async function run(names: readonly (keyof typeof FILES)[], options: RunOptions =
   }
 }
 
+const ran = ({ output }: Outcome): string[] => output.match(/(?<=^▶ )src\/\S+/gm) ?? [];
+
 test("failures name the lines of the sources", async () => {
   const { status, output } = await run(["src/passes.test.ts", "src/fails.test.ts", "src/throws.test.ts"]);
   equal(status, 1);
@@ -113,9 +128,17 @@ test("the suffix of a file decides its tier, and the slowest files are listed be
     run(files, { args: ["--long"] }),
     run(files),
   ]);
-  const ran = ({ output }: Outcome): string[] => output.match(/(?<=^▶ )src\/\S+/gm) ?? [];
   deepEqual([quick, long, both].map(ran), [[files[0]], [files[1]], files]);
   match(both.output, /^Slowest files:\n( +\d+\.\d s {2}src\/\S+\n){2}\nℹ tests 2$/m);
+});
+
+test("the schedule starts slow files first, and divides the long tests into timed ones and batches", async () => {
+  const timed = ["src/slow.long.test.ts", "src/quick.long.test.ts"] as const;
+  const untimed = ["src/first.long.test.ts", "src/after.long.test.ts"] as const;
+  for (const [flag, wanted] of Object.entries({ "--timed": timed, "--untimed": untimed })) {
+    const outcome = await run([...timed, ...untimed, "scripts/test-schedule.mjs"], { args: ["--long", flag] });
+    deepEqual([outcome.status, ran(outcome)], [0, wanted]);
+  }
 });
 
 test("a file fails if it exits early, if its hook throws, or if it changes a shared process", async () => {
