@@ -13,8 +13,13 @@ concurrency:
 
 jobs:
   ci:
+    name: .ci/run ${{ matrix.part }}
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [quick, untimed, timed, tools]
     runs-on: ubuntu-24.04
-    # .ci/run takes under 15 minutes on two idle cores. The rest is for setup and slow runners.
+    # Above the limit in .ci/run, which names the step that hangs.
     timeout-minutes: 55
     container:
       # The tests use Debian packages and run as root. On Ubuntu, `chromium` is only available as a snap.
@@ -37,4 +42,4 @@ jobs:
         run: |
           apt-get update -q
           apt-get install -q -y --no-install-recommends chromium iproute2 openssl prometheus strace
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.part }}

@@ -1,12 +1,14 @@
 // Every test runs in some tier: its file has a name that a command picks up, and `.ci/run` or `npm run test:full` calls that command.
 import { deepEqual, equal, ok, throws } from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { test } from "node:test";
 // @ts-expect-error: a plain script has no types
 import { filesOfTier, tierOf } from "../../scripts/test-files.mjs";
 // @ts-expect-error: a plain script has no types
 import { minutesOf, PARTS, selectParts } from "../../scripts/test-parts.mjs";
+// @ts-expect-error: a plain script has no types
+import { SLOW_FILES, UNTIMED_BATCHES } from "../../scripts/test-schedule.mjs";
 import { TRIALS } from "../package/trials.ts";
 import { ROOT } from "../root.ts";
 import { TOOLS } from "../tools/programs.ts";
@@ -72,9 +74,35 @@ test("a misspelled suffix and a forgotten file are found", () => {
   deepEqual(filesLeftOut(sources, ["test/a.test.ts"]), ["test/b.slow.test.ts", "test/c.tests.ts"]);
 });
 
+/** The steps that a function of `.ci/run` runs, also through other functions. */
+function stepsOf(name: string): readonly string[] {
+  const body = new RegExp(`^${name}\\(\\) \\{$(.*?)^\\}$`, "ms").exec(ci)?.[1] ?? "";
+  return body.split("\n").flatMap((line) => {
+    if (line.startsWith("  step ")) return [line.trim()];
+    const called = /^ {2}(?:start_background \d+ )?(\w+)$/.exec(line)?.[1];
+    return called === undefined ? [] : stepsOf(called);
+  });
+}
+
+test("the parts in the CI workflow add up to the whole of `.ci/run`", () => {
+  const names = /part: \[(.*)\]/.exec(read(".github/workflows/ci.yml"))?.[1]?.split(", ") ?? [];
+  deepEqual(new Set(names.flatMap((name) => stepsOf(`part_${name}`))), new Set(stepsOf("everything")));
+});
+
+test("the schedule names only tests that exist, and each of them once", () => {
+  const untimed: readonly string[] = UNTIMED_BATCHES.flat();
+  const names: readonly string[] = [...untimed, ...SLOW_FILES];
+  deepEqual(
+    names.filter((name, at) => !existsSync(join(ROOT, name)) || names.indexOf(name) !== at),
+    [],
+  );
+  deepEqual(new Set(untimed.map(tierOf)), new Set(["long"]));
+});
+
 test("`.ci/run` or `npm run test:full` runs every tier", () => {
-  for (const command of ["test --silent", ...["lint", "test:long", "test:tools"].map((name) => `run --silent ${name}`)])
-    ok(ci.includes(`step npm ${command}\n`), command);
+  const scripts = ["lint", "test:long -- --timed", "test:long -- --untimed", "test:tools"];
+  for (const command of ["test --silent", ...scripts.map((name) => `run --silent ${name}`)])
+    ok(stepsOf("everything").includes(`step npm ${command}`), command);
   ok(JSON.parse(read("package.json")).scripts.lint.includes("scripts/test.mjs --lint"));
   const commands = parts.map(({ script, args }) => [script, ...args].join(" "));
   ok(commands.includes("sim --mutations"));
